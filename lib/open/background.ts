@@ -100,7 +100,7 @@ export async function repeat(
   }
 }
 
-/** A recipe drops the error of a job that it has stopped. The returned job reports such an error, and throws the others. */
+/** A recipe drops the error of a job that it has stopped. The returned job reports such an error. */
 export function reportingAfterAbort<Run extends { readonly held: boolean }>(
   service: OpenService,
   context: ErrorContext,
@@ -112,6 +112,8 @@ export function reportingAfterAbort<Run extends { readonly held: boolean }>(
     } catch (error) {
       if (run.held && !signal.aborted) throw error
       if (!isAbort(error, signal)) service.report(error, context)
+      // A schedule records the error.
+      if (signal.aborted) throw error
     }
   }
 }

@@ -9,9 +9,14 @@ import type { CloseOptions } from '../app/session/session-chain.js'
 import { quiet } from '../recipes/common/endings.js'
 import { namedPath, znodeNameOf } from '../recipes/common/named-paths.js'
 import type { LockHandle } from '../recipes/common/ownership.js'
+import { abortable } from '../recipes/common/requests.js'
 import { bearBlockedThreads } from '../recipes/common/timeouts.js'
+import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import { checkSchedule, schedule } from '../recipes/jobs/schedule.js'
-import type { ScheduledJob, ScheduleOptions } from '../recipes/jobs/schedule.js'
+import type { ScheduleOptions } from '../recipes/jobs/schedule.js'
+import { fetchScheduleState, requestRun } from '../recipes/jobs/schedule-state.js'
+import type { RunAnswer, ScheduleState } from '../recipes/jobs/schedule-state.js'
+import type { ScheduledJob } from '../recipes/jobs/scheduled-run.js'
 import { checkShards, shards } from '../recipes/jobs/shards.js'
 import type { ShardJob } from '../recipes/jobs/shards.js'
 import { singleton } from '../recipes/jobs/singleton.js'
@@ -143,9 +148,9 @@ export class Shared<S extends Coordinator = Coordinator> {
     name: string,
     expression: string,
     job: ScheduledJob<Coordinator>,
-    options?: Pick<ScheduleOptions, 'timeZone' | 'missed'>,
+    options?: Pick<ScheduleOptions, 'timeZone' | 'missed' | 'timeout'>,
   ): Running {
-    checkOptions(options, ['timeZone', 'missed'])
+    checkOptions(options, ['timeZone', 'missed', 'timeout'])
     const { session } = this.#service
     const [own, context] = [znodeNameOf(name), { kind: 'schedule', name } as const]
     const given = { ...options, onError: (error: unknown) => this.#service.report(error, context) }
@@ -154,6 +159,25 @@ export class Shared<S extends Coordinator = Coordinator> {
     return inBackground(this.#service, context, (signal) =>
       schedule(session, own, expression, reporting, { ...given, signal }),
     )
+  }
+
+  /** Starts a run of a schedule now, in the process that has its turn. Resolves when it has begun, or cannot begin. */
+  requestRun(name: string, options?: TimeoutOptions): Promise<RunAnswer> {
+    return attempt(() => {
+      const path = `/schedules/${znodeNameOf(name)}`
+      return this.#service.call(path, options, (limits) => requestRun(this.zk, path, limits))
+    })
+  }
+
+  /** Tells how the last run of a schedule has ended. Resolves with `undefined` if no process has ever had the schedule. */
+  scheduleState(name: string, options?: TimeoutOptions): Promise<ScheduleState | undefined> {
+    return attempt(() => {
+      const path = `/schedules/${znodeNameOf(name)}`
+      return this.#service.callWithSignal(path, options, (signal) => {
+        const reading = this.zk.patient.sync('/').then(() => fetchScheduleState(this.zk, path))
+        return abortable(reading, signal)
+      })
+    })
   }
 
   /**

@@ -23,7 +23,11 @@ export type {
   ObserveOptions,
 } from './locks/leader-election.js'
 export { schedule } from './jobs/schedule.js'
-export type { MissedRuns, ScheduledJob, ScheduledRun, ScheduleOptions } from './jobs/schedule.js'
+export type { MissedRuns, ScheduleOptions } from './jobs/schedule.js'
+export type { EndedRun, StartedRun } from './jobs/schedule-record.js'
+export { fetchScheduleState, requestRun } from './jobs/schedule-state.js'
+export type { RunAnswer, ScheduleState } from './jobs/schedule-state.js'
+export type { ScheduledJob, ScheduledRun } from './jobs/scheduled-run.js'
 export { shards } from './jobs/shards.js'
 export type { ShardJob, ShardRun, ShardsOptions } from './jobs/shards.js'
 export { singleton } from './jobs/singleton.js'

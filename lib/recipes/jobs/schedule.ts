@@ -4,27 +4,29 @@
  * The znode `/schedules/<name>` stores the expression and the "settled" times: the scheduled times whose run has been
  * started or skipped. One process is elected to run the job; it "has the turn". That process records a time as settled
  * before it starts the job. The write succeeds only if the znode is still as it was read, so no time is
- * settled twice.
+ * settled twice. A request for a run by hand is a mark in the same znode (schedule-state.ts).
  */
 import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
-import { onAbort } from '../../app/api/abort.js'
 import { badArguments, checkFunction, checkOptions, describe } from '../../app/api/arguments.js'
 import { warn } from '../../app/api/warning.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { fetchTexts } from '../common/reads.js'
-import { replaceData } from '../common/requests.js'
+import { fetchTexts, mirrored, peekStat } from '../common/reads.js'
+import { abortable } from '../common/requests.js'
 import { Cron } from './cron.js'
-import { stepOf, SettledTimes } from './settled-times.js'
+import { stepOf } from './settled-times.js'
 import { endless } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 import { checkJob, runInTurn } from './singleton.js'
-import type { SingletonRun, Turn } from './singleton.js'
+import type { Turn } from './singleton.js'
 import { usingName } from './twins.js'
-import { dateOf } from '../common/date.js'
-import { sleep } from '../common/wait-for.js'
-import { withReserve } from '../common/reserve.js'
+import { onChange, sleep, waitFor } from '../common/wait-for.js'
+import { checkTimeout } from '../common/timeouts.js'
+import { TAKES_REQUESTS, cronOf, recordIn, withEnd, writeRecord } from './schedule-record.js'
+import type { EndedRun } from './schedule-record.js'
+import { runJob } from './scheduled-run.js'
+import type { JobPlan, ScheduledJob, ScheduledRun } from './scheduled-run.js'
 
 /**
  * With the option `missed: 'skip'`, a run may begin this long after its scheduled time. If the process that runs the
@@ -55,20 +57,14 @@ export interface ScheduleOptions<S extends Coordinator = DefaultSession> {
    * - `skip`: they get no run. A run begins at most a minute late, for example after the death of a process.
    */
   readonly missed?: MissedRuns | undefined
+  /**
+   * The ms after which a run fails with a `TimeoutError`, and its signal is aborted. If the job has not ended after the
+   * same time again, or after 5 s, the schedule goes on without it. Default: no limit.
+   */
+  readonly timeout?: number | undefined
   /** Called with the error if a run throws. The schedule continues. Default: `process.emitWarning`. */
   readonly onError?: ((error: unknown, run: ScheduledRun<S>) => void) | undefined
 }
-
-export interface ScheduledRun<S extends Coordinator = DefaultSession> extends SingletonRun<S> {
-  /** The time for which this run was scheduled. No two runs have the same `time`. */
-  readonly time: Date
-}
-
-/** @param signal Aborted when this process loses the right to run the job, before another process can start a run. */
-export type ScheduledJob<S extends Coordinator = DefaultSession> = (
-  signal: AbortSignal,
-  run: ScheduledRun<S>,
-) => unknown
 
 /**
  * Runs `job` at each time of the cron expression, in exactly one of the processes that call this with the same name. If
@@ -113,9 +109,12 @@ export function schedule<S extends Coordinator = DefaultSession>(
     const times = `${cron.expression} ${cron.timeZone}`
     return usingName({ session, path, stop, times }, async () => {
       if (!session.hasWholeTree) await createState(session, path, stop)
-      return runInTurn(session, `${path}/turns`, (ending, turn) => follow(plan, ending, turn), {
+      const lead = (ending: AbortSignal, turn: Turn): Promise<never> =>
+        mirrored(turn.session, path, 'znode', () => follow(plan, ending, turn))
+      return runInTurn(session, `${path}/turns`, lead, {
         stop,
         resume: true,
+        data: TAKES_REQUESTS,
       })
     })
   })
@@ -129,15 +128,17 @@ export function checkSchedule<S extends Coordinator>(
   job: ScheduledJob<S>,
   options: ScheduleOptions<S> | undefined,
 ): Omit<Plan, 'path'> {
-  checkOptions(options, ['signal', 'timeZone', 'missed', 'onError'])
+  checkOptions(options, ['signal', 'timeZone', 'missed', 'timeout', 'onError'])
   const { signal, timeZone = 'UTC', missed = 'once', onError = warnOfFailure } = options ?? {}
   checkJob("a schedule's name", name, job)
   if (missed !== 'once' && missed !== 'skip') {
     throw badArguments(`option 'missed' must be 'once' or 'skip', not ${describe(missed)}`)
   }
   checkFunction("option 'onError'", onError)
+  checkTimeout(options?.timeout)
+  const timeoutMs = options?.timeout ?? Infinity
   const cron = new Cron(expression, timeZone, session.clock.wall())
-  return { cron, job, missed, onError, signal } as Omit<Plan, 'path'>
+  return { cron, job, missed, timeoutMs, onError, signal } as Omit<Plan, 'path'>
 }
 
 /** The election would create the znode as a container. Apache ZooKeeper deletes an empty one, although it has data. */
@@ -152,14 +153,8 @@ async function createState(given: Coordinator, path: string, signal: AbortSignal
   })
 }
 
-interface Plan {
-  readonly path: string
-  readonly cron: Cron
-  readonly job: ScheduledJob<Coordinator>
+interface Plan extends JobPlan {
   readonly missed: MissedRuns
-  readonly onError: (error: unknown, run: ScheduledRun<Coordinator>) => void
-  /** The caller's signal. */
-  readonly signal: AbortSignal | undefined
 }
 
 /**
@@ -168,9 +163,11 @@ interface Plan {
  */
 async function follow(plan: Plan, signal: AbortSignal, turn: Turn): Promise<never> {
   const { path, cron, missed } = plan
+  const { expression, timeZone } = cron
   const { session } = turn
   /** The wall-clock time at which the latest run of this process ended. */
   let busyUntil = -Infinity
+  let ended: EndedRun | undefined
   for (;;) {
     signal.throwIfAborted()
     const [found] = await fetchTexts(session, [path], signal).catch(unlessRepairing)
@@ -178,98 +175,64 @@ async function follow(plan: Plan, signal: AbortSignal, turn: Turn): Promise<neve
       await sleep(session, REPAIR_MS, signal)
       continue
     }
-    const now = session.clock.wall()
-    const { settled, former } = stateIn(found.data, cron)
-    const step = stepOf(cron, former, settled, now)
-    if ('wakeAt' in step) {
-      await sleep(session, Math.min(step.wakeAt - now, SLEEP_MS_MAX), signal)
+    // If the znode was read from a stale tree, the next write fails with `BAD_VERSION`. By then that tree has caught up.
+    const record = recordIn(found.data, turn.token)
+    if (record.running !== undefined && ended !== undefined) {
+      // The first write of that end has failed.
+      await abortable(writeRecord(session, path, withEnd(record, ended), found.stat), signal)
       continue
     }
-    const { time, settledUntil } = step
-    const next = settled.with(settledUntil, (ms) => cron.after(ms))
-    const written = await withReserve(path, (reserving) =>
-      replaceData(session, path, stateOf(cron, next), found.stat, undefined, reserving),
-    )
-    const token = written?.mzxid
-    if (token === undefined || time === undefined) continue
-    // True if the previous run was still in progress at `time`. A `busyUntil` later than `now` is ignored, because it
-    // means that the clock was set back.
-    const wasBusy = time <= busyUntil && busyUntil <= now
-    if (missed === 'skip' && (wasBusy || now - time > LATE_MS_MAX)) continue
-    await run(plan, turn, { time, token })
+    const now = session.clock.wall()
+    const isSame = record.expression === expression && record.timeZone === timeZone
+    const step = stepOf(cron, isSame ? cron : cronOf(record), record.settled, now)
+    let { settled } = record
+    let time: number | undefined
+    if ('settledUntil' in step) {
+      settled = settled.with(step.settledUntil, (ms) => cron.after(ms))
+      time = step.time
+      if (missed === 'skip' && time !== undefined && isMissed(time, busyUntil, now)) time = undefined
+    } else if (record.isRequested === undefined) {
+      const isChanged = (): true | undefined =>
+        (peekStat(session, path)?.mzxid ?? 0) > found.stat.mzxid || undefined
+      const timeoutMs = Math.min(step.wakeAt - now, SLEEP_MS_MAX)
+      await waitFor(session, isChanged, { wakers: [onChange(session, path)], timeoutMs, signal })
+      continue
+    }
+    // A scheduled run also answers a request.
+    const byHand = time === undefined && record.isRequested === true
+    if (byHand) time = timeByHand(now, record.lastRun?.time)
+    const running = time === undefined ? undefined : { time, startedAt: now, byHand }
+    const next = { ...record, expression, timeZone, settled, running, isRequested: undefined }
+    const written = await writeRecord(session, path, next, found.stat)
+    if (written === undefined || running === undefined) continue
+    plan.signal?.throwIfAborted()
+    if (!turn.held) continue
+    // The job also runs during a drain, because no other process would make up for a settled time.
+    const { run, report } = await runJob(plan, turn, running, written.mzxid)
+    ended = run
     busyUntil = session.clock.wall()
+    const recording = writeRecord(session, path, withEnd(next, run), written).catch(() => undefined)
+    report?.()
+    await abortable(recording, signal)
   }
 }
 
-/**
- * Runs the job for a time that is settled. So it also runs during a drain: no other process would make up for it. A
- * drain lets the job finish, and does not abort its signal.
- */
-async function run(
-  { job, onError, signal: given }: Plan,
-  turn: Turn,
-  { time, token }: { readonly time: number; readonly token: number },
-): Promise<void> {
-  given?.throwIfAborted()
-  if (!turn.held) return
-  const ending = new AbortController()
-  const { signal } = ending
-  const stops = [turn.lost, given].map((one) => one && onAbort(one, () => ending.abort(one.reason)))
-  const thisRun = {
-    time: dateOf(time),
-    token,
-    session: turn.session,
-    get held() {
-      return turn.held
-    },
-  }
-  try {
-    await job(signal, thisRun)
-  } catch (error) {
-    // Ignore an error after an abort, because throwing is a normal way for an aborted job to stop.
-    if (!signal.aborted) onError(error, thisRun)
-  } finally {
-    for (const stop of stops) stop?.()
-  }
+function isMissed(time: number, busyUntil: number, now: number): boolean {
+  // True if the previous run was still in progress at `time`. A `busyUntil` later than `now` is ignored, because it
+  // means that the clock was set back.
+  const wasBusy = time <= busyUntil && busyUntil <= now
+  return wasBusy || now - time > LATE_MS_MAX
+}
+
+/** Returns about `now`, but neither the time of the run before, nor a whole second like the scheduled times. */
+function timeByHand(now: number, before: number | undefined): number {
+  let time = Math.floor(now)
+  while (time === before || time % 1000 === 0) time += 1
+  return time
 }
 
 function warnOfFailure(error: unknown, { time }: ScheduledRun<Coordinator>): void {
   warn(`the scheduled run of ${time.toISOString()} has failed: ${explain(error)}`)
-}
-
-interface State {
-  readonly settled: SettledTimes
-  /** The expression with which the state was written. It is the plan's own object if nothing has changed. */
-  readonly former: Cron | undefined
-}
-
-function stateOf({ expression, timeZone }: Cron, settled: SettledTimes): string {
-  return JSON.stringify({ expression, timeZone, settled })
-}
-
-/** If the znode was read from a stale tree, the next write fails with `BAD_VERSION`. By then that tree has caught up. */
-function stateIn(data: string, cron: Cron): State {
-  const fields = fieldsIn(data)
-  const settled = SettledTimes.from(fields['settled'])
-  const former = data === stateOf(cron, settled) ? cron : cronIn(fields)
-  return { settled, former }
-}
-
-/** Returns `undefined` if the state has no valid expression. */
-function cronIn({ expression, timeZone }: Partial<Record<string, unknown>>): Cron | undefined {
-  try {
-    return new Cron(expression, timeZone)
-  } catch {
-    return undefined
-  }
-}
-
-function fieldsIn(data: string): Partial<Record<string, unknown>> {
-  try {
-    return { ...(JSON.parse(data) as object | null) }
-  } catch {
-    return {}
-  }
 }
 
 function unlessRepairing(error: unknown): [] {

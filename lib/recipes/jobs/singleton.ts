@@ -115,6 +115,8 @@ interface TurnOptions {
   /** Aborts the job's signal, and ends the waiting for a turn. */
   readonly stop: AbortSignal
   readonly resume: boolean | undefined
+  /** The data of this process's znode in the queue. */
+  readonly data?: string
 }
 
 /** @param path The path of the queue in which the processes wait for their turn. */
@@ -122,11 +124,11 @@ export async function runInTurn<T>(
   session: Coordinator,
   path: string,
   job: TurnJob<T>,
-  { stop, resume }: TurnOptions,
+  { stop, resume, data }: TurnOptions,
 ): Promise<T> {
   const election = new LeaderElection(session, path)
   for (;;) {
-    const leadership = await election.campaign({ signal: stop, resume }).catch((error: unknown) => {
+    const leadership = await election.campaign({ signal: stop, resume, data }).catch((error: unknown) => {
       throw stop.aborted ? stop.reason : error
     })
     const outcome = stop.aborted ? undefined : await run(leadership, job, stop)

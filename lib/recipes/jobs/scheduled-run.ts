@@ -1,0 +1,117 @@
+/** One run of a schedule's job, with its signal, its timeout, and the warning if it holds up later runs. */
+import { explain } from '../../core/base/explanation.js'
+import { isError } from '../../core/base/kind.js'
+import { onAbort } from '../../app/api/abort.js'
+import { warn } from '../../app/api/warning.js'
+import type { DefaultSession } from '../../app/session/any-session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { dateOf } from '../common/date.js'
+import { inSessions } from '../common/session-life.js'
+import { sleep } from '../common/wait-for.js'
+import type { Cron } from './cron.js'
+import type { EndedRun, StartedRun } from './schedule-record.js'
+import type { SingletonRun, Turn } from './singleton.js'
+
+/** After its timeout, a job gets at most this time to end. So its cleanup does not overlap with the next run. */
+const GRACE_MS_MAX = 5000
+/** A run gets a warning when the next one has been due for this time. */
+const OVERDUE_MS = 30_000
+
+export interface ScheduledRun<S extends Coordinator = DefaultSession> extends SingletonRun<S> {
+  /** The time for which this run was scheduled, or the start of a run by hand. No two runs have the same `time`. */
+  readonly time: Date
+}
+
+/** @param signal Aborted at the timeout, and when this process loses the right to run the job, before another process can start a run. */
+export type ScheduledJob<S extends Coordinator = DefaultSession> = (
+  signal: AbortSignal,
+  run: ScheduledRun<S>,
+) => unknown
+
+export interface JobPlan {
+  readonly path: string
+  readonly cron: Cron
+  readonly job: ScheduledJob<Coordinator>
+  readonly timeoutMs: number
+  readonly onError: (error: unknown, run: ScheduledRun<Coordinator>) => void
+  /** The caller's signal. */
+  readonly signal: AbortSignal | undefined
+}
+
+interface Result {
+  readonly run: EndedRun
+  /** Calls `onError`, which may throw. */
+  readonly report?: (() => void) | undefined
+}
+
+/** Never rejects. A drain lets the job finish, and does not abort its signal. */
+export async function runJob(
+  plan: JobPlan,
+  turn: Turn,
+  started: StartedRun,
+  token: number,
+): Promise<Result> {
+  const { job, onError, timeoutMs, signal: given } = plan
+  const { session } = turn
+  const [ending, over] = [new AbortController(), new AbortController()]
+  const stops = [turn.lost, given].map((one) => one && onAbort(one, () => ending.abort(one.reason)))
+  let timeout: Error | undefined
+  const thisRun = {
+    time: dateOf(started.time),
+    token,
+    session,
+    get held() {
+      return timeout === undefined && turn.held
+    },
+  }
+  const begunAt = session.clock.mono()
+  warnIfOverdue(plan, session, started, over.signal).catch(() => undefined)
+  const expire = async (): Promise<void> => {
+    await delay(session, timeoutMs, over.signal)
+    timeout = timeoutError(timeoutMs)
+    ending.abort(timeout)
+    await delay(session, Math.min(timeoutMs, GRACE_MS_MAX), over.signal)
+  }
+  const thrown = await new Promise<{ readonly error: unknown } | void>((resolve) => {
+    if (timeoutMs !== Infinity) expire().then(resolve, () => undefined)
+    const call = async (): Promise<void> => void (await job(ending.signal, thisRun))
+    call().then(resolve, (error: unknown) => resolve({ error }))
+  })
+  over.abort()
+  for (const stop of stops) stop?.()
+  const run = { ...started, duration: Math.round(session.clock.mono() - begunAt) }
+  if (timeout !== undefined)
+    return { run: { ...run, error: timeout.message }, report: () => onError(timeout, thisRun) }
+  if (thrown === undefined) return { run }
+  const { error } = thrown
+  const stack = isError(error) && typeof error.stack === 'string' ? error.stack : undefined
+  // An error after an abort is not reported, because throwing is a normal way for an aborted job to stop.
+  const report = ending.signal.aborted ? undefined : () => onError(error, thisRun)
+  return { run: { ...run, error: explain(error), stack }, report }
+}
+
+/** Like `sleep`, but it goes on in the next session. Otherwise a hanging job would keep its process out of the schedule. */
+function delay(given: Coordinator, ms: number, signal: AbortSignal): Promise<void> {
+  const endAt = given.clock.mono() + ms
+  return inSessions(given, { signal, resume: true }, (session) =>
+    sleep(session, Math.min(ms, Math.max(endAt - session.clock.mono(), 1)), signal),
+  )
+}
+
+async function warnIfOverdue(
+  { path, cron }: JobPlan,
+  session: Coordinator,
+  { time, startedAt }: StartedRun,
+  signal: AbortSignal,
+): Promise<void> {
+  do await sleep(session, OVERDUE_MS / 2, signal)
+  while (session.clock.wall() < cron.after(startedAt) + OVERDUE_MS)
+  warn(
+    `the run of ${path} for ${dateOf(time).toISOString()} has not ended, and holds up later runs. The option 'timeout' limits a run`,
+  )
+}
+
+function timeoutError(timeoutMs: number): Error {
+  const error = new Error(`the run has not finished within its timeout of ${timeoutMs} ms`)
+  return Object.assign(error, { name: 'TimeoutError', code: 'ETIMEDOUT' })
+}
