@@ -7,6 +7,7 @@ import { withTimeout } from '../recipes/common/timeouts.js'
 import { fetchCounts, fetchOldestAgeMs } from '../recipes/queue/queue-survey.js'
 import { JSON_TYPE } from './answer.js'
 import { refusedClient } from './guard.js'
+import { JobMetrics } from './job-metrics.js'
 import { metricsAnswer, metricsLines } from './metrics-text.js'
 import { health } from './pages.js'
 import type { Pages } from './pages.js'
@@ -22,6 +23,7 @@ const AT_ONCE = 8
 const NO_CONSOLE = 'this process is a client, and only a replica has the console\n'
 
 export function clientPages(session: Coordinator, token: string | undefined): Pages {
+  const jobs = new JobMetrics(session.scope.prefix)
   let counting: Promise<QueueSummary | undefined> | undefined
   const queues = (): Promise<QueueSummary | undefined> =>
     (counting ??= summaryOf(session).finally(() => (counting = undefined)))
@@ -38,7 +40,7 @@ export function clientPages(session: Coordinator, token: string | undefined): Pa
         const withPaths = refusedClient(request, token) === undefined
         const metrics = { established: Number(session.state === 'connected') }
         return metricsAnswer([
-          ...metricsLines([{ metrics }]),
+          ...metricsLines([{ metrics, jobs: jobs.figures() }], withPaths),
           ...(summary === undefined ? [] : queueLines(summary, withPaths)),
         ])
       },
@@ -50,7 +52,7 @@ export function clientPages(session: Coordinator, token: string | undefined): Pa
       },
     },
     console: (name) => (name === '/' ? { status: 404, body: NO_CONSOLE } : undefined),
-    close: () => undefined,
+    close: () => jobs.close(),
   }
 }
 

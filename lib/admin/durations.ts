@@ -89,14 +89,20 @@ const BOUNDS = [
 ]
 
 /** A histogram as in Prometheus: for each bucket, it reports the number of durations up to the bucket's bound. */
-class Histogram {
+export class Histogram {
+  readonly #bounds: readonly number[]
   /** The number of durations in each bucket; the last bucket is `+Inf`. `counts` makes them cumulative. */
-  readonly #counts: number[] = Array.from({ length: BOUNDS.length + 1 }, () => 0)
+  readonly #counts: number[]
   #sum = 0
 
+  constructor(bounds: readonly number[] = BOUNDS) {
+    this.#bounds = bounds
+    this.#counts = Array.from({ length: bounds.length + 1 }, () => 0)
+  }
+
   observe(seconds: number): void {
-    const bucket = BOUNDS.findIndex((bound) => seconds <= bound)
-    const index = bucket === -1 ? BOUNDS.length : bucket
+    const bucket = this.#bounds.findIndex((bound) => seconds <= bound)
+    const index = bucket === -1 ? this.#bounds.length : bucket
     this.#counts[index] = (this.#counts[index] ?? 0) + 1
     this.#sum += seconds
   }
@@ -105,7 +111,7 @@ class Histogram {
     let count = 0
     const buckets = this.#counts.map((inBucket, index) => {
       count += inBucket
-      return [String(BOUNDS[index] ?? '+Inf'), count] as const
+      return [String(this.#bounds[index] ?? '+Inf'), count] as const
     })
     return { buckets, sum: this.#sum }
   }

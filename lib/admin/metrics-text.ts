@@ -1,5 +1,6 @@
 /** Formats the figures of members in the text format of Prometheus. */
 import type { HistogramCounts } from './durations.js'
+import type { JobFigures, JobSeries } from './job-metrics.js'
 import type { Answer } from './answer.js'
 
 const PROMETHEUS = 'text/plain; version=0.0.4; charset=utf-8'
@@ -113,6 +114,8 @@ const HISTOGRAMS: Readonly<Record<string, string>> = {
 const REFUSED = 'refused.'
 const REFUSED_NAME = 'vivarium_connections_refused_total'
 const REFUSED_HELP = 'Connections that were refused, or closed because of invalid input.'
+const JOBS_HELP = 'Attempts of queue jobs in this process, by their outcome.'
+const JOB_TIME_HELP = 'Time that one attempt of a queue job took.'
 
 /** The figures of one member. */
 export interface Figures {
@@ -120,14 +123,25 @@ export interface Figures {
   readonly member?: number
   readonly metrics: Readonly<Record<string, number>>
   readonly histograms?: Readonly<Record<string, HistogramCounts>> | undefined
+  readonly jobs?: JobFigures | undefined
 }
 
 export function metricsAnswer(lines: readonly string[]): Answer {
   return { status: 200, type: PROMETHEUS, body: `${lines.join('\n')}\n` }
 }
 
-/** Returns one line for each metric of each member. Help and type come once before the lines of a metric. */
-export function metricsLines(members: readonly Figures[]): string[] {
+/**
+ * Returns one line for each metric of each member. Help and type come once before the lines of a metric.
+ *
+ * @param withPaths If false, no queue has its own series.
+ */
+export function metricsLines(members: readonly Figures[], withPaths: boolean): string[] {
+  const ofJobs =
+    (of: (series: JobSeries) => readonly Sample[]): Samples =>
+    ({ jobs }) => {
+      if (jobs === undefined) return []
+      return (withPaths ? jobs.byQueue : [jobs.all]).flatMap((one) => withQueue(of(one), one.queue))
+    }
   const family = (name: string, kind: string, help: string, of: Samples): string[] => {
     const lines = members.flatMap((figures) => {
       const own = figures.member === undefined ? [] : [`member="${figures.member}"`]
@@ -151,6 +165,13 @@ export function metricsLines(members: readonly Figures[]): string[] {
         return histogramSamples(histograms?.[key])
       }),
     ),
+    ...family('vivarium_jobs_total', 'counter', JOBS_HELP, ofJobs(outcomeSamples)),
+    ...family(
+      'vivarium_job_seconds',
+      'histogram',
+      JOB_TIME_HELP,
+      ofJobs(({ durations }) => histogramSamples(durations)),
+    ),
   ]
 }
 
@@ -161,6 +182,20 @@ function refusalSamples({ metrics }: Figures): readonly Sample[] {
   return Object.entries(metrics)
     .filter(([key]) => key.startsWith(REFUSED))
     .map(([key, value]) => ['', value, `reason="${key.slice(REFUSED.length)}"`])
+}
+
+function outcomeSamples({ finished, failed }: JobSeries): readonly Sample[] {
+  return [
+    ['', finished, 'outcome="finished"'],
+    ['', failed, 'outcome="failed"'],
+  ]
+}
+
+function withQueue(samples: readonly Sample[], queue: string | undefined): readonly Sample[] {
+  if (queue === undefined) return samples
+  // A path has no control character, so JSON escapes it as Prometheus does.
+  const label = `queue=${JSON.stringify(queue)}`
+  return samples.map(([suffix, value, ...labels]) => [suffix, value, label, ...labels])
 }
 
 function histogramSamples(counts: HistogramCounts | undefined): readonly Sample[] {

@@ -14,6 +14,7 @@ import type { Answer } from './answer.js'
 import type { Directory } from './directory.js'
 import { Durations } from './durations.js'
 import { Endpoints } from './endpoints.js'
+import { JobMetrics } from './job-metrics.js'
 import { metricsAnswer, metricsLines } from './metrics-text.js'
 import type { Figures } from './metrics-text.js'
 import { queueLines, summarize } from './queue-metrics.js'
@@ -44,7 +45,7 @@ const OF_LEADERS: ReadonlySet<string> = new Set([
 ])
 
 /** What a process tells the others of its directory. They may run another release, so any field may be missing. */
-interface Note extends Partial<Pick<Figures, 'metrics' | 'histograms'>> {
+interface Note extends Partial<Pick<Figures, 'metrics' | 'histograms' | 'jobs'>> {
   readonly endpoints?: readonly string[]
   /** The number of the worker. A worker and its replacement have the same one. */
   readonly instance?: string | undefined
@@ -54,6 +55,7 @@ export class Metrics {
   readonly #replica: ReplicaHandle
   readonly #directory: Directory
   readonly #durations = new Durations()
+  readonly #jobs = new JobMetrics()
   readonly #endpoints = new Endpoints(() => this.#writeNote())
   readonly #notes: NoteWriter | undefined
   readonly #timer: Timer
@@ -72,6 +74,7 @@ export class Metrics {
   close(): void {
     clearInterval(this.#timer)
     this.#durations.close()
+    this.#jobs.close()
     this.#endpoints.close()
     this.#notes?.close()
   }
@@ -83,7 +86,7 @@ export class Metrics {
       return { status: 400, body: "the parameter 'scope' must be 'directory', or be left out\n" }
     }
     const [figures, queues] = await Promise.all([this.#figures(request, scope), this.#queues()])
-    return metricsAnswer([...metricsLines(figures), ...queueLines(queues, withPaths)])
+    return metricsAnswer([...metricsLines(figures, withPaths), ...queueLines(queues, withPaths)])
   }
 
   /** Scrapes at the same time share one scan. */
@@ -103,7 +106,11 @@ export class Metrics {
   }
 
   #own(): Figures {
-    return { metrics: this.#replica.metrics(), histograms: this.#durations.histograms() }
+    return {
+      metrics: this.#replica.metrics(),
+      histograms: this.#durations.histograms(),
+      jobs: this.#jobs.figures(),
+    }
   }
 
   #all(members: readonly DirectoryMember[]): readonly Figures[] {
@@ -139,6 +146,7 @@ export class Metrics {
       instance: process.env['NODE_APP_INSTANCE'],
       metrics: { sessions, watches, ephemerals, ...Object.fromEntries(archive) },
       histograms: this.#durations.histograms(),
+      jobs: this.#jobs.figures(),
     } satisfies Note)
   }
 }
@@ -149,7 +157,7 @@ function noteOf(status: StatusAnswer | undefined): Note {
 
 function figuresOf({ id: member, status }: DirectoryMember): Figures {
   if (status === undefined) return { member, metrics: { answers: 0 } }
-  const { metrics, histograms } = noteOf(status)
+  const { metrics, histograms, jobs } = noteOf(status)
   const { counters, state } = status
   const tree = state && {
     ensembleSessions: state.sessions,
@@ -157,7 +165,7 @@ function figuresOf({ id: member, status }: DirectoryMember): Figures {
     treeBytes: state.bytes,
   }
   const all = { ...counters, ...tree, ...roleMetricsOf(status), ...metrics, answers: 1 }
-  return { member, metrics: all, histograms }
+  return { member, metrics: all, histograms, jobs }
 }
 
 function leadersFiguresOf(member: DirectoryMember): Figures {

@@ -54,6 +54,7 @@ test('every way to scrape workers counts each member once, also a hosted leader'
   for (const body of [one, other]) {
     t.deepEqual(seriesOf(body, 'leading'), { '{member="2"}': 0, '{member="3"}': 0 })
     t.is(Object.keys(seriesOf(body, 'write_seconds_count')).length, 2)
+    t.is(Object.keys(seriesOf(body, 'job_seconds_count')).length, 2)
   }
 
   await first.close()

@@ -68,11 +68,14 @@ test('every process of a service is replaced under load, and no write fails', as
   t.regex(program.output, /^0 failed writes, longest gap \d+ ms$/m)
 })
 
-test('requests and elections become spans, with the error of those that failed', async (t) => {
+test('requests, elections and jobs become spans, with the error of those that failed', async (t) => {
   const program = new Program(join(built, 'opentelemetry.js'), [], tmpdir())
   t.teardown(() => program.kill('SIGKILL'))
   t.is((await program.ended).code, 0, program.output)
   t.regex(program.output, /^vivarium election \d+ ms .*"vivarium.role":"leading"/m)
   t.regex(program.output, /^vivarium create \d+ ms \{"vivarium.path":"\/greeting"/m)
   t.regex(program.output, /^vivarium create \d+ ms failed: create \/greeting/m)
+  const [, trace] = /^vivarium put .*("trace":"\w+")/m.exec(program.output) ?? []
+  t.regex(program.output, new RegExp(`^vivarium job .* failed: .*attempt":1,${trace}`, 'm'))
+  t.regex(program.output, new RegExp(`^vivarium job \\d+ ms \\{.*attempt":2,${trace}`, 'm'))
 })
