@@ -171,7 +171,7 @@ async function follow(plan: Plan, signal: AbortSignal, turn: Turn): Promise<neve
   for (;;) {
     signal.throwIfAborted()
     const [found] = await fetchTexts(session, [path], signal).catch(unlessRepairing)
-    if (found === undefined) {
+    if (found === undefined || !turn.held) {
       await sleep(session, REPAIR_MS, signal)
       continue
     }
@@ -190,7 +190,8 @@ async function follow(plan: Plan, signal: AbortSignal, turn: Turn): Promise<neve
     if ('settledUntil' in step) {
       settled = settled.with(step.settledUntil, (ms) => cron.after(ms))
       time = step.time
-      if (missed === 'skip' && time !== undefined && isMissed(time, busyUntil, now)) time = undefined
+      if (missed === 'skip' && time !== undefined && isMissed(time, busyUntil, now))
+        time = undefined
     } else if (record.isRequested === undefined) {
       const isChanged = (): true | undefined =>
         (peekStat(session, path)?.mzxid ?? 0) > found.stat.mzxid || undefined

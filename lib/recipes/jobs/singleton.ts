@@ -128,9 +128,11 @@ export async function runInTurn<T>(
 ): Promise<T> {
   const election = new LeaderElection(session, path)
   for (;;) {
-    const leadership = await election.campaign({ signal: stop, resume, data }).catch((error: unknown) => {
-      throw stop.aborted ? stop.reason : error
-    })
+    const leadership = await election
+      .campaign({ signal: stop, resume, data })
+      .catch((error: unknown) => {
+        throw stop.aborted ? stop.reason : error
+      })
     const outcome = stop.aborted ? undefined : await run(leadership, job, stop)
     // `resign` is not awaited, because without a quorum it stays pending. Its delete is still sent before all later
     // requests of the session.

@@ -24,6 +24,11 @@ const USES: Record<string, (shared: Shared) => Promise<unknown>> = {
   singleton: (shared) => runOnce((job) => shared.singleton('a', job)),
   shards: (shared) => runOnce((job) => shared.shards('a', 2, job)),
   schedule: (shared) => runOnce((job) => shared.schedule('a', '* * * * * *', job)),
+  requestRun: async (shared) => {
+    await using _ = shared.schedule('b', '0 0 1 1 *', () => Promise.reject(LONG_ERROR))
+    await eventually('it runs', async () => (await shared.requestRun('b')).outcome === 'started')
+    await eventually('it has failed', async () => (await shared.scheduleState('b'))?.failures === 1)
+  },
   settings: (shared) => shared.settings('a', { initial: 1 }),
   subscribe: (shared) => shared.topic('a').subscribe(nothing).ready(),
   work: (shared) => runOnce((job) => shared.queue('work').work(job)),

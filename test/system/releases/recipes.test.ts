@@ -212,3 +212,25 @@ for (const builds of [
     t.deepEqual(runs.toSorted(), ['dead 1', 'delayed 1', 'failed 2', 'running 1', 'waiting 1'])
   })
 }
+
+test(`a schedule moves to ${LAST.name} and back, and no time has two runs`, async (t) => {
+  const base = temporaryDirectory(t)
+  const old = (await import(`${LAST.library}recipes/index.js`)) as typeof recipes
+  const [oldZk, zk] = [await start(t, LAST, base, 1), await start(t, TODAY, base, 2)]
+  const path = '/schedules/job'
+  const times: number[] = []
+  const job: recipes.ScheduledJob = (_, { time }) => times.push(time.getTime())
+  for (const isOld of [false, true, false]) {
+    const stopping = new AbortController()
+    const { signal } = stopping
+    const { schedule } = isOld ? old : recipes
+    const running = schedule(isOld ? oldZk : zk, 'job', '* * * * * *', job, { signal })
+    const count = times.length + 2
+    await eventually('it runs twice', () => times.length >= count)
+    t.regex((await recipes.requestRun(zk, path)).outcome, isOld ? /unsupported/ : /started|busy/)
+    t.is((await recipes.fetchScheduleState(zk, path))?.lastRun === undefined, isOld)
+    stopping.abort()
+    await running.catch(() => undefined)
+  }
+  t.is(new Set(times).size, times.length)
+})
