@@ -197,7 +197,7 @@ test.serial('the report of a failed job names its item and its attempt', async (
   await world.until(() => contexts.length === 2)
   t.deepEqual(
     contexts,
-    [1, 2].map((attempt) => ({ kind: 'queue', name: 'q', attempt, id })),
+    [1, 2].map((attempt) => ({ kind: 'queue', name: 'q', attempt, id, key })),
   )
   const plain = await open({ session: sessions[1] })
   const timeOut = () => Promise.reject(new DOMException('too late', 'TimeoutError'))
