@@ -37,7 +37,7 @@ const LONG = {
     'keyv limits logout outage socket.io socket-differential socket-releases differential/stores',
   'parts/admin': 'backup browser metrics recipes',
   'parts/cli':
-    'directory directory-writes import inspect lock members moving parsers-fuzz serve serve-plan tls tree-lines waiting',
+    'directory directory-writes import inspect lock members moving operating parsers-fuzz serve serve-plan tls tree-lines waiting',
   'parts/client': 'bursts faulty-servers lost-answers older-state',
   'parts/cluster': 'loading serving start-workers starters',
   'parts/convert': 'apache fuzz',

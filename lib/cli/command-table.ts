@@ -6,6 +6,7 @@ import { JSON_OPTION, SECRET_OPTION } from './command.js'
 import type { Command, OptionTable } from './command.js'
 import { lockCommand } from './lock-usage.js'
 import { movingCommands } from './moving-usage.js'
+import { operatingCommands } from './operating-usage.js'
 
 const CONNECT: OptionTable = {
   connect: {
@@ -210,6 +211,7 @@ are only cut off, there are two ensembles afterwards.`,
       return top(given, output)
     },
   },
+  ...operatingCommands({ ...CLIENT, ...SESSION, ...JSON_OPTION }),
   {
     name: 'ls',
     usage: '[options] [PATH]',

@@ -16,6 +16,7 @@ export const EXIT = {
   /** `lock` cannot start its command. Shells have the same two codes. */
   notExecutable: 126,
   notFound: 127,
+  interrupted: 130,
 } as const
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT]

@@ -7,6 +7,7 @@ import type { Failure } from './failure.js'
 
 /** Control characters except tabs and line breaks, and the characters that reverse the direction of text. */
 const UNSAFE = /[^\P{Cc}\t\n\r]|\r(?!\n)|[\u202a-\u202e\u2066-\u2069]/gu
+const ERASE_LINE = '\r\u001b[K'
 
 /** Escapes unsafe characters as JSON does. So a JSON text keeps its value. */
 function harmless(text: string): string {
@@ -15,6 +16,7 @@ function harmless(text: string): string {
 
 export class Output {
   readonly isJson: boolean
+  #hasProgress = false
 
   constructor(isJson: boolean) {
     this.isJson = isJson
@@ -22,6 +24,7 @@ export class Output {
 
   /** Prints one result. `text` is called only without `--json`. Its result must contain the line breaks. */
   result(value: unknown, text: () => string | Uint8Array): void {
+    this.endProgress()
     const exact = this.isJson ? `${JSON.stringify(value)}\n` : text()
     // Files and pipes get the exact bytes.
     process.stdout.write(process.stdout.isTTY ? harmless(Buffer.from(exact).toString()) : exact)
@@ -31,8 +34,21 @@ export class Output {
     process.stdout.write('\u001b[H\u001b[J')
   }
 
+  /** Shows one line on a terminal. The next output replaces it. */
+  progress(what: string, done: number, total: number): void {
+    if (!process.stderr.isTTY || this.isJson) return
+    this.#hasProgress = true
+    process.stderr.write(`${ERASE_LINE}${what}: ${Math.floor((100 * done) / total)} %`)
+  }
+
+  endProgress(): void {
+    if (this.#hasProgress) process.stderr.write(ERASE_LINE)
+    this.#hasProgress = false
+  }
+
   /** Prints a note for the user. */
   note(text: string): void {
+    this.endProgress()
     process.stderr.write(
       harmless(this.isJson ? `${JSON.stringify({ note: text })}\n` : `vivarium: ${text}\n`),
     )

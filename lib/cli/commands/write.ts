@@ -9,6 +9,7 @@ import type { Given } from '../command.js'
 import { Interruption } from '../interruption.js'
 import { EXIT, failureOf, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
+import { jsonIn } from '../json-values.js'
 import type { Output } from '../output.js'
 import { walk } from './read.js'
 import { openRemote } from '../source/server.js'
@@ -37,6 +38,7 @@ export async function create(
     const made = await sending(remote.client, wish, remote.toServer(path), data)
     const shown = remote.toUser(made.path)
     output.result({ path: shown, stat: statJson(made.stat) }, () => `${shown}\n`)
+    checkSettings([shown, made.path], data, output)
     if (interruption !== undefined) await Promise.race([interruption.asked(), remote.client.keep()])
   } finally {
     interruption?.stop()
@@ -125,7 +127,21 @@ export async function set(
     const { body } = await client.request({ kind: 'setData', path: toServer(path), data, version })
     const value = { path, stat: statJson(body.stat) }
     output.result(value, () => (isSet(given, 'stat') ? statText(body.stat) : ''))
+    checkSettings([path, toServer(path)], data, output)
   })
+}
+
+/** @param paths The znode's path with and without the chroot. */
+function checkSettings(
+  paths: readonly string[],
+  data: Uint8Array | undefined,
+  output: Output,
+): void {
+  const path = paths.find((each) => /^\/settings\/[^/]+$/.test(each))
+  if (path === undefined || !data?.length || jsonIn(data) !== undefined) return
+  output.note(
+    `the data of ${path} is stored, but it is not JSON. A process that loads it as settings will fail at its start. vivarium settings NAME set stores only JSON`,
+  )
 }
 
 export async function rm(

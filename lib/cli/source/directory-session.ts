@@ -2,6 +2,7 @@
 import { CONFIG_PATH, votersIn } from '../../core/protocol/voter-list.js'
 import { joinWith } from '../../app/join/join.js'
 import type { JoinInternals } from '../../app/join/join.js'
+import type { JoinOptions } from '../../app/join/join-options.js'
 import type { Session } from '../../app/session/session.js'
 import { textOf } from '../command.js'
 import type { Given } from '../command.js'
@@ -14,6 +15,8 @@ import { DIRECTORY_MS, NOTE_AFTER_MS, waitOf } from '../wait.js'
 import type { Wait } from '../wait.js'
 
 const CHECK_MS = 100
+
+type SessionOptions = Pick<JoinOptions, 'superDigest' | 'resume'>
 
 /**
  * In a shared directory this process may host votes while it runs. Beside a listed member it never does.
@@ -32,11 +35,16 @@ export async function joinDirectory(dir: string, given: Given): Promise<Session>
  *
  * @throws Failure if no replica runs there, if an option is missing or wrong, or if no leader opens the session in time.
  */
-export function visitDirectory(dir: string, given: Given): Promise<Session> {
-  return joinBeside(dir, given, true)
+export function visitDirectory(dir: string, given: Given, own?: SessionOptions): Promise<Session> {
+  return joinBeside(dir, given, true, own)
 }
 
-async function joinBeside(dir: string, given: Given, neverVotes: boolean): Promise<Session> {
+async function joinBeside(
+  dir: string,
+  given: Given,
+  neverVotes: boolean,
+  own?: SessionOptions,
+): Promise<Session> {
   const wait = waitOf(given, DIRECTORY_MS)
   const live = await openLive(dir, wait)
   const ended = new AbortController()
@@ -56,7 +64,7 @@ async function joinBeside(dir: string, given: Given, neverVotes: boolean): Promi
     actAsServiceUser(dir, live.id)
     timer = setTimeout(() => ended.abort(noLeader(dir, wait)), wait.timeout)
     const internals = { isVisitor, isSecretFromFile: true, onStart }
-    return await joinWith({ dir, ...options, signal: ended.signal }, internals)
+    return await joinWith({ dir, ...options, ...own, signal: ended.signal }, internals)
   } finally {
     clearTimeout(timer)
     ended.abort()

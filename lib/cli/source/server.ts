@@ -14,6 +14,7 @@ import { ServerSession } from './server-session.js'
 import type { Answer, ServerSessionOptions } from './server-session.js'
 import { targetsOf } from './server-socket.js'
 import { ANSWER_MS, NOTE_AFTER_MS, waitOf } from '../wait.js'
+import type { Wait } from '../wait.js'
 import type { ZnodeReader } from './znode-reader.js'
 
 export interface Remote extends ZnodeReader {
@@ -38,8 +39,15 @@ export async function openRemote(
   onEvent?: ServerSessionOptions['onEvent'],
   sessionTimeoutMs?: number,
 ): Promise<Remote> {
-  const { timeout: timeoutMs, onWait } = waitOf(given, ANSWER_MS)
-  const { servers, chroot, leave, ...access } = await routeOf(given)
+  return openRoute(waitOf(given, ANSWER_MS), await routeOf(given), onEvent, sessionTimeoutMs)
+}
+
+export async function openRoute(
+  { timeout: timeoutMs, onWait }: Wait,
+  { servers, chroot, leave, ...access }: Route,
+  onEvent?: ServerSessionOptions['onEvent'],
+  sessionTimeoutMs?: number,
+): Promise<Remote> {
   const names = servers.map(({ name }) => name).join(' or ')
   const timer = setTimeout(() => onWait(`a session at ${names}`), NOTE_AFTER_MS)
   const client = new ServerSession({ servers, ...access, timeoutMs, sessionTimeoutMs, onEvent })
@@ -87,17 +95,23 @@ interface Route extends ConnectString, Pick<ServerSessionOptions, 'network' | 'c
   readonly leave?: () => Promise<void>
 }
 
-async function routeOf(given: Given): Promise<Route> {
+/** @throws Failure (usage) if the options also name a server. */
+export function directoryOf(given: Given): string | undefined {
   const dir = textOf(given, 'dir')
+  if (dir !== undefined && (given['connect'] !== undefined || given['auth'] !== undefined)) {
+    throw usageFailure('--dir excludes --connect and --auth: use either a directory or a server')
+  }
+  return dir
+}
+
+export async function routeOf(given: Given): Promise<Route> {
+  const dir = directoryOf(given)
   if (dir === undefined) {
     for (const name of ['secret-file', 'accept-secret-file'])
       if (given[name] !== undefined) throw usageFailure(`--${name} is for --dir only`)
     const { tls, ...targets } = targetsOf(given)
     const network = tls === undefined ? TCP : secureNetwork({ context: tls })
     return { ...targets, network, credentials: textsOf(given, 'auth').map(credentialOf) }
-  }
-  if (given['connect'] !== undefined || given['auth'] !== undefined) {
-    throw usageFailure('--dir excludes --connect and --auth: use either a directory or a server')
   }
   const { openDirectoryGateway } = await import('./directory-gateway.js')
   const gateway = await openDirectoryGateway(dir, given)

@@ -1,0 +1,24 @@
+/** Asks before an action deletes data. */
+import { createInterface } from 'node:readline'
+import { isSet } from '../command.js'
+import { EXIT, Failure, usageFailure } from '../failure.js'
+import type { Target } from './operate.js'
+
+/** @throws Failure unless the user agrees, or has given `--yes`. */
+export async function confirmDeletion(
+  { given, output, signal }: Target,
+  what: string,
+): Promise<void> {
+  if (isSet(given, 'yes')) return
+  if (!process.stdin.isTTY || !process.stderr.isTTY || output.isJson)
+    throw usageFailure(`this would delete ${what} for good: add --yes if you want that`)
+  output.endProgress()
+  process.stderr.write(`Delete ${what} for good? [y/N] `)
+  const lines = createInterface({ input: process.stdin, signal })
+  const answer = await new Promise<string>((resolve) => {
+    lines.once('line', resolve).once('close', () => resolve(''))
+  })
+  lines.close()
+  if (!/^y(es)?$/i.test(answer.trim()))
+    throw new Failure(EXIT.refused, 'DECLINED', 'nothing was deleted')
+}

@@ -1,0 +1,55 @@
+/** `vivarium limit`. Only the program knows the size of a limit, so the command shows the used points. */
+import { RateLimiter } from '../../recipes/limits/rate-limiter.js'
+import { SharedKeys } from '../../recipes/sharing/shared-keys.js'
+import { notFound } from './operate.js'
+import type { Kind, Target } from './operate.js'
+import { counted, printList, printRecord, quoted } from './records.js'
+
+/** Each stored point has its own end, so `peek` and `reset` work with any rate. */
+const ANY_RATE = { limit: Number.MAX_SAFE_INTEGER, interval: 1 }
+
+type Use = { readonly key: string; readonly used: number; readonly resetAfterMs: number }
+
+export const LIMIT: Kind = {
+  noun: 'limit',
+  folder: '/limits',
+  absence: 'A limit is stored only while a key has used points',
+  summary: async (target) => ({ keys: (await usesOf(target)).length }),
+  actions: {
+    list: {
+      options: ['count'],
+      run: async (target) => printList(target, await usesOf(target), (use) => use),
+    },
+    get: {
+      words: ['KEY'],
+      run: async (target, key) => printRecord(target.output, useOf(await limiterOf(target), key)),
+    },
+    reset: { words: ['KEY'], run: reset },
+  },
+}
+
+function limiterOf({ session, path }: Target): Promise<RateLimiter> {
+  return new RateLimiter(session, path, ANY_RATE).ready()
+}
+
+function useOf(limiter: RateLimiter, key: string): Use {
+  const { remaining, resetAfter } = limiter.peek(key)
+  return { key, used: ANY_RATE.limit - remaining, resetAfterMs: Math.ceil(resetAfter) }
+}
+
+async function usesOf(target: Target): Promise<Use[]> {
+  const limiter = await limiterOf(target)
+  const { rows } = SharedKeys.of(target.session, target.path, 'limits').copy.read()
+  const uses = Array.from(rows.keys(), (key) => useOf(limiter, key))
+  return uses.filter(({ used }) => used > 0).sort((left, right) => right.used - left.used)
+}
+
+async function reset(target: Target, key: string): Promise<void> {
+  const { name, output } = target
+  const limiter = await limiterOf(target)
+  const { used } = useOf(limiter, key)
+  if (used === 0)
+    throw notFound(`the key ${quoted(key)} has used no points of the limit ${quoted(name)}`)
+  await limiter.reset(key)
+  output.result({ name, key, freed: used }, () => `gave back ${counted(used, 'point')}\n`)
+}

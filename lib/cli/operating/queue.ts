@@ -1,0 +1,201 @@
+/** `vivarium queue`. */
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { BulkOptions } from '../../recipes/queue/bulk-changes.js'
+import type { ListedItem } from '../../recipes/queue/item-details.js'
+import type { QueueCounts, QueueState } from '../../recipes/queue/queue-survey.js'
+import { Queue } from '../../recipes/queue/queue.js'
+import { isSet, textsOf } from '../command.js'
+import { usageFailure } from '../failure.js'
+import { jsonIn } from '../json-values.js'
+import { confirmDeletion } from './confirm.js'
+import { ErrorGroups, hasText } from './error-groups.js'
+import { notFound } from './operate.js'
+import type { Kind, Target } from './operate.js'
+import {
+  counted,
+  excerpt,
+  printList,
+  printRecord,
+  quoted,
+  recordText,
+  rowsText,
+} from './records.js'
+import type { Facts } from './records.js'
+
+const GROUPS_MAX = 10
+const CELL_LENGTH = 60
+/** Progress is shown after each such number of items. */
+const PROGRESS_ITEMS = 200
+const FILTERS = ['error', 'id']
+
+export const QUEUE: Kind = {
+  noun: 'queue',
+  folder: '/queues',
+  absence: 'An empty queue stores nothing',
+  summary,
+  show,
+  actions: {
+    list: { words: ['waiting|running|delayed|dead'], options: [...FILTERS, 'count'], run: list },
+    get: { words: ['ID'], run: get },
+    pause: { options: ['create'], run: (target) => setPaused(target, true) },
+    resume: { run: (target) => setPaused(target, false) },
+    retry: { options: FILTERS, run: retry },
+    clear: { words: ['waiting|delayed|dead'], options: FILTERS, run: clear },
+    run: { words: ['ID'], run },
+  },
+}
+
+function queueOf({ session, path }: Target): Queue<Coordinator> {
+  return new Queue(session, path, { temporary: true })
+}
+
+async function summary(target: Target): Promise<QueueCounts & Facts> {
+  const queue = queueOf(target)
+  const [counts, paused] = await Promise.all([queue.counts(), queue.isPaused()])
+  return { ...counts, paused }
+}
+
+async function show(target: Target): Promise<void> {
+  const record = { name: target.name, ...(await summary(target)) }
+  const groups = new ErrorGroups()
+  for await (const { error = '', failedAt } of chosen(target, 'dead')) groups.add(error, failedAt)
+  const errors = groups.largestFirst()
+  target.output.result({ ...record, errors }, () => {
+    const [rows, rest] = [errors.slice(0, GROUPS_MAX), errors.slice(GROUPS_MAX)]
+    const count = rest.reduce((sum, group) => sum + group.count, 0)
+    if (count > 0)
+      rows.push({
+        count,
+        lastAt: undefined,
+        error: `(${counted(rest.length, 'other error')}; --json shows all)`,
+      })
+    return recordText(record) + (rows.length > 0 ? `\n${rowsText(rows)}` : '')
+  })
+}
+
+function list(target: Target, state: QueueState): Promise<void> {
+  return printList(target, chosen(target, state), target.output.isJson ? recordOf : rowOf)
+}
+
+async function get(target: Target, id: string): Promise<void> {
+  const item = await queueOf(target).get(id)
+  if (item === undefined) throw notFound(`${titleOf(target)} has no item with the id ${quoted(id)}`)
+  printRecord(target.output, recordOf(item))
+}
+
+async function setPaused(target: Target, paused: boolean): Promise<void> {
+  await queueOf(target)[paused ? 'pause' : 'resume']()
+  const text = paused ? 'is paused; running jobs finish' : 'is resumed'
+  target.output.result({ name: target.name, paused }, () => `${titleOf(target)} ${text}\n`)
+}
+
+async function run(target: Target, id: string): Promise<void> {
+  if (!(await queueOf(target).runNow(id)))
+    throw notFound(`${titleOf(target)} has no delayed item with the id ${quoted(id)}`)
+  target.output.result({ name: target.name, id }, () => `the item ${quoted(id)} is due\n`)
+  await noteIfPaused(target)
+}
+
+async function retry(target: Target): Promise<void> {
+  const { name, output, signal } = target
+  const paths = isFiltered(target) ? await chosenPaths(target, 'dead') : undefined
+  let all = 0
+  const onProgress = (done: number, total: number): void =>
+    output.progress('retrying', done, (all = total))
+  const retried = await queueOf(target).retryAll({ filter: among(paths), onProgress, signal })
+  const skipped = (paths?.size ?? all) - retried
+  output.result({ name, retried, skipped }, () => `put back ${counted(retried, nounOf('dead'))}\n`)
+  if (skipped > 0)
+    output.note(
+      `skipped ${skipped}, because an item with the same id is in the queue, or another process was faster`,
+    )
+  await noteIfPaused(target)
+}
+
+/** Only the items that the question has counted are deleted. Further ones may arrive before the answer. */
+async function clear(target: Target, state: Exclude<QueueState, 'running'>): Promise<void> {
+  const { name, given, output, signal } = target
+  const paths =
+    isFiltered(target) || !isSet(given, 'yes') ? await chosenPaths(target, state) : undefined
+  if (paths !== undefined && paths.size > 0)
+    await confirmDeletion(target, `${counted(paths.size, nounOf(state))} of ${titleOf(target)}`)
+  const onProgress = (done: number, total: number): void => output.progress('clearing', done, total)
+  const deleted = await queueOf(target).clear(state, { filter: among(paths), onProgress, signal })
+  output.result({ name, deleted }, () => `deleted ${counted(deleted, nounOf(state))}\n`)
+}
+
+/** Yields the items that fit `--error` and `--id`. */
+async function* chosen(target: Target, state: QueueState): AsyncGenerator<ListedItem> {
+  const { given, output, signal } = target
+  const [queue, texts, ids] = [queueOf(target), textsOf(given, 'error'), textsOf(given, 'id')]
+  // An unset variable of a script must not choose all items.
+  if (texts.some((text) => text.trim() === ''))
+    throw usageFailure('--error is empty: expected a part of an error')
+  const total = (await queue.counts())[state]
+  let done = 0
+  for await (const item of queue.list(state, { signal })) {
+    if (done++ % PROGRESS_ITEMS === 0) output.progress('reading', done - 1, Math.max(done, total))
+    const fitsId = ids.length === 0 || ids.some((id) => id === item.id)
+    if (fitsId && (texts.length === 0 || texts.some((text) => hasText(item.error ?? '', text))))
+      yield item
+  }
+}
+
+/** @throws Failure if one `--error` or `--id` fits no item, because it may be mistyped. */
+async function chosenPaths(target: Target, state: QueueState): Promise<Set<string>> {
+  const paths = new Set<string>()
+  let [texts, ids] = [textsOf(target.given, 'error'), textsOf(target.given, 'id')]
+  for await (const { path, id, error = '' } of chosen(target, state)) {
+    paths.add(path)
+    texts = texts.filter((text) => !hasText(error, text))
+    ids = ids.filter((each) => each !== id)
+  }
+  const unused = [
+    ...texts.map((text) => `--error ${quoted(text)}`),
+    ...ids.map((id) => `--id ${quoted(id)}`),
+  ]
+  if (unused.length === 0) return paths
+  throw notFound(
+    `no ${nounOf(state)} of ${titleOf(target)} fits ${unused.join(' ')}, so nothing was changed`,
+  )
+}
+
+function isFiltered({ given }: Target): boolean {
+  return FILTERS.some((option) => option in given)
+}
+
+function among(paths: ReadonlySet<string> | undefined): BulkOptions['filter'] {
+  return paths && (({ path }) => paths.has(path))
+}
+
+async function noteIfPaused(target: Target): Promise<void> {
+  if (await queueOf(target).isPaused())
+    target.output.note(`${titleOf(target)} is paused, so its items wait until you resume it`)
+}
+
+function recordOf({ id, key, value: _value, path: _path, data, ...facts }: ListedItem): Facts {
+  const value = jsonIn(data)
+  return {
+    id,
+    key,
+    value,
+    base64: value === undefined ? data.toString('base64') : undefined,
+    ...facts,
+  }
+}
+
+function rowOf({ id, key, attempts, dueAt, startedAt, failedAt, error, data }: ListedItem): Facts {
+  const texts = {
+    error: error && excerpt(error, CELL_LENGTH),
+    data: excerpt(data.toString('utf8', 0, 4 * CELL_LENGTH), CELL_LENGTH),
+  }
+  return { id, key, attempts, dueAt, startedAt, failedAt, ...texts }
+}
+
+function titleOf({ name }: Target): string {
+  return `the queue ${quoted(name)}`
+}
+
+function nounOf(state: QueueState): string {
+  return state === 'dead' ? 'dead letter' : `${state} item`
+}

@@ -1,0 +1,81 @@
+/** Prints records as JSON, or as text in which no value can forge a line. */
+import { types } from 'node:util'
+import { escaped } from '../../core/base/brief.js'
+import { integerOf, textOf } from '../command.js'
+import type { Given } from '../command.js'
+import type { Output } from '../output.js'
+import { fields, table } from '../table.js'
+import { timeText } from '../times.js'
+
+const TERMINAL_ROWS = 50
+
+/** Text shows the field `value` as JSON, and leaves out fields that are `undefined`. */
+export type Facts = Readonly<Record<string, unknown>>
+
+export function printRecord(output: Output, record: Facts): void {
+  output.result(record, () => recordText(record))
+}
+
+export function recordText(record: Facts): string {
+  const pairs = Object.entries(record).flatMap(([name, value]) => {
+    const lines = name === 'stack' && typeof value === 'string' ? value.split('\n') : [value]
+    return lines.map((line, at) => [at === 0 ? name : '', cellOf(name, line)] as const)
+  })
+  return fields(pairs)
+}
+
+export function printRows(output: Output, rows: readonly Facts[]): void {
+  if (output.isJson) for (const row of rows) printRecord(output, row)
+  else output.result(rows, () => rowsText(rows))
+}
+
+export function rowsText(rows: readonly Facts[]): string {
+  const all = new Set(rows.flatMap((row) => Object.keys(row)))
+  const names = [...all].filter((name) => rows.some((row) => row[name] !== undefined))
+  const titles = names.map((name) => name.replaceAll(/[A-Z]/g, '_$&').toUpperCase())
+  return table(
+    titles,
+    rows.map((row) => names.map((name) => cellOf(name, row[name]) ?? '-')),
+  )
+}
+
+/** Prints as many items as `--count` allows. */
+export async function printList<T>(
+  { given, output }: { readonly given: Given; readonly output: Output },
+  items: AsyncIterable<T> | Iterable<T>,
+  rowOf: (item: T) => Facts,
+): Promise<void> {
+  const text = textOf(given, 'count')
+  const fitting = process.stdout.isTTY && !output.isJson ? TERMINAL_ROWS : Infinity
+  const count = text === undefined ? fitting : integerOf('--count', text)
+  const rows: Facts[] = []
+  let seen = 0
+  for await (const item of items) {
+    if (++seen > count) break
+    if (output.isJson) printRecord(output, rowOf(item))
+    else rows.push(rowOf(item))
+  }
+  printRows(output, rows)
+  if (seen === 0) output.note('there is nothing to list')
+  if (seen > count) output.note(`these are the first ${count}; a greater --count shows more`)
+}
+
+/** Returns the beginning of a text, as one harmless line. */
+export function excerpt(text: string, length: number): string {
+  return escaped(text.length > length ? `${text.slice(0, length).replace(/\p{Cs}$/u, '')}…` : text)
+}
+
+/** Unlike `describe`, it shows the whole text, because a typing error may be at its end. */
+export function quoted(text: string): string {
+  return escaped(JSON.stringify(text))
+}
+
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}
+
+function cellOf(name: string, value: unknown): string | number | undefined {
+  if (value === undefined || typeof value === 'number') return value
+  if (types.isDate(value)) return timeText(value.getTime())
+  return escaped(typeof value === 'string' && name !== 'value' ? value : JSON.stringify(value))
+}

@@ -1,0 +1,55 @@
+/** `vivarium schedule`. */
+import { fetchScheduleState, requestRun } from '../../recipes/jobs/schedule-state.js'
+import type { ScheduleState } from '../../recipes/jobs/schedule-state.js'
+import { EXIT, Failure } from '../failure.js'
+import { timeText } from '../times.js'
+import { ANSWER_MS, DIRECTORY_MS, waitOf } from '../wait.js'
+import type { Kind, Target } from './operate.js'
+import { printRecord, quoted } from './records.js'
+import type { Facts } from './records.js'
+
+export const SCHEDULE: Kind = {
+  noun: 'schedule',
+  folder: '/schedules',
+  absence: 'A schedule appears when a process starts it',
+  summary: async ({ session, path }) => factsOf(await fetchScheduleState(session, path)),
+  show,
+  actions: { run: { run } },
+}
+
+function factsOf(state: ScheduleState | undefined): Facts {
+  if (state === undefined) return {}
+  const { expression, timeZone, processes, nextTime, running, failures } = state
+  const times = { nextAt: dateOf(nextTime), runningSince: dateOf(running?.startedAt) }
+  return { expression, timeZone, processes, ...times, failures }
+}
+
+async function show({ name, session, path, output }: Target): Promise<void> {
+  const state = await fetchScheduleState(session, path)
+  const { startedAt = state?.lastTime, duration, byHand, error, stack } = { ...state?.lastRun }
+  const outcome = state?.lastRun && (error === undefined ? 'succeeded' : 'failed')
+  const lastRun = { outcome, durationMs: duration, byHand, error, stack }
+  printRecord(output, { name, ...factsOf(state), lastAt: dateOf(startedAt), ...lastRun })
+}
+
+async function run({ name, session, path, signal, given, output }: Target): Promise<void> {
+  const { timeout } = waitOf(given, 'dir' in given ? DIRECTORY_MS : ANSWER_MS)
+  const answer = await requestRun(session, path, { signal, timeout })
+  const title = `the schedule ${quoted(name)}`
+  const refusal = (code: string, reason: string): Failure =>
+    new Failure(EXIT.refused, code, `${title} ${reason}, so no run was started`)
+  switch (answer.outcome) {
+    case 'started':
+      return output.result({ name, time: dateOf(answer.time) }, () => `${title} has begun a run\n`)
+    case 'busy':
+      throw refusal('BUSY', `is still in its run of ${timeText(answer.time)}`)
+    case 'noProcess':
+      throw refusal('NO_PROCESS', 'has no process')
+    case 'unsupported':
+      throw refusal('UNIMPLEMENTED', 'runs in a process of 0.3.0 or older')
+  }
+}
+
+function dateOf(ms: number | undefined): Date | undefined {
+  return ms === undefined ? undefined : new Date(ms)
+}

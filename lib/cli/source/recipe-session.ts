@@ -1,0 +1,91 @@
+/** A session on which a command calls recipes. It is that of a visiting replica (`--dir`) or of a client (`--connect`). */
+import { randomBytes } from 'node:crypto'
+import { digestIdentity } from '../../app/api/auth.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { LINK_CLOCK } from '../../client/link/network.js'
+import { openClient, sessionTimeoutMs } from '../../client/session/client.js'
+import { Random } from '../../core/base/random.js'
+import { abortable } from '../../recipes/common/requests.js'
+import type { Given } from '../command.js'
+import { EXIT, Failure } from '../failure.js'
+import { Interruption } from '../interruption.js'
+import { ANSWER_MS, DIRECTORY_MS, waitOf } from '../wait.js'
+import type { Wait } from '../wait.js'
+import { directoryOf, openRoute, routeOf } from './server.js'
+
+const UNFINISHED = 'An action that had begun may be done in part'
+
+/**
+ * Runs `work`, and closes the session. `--timeout` bounds an outage and not the work, because a long queue takes long.
+ *
+ * @param work Its signal is aborted by such an outage, by SIGINT and by SIGTERM.
+ */
+export async function withSession(
+  given: Given,
+  work: (session: Coordinator, signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const dir = directoryOf(given)
+  const wait = waitOf(given, dir === undefined ? ANSWER_MS : DIRECTORY_MS)
+  const session = await (dir === undefined ? connect(given, wait) : visit(dir, given))
+  const [ended, interruption] = [new AbortController(), new Interruption()]
+  void interruption.asked().then(() => {
+    ended.abort(
+      new Failure(EXIT.interrupted, 'INTERRUPTED', `a signal has ended the command. ${UNFINISHED}`),
+    )
+  })
+  let timer: NodeJS.Timeout | undefined
+  session.on('state', (state) => {
+    if (state === 'connected') {
+      clearTimeout(timer)
+      timer = undefined
+    }
+    if (state !== 'suspended' && state !== 'expired') return
+    const message = `the ensemble has not answered for ${wait.timeout} ms (--timeout). ${UNFINISHED}`
+    timer ??= setTimeout(
+      () => ended.abort(new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)),
+      wait.timeout,
+    )
+  })
+  try {
+    await abortable(work(session, ended.signal), ended.signal)
+  } finally {
+    interruption.stop()
+    await session.close({ timeout: session.state === 'connected' ? wait.timeout : 0 })
+    clearTimeout(timer)
+  }
+}
+
+/** The session is the superuser's, because access to the directory gives access to all data. */
+async function visit(dir: string, given: Given): Promise<Coordinator> {
+  const { visitDirectory } = await import('./directory-session.js')
+  const password = randomBytes(16).toString('hex')
+  const superDigest = digestIdentity('super', password).id
+  const session = await visitDirectory(dir, given, { superDigest, resume: true })
+  await session.addAuth('digest', `super:${password}`)
+  return session
+}
+
+async function connect(given: Given, wait: Wait): Promise<Coordinator> {
+  const route = await routeOf(given)
+  // A client would try for ever. This session fails at once for a wrong address, credential or chroot.
+  const probe = await openRoute(wait, route)
+  try {
+    if (route.chroot !== '') await probe.stat('/')
+  } finally {
+    await probe.close()
+  }
+  const settings = {
+    ...route,
+    credentials: route.credentials ?? [],
+    clock: LINK_CLOCK,
+    random: new Random(process.pid),
+    sessionTimeoutMs: sessionTimeoutMs('sessionTimeout', undefined),
+  }
+  const signal = AbortSignal.timeout(wait.timeout)
+  return openClient(settings, { prefix: route.chroot, resumes: true, signal }).catch(
+    (error: unknown) => {
+      const message = `no server has opened a session within ${wait.timeout} ms, so nothing was changed`
+      throw signal.aborted ? new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message) : error
+    },
+  )
+}
