@@ -1,5 +1,5 @@
 /**
- * What all processes of beside-redis.ts have in common: a replica, and the answers to orders. Arguments: checkout, directory,
+ * What all processes of beside-redis.ts have in common: the options of a replica, and the answers to orders. Arguments: checkout, directory,
  * the socket of Redis, and the id of a listed member or 0.
  */
 import { join } from 'node:path'
@@ -14,6 +14,8 @@ export interface Order<Work = string> {
   /** 0 if this process only reports. */
   readonly callers: number
   readonly durationMs: number
+  /** This process's share, in a row that does a number of jobs. */
+  readonly jobs: number
 }
 
 export interface Report {
@@ -44,11 +46,8 @@ function placeOf(id: number): Library.JoinOptions {
   return { dir: join(dir, member), id, listen: addressOf(id), peers }
 }
 
-const library = await load<typeof Library>('index.js')
-export const zk: Library.Session = await library.join({
-  ...placeOf(Number(member)),
-  sessionTimeout: 60_000,
-})
+export const library: typeof Library = await load('index.js')
+export const joinOptions: Omit<Library.JoinOptions, 'resume'> = { ...placeOf(Number(member)), sessionTimeout: 60_000 }
 
 /** Each caller waits for its call to end before it makes the next one. */
 export async function countCalls(
@@ -64,7 +63,7 @@ export async function countCalls(
   return { calls, tookMs: performance.now() - startMs }
 }
 
-export function takeOrders<Work>(count: (order: Order<Work>) => Promise<Count>): void {
+export function takeOrders<Work>(zk: Library.Session, count: (order: Order<Work>) => Promise<Count>): void {
   const reportOf = async (order: Order<Work>): Promise<Report> => {
     const counted = await count(order)
     const { user, system } = process.cpuUsage()

@@ -2,7 +2,7 @@
  * Compares calls of three processes with the same calls to Redis. The contenders take turns, so a change in the machine's
  * load affects all. Reads these arguments:
  *
- *   [--checkout <a built checkout>] [--warm-up 8] [--seconds 1] [--rounds 3] [beginnings of rows]
+ *   [--checkout <a built checkout>] [--warm-up 8] [--seconds 1] [--jobs 20000] [--rounds 3] [beginnings of rows]
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -15,7 +15,7 @@ import { parseArgs } from 'node:util'
 import '../test/guard.js'
 import type { Contender, Order, Report } from './beside-redis-process.js'
 import { answerOf, killAll, redisVersion, startRedis } from './redis-server.js'
-import { machineLine, median, printRow, printTable } from './report.js'
+import { machineLine, median, printRow, printTable, spread } from './report.js'
 
 export interface Row<Work extends string = string> {
   readonly title: string
@@ -27,7 +27,19 @@ export interface Row<Work extends string = string> {
   readonly wanted?: number
   /** The ensemble still works for a run during this time after it. A run lasts that much longer too. */
   readonly cleaningMs?: number
+  /** For a row that does a number of jobs instead of calling for a time. Only `measured` counts. */
+  readonly steps?: {
+    readonly before?: Step<Work>
+    readonly measured: Step<Work>
+    readonly after?: Step<Work>
+  }
 }
+
+/** @param askAll Gives all processes an order, each with its share of the jobs. */
+export type Step<Work> = (
+  askAll: (work: Work, callers: number) => Promise<Report[]>,
+  jobs: number,
+) => Promise<Report[]>
 
 /** One table. */
 export interface Comparison {
@@ -60,9 +72,14 @@ const { values, positionals } = parseArgs({
     // Six threads compile their code on the same cores. On two cores the rates rise for about this many seconds.
     'warm-up': { type: 'string', default: '8' },
     seconds: { type: 'string', default: '1' },
+    jobs: { type: 'string', default: '20000' },
     rounds: { type: 'string', default: '3' },
   },
 })
+const warmUpMs = numberOf('warm-up', 0) * 1000
+const runMs = numberOf('seconds', 0.01) * 1000
+const jobs = Math.floor(numberOf('jobs', PROCESSES))
+const rounds = numberOf('rounds', 1)
 const own = fileURLToPath(new URL('../..', import.meta.url))
 const checkouts = values.checkout === undefined ? [own] : [own, resolve(values.checkout)]
 const COLUMNS = [
@@ -75,14 +92,23 @@ const COLUMNS = [
   { title: 'checkout', width: 8 },
   { title: 'ratio', width: 6 },
   { title: 'µs, txns', width: 12 },
+  { title: '× checkout', width: 17 },
 ].slice(0, checkouts.length === 1 ? 6 : undefined)
+
+function numberOf(name: keyof typeof values, least: number): number {
+  const number = Number(values[name])
+  if (Number.isFinite(number) && number >= least) return number
+  console.error(`expected a number of at least ${least} for --${name}, found ${values[name]}`)
+  return process.exit(2)
+}
 
 function ask(
   { contender, processes }: Side,
-  orderOf: (index: number) => Omit<Order, 'contender'>,
+  orderOf: (index: number) => Omit<Order, 'contender' | 'jobs'>,
 ): Promise<Report[]> {
   const answers = processes.map(answerOf<Report>)
-  for (const [index, child] of processes.entries()) child.send({ contender, ...orderOf(index) })
+  for (const [index, child] of processes.entries())
+    child.send({ contender, jobs: Math.floor((jobs + index) / PROCESSES), ...orderOf(index) })
   return Promise.all(answers)
 }
 
@@ -90,19 +116,21 @@ function sumOf(reports: readonly Report[], figure: (report: Report) => number): 
   return reports.reduce((sum, report) => sum + figure(report), 0)
 }
 
-async function resultOf(
-  side: Side,
-  { work, callers, isAlone, cleaningMs = 0 }: Row,
-  durationMs: number,
-): Promise<Result> {
-  const look = (): Promise<Report[]> => ask(side, () => ({ work, callers: 0, durationMs: 0 }))
-  const before = await look()
+async function resultOf(side: Side, row: Row): Promise<Result> {
+  const { isAlone, cleaningMs = 0, steps } = row
+  const askAll = (work: string, callers: number): Promise<Report[]> =>
+    ask(side, () => ({ work, callers, durationMs: 0 }))
+  await steps?.before?.(askAll, jobs)
+  const before = await askAll(row.work, 0)
   const follower = before.findIndex(({ isLeader }) => !isLeader)
-  const reports = await ask(side, (index) => {
-    return { work, callers: isAlone === true && index !== follower ? 0 : callers, durationMs }
-  })
+  const reports = await (steps?.measured(askAll, jobs) ??
+    ask(side, (index) => {
+      const callers = isAlone === true && index !== follower ? 0 : row.callers
+      return { work: row.work, callers, durationMs: runMs + cleaningMs }
+    }))
   if (cleaningMs > 0 && side.contender === 'vivarium') await delay(cleaningMs)
-  const after = await look()
+  const after = await askAll(row.work, 0)
+  await steps?.after?.(askAll, jobs)
   const calls = sumOf(reports, (report) => report.calls)
   const growthOf = (name: 'cpuMs' | 'zxid'): number =>
     sumOf(after, (report) => report[name]) - sumOf(before, (report) => report[name])
@@ -113,29 +141,36 @@ async function resultOf(
   }
 }
 
+/** The sides warm up in turns. Otherwise the first one would rest for long before its first round, and the last one not at all. */
+async function warmUp(sides: readonly Side[], row: Row): Promise<void> {
+  const endMs = performance.now() + sides.length * warmUpMs
+  while (performance.now() < endMs) for (const side of sides) await resultOf(side, row)
+}
+
 /** @param sides Redis, and then each checkout. */
 async function cellsOf(sides: readonly Side[], row: Row): Promise<string[]> {
-  const durationMs = Number(values.seconds) * 1000 + (row.cleaningMs ?? 0)
-  const results = new Map<Side, Result[]>(sides.map((side) => [side, []]))
-  for (const side of sides) await resultOf(side, row, Number(values['warm-up']) * 1000)
-  const turns = [...sides]
-  for (let round = 0; round < Number(values.rounds); round += 1) {
-    for (const side of turns.reverse())
-      results.get(side)?.push(await resultOf(side, row, durationMs))
+  await warmUp(sides, row)
+  const [redis, ours, other]: [Result[], Result[], Result[]] = [[], [], []]
+  for (let round = 0; round < rounds; round += 1) {
+    // A run affects the next one. So each checkout always follows Redis.
+    for (const [index, results] of [ours, other].slice(0, checkouts.length).entries()) {
+      redis[round] = await resultOf(sides[0]!, row)
+      results.push(await resultOf(sides[index + 1]!, row))
+    }
   }
-  const [redis = [], ours = [], other] = results.values()
   const middle = (all: Result[], name: keyof Result): number => median(all.map((one) => one[name]))
   const whole = (figure: number): string => Math.round(figure).toLocaleString('en')
   const rate = (all: Result[]): string => whole(middle(all, 'perSecond'))
   const cost = (all: Result[]): string =>
     `${whole(middle(all, 'cpuUs'))}, ${middle(all, 'txns').toFixed(2)}`
-  const ratiosOf = (all: Result[]): number[] =>
-    all.map(({ perSecond }, round) => perSecond / redis[round]!.perSecond)
-  const ratios = ratiosOf(ours)
-  const range = `${Math.min(...ratios).toFixed(2)}–${Math.max(...ratios).toFixed(2)}`
-  const cells = [row.title, rate(ours), rate(redis), `${median(ratios).toFixed(2)} (${range})`]
+  const ratiosOf = (all: Result[], rival: Result[]): number[] =>
+    all.map(({ perSecond }, round) => perSecond / rival[round]!.perSecond)
+  const cells = [row.title, rate(ours), rate(redis), spread(ratiosOf(ours, redis), 2)]
   cells.push(String(row.wanted ?? ''), cost(ours))
-  if (other !== undefined) cells.push(rate(other), median(ratiosOf(other)).toFixed(3), cost(other))
+  if (other.length > 0) {
+    cells.push(rate(other), median(ratiosOf(other, redis)).toFixed(2), cost(other))
+    cells.push(spread(ratiosOf(ours, other), 2))
+  }
   return cells
 }
 
@@ -146,7 +181,8 @@ async function compare({ title, program, rows, isListed }: Comparison): Promise<
     const unixsocket = join(dir, 'redis.sock')
     running.push(await startRedis({ dir, port: 0, unixsocket, appendfsync: 'always' }))
     const sides: Side[] = []
-    for (const [index, checkout] of checkouts.entries()) {
+    // The clients of Redis have their own processes, because their work would slow the replicas of one checkout afterwards.
+    for (const [index, checkout] of [own, ...checkouts].entries()) {
       const home = join(dir, String(index))
       await mkdir(home)
       const processes = Array.from({ length: PROCESSES }, (_, at) => {
@@ -154,8 +190,7 @@ async function compare({ title, program, rows, isListed }: Comparison): Promise<
       })
       running.push(...processes)
       await Promise.all(processes.map(answerOf))
-      if (index === 0) sides.push({ contender: 'redis', processes })
-      sides.push({ contender: 'vivarium', processes })
+      sides.push({ contender: index === 0 ? 'redis' : 'vivarium', processes })
     }
     console.log(`\n${title}\n`)
     printTable(COLUMNS, [])

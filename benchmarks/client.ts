@@ -18,7 +18,8 @@ import type { Figures, Task } from './client-process.js'
 import { machineLine, median, printTable } from './report.js'
 
 const ENTRY = 'dist/module/client.js'
-const TURNS = 5
+/** An even number, so that both checkouts go first equally often. */
+const TURNS = 6
 const TURN_MS = 700
 const STARTS = 9
 const SESSIONS = 5000

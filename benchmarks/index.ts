@@ -16,6 +16,7 @@ const ALL = [
   'recipes',
   'redis',
   'recipes-beside-redis',
+  'queue',
   'web-requests',
   'large-store',
   'names',

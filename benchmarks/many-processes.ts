@@ -165,12 +165,13 @@ try {
       ensembles[index]!.set(processes, ensemble)
     }
   }
-  for (let round = 0; round < Number(values.rounds); round += 1) {
+  // The first ensembles have rested while the later ones warmed up. So round 0 does not count.
+  for (let round = 0; round <= Number(values.rounds); round += 1) {
     for (const [index, each] of ensembles.entries()) {
       const results: Result[] = []
       for (const { processes, watchers } of LINES)
         results.push(await measure(each.get(processes)!, watchers))
-      rounds[index]!.push(results)
+      if (round > 0) rounds[index]!.push(results)
     }
   }
 } finally {

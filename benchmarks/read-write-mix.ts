@@ -21,7 +21,8 @@ import { comparisonMissing, startZooKeepers } from './zookeeper.js'
 const READS_PER_WRITE = [2, 10, 100]
 const OUTSTANDING = 1000
 const SIZE = 3
-const ROUNDS = 5
+/** An even number, so that both checkouts go first equally often. */
+const ROUNDS = 6
 const RUN_MS = 1000
 /** Checkpoints and snapshots follow a run. They must not slow the next contender. */
 const PAUSE_MS = 300
@@ -71,11 +72,15 @@ async function warmJava(ensemble: Ensemble): Promise<void> {
 async function compare(own: Ensemble, rivals: ReadonlyMap<string, Ensemble>): Promise<void> {
   const contenders = [own, ...rivals.values()]
   const rates = READS_PER_WRITE.map(() => contenders.map((): number[] => []))
-  for (let round = 0; round < ROUNDS; round += 1) {
+  const turns = [...contenders.entries()]
+  // The first contenders have rested while the later ones warmed up. So round 0 does not count.
+  for (let round = 0; round <= ROUNDS; round += 1) {
+    if (values.checkout !== undefined) turns.unshift(...turns.splice(1, 1))
     for (const [mix, readsPerWrite] of READS_PER_WRITE.entries()) {
-      for (const [index, ensemble] of contenders.entries()) {
+      for (const [index, ensemble] of turns) {
         await delay(PAUSE_MS)
-        rates[mix]![index]!.push(await rateOf(ensemble, readsPerWrite))
+        const rate = await rateOf(ensemble, readsPerWrite)
+        if (round > 0) rates[mix]![index]!.push(rate)
       }
     }
   }

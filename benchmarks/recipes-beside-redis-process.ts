@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { Queue as BullQueue, Worker } from 'bullmq'
 import { Redis } from 'ioredis'
 import type * as Recipes from 'vivarium/recipes'
-import { countCalls, load, redisSocket, takeOrders, zk } from './beside-redis-process.js'
+import { countCalls, joinOptions, library, load, redisSocket, takeOrders } from './beside-redis-process.js'
 import type { Contender, Count, Order } from './beside-redis-process.js'
 
 export type Work = 'add' | 'newLock' | 'oneLock' | 'queue'
@@ -18,6 +18,7 @@ const LOCK_RETRY_MS = 1
 const UNLOCK = `if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end
 return 0`
 
+const zk = await library.join(joinOptions)
 const { Counter, Lock, Queue } = await load<typeof Recipes>('recipes.js')
 const counter = new Counter(zk, '/count')
 const queue = new Queue(zk, '/jobs')
@@ -86,10 +87,10 @@ async function countItems({ contender, callers, durationMs }: Order): Promise<Co
   return count
 }
 
-for (const calls of Object.values(CALLS))
-  await Promise.all(Array.from({ length: BACKLOG }, calls.queue))
-takeOrders<Work>((order) => {
+let backlog: Promise<unknown> | undefined
+takeOrders<Work>(zk, async (order) => {
   const { contender, work, callers } = order
+  await (backlog ??= Promise.all(Array.from({ length: BACKLOG }, CALLS[contender].queue)))
   if (work === 'queue' && callers > 0) return countItems(order)
   return countCalls(order, CALLS[contender][work])
 })

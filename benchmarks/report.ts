@@ -27,12 +27,14 @@ export function machineLine(): string {
 }
 
 export function median(values: readonly number[]): number {
-  return quantile(values, 0.5)
+  const sorted = Float64Array.from(values).sort()
+  const middle = (sorted.length - 1) / 2
+  return (sorted[Math.floor(middle)]! + sorted[Math.ceil(middle)]!) / 2
 }
 
 /** The median, and the range in brackets. */
-export function spread(values: readonly number[]): string {
-  const range = `${Math.min(...values).toFixed(1)}–${Math.max(...values).toFixed(1)}`
+export function spread(values: readonly number[], digits = 1): string {
+  const range = `${Math.min(...values).toFixed(digits)}–${Math.max(...values).toFixed(digits)}`
   return `${median(values).toFixed(2)} (${range})`
 }
 

@@ -14,7 +14,7 @@ import { RedisStore as RedisHits } from 'rate-limit-redis'
 import { createClient } from 'redis'
 import type * as HitsAdapter from 'vivarium/adapters/express-rate-limit'
 import type * as LoginsAdapter from 'vivarium/adapters/express-session'
-import { countCalls, load, redisSocket, takeOrders, zk } from './beside-redis-process.js'
+import { countCalls, joinOptions, library, load, redisSocket, takeOrders } from './beside-redis-process.js'
 import type { Contender } from './beside-redis-process.js'
 
 export type Work = 'read' | 'save' | 'hit' | 'page' | 'limitedPage'
@@ -79,6 +79,7 @@ async function callsOf(logins: LoginStore, hits: HitStore): Promise<Calls> {
   }
 }
 
+const zk = await library.join(joinOptions)
 const { SessionStore } = await load<typeof LoginsAdapter>('adapters-express-session.js')
 const { RateLimitStore } = await load<typeof HitsAdapter>('adapters-express-rate-limit.js')
 const client = await createClient({ socket: { path: redisSocket, tls: false } }).connect()
@@ -89,4 +90,4 @@ const CALLS: Record<Contender, Calls> = {
     new RedisHits({ sendCommand: (...command: string[]) => client.sendCommand(command) }),
   ),
 }
-takeOrders<Work>((order) => countCalls(order, CALLS[order.contender][order.work]))
+takeOrders<Work>(zk, (order) => countCalls(order, CALLS[order.contender][order.work]))
