@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { freePorts } from '../../support.js'
 
-const JAR = '/usr/share/java/zookeeper.jar'
+export const JAR = '/usr/share/java/zookeeper.jar'
 const CLI = '/usr/share/zookeeper/bin/zkCli.sh'
 const START_TIMEOUT_MS = 30_000
 const STARTS = 3
@@ -171,7 +171,7 @@ export function configurationText(
   return `${lines.join('\n')}\n`
 }
 
-async function untilServing(child: ChildProcess, port: number, log: string): Promise<void> {
+export async function untilServing(child: ChildProcess, port: number, log: string): Promise<void> {
   const end = performance.now() + START_TIMEOUT_MS
   for (;;) {
     if (child.exitCode !== null || child.signalCode !== null || performance.now() > end) {
