@@ -39,6 +39,9 @@ const EVICTED_FULLNESS = 0.99
 const SPARED_BYTES = 256 * 1024
 /** Giving up one set does not free the others. So this share of their size must stay free. */
 const MARGIN_SHARE = 1 / 8
+/** These bytes of long values leave the heap when less than that share of it is free. */
+const MOVED_BYTES = 4 * 1024 * 1024
+const MOVING_SHARE = 1 / 8
 const MAP_ENTRY_BYTES = 28
 const WARNING_FULLNESS = 0.8
 /** Below this fullness, the warnings can come again. */
@@ -59,7 +62,7 @@ interface Growth extends Size {
 }
 
 /** The sets of this thread whose heap has a limit. */
-const thread = { rooms: new Set<KeyRoom>(), decodedBytes: 0 }
+const thread = { rooms: new Set<KeyRoom>(), decodedBytes: 0, usedBytesAtMove: 0 }
 /** The heap of the sets that each session is compacting. */
 const compactingBytes = new Map<KeysPlace['session'], number>()
 
@@ -148,11 +151,31 @@ export class KeyRoom {
     const { heapBytes } = this.#counted
     // Small sets go on, because giving them up would free too little.
     if (heapBytes < SPARED_BYTES) return
+    this.#moveValues()
     const marginBytes = MARGIN_SHARE * (heapBudget.usedBytes - heapBytes)
     if (!heapBudget.isOverflowing(session, moreBytes + marginBytes)) return
     this.hasFilledHeap = 2 * heapBytes > heapBudget.usedBytes
     const message = `the keys of ${path} do not fit into this process's heap, which is full at ${sizeText(heapBytes)} of them: raise --max-old-space-size, or give them up by deleteRecursive`
     throw refusalError({ code: 'QUOTA_EXCEEDED', message })
+  }
+
+  /**
+   * 0.2.0 could fill the heap to its end, and its code took less of it. Today's smaller rows make up for that, unless the
+   * values are long. So some of those leave the heap, once each time that it fills.
+   */
+  #moveValues(): void {
+    const { session } = this.#place
+    if (2 * heapBudget.usedBytes < thread.usedBytesAtMove) thread.usedBytesAtMove = 0
+    if (thread.usedBytesAtMove > 0) return
+    if (!heapBudget.isOverflowing(session, MOVING_SHARE * session.scope.state.heapBytes)) return
+    thread.usedBytesAtMove = heapBudget.usedBytes
+    let bytes = 0
+    for (const room of thread.rooms) {
+      for (const row of room.#table?.rows.values() ?? []) {
+        bytes += row.moveOutOfHeap()
+        if (bytes >= MOVED_BYTES) return
+      }
+    }
   }
 
   close(): void {

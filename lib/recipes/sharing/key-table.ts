@@ -32,6 +32,20 @@ export class Row {
     this.version = version
     this.expiresAt = expiresAt
   }
+
+  /** Keeps a long text outside the heap until it is replaced. Returns about the bytes that this frees. */
+  moveOutOfHeap(): number {
+    if (typeof this.value !== 'string' || this.value.length < MOVED_LENGTH_MIN) return 0
+    const encoding = WIDE.test(this.value) ? 'utf16le' : 'latin1'
+    const bytes = Buffer.from(this.value, encoding)
+    Object.defineProperty(this, 'value', {
+      get: () => bytes.toString(encoding),
+      set: (value: Stored) => {
+        Object.defineProperty(this, 'value', { value, writable: true })
+      },
+    })
+    return bytes.length
+  }
 }
 
 /** The approximate bytes of keys in a checkpoint, and in the heap. */
@@ -70,6 +84,8 @@ const ROW_BYTES = 40
 const ROW_HEAP_BYTES = 112
 const EXPIRY_HEAP_BYTES = 32
 const STRING_HEAP_BYTES = 16
+/** A shorter text frees little more than its `Buffer` and its accessors take. */
+const MOVED_LENGTH_MIN = 2000
 /** The bytes of one further pair among the points of a key. */
 const PAIR_BYTES = 16
 /** V8 stores a string with such a character in two bytes for each unit. */

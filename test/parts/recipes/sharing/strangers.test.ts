@@ -280,6 +280,19 @@ test.serial('keys that do not fit into the heap give an error until they are few
   t.true(await small.set('key', 1))
 })
 
+test.serial('long values that have left a full heap are read and replaced as usual', async (t) => {
+  const { other, client } = await simulated(t)
+  t.teardown(() => client.close())
+  const values = Array.from({ length: 120 }, (_, n) =>
+    `${n}`.padEnd(n % 2 ? 10_000 : 5000, n % 2 ? 'é' : '€'),
+  )
+  for (const [n, value] of values.entries()) await new Store(other, '/pages').set(`${n}`, value)
+  const pages = await new Store(limitHeap(client, MIB), '/pages').ready()
+  t.deepEqual([...pages.values()], values)
+  await pages.set('0', 'short')
+  t.is(pages.get('0'), 'short')
+})
+
 test.serial('reading all values does not keep all of them decoded', async (t) => {
   const { session } = await start(t, 'replica')
   const store = new Store(session, '/store')
