@@ -51,7 +51,10 @@ const RUNS = {
   ],
   survive: ['kills the processes that host voters', 'system/load/survival.js'],
   soak: ['a web service through pauses, kills and deployments', 'system/soak/run.js'],
-  night: ['100,000 jobs fail through a deployment and a kill, and then arrive', 'system/night/run.js'],
+  night: [
+    '100,000 jobs fail through a deployment and a kill, and then arrive',
+    'system/night/run.js',
+  ],
   'filled-stores': [
     'opens the stores that each release has filled',
     'system/releases/filled-stores-run.js',

@@ -47,7 +47,10 @@ function placeOf(id: number): Library.JoinOptions {
 }
 
 export const library: typeof Library = await load('index.js')
-export const joinOptions: Omit<Library.JoinOptions, 'resume'> = { ...placeOf(Number(member)), sessionTimeout: 60_000 }
+export const joinOptions: Omit<Library.JoinOptions, 'resume'> = {
+  ...placeOf(Number(member)),
+  sessionTimeout: 60_000,
+}
 
 /** Each caller waits for its call to end before it makes the next one. */
 export async function countCalls(
@@ -63,7 +66,10 @@ export async function countCalls(
   return { calls, tookMs: performance.now() - startMs }
 }
 
-export function takeOrders<Work>(zk: Library.Session, count: (order: Order<Work>) => Promise<Count>): void {
+export function takeOrders<Work>(
+  zk: Library.Session,
+  count: (order: Order<Work>) => Promise<Count>,
+): void {
   const reportOf = async (order: Order<Work>): Promise<Report> => {
     const counted = await count(order)
     const { user, system } = process.cpuUsage()

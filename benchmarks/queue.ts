@@ -13,7 +13,7 @@ const drain =
   (concurrency: number): Step<Work> =>
   async (askAll, jobs) => {
     await askAll('work', concurrency)
-    for (let done = 0, progressMs = performance.now(); done !== jobs; ) {
+    for (let done = 0, progressMs = performance.now(); done !== jobs;) {
       await delay(POLL_MS)
       const sum = (await askAll('look', 0)).reduce((all, { calls }) => all + calls, 0)
       if (sum > done) [done, progressMs] = [sum, performance.now()]

@@ -4,7 +4,14 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { Queue as BullQueue, Worker } from 'bullmq'
 import { Redis } from 'ioredis'
 import type * as Recipes from 'vivarium/recipes'
-import { countCalls, joinOptions, library, load, redisSocket, takeOrders } from './beside-redis-process.js'
+import {
+  countCalls,
+  joinOptions,
+  library,
+  load,
+  redisSocket,
+  takeOrders,
+} from './beside-redis-process.js'
 import type { Contender, Count, Order } from './beside-redis-process.js'
 
 export type Work = 'add' | 'newLock' | 'oneLock' | 'queue'

@@ -14,7 +14,14 @@ import { RedisStore as RedisHits } from 'rate-limit-redis'
 import { createClient } from 'redis'
 import type * as HitsAdapter from 'vivarium/adapters/express-rate-limit'
 import type * as LoginsAdapter from 'vivarium/adapters/express-session'
-import { countCalls, joinOptions, library, load, redisSocket, takeOrders } from './beside-redis-process.js'
+import {
+  countCalls,
+  joinOptions,
+  library,
+  load,
+  redisSocket,
+  takeOrders,
+} from './beside-redis-process.js'
 import type { Contender } from './beside-redis-process.js'
 
 export type Work = 'read' | 'save' | 'hit' | 'page' | 'limitedPage'

@@ -25,13 +25,20 @@ const PHASE_MS_MAX = 300_000
 const FAULTS_PRINTED = 10
 const CALLS = ['healthy', 'put', 'lock', 'limit', 'counts', 'cancel']
 const FIGURES = ['s', 'failures', 'live', 'heap', 'RSS', 'block', 'no GC', 'on core', ...CALLS]
-const COLUMNS = ['phase     ', ...FIGURES].map((title) => ({ title, width: Math.max(title.length, 5) }))
+const COLUMNS = ['phase     ', ...FIGURES].map((title) => ({
+  title,
+  width: Math.max(title.length, 5),
+}))
 
 const { values } = parseArgs({
-  options: { jobs: { type: 'string', default: '100000' }, zookeeper: { type: 'boolean', default: false } },
+  options: {
+    jobs: { type: 'string', default: '100000' },
+    zookeeper: { type: 'boolean', default: false },
+  },
 })
 const jobs = Number(values.jobs)
-if (!Number.isInteger(jobs) || jobs < 1) throw new Error(`expected a positive integer for --jobs, found ${values.jobs}`)
+if (!Number.isInteger(jobs) || jobs < 1)
+  throw new Error(`expected a positive integer for --jobs, found ${values.jobs}`)
 if (values.zookeeper && zooKeeperMissing() !== undefined) throw new Error(zooKeeperMissing())
 /** Due retries go before newer jobs. So the delay grows with the backlog, and leaves time for healthy jobs. */
 const retryDelayMs = Math.max(2000, Math.round(0.15 * jobs))
@@ -40,7 +47,10 @@ const place = values.zookeeper ? { connect: `127.0.0.1:${port}` } : { dir }
 
 const workers = new Set<ChildProcess>()
 let server: ChildProcess | undefined
-const keys = new Map<string, { put: number; failed: number; arrivals: { step: number; atMs: number }[] }>()
+const keys = new Map<
+  string,
+  { put: number; failed: number; arrivals: { step: number; atMs: number }[] }
+>()
 const totals = { put: 0, failed: 0, arrived: 0 }
 const ids = { healthyPut: new Set<string>(), healthyRun: new Set<string>() }
 const faults = new Set<string>()
@@ -93,13 +103,15 @@ async function ask<T>(worker: ChildProcess, order: Order): Promise<T> {
   return (await once(worker, 'answer'))[0] as T
 }
 
-const inAll = <T>(call: (worker: ChildProcess, index: number) => Promise<T>): Promise<T[]> => Promise.all([...workers].map(call))
+const inAll = <T>(call: (worker: ChildProcess, index: number) => Promise<T>): Promise<T[]> =>
+  Promise.all([...workers].map(call))
 
 async function until(isDone: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await isDone())) await delay(250)
 }
 
-const untilFailed = (times: number): Promise<void> => until(() => [...keys.values()].every(({ failed }) => failed >= times))
+const untilFailed = (times: number): Promise<void> =>
+  until(() => [...keys.values()].every(({ failed }) => failed >= times))
 
 async function measure(worker: ChildProcess): Promise<void> {
   const measured = await ask<typeof figures>(worker, { kind: 'measure' })
@@ -108,7 +120,11 @@ async function measure(worker: ChildProcess): Promise<void> {
 
 async function start(): Promise<void> {
   const execArgv = ['--max-old-space-size=512', '--expose-gc']
-  const worker = fork(new URL('worker.js', import.meta.url), [JSON.stringify([place, retryDelayMs])], { execArgv })
+  const worker = fork(
+    new URL('worker.js', import.meta.url),
+    [JSON.stringify([place, retryDelayMs])],
+    { execArgv },
+  )
   workers.add(worker)
   worker.on('message', (message: Message) => onMessage(worker, message))
   worker.on('exit', (code, signal) => {
@@ -139,7 +155,10 @@ async function startAll(): Promise<void> {
 /** @param calls These must succeed after `act`. */
 async function phase(name: string, act: () => Promise<unknown>, calls = CALLS): Promise<void> {
   const [startMs, failedBefore] = [performance.now(), totals.failed]
-  const timer = setTimeout(() => finish([`the phase '${name}' does not end`, ...awaited].join(', lacks ')), PHASE_MS_MAX)
+  const timer = setTimeout(
+    () => finish([`the phase '${name}' does not end`, ...awaited].join(', lacks ')),
+    PHASE_MS_MAX,
+  )
   await act().catch((error: unknown) => finish(String(error)))
   awaited = new Set(calls)
   await until(() => awaited.size === 0)
@@ -156,10 +175,16 @@ async function backlog(): Promise<number> {
   return Object.values(counts).reduce((sum, count) => sum + count)
 }
 
-console.log(`${machineLine()}\n\nThe most in any process: memory in MiB, then blocks and calls in ms.\n`)
+console.log(
+  `${machineLine()}\n\nThe most in any process: memory in MiB, then blocks and calls in ms.\n`,
+)
 printTable(COLUMNS, [])
 await phase('start', startAll)
-await phase('put', () => inAll((worker, index) => ask(worker, { kind: 'put', jobs: Math.floor((jobs + index) / PROCESSES) })))
+await phase('put', () =>
+  inAll((worker, index) =>
+    ask(worker, { kind: 'put', jobs: Math.floor((jobs + index) / PROCESSES) }),
+  ),
+)
 if (totals.put < (refusal === undefined ? jobs : 1)) fault(`only ${totals.put} jobs were put`)
 await phase('retries', () => untilFailed(2))
 await phase('deployment', async () => {
@@ -178,10 +203,14 @@ await phase('morning', async () => {
   await until(async () => totals.arrived >= totals.put || (await delay(2000).then(backlog)) === 0)
 })
 if (values.zookeeper) await phase('restart', startAll)
-await phase('empty', async () => {
-  await inAll((worker) => ask(worker, { kind: 'rest' }))
-  await until(async () => (await backlog()) === 0)
-}, [])
+await phase(
+  'empty',
+  async () => {
+    await inAll((worker) => ask(worker, { kind: 'rest' }))
+    await until(async () => (await backlog()) === 0)
+  },
+  [],
+)
 
 // No process ends in the morning, so no job may arrive twice.
 for (const [key, { put, arrivals }] of keys) {

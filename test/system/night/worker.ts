@@ -36,12 +36,14 @@ const [place, retryDelay] = JSON.parse(process.argv[2]!) as [OpenOptions, number
 /** All processes share this clock. */
 const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6
 /** Resolves when a kill cannot lose the message any more. */
-const tell = (message: Message): Promise<unknown> => new Promise((resolve) => process.send!(message, resolve))
+const tell = (message: Message): Promise<unknown> =>
+  new Promise((resolve) => process.send!(message, resolve))
 
 function report(name: string, error: unknown): void {
   const { code, message } = error as NodeJS.ErrnoException
   const isRefusal = name === 'put' && typeof code === 'string' && !OUTAGE.test(code)
-  if (error !== DOWN) void tell({ kind: isRefusal ? 'refusal' : 'error', text: `${name}: ${code}: ${message}` })
+  if (error !== DOWN)
+    void tell({ kind: isRefusal ? 'refusal' : 'error', text: `${name}: ${code}: ${message}` })
 }
 
 const shared = await open({ ...place, onError: (error) => report('work', error) })
@@ -86,7 +88,11 @@ async function putHooks(jobs: number): Promise<void> {
   await Promise.all(Array.from({ length: PUTTERS }, putter))
 }
 
-async function repeat(name: string, pauseMs: number, call: (id: string) => Promise<unknown>): Promise<void> {
+async function repeat(
+  name: string,
+  pauseMs: number,
+  call: (id: string) => Promise<unknown>,
+): Promise<void> {
   while (!state.isResting) {
     const startMs = nowMs()
     await call(randomUUID()).then(
@@ -102,8 +108,12 @@ const calling = Promise.all([
     if (await put({ id, putMs: nowMs() }, { id, key: id })) await tell({ kind: 'healthyPut', id })
   }),
   repeat('lock', 100, () => shared.lock('one', () => undefined)),
-  repeat('limit', 100, async (id) => assert((await limit.consume(id)).allowed, 'refused a new key')),
-  repeat('counts', 2000, async () => assert((await queue.counts()).dead === 0, 'found dead letters')),
+  repeat('limit', 100, async (id) =>
+    assert((await limit.consume(id)).allowed, 'refused a new key'),
+  ),
+  repeat('counts', 2000, async () =>
+    assert((await queue.counts()).dead === 0, 'found dead letters'),
+  ),
   repeat('cancel', 2000, async (id) => {
     // A kill can leave this job behind, so it must become due before the run ends.
     if (await put({ id, putMs: nowMs() + CANCEL_MS }, { id, delay: CANCEL_MS }))
@@ -116,11 +126,15 @@ async function obey(order: Order): Promise<unknown> {
   if (order.kind === 'measure') return readGauge()
   if (order.kind === 'counts') return queue.counts()
   if (order.kind === 'morning') return (state.isMorning = true)
-  if (order.kind === 'leads') return place.dir !== undefined && (shared.zk as Session).replica.status().role === 'leading'
+  if (order.kind === 'leads')
+    return place.dir !== undefined && (shared.zk as Session).replica.status().role === 'leading'
   state.isResting = true
   await calling
   return order.kind === 'drain' && shared.drain()
 }
 
-process.on('message', (order: Order) => void obey(order).then((value) => tell({ kind: 'answer', value })))
+process.on(
+  'message',
+  (order: Order) => void obey(order).then((value) => tell({ kind: 'answer', value })),
+)
 await tell({ kind: 'answer' })

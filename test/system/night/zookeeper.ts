@@ -12,7 +12,11 @@ export async function startDefaultZooKeeper(dir: string, port: number): Promise<
   // zkServer.sh gives it this heap.
   const args = ['-Xmx1000m', '-cp', `${JAR}:/usr/share/java/slf4j-simple.jar`]
   const output = openSync(log, 'w')
-  const server = spawn('java', [...args, 'org.apache.zookeeper.server.ZooKeeperServerMain', settings], { stdio: ['ignore', output, output] })
+  const server = spawn(
+    'java',
+    [...args, 'org.apache.zookeeper.server.ZooKeeperServerMain', settings],
+    { stdio: ['ignore', output, output] },
+  )
   await untilServing(server, port, log)
   return server
 }
