@@ -31,7 +31,8 @@ export interface AdminOptions {
    */
   readonly token?: string | undefined
   /**
-   * Allow the console to create, change and delete znodes, with the permissions of the given session. Default: false.
+   * Allow the console to create, change and delete znodes, and to act on queues, schedules and limits. It has the
+   * permissions of the given session. Default: false.
    */
   readonly write?: boolean | undefined
 }

@@ -12,6 +12,7 @@ import {
   parseItemName,
   stateOf,
 } from '../recipes/queue/queue-format.js'
+import type { ItemName, ItemState } from '../recipes/queue/queue-format.js'
 import type { QueueCounts } from '../recipes/queue/queue-survey.js'
 import { joinPath } from '../core/protocol/path.js'
 import { inSlices } from './slices.js'
@@ -22,6 +23,15 @@ export interface QueueFigures {
   /** The time since the oldest item became due. That item waits, runs or awaits a retry. Missing without such an item. */
   readonly oldestAgeMs?: number | undefined
 }
+
+export interface CountedItem {
+  readonly item: ItemName
+  readonly state: ItemState
+  readonly czxid: number
+  readonly dueAt: number
+}
+
+type OnItem = (queue: string, item: CountedItem) => void
 
 interface Tally extends QueueFigures {
   readonly counts: Record<keyof QueueCounts, number>
@@ -43,8 +53,10 @@ export class QueueTally {
   readonly #now: number
   readonly #queues = new Map<string, Tally>()
   readonly #retryTimes = new Map<string, RetryTimes>()
+  readonly #onItem: OnItem | undefined
 
-  constructor(znodes: WholeState['znodes'], now: number) {
+  constructor(znodes: WholeState['znodes'], now: number, onItem?: OnItem) {
+    this.#onItem = onItem
     this.#znodes = znodes
     this.#now = now
   }
@@ -73,7 +85,9 @@ export class QueueTally {
     const tally = this.#tallyOf(queue || '/')
     const lock = this.#znodes.get(`${queue}/${LOCKS}/${item.name}`)
     const ageMs = this.#now - znode.ctime
-    const state = stateOf(lock, this.retryTimesOf(tally.path).dueAtOf(item, znode), this.#now)
+    const dueAt = this.retryTimesOf(tally.path).dueAtOf(item, znode)
+    const state = stateOf(lock, dueAt, this.#now)
+    this.#onItem?.(tally.path, { item, state, czxid: znode.czxid, dueAt: dueAt ?? znode.mtime })
     tally.counts[state] += 1
     if (state === 'delayed' && item.delayMs > 0) return
     tally.oldestAgeMs = Math.max(tally.oldestAgeMs ?? 0, ageMs - item.delayMs)

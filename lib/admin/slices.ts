@@ -7,17 +7,19 @@ const SLICE_MS = 4
  * Visits all items of a long collection in short steps. In between, the application's event loop runs. If the
  * collection is a Map or a Set and items are added meanwhile, they may be visited or not.
  *
+ * @param visit If it returns a promise, the next visit waits for that.
  * @param stride The elapsed time is checked once per this many items.
  */
 export async function inSlices<T>(
   items: Iterable<T>,
-  visit: (item: T) => void,
+  visit: (item: T) => unknown,
   stride: number = 256,
 ): Promise<void> {
   let count = 0
   let begun = performance.now()
   for (const item of items) {
-    visit(item)
+    const visiting = visit(item)
+    if (visiting instanceof Promise) await visiting
     count += 1
     if (count % stride !== 0 || performance.now() - begun < SLICE_MS) continue
     await new Promise((resolve) => setImmediate(resolve))

@@ -13,11 +13,15 @@ import { ConsoleSession } from './console-session.js'
 import type { Directory } from '../directory.js'
 import { refusedClient, refusedMethod, refusedWrite } from '../guard.js'
 import { History } from './history.js'
+import { KEY_PARAMETERS, limitKeyReport, storeKeyReport } from './key-report.js'
 import { membersReport } from './member-report.js'
+import { overviewReport } from './overview-report.js'
 import { pageFile } from './page-files.js'
 import { Processes } from './processes.js'
 import { Query } from './query.js'
+import { QUEUE_PARAMETERS, queueReport } from './queue-report.js'
 import { RECIPE_PARAMETERS, recipesReport } from './recipe-report.js'
+import { progressOf, resetLimit, runSchedule, writeItem, writeQueue } from './recipe-writes.js'
 import { SEARCH_PARAMETERS, searchReport } from './search-report.js'
 import { SESSION_PARAMETERS, sessionsReport } from './session-report.js'
 import { writeDeadLetter, writeZnode } from './znode-writes.js'
@@ -36,6 +40,10 @@ type Write = (session: Session, request: IncomingMessage) => Promise<Answer>
 const WRITES: ReadonlyMap<string, readonly [methods: readonly string[], write: Write]> = new Map([
   [ZNODE, [['POST', 'PUT', 'DELETE'], writeZnode]],
   ['/api/dead-letter', [['POST', 'DELETE'], writeDeadLetter]],
+  ['/api/item', [['POST', 'DELETE'], writeItem]],
+  ['/api/queue', [['POST'], writeQueue]],
+  ['/api/limit', [['DELETE'], resetLimit]],
+  ['/api/schedule', [['POST'], runSchedule]],
 ])
 
 /**
@@ -51,6 +59,7 @@ const STATUS: ReadonlyMap<unknown, number> = new Map([
   ['SESSION_EXPIRED', 503],
   ['SESSION_CLOSED', 503],
   ['REPLICA_FAILED', 503],
+  ['TIMEOUT', 504],
   ['OUTCOME_UNKNOWN', 504],
 ])
 
@@ -114,10 +123,7 @@ export class Console {
       const after = query.integer('after', 0, 0, Number.MAX_SAFE_INTEGER)
       return json(this.#history.since(after))
     },
-    [ZNODE]: async (url) => {
-      const report = await znodeReport(await this.#current(), new Query(url, ZNODE_PARAMETERS))
-      return json({ ...report, canWrite: this.#options.write })
-    },
+    [ZNODE]: this.#reporting(ZNODE_PARAMETERS, znodeReport),
     '/api/data': async (url) => {
       const session = await this.#current()
       const { data } = session.getDataSync(new Query(url, ['path']).required('path'))
@@ -132,11 +138,30 @@ export class Console {
     '/api/search': async (url) => {
       return json(await searchReport(await this.#current(), new Query(url, SEARCH_PARAMETERS)))
     },
-    '/api/recipes': async (url) => {
-      const query = new Query(url, RECIPE_PARAMETERS)
-      const report = await recipesReport(await this.#current(), query, await this.#processes())
-      return json({ ...report, canWrite: this.#options.write })
-    },
+    '/api/recipes': this.#reporting(RECIPE_PARAMETERS, async (session, query) =>
+      recipesReport(session, query, await this.#processes()),
+    ),
+    '/api/overview': this.#reporting(['filter'], overviewReport),
+    '/api/queue': this.#reporting(QUEUE_PARAMETERS, async (session, query) =>
+      queueReport(session, query, await this.#processes()),
+    ),
+    '/api/progress': this.#reporting(['path'], progressOf),
+    '/api/store': this.#reporting(KEY_PARAMETERS, storeKeyReport),
+    '/api/limit': this.#reporting(KEY_PARAMETERS, limitKeyReport),
+  }
+
+  /** Returns a read whose answer also tells whether the page may offer actions. */
+  #reporting(
+    parameters: readonly string[],
+    report: (session: Session, query: Query) => Promise<object> | object,
+  ): (url: string) => Promise<Answer> {
+    return async (url) => {
+      const query = new Query(url, parameters)
+      return json({
+        ...(await report(await this.#current(), query)),
+        canWrite: this.#options.write,
+      })
+    }
   }
 
   #processes(): Promise<Processes> {
@@ -154,7 +179,7 @@ async function settle(act: () => Promise<Answer> | Answer): Promise<Answer> {
   try {
     return await act()
   } catch (error) {
-    const code = codeOf(error)
+    const code = isError(error) && error.name === 'TimeoutError' ? 'TIMEOUT' : codeOf(error)
     // An error without a code is a defect of this library. Its message is not sent, because it may contain private
     // data.
     if (typeof code !== 'string' || !isError(error)) {

@@ -7,13 +7,18 @@ import { ownFile } from '../../shell/thread/own-file.js'
 import type { Answer } from '../answer.js'
 
 const SCRIPTS = [
+  'actions',
   'api',
   'dialogs',
   'elements',
   'json-text',
+  'keys',
   'main',
   'members',
+  'overview',
   'plot',
+  'queue',
+  'queue-items',
   'recipe-cards',
   'recipes',
   'search',

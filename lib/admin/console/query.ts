@@ -28,6 +28,16 @@ export class Query {
     return value
   }
 
+  /** @throws TypeError (`BAD_ARGUMENTS`) if the parameter has another value, or is missing and has no fallback. */
+  choice<const T extends string>(name: string, values: readonly T[], fallback?: T): T {
+    const text = this.text(name) ?? fallback ?? this.required(name)
+    const value = values.find((one) => one === text)
+    if (value !== undefined) return value
+    throw badArguments(
+      `the parameter '${name}' must be one of ${values.join(', ')}, not ${JSON.stringify(text)}`,
+    )
+  }
+
   /** @throws TypeError (`BAD_ARGUMENTS`) if the parameter is not an integer in the range. */
   integer(name: string, fallback: number, min: number, max: number): number {
     const text = this.text(name)

@@ -1,15 +1,26 @@
 /** Reads what the znodes of a recipe say beyond its holders and waiters. The session's permissions apply. */
 import { joinPath, nameOf } from '../../core/protocol/path.js'
-import { Cron } from '../../recipes/jobs/cron.js'
+import { fetchScheduleState } from '../../recipes/jobs/schedule-state.js'
+import type { ScheduleState } from '../../recipes/jobs/schedule-state.js'
 import { nextNumberOf } from '../../recipes/sharing/inherited-acl.js'
 import { KeyCopy } from '../../recipes/sharing/key-copy.js'
 import { listKeysZnodes } from '../../recipes/sharing/key-znodes.js'
 import type { KeysKind } from '../../recipes/sharing/key-znodes.js'
 import { keptPath } from '../../recipes/sharing/topic-messages.js'
-import { SettledTimes } from '../../recipes/jobs/settled-times.js'
+import { peekStat } from '../../recipes/common/reads.js'
 import { MESSAGES } from '../../recipes/common/znode-names.js'
-import { failurePath, parseDeadLetter, textIn } from '../../recipes/queue/queue-format.js'
-import type { Tags } from '../../recipes/queue/queue-format.js'
+import {
+  failurePath,
+  failuresOf,
+  isMadeUp,
+  parseDeadLetter,
+  parseFailure,
+  pathIn,
+  RETRIES,
+  tagPathsOf,
+  textIn,
+} from '../../recipes/queue/queue-format.js'
+import type { ItemName, Tags } from '../../recipes/queue/queue-format.js'
 import type { Session } from '../../app/session/session.js'
 import type { OwnerReport, Processes } from './processes.js'
 import type { Contender } from './recipe-znodes.js'
@@ -26,9 +37,9 @@ export interface Payload {
   readonly bytes?: number
 }
 
-export interface ScheduleReport {
-  readonly expression: string
-  readonly timeZone: string
+export interface ScheduleReport extends Omit<ScheduleState, 'lastTime' | 'nextTime' | 'lastRun'> {
+  /** The latest run that has ended. */
+  readonly ended: ScheduleState['lastRun']
   /** The latest time whose run was started or skipped. Missing if there was none with this expression. */
   readonly lastRun?: number | undefined
   /** The first time without a run. It is in the past if no process has started it. Missing if there is none. */
@@ -98,37 +109,33 @@ export interface KeysReport {
 }
 
 export function payloadOf(session: Session, path: string): Payload {
-  let bytes: Uint8Array
   try {
-    bytes = session.getDataSync(path).data
+    return payloadIn(session.getDataSync(path).data, DATA_UNITS_MAX)
   } catch {
     return {}
   }
+}
+
+export function payloadIn(bytes: Uint8Array, unitsMax: number): Payload {
   try {
     const decoder = new TextDecoder('utf-8', { fatal: true })
     // With `stream`, a character that is cut in two is no error.
-    const start = decoder.decode(bytes.subarray(0, 3 * DATA_UNITS_MAX), { stream: true })
-    return { bytes: bytes.length, ...(start !== '' && { data: start.slice(0, DATA_UNITS_MAX) }) }
+    const start = decoder.decode(bytes.subarray(0, 3 * unitsMax), { stream: true })
+    return { bytes: bytes.length, ...(start !== '' && { data: start.slice(0, unitsMax) }) }
   } catch {
     return { bytes: bytes.length }
   }
 }
 
-export function scheduleOf(session: Session, path: string): ScheduleReport | undefined {
-  const fields = fieldsOf(session, path)
-  try {
-    const cron = new Cron(fields['expression'], fields['timeZone'])
-    const { expression, timeZone } = cron
-    const now = session.clock.wall()
-    const [, until] = SettledTimes.from(fields['settled']).at(now) ?? []
-    // A schedule that is new, or has a new expression, is settled until a moment that is none of its times.
-    const lastRun = until !== undefined && cron.after(until - 1) === until ? until : undefined
-    const next = cron.after(until ?? now)
-    return { expression, timeZone, lastRun, nextRun: next === Infinity ? undefined : next }
-  } catch {
-    // No process has had the turn yet, or the data is not that of a schedule.
-    return undefined
-  }
+/** @returns `undefined` if the session can read no schedule there. */
+export async function scheduleOf(
+  session: Session,
+  path: string,
+): Promise<ScheduleReport | undefined> {
+  const state = await fetchScheduleState(session, path).catch(() => undefined)
+  if (state === undefined) return undefined
+  const { lastTime, nextTime, lastRun, ...others } = state
+  return { ...others, lastRun: lastTime, nextRun: nextTime, ended: lastRun }
 }
 
 export function shardsOf(session: Session, path: string, processes: Processes): ShardsReport {
@@ -150,19 +157,43 @@ export function shardsOf(session: Session, path: string, processes: Processes): 
 }
 
 export function deadLetterOf(session: Session, { znode, ctime }: Contender): DeadLetterReport {
-  const { error, attempts } = fieldsOf(session, failurePath(znode))
+  const child = failurePath(znode)
+  const { error, attempts } =
+    peekStat(session, child) === null ? parseFailure(znode, undefined) : fieldsOf(session, child)
   return {
     znode,
     since: ctime,
-    error: typeof error === 'string' ? error.slice(0, ERROR_UNITS_MAX) : undefined,
+    error: errorTextOf(error),
     attempts: numberOf(attempts),
     ...idAndKeyOf(parseDeadLetter(znode)?.item ?? {}),
     ...payloadOf(session, znode),
   }
 }
 
+/** Tells how often an item has failed, and its last error. */
+export function itemFailuresOf(
+  session: Session,
+  queue: string,
+  item: ItemName,
+  version: number,
+): { readonly failures: number; readonly error?: string | undefined } {
+  const [tag] = tagPathsOf(queue, item)
+  const failures =
+    version && failuresOf(item, version, tag === undefined ? {} : fieldsOf(session, tag))
+  if (failures === 0) return { failures }
+  return {
+    failures,
+    error: errorTextOf(fieldsOf(session, pathIn(queue, RETRIES, item.name))['error']),
+  }
+}
+
+export function errorTextOf(error: unknown): string | undefined {
+  return typeof error === 'string' ? error.slice(0, ERROR_UNITS_MAX) : undefined
+}
+
 export function idAndKeyOf({ idTag, keyTag }: Tags): IdAndKey {
-  return { id: idTag && textIn(idTag).text, key: keyTag && textIn(keyTag).text }
+  const id = idTag === undefined || isMadeUp(idTag) ? undefined : textIn(idTag).text
+  return { id, key: keyTag && textIn(keyTag).text }
 }
 
 export function rateOf(session: Session, path: string): RateReport | undefined {

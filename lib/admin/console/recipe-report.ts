@@ -16,6 +16,7 @@ import type { Query } from './query.js'
 import {
   deadLetterOf,
   idAndKeyOf,
+  itemFailuresOf,
   keysOf,
   payloadOf,
   rateOf,
@@ -67,6 +68,7 @@ export interface ContenderReport extends OwnerReport, Payload, IdAndKey {
   /** For an item and its holder: the path of the item, and how often its processing has failed. */
   readonly item?: string
   readonly failures?: number
+  readonly error?: string | undefined
   /** When a delayed item can be taken, in ms since 1970. */
   readonly dueAt?: number
 }
@@ -105,6 +107,7 @@ interface Found {
   readonly group: RecipeGroup
   readonly contention: Contention
   readonly data: string
+  readonly schedule: ScheduleReport | undefined
 }
 
 /**
@@ -133,15 +136,17 @@ export async function recipesReport(
   })
   const found = new Smallest<Found>(limit, mostWanted)
   let total = 0
-  await inSlices(groups, (group) => {
+  await inSlices(groups, async (group) => {
     const data = dataOf(session, group.path)
     if (data === undefined) return
     const round = group.kind === 'doubleBarrier' ? roundOf(session, group.path) : []
     const contention = group.contention(state.znodes, data, round)
-    if (!isShown(session, group, contention, withAll)) return
+    const schedule = group.kind === 'schedule' ? await scheduleOf(session, group.path) : undefined
+    const one = { group, contention, data, schedule }
+    if (!isShown(session, one, withAll)) return
     if (contendedOnly && contention.waiting === 0) return
     total += 1
-    found.add({ group, contention, data })
+    found.add(one)
   })
   return { total, recipes: found.all().map((one) => reportOf(session, processes, queues, one)) }
 }
@@ -149,14 +154,15 @@ export async function recipesReport(
 /** By default only recipes are shown that somebody holds or waits for, or that have dead letters. */
 function isShown(
   session: Session,
-  { kind, path, dead }: RecipeGroup,
-  { holding, waiting }: Contention,
+  { group, contention, schedule }: Found,
   withAll: boolean,
 ): boolean {
+  const { kind, path, dead } = group
+  const { holding, waiting } = contention
   if (holding + waiting + dead.count > 0) return withAll || kind !== 'group'
   if (!withAll) return false
   if (kind === 'topic') return topicOf(session, path) !== undefined
-  if (kind === 'schedule') return scheduleOf(session, path) !== undefined
+  if (kind === 'schedule') return schedule !== undefined
   if (kind !== 'rateLimiter') return kind === 'shards' || kind === 'store'
   return rateOf(session, path) !== undefined || keysOf(session, path, 'limits') !== undefined
 }
@@ -218,7 +224,7 @@ function reportOf(
   session: Session,
   processes: Processes,
   queues: QueueTally,
-  { group, contention, data }: Found,
+  { group, contention, data, schedule }: Found,
 ): RecipeReport {
   const { kind, path, dead } = group
   const { holding, waiting, holders, waiters } = contention
@@ -246,7 +252,7 @@ function reportOf(
       dead: dead.count,
       deadLetters: dead.newest.map((one) => deadLetterOf(session, one)),
     }),
-    ...(kind === 'schedule' && { schedule: scheduleOf(session, path) }),
+    ...(kind === 'schedule' && { schedule }),
     ...(kind === 'topic' && { topic: topicOf(session, path) }),
     ...(kind === 'shards' && { shards: shardsOf(session, path, processes) }),
     ...(kind === 'rateLimiter' && {
@@ -281,13 +287,12 @@ function itemReport(
   const item = itemPath(queue, parsed)
   const payload = payloadOf(session, item)
   const stat = payload.bytes === undefined ? null : session.existsSync(item)
-  const failures = stat?.version ?? 0
   const dueAt = times.dueAtOf(parsed, stat ?? { czxid: 0, ctime, mtime: ctime, version: 0 })
   return {
     item,
     ...idAndKeyOf(parsed),
     ...payload,
-    failures,
+    ...itemFailuresOf(session, queue, parsed, stat?.version ?? 0),
     ...(dueAt !== undefined && { dueAt }),
   }
 }

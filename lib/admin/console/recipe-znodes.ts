@@ -1,4 +1,5 @@
 /** Recognizes the recipes of `vivarium/recipes` by the names of their znodes. docs/recipes.md describes the recipes. */
+import { decodeName } from '../../app/api/names.js'
 import { parseContender } from '../../recipes/common/contenders.js'
 import { parseKeysName } from '../../recipes/sharing/key-znodes.js'
 import { LOGS } from '../../recipes/limits/permit-znodes.js'
@@ -77,6 +78,16 @@ const KINDS: readonly (readonly [end: string, kind: RecipeKind, role?: 'reader' 
   [LABEL.writer, 'readWriteLock', 'writer'],
   [KAZOO_LABEL.reader, 'readWriteLock', 'reader'],
 ]
+
+/** Returns the name that a program has given to a method of `open`; `undefined` for any other path. */
+export function givenNameOf(path: string): string | undefined {
+  const [, name] = /^\/(?:queues|schedules|stores|limits)\/([^/]+)$/.exec(path) ?? []
+  try {
+    return name && decodeName(name)
+  } catch {
+    return undefined
+  }
+}
 
 /** @returns `undefined` if the znode does not belong to a recipe that this file knows. */
 export function placeOf(path: string, znode: ZnodeEntry): RecipeZnode | undefined {

@@ -15,7 +15,7 @@ import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 /** The greatest size of a znode's data. */
 const DATA_BYTES_MAX = 1024 * 1024
 /** The time after which a write is aborted, for example because there is no leader. */
-const WAIT_MS = 10_000
+export const WAIT_MS = 10_000
 /** The version that matches any version of a znode. */
 const ANY = -1
 
@@ -59,13 +59,18 @@ export async function writeDeadLetter(session: Session, request: IncomingMessage
     throw badArguments(`${JSON.stringify(path)} is not the path of a dead letter`)
   const letter = await fetchDeadLetter(session, queue, path)
   if (letter === undefined) throw new ZooKeeperError('NO_NODE', `no znode ${path}`, { path })
+  await inTime(() => (request.method === 'POST' ? letter.retry() : letter.delete()))
+  return json({ path })
+}
+
+/** @throws ZooKeeperError `OUTCOME_UNKNOWN` if the write has not ended after `WAIT_MS`. */
+export async function inTime<T>(write: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const signal = timeoutSignal(WAIT_MS)
   try {
-    await abortable(request.method === 'POST' ? letter.retry() : letter.delete(), signal)
+    return await abortable(write(signal), signal)
   } catch (error) {
     throw error === signal.reason ? outcomeUnknown(`no answer came within ${WAIT_MS} ms`) : error
   }
-  return json({ path })
 }
 
 async function bodyOf(request: IncomingMessage): Promise<Uint8Array> {

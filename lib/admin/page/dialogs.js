@@ -1,6 +1,6 @@
 /** The dialogs in which the user confirms a write, and the dialog that asks for the token. */
 import { readData, useToken, write } from './api.js'
-import { element } from './elements.js'
+import { element, replace } from './elements.js'
 import { faultOf } from './json-text.js'
 import { plural } from './words.js'
 
@@ -11,36 +11,42 @@ const CONFLICTS = {
   NO_NODE: 'The znode or its parent no longer exists.',
   OUTCOME_UNKNOWN: 'No answer came in time. The write may still take effect: cancel and check.',
 }
-const LETTER_CONFLICTS = {
-  NODE_EXISTS: 'Another item with this id is in the queue. The dead letter stays.',
-  NO_NODE: 'It was retried or deleted meanwhile.',
-}
 
 /**
  * @param act Called when the user agrees. If it rejects, the dialog shows the error and stays open.
  * @returns Resolves when the dialog closes: with true if `act` has succeeded, with false if the user has cancelled.
  */
-function ask({ title, button, isDangerous = false, act }, ...content) {
+export function ask(
+  { title, button, isDangerous = false, staysOpen = false, conflicts = CONFLICTS, act },
+  ...content
+) {
   const problem = element('p', { class: 'problem', role: 'alert' })
   const agree = element('button', { class: isDangerous ? 'danger' : 'main' }, button)
   const cancel = element('button', { type: 'button', onclick: () => dialog.close() }, 'Cancel')
-  const heading = element('h2', { id: 'dialog-title' }, title)
+  const heading = element(
+    'h2',
+    { id: `dialog-title-${document.querySelectorAll('dialog').length}` },
+    title,
+  )
   const buttons = element('div', { class: 'buttons' }, cancel, agree)
   const form = element('form', {}, heading, content, problem, buttons)
-  const dialog = element('dialog', { 'aria-labelledby': 'dialog-title' }, form)
+  const dialog = element('dialog', { 'aria-labelledby': heading.id }, form)
   let isDone = false
   form.addEventListener('submit', async (event) => {
     event.preventDefault()
     agree.disabled = true
+    // A write that was sent cannot be cancelled.
+    cancel.textContent = 'Close'
     problem.textContent = ''
     try {
       await act()
       isDone = true
-      dialog.close()
+      if (!staysOpen) dialog.close()
     } catch (error) {
-      problem.textContent = CONFLICTS[error.code] ?? error.message
+      replace(problem, conflicts[error.code] ?? error.message)
     }
     agree.disabled = false
+    if (!staysOpen) cancel.textContent = 'Cancel'
   })
   document.body.append(dialog)
   dialog.showModal()
@@ -125,30 +131,6 @@ export function askToDelete({ path, stat }) {
     element('p', { class: 'path' }, path),
     notes.map((note) => element('p', { class: 'problem' }, note)),
     element('p', { class: 'quiet' }, `Deleted only if it still has version ${stat.version}.`),
-  )
-}
-
-/** @param isRetry True to put the dead letter back into its queue, false to delete it. */
-export function askToSettle({ znode, data }, isRetry) {
-  const act = () =>
-    write(isRetry ? 'POST' : 'DELETE', { path: znode }, undefined, 'api/dead-letter').catch(
-      (error) => {
-        const text = LETTER_CONFLICTS[error.code]
-        throw text === undefined ? error : new Error(text)
-      },
-    )
-  const [title, button, note] = isRetry
-    ? [
-        'Retry this item?',
-        'Retry',
-        'It goes behind the items of its priority and of its key, with all its attempts again.',
-      ]
-    : ['Delete this dead letter?', 'Delete', 'Its data cannot be brought back.']
-  return ask(
-    { title, button, isDangerous: !isRetry, act },
-    element('p', { class: 'path' }, znode),
-    data !== undefined && element('p', { class: 'payload' }, data),
-    element('p', { class: 'quiet' }, note),
   )
 }
 

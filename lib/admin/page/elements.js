@@ -1,6 +1,8 @@
 /** Creates the DOM elements of the page. Strings become text nodes and are never parsed as HTML. */
 
 const SVG = 'http://www.w3.org/2000/svg'
+/** These invisible characters change the order of the text behind them. */
+const REORDERING = /([\u202A-\u202E\u2066-\u2069])/g
 
 /**
  * @param properties The attributes. A name `on…` adds a listener. The values `false` and `undefined` are skipped.
@@ -20,7 +22,7 @@ function fill(made, properties, children) {
     if (name.startsWith('on')) made.addEventListener(name.slice(2), value)
     else made.setAttribute(name, value === true ? '' : value)
   }
-  made.append(...children.flat(Infinity).filter(isShown))
+  made.append(...nodesOf(children))
   return made
 }
 
@@ -28,7 +30,7 @@ function fill(made, properties, children) {
 export function replace(container, ...children) {
   const { activeElement } = document
   const key = container.contains(activeElement) ? activeElement.dataset.key : undefined
-  container.replaceChildren(...children.flat(Infinity).filter(isShown))
+  container.replaceChildren(...nodesOf(children))
   if (key === undefined) return
   const same = [...container.querySelectorAll('[data-key]')].find(
     ({ dataset }) => dataset.key === key,
@@ -86,6 +88,29 @@ export function empty(...text) {
   return element('p', { class: 'empty' }, text)
 }
 
-function isShown(child) {
-  return child !== undefined && child !== false
+export function badge(kind, ...text) {
+  return element('span', { class: `badge ${kind}` }, text)
+}
+
+/** For a title, which can hold no element: replaces each reordering character by its code. */
+export function plainText(text) {
+  return text.replace(REORDERING, (character) => `[${codeOf(character)}]`)
+}
+
+/** A reordering character gets a box with its code, where it has no effect. A copy of the text still has it. */
+function nodesOf(children) {
+  const shown = children.flat(Infinity).filter((child) => child !== undefined && child !== false)
+  return shown.flatMap((child) => {
+    if (typeof child !== 'string') return child
+    return child.split(REORDERING).map((part, at) => {
+      if (at % 2 === 0) return part
+      const box = element('span', { 'data-code': codeOf(part) })
+      box.append(part)
+      return box
+    })
+  })
+}
+
+function codeOf(character) {
+  return `U+${character.charCodeAt(0).toString(16).toUpperCase()}`
 }

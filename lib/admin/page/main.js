@@ -4,15 +4,17 @@
  */
 import { hasToken, read } from './api.js'
 import { askForToken } from './dialogs.js'
-import { element, isSelected, replace } from './elements.js'
+import { element, isSelected, plainText, replace } from './elements.js'
 import { members } from './members.js'
+import { overview } from './overview.js'
+import { queue } from './queue.js'
 import { recipes } from './recipes.js'
 import { search } from './search.js'
 import { sessions } from './sessions.js'
 import { setServerTime } from './words.js'
 import { znodes } from './znode.js'
 
-const VIEWS = { ensemble: members, znodes, recipes, sessions, search }
+const VIEWS = { overview, queue, ensemble: members, znodes, recipes, sessions, search }
 const ROLES = {
   leading: 'leader',
   following: 'follower',
@@ -31,7 +33,7 @@ const [state, notice, main, controls, content] = [
   'content',
 ].map((id) => document.getElementById(id))
 
-let view = members
+let view = overview
 let parameters = {}
 let timer
 /** Counts the calls of `refresh`. Only the answers to the latest call are shown. */
@@ -40,16 +42,18 @@ let shown = ''
 
 function open() {
   const [name, query = ''] = location.hash.slice(1).split('?')
-  view = Object.hasOwn(VIEWS, name) ? VIEWS[name] : members
+  view = Object.hasOwn(VIEWS, name) ? VIEWS[name] : overview
   parameters = Object.fromEntries(new URLSearchParams(query))
-  document.title = `${parameters.path ?? parameters.id ?? view.title} – Vivarium`
+  document.title = `${plainText(parameters.path ?? parameters.id ?? view.title)} – Vivarium`
   for (const link of document.querySelectorAll('header nav a')) {
-    const isCurrent = VIEWS[link.hash.slice(1)] === view
+    const isCurrent = VIEWS[link.hash.slice(1)] === (view === queue ? overview : view)
     if (isCurrent) link.setAttribute('aria-current', 'page')
     else link.removeAttribute('aria-current')
   }
   replace(controls, view.controls?.(parameters, change) ?? [])
   shown = ''
+  // The buttons of the former view must not act while the new one loads.
+  content.inert = true
   void refresh()
 }
 
@@ -77,6 +81,7 @@ async function refresh() {
     showData(data)
   } catch (error) {
     if (own !== turn) return
+    content.inert = false
     if (error.status === 401) return logIn()
     showProblem(error)
   }
@@ -87,6 +92,7 @@ async function refresh() {
 }
 
 function showData(data) {
+  content.inert = false
   content.classList.remove('old')
   const text = JSON.stringify(data)
   if (text === shown || (shown !== '' && isSelected(content))) return

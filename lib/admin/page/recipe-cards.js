@@ -1,6 +1,5 @@
 /** The card of one recipe: its holders and waiters, and what only its kind has. */
-import { askToSettle } from './dialogs.js'
-import { address, element, processText, sessionLink, znodeLink } from './elements.js'
+import { address, badge, element, processText, sessionLink, znodeLink } from './elements.js'
 import { clockTime, count, duration, isPast, plural, since, size, when } from './words.js'
 
 /** The title of each kind, and the headings of its holders and its waiters. */
@@ -11,7 +10,7 @@ export const KINDS = {
   election: ['Election', 'Leader', 'Candidates'],
   schedule: ['Schedule', 'Has the turn', 'Standing by'],
   shards: ['Shards'],
-  queue: ['Queue', 'Running or awaiting a retry', 'Waiting or not yet due'],
+  queue: ['Queue'],
   group: ['Group', 'Members'],
   rateLimiter: ['Rate limiter'],
   topic: ['Topic'],
@@ -40,7 +39,7 @@ export function card(recipe, view) {
       schedule && holding === 0 && badge('bad', 'no process runs it'),
       dead && badge('bad', plural(dead, 'dead letter')),
     ),
-    schedule && scheduleFacts(schedule),
+    schedule && scheduleFacts(schedule, view),
     recipe.counts && queueFacts(recipe),
     rate && rateFacts(rate),
     recipe.topic && topicFacts(recipe.topic),
@@ -48,13 +47,13 @@ export function card(recipe, view) {
     shards && shardOwners(shards, holding),
     first && holders(recipe, first, others === undefined, target),
     others && waiters(recipe, others, target),
-    dead && deadLetters(recipe, view, target),
+    recipe.counts && element('a', { href: address('queue', { path }) }, 'Items and actions'),
   )
 }
 
 /** True if an operator should look at the recipe before the others. */
 export function isTroubled({ dead, schedule, shards, holding }) {
-  return dead > 0 || (schedule !== undefined && holding === 0) || shards?.count > holding
+  return dead > 0 || schedule?.failures > 0 || schedule?.processes === 0 || shards?.count > holding
 }
 
 function wordsOf({ kind, path, holders: all }) {
@@ -90,8 +89,7 @@ function waiters({ waiting, waiters: shown }, title, target) {
 }
 
 function holder(contender, kind) {
-  const { znode, item, since: at, token } = contender
-  const named = kind === 'group' ? znode : item
+  const { znode, since: at, token } = contender
   const link = element(
     'a',
     { href: address('znodes', { path: znode }), class: 'number' },
@@ -104,20 +102,14 @@ function holder(contender, kind) {
       who(contender),
       element('span', { class: 'quiet' }, 'token ', link, ' · ', since(at)),
     ),
-    named && element('p', { class: 'who' }, znodeLink(named, nameOf(named)), marks(contender)),
-    idAndKey(contender),
+    kind === 'group' && element('p', { class: 'who' }, znodeLink(znode, nameOf(znode))),
     payload(contender),
   ]
 }
 
 function waiter(contender) {
-  const { znode, role, since: at } = contender
-  const time = element('span', { class: 'quiet' }, since(at))
-  const line =
-    role === 'item'
-      ? [znodeLink(znode, nameOf(znode)), marks(contender), time]
-      : who(contender, time)
-  return [element('p', { class: 'who' }, line), idAndKey(contender), payload(contender)]
+  const time = element('span', { class: 'quiet' }, since(contender.since))
+  return element('p', { class: 'who' }, who(contender, time))
 }
 
 function who({ role, member, session, isRemote, pid, host }, time) {
@@ -137,37 +129,38 @@ function who({ role, member, session, isRemote, pid, host }, time) {
   ]
 }
 
-function marks({ failures, dueAt }) {
-  return [
-    failures > 0 && badge('warn', plural(failures, 'failure')),
-    dueAt !== undefined && badge('', 'due ', when(dueAt)),
-  ]
-}
-
-/** The quotes make an empty text, blanks and control characters visible. */
-function idAndKey({ id, key }) {
-  const parts = Object.entries({ id, key })
-    .filter(([, text]) => text !== undefined)
-    .map(([name, text]) => {
-      const value = element('bdi', { class: 'path' }, JSON.stringify(text))
-      return element('span', {}, element('span', { class: 'quiet' }, name), ' ', value)
-    })
-  return parts.length > 0 && element('p', { class: 'who' }, parts)
-}
-
-function payload({ data, bytes }) {
+export function payload({ data, bytes }) {
   if (!bytes) return undefined
   if (data === undefined) return element('p', { class: 'payload' }, `${size(bytes)}, not text`)
   const isCut = new Blob([data]).size < bytes
   return element('p', { class: 'payload' }, isCut ? `${data}… (${size(bytes)})` : data)
 }
 
-function scheduleFacts({ expression, timeZone, lastRun, nextRun }) {
+/** @param time Formats a moment. */
+export function lastRunOf({ lastRun, ended, running, failures }, time) {
+  const now = running && element('p', {}, badge('', 'running'), ' for ', since(running.startedAt))
+  // A process of 0.3.0 records only the time.
+  if (ended === undefined)
+    return now ?? (lastRun === undefined ? 'none with these times' : time(lastRun))
+  const { startedAt, duration: ms, error, byHand } = ended
+  const failed = failures > 1 ? `failed ${count(failures)} times in a row` : 'failed'
+  const took = ms !== undefined && `, took ${ms < 1000 ? `${Math.round(ms)} ms` : duration(ms)}`
+  return [
+    now,
+    error === undefined ? badge('good', 'succeeded') : badge('bad', failed),
+    [' ', time(startedAt), byHand && ', by hand', took],
+    element('p', { class: 'payload problem' }, error),
+  ]
+}
+
+function scheduleFacts(schedule, { isAll }) {
+  const { expression, timeZone, nextRun, ended } = schedule
+  const stack = isAll && ended?.stack && element('pre', {}, ended.stack)
   const time = (at) => [clockTime(at, timeZone), ' ', element('span', { class: 'quiet' }, when(at))]
   const overdue = isPast(nextRun, OVERDUE_MS) && [' ', badge('warn', 'overdue')]
   return facts([
     ['Times', [element('span', { class: 'path' }, expression), ` (${timeZone})`]],
-    ['Last run', lastRun === undefined ? 'none with these times' : time(lastRun)],
+    ['Last run', [lastRunOf(schedule, time), stack]],
     ['Next run', nextRun === undefined ? 'none' : [time(nextRun), overdue]],
   ])
 }
@@ -239,47 +232,6 @@ function ranges(numbers) {
   return runs.map(({ from, to }) => (from === to ? from : `${from}–${to}`)).join(', ')
 }
 
-function deadLetters({ dead, deadLetters: shown }, view, target) {
-  const items = shown.map((letter) => deadLetter(letter, view))
-  return element(
-    'section',
-    { class: 'whole dead' },
-    heading('Dead letters, newest first', count(dead)),
-    element('ul', {}, items),
-    rest(dead - shown.length, target),
-    !view.canWrite && element('p', { class: 'quiet' }, 'A retry needs a console that may write.'),
-  )
-}
-
-function deadLetter(letter, { canWrite, refresh }) {
-  const { znode, error, attempts, since: at } = letter
-  const button = (text, isRetry) => {
-    const onclick = async () => (await askToSettle(letter, isRetry)) && refresh()
-    const properties = { class: !isRetry && 'danger', 'data-key': `${text} ${znode}`, onclick }
-    return element('button', properties, text)
-  }
-  const history = [attempts !== undefined && `${plural(attempts, 'attempt')} · `, when(at)]
-  return element(
-    'li',
-    {},
-    element(
-      'div',
-      {},
-      element(
-        'p',
-        { class: 'who' },
-        znodeLink(znode, nameOf(znode)),
-        element('span', { class: 'quiet' }, history),
-      ),
-      idAndKey(letter),
-      element('p', { class: 'payload problem', title: error }, error),
-      payload(letter),
-    ),
-    canWrite &&
-      element('div', { class: 'buttons' }, button('Retry', true), button('Delete', false)),
-  )
-}
-
 /** Shows "and N more" below a truncated list. With `path`, the text links to the page of that recipe. */
 function rest(more, path) {
   if (more <= 0) return undefined
@@ -291,10 +243,6 @@ function rest(more, path) {
 
 function heading(text, number) {
   return element('h3', {}, text, ' ', element('b', {}, number))
-}
-
-function badge(kind, ...text) {
-  return element('span', { class: `badge ${kind}` }, text)
 }
 
 function nameOf(path) {

@@ -50,7 +50,7 @@ export const recipes = {
     }
   },
 
-  show({ total, recipes: shown, isAll, isFiltered, canWrite }, refresh) {
+  show({ total, recipes: shown, isAll, isFiltered }) {
     if (shown.length === 0 && isAll) return empty('Nobody holds it or waits for it now.')
     if (shown.length === 0 && isFiltered) return empty('No recipe matches the filter.')
     if (shown.length === 0) {
@@ -60,7 +60,7 @@ export const recipes = {
     }
     const cards = shown
       .toSorted((left, right) => isTroubled(right) - isTroubled(left))
-      .map((recipe) => card(recipe, { isAll, canWrite, refresh }))
+      .map((recipe) => card(recipe, { isAll }))
     const note =
       total > shown.length && `The ${count(shown.length)} most wanted of ${count(total)}.`
     return [

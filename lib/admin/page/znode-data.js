@@ -1,6 +1,6 @@
 /** The data of a znode: as text, as indented JSON, or byte by byte. */
 import { readData } from './api.js'
-import { element } from './elements.js'
+import { element, replace } from './elements.js'
 import { indent } from './json-text.js'
 import { size } from './words.js'
 
@@ -18,7 +18,7 @@ export function dataPanel({ path, data }) {
   const output = element('pre', { tabindex: '0', 'aria-label': 'Data' })
   const show = (name) => {
     output.classList.toggle('bytes', name === 'Bytes')
-    output.replaceChildren(forms[name]())
+    replace(output, forms[name]())
   }
   const initial = names.includes(chosen) ? chosen : names[0]
   const choices = names.map((name) =>

@@ -60,25 +60,32 @@ inChromium(
 
     const queue = new Queue(zk, '/mails')
     await queue.put(name, { id: name, key: '' })
-    await (await queue.takeLocked()).bury(new Error(name))
-    await page.until('location.hash = "#recipes"')
-    t.is(await page.until('document.querySelector(".dead .problem")?.textContent'), name)
+    await (await queue.takeLocked()).bury(new Error(`\u202E${name}`))
+    await page.until('location.hash = "#overview"')
+    await page.until('(document.querySelector(".attention a").click(), true)')
+    t.is(
+      await page.until('document.querySelector(".items .problem")?.textContent'),
+      `\u202E${name}`,
+    )
+    t.is(await page.until('document.querySelector(".items [data-code]").dataset.code'), 'U+202E')
     const texts = (selector: string): Promise<unknown> =>
       page.until(`[...document.querySelectorAll('${selector}')].map((one) => one.textContent)`)
-    t.deepEqual(await texts('.dead bdi'), [`"${name}"`, '""'])
-    t.deepEqual(await texts('.queue dd'), ['0', '0', '0', '1', 'none is due'])
+    t.deepEqual(await texts('.items bdi'), [name, '""'])
+    t.deepEqual(await texts('.tabs .figure'), ['0', '0', '0', '1'])
     t.deepEqual(page.problems, [])
 
     // The retry is refused while another item has the id.
     await queue.put('other', { id: name })
     await page.until(press('Retry'))
-    await page.until('(document.querySelector("dialog .main").click(), true)')
-    await page.until('document.querySelector("dialog .problem").textContent.includes("this id")')
+    await page.until('document.querySelector("#result").textContent.includes("this id")')
     t.regex(page.problems.splice(0).join(), /status of 409/)
     await queue.cancel(name)
-    await page.until('(document.querySelector("dialog .main").click(), true)')
-    await page.until('document.querySelector(".dead") === null')
-    t.is(await page.until('document.querySelector("ol .payload")?.textContent'), name)
+    await page.until(press('Retry all'))
+    t.deepEqual(await texts('dialog h2'), ['Retry 1 dead letter?'])
+    await page.until(press('Retry 1'))
+    await page.until('document.querySelector(".items") === null')
+    await page.until('(document.querySelector(".tabs a").click(), true)')
+    t.is(await page.until('document.querySelector(".items .payload:last-child").textContent'), name)
     await page.until('location.hash = "#search?text=ONERROR"')
     t.is(await page.until('document.querySelector("mark")?.textContent'), 'onerror')
 

@@ -1,0 +1,64 @@
+/** Looks up one key of a store or of a limit. No report lists keys, because they may be secrets. */
+import type { Session } from '../../app/session/session.js'
+import { RateLimiter } from '../../recipes/limits/rate-limiter.js'
+import { listKeysZnodes } from '../../recipes/sharing/key-znodes.js'
+import type { KeysPlace } from '../../recipes/sharing/key-znodes.js'
+import { Store } from '../../recipes/sharing/store.js'
+import type { Query } from './query.js'
+import { WAIT_MS } from './znode-writes.js'
+
+export const KEY_PARAMETERS: readonly string[] = ['path', 'key']
+
+/** The options of a limit are not stored. The points of a key, and its reset, do not depend on them. */
+const ANY_RATE = { limit: Number.MAX_SAFE_INTEGER, interval: 1 }
+
+export interface StoreKeyReport {
+  readonly isFound: boolean
+  readonly value?: unknown
+  /** Takes the place of `value` for bytes. */
+  readonly base64?: string
+  readonly expiresAt?: number
+}
+
+export async function storeKeyReport(session: Session, query: Query): Promise<StoreKeyReport> {
+  const [path, key] = [query.required('path'), query.required('key')]
+  if (!hasKeys({ session, path, kind: 'store' })) return { isFound: false }
+  const store = new Store(session, path)
+  try {
+    const entry = (await store.ready({ timeout: WAIT_MS })).entry(key)
+    if (entry === undefined) return { isFound: false }
+    const { value, ttl } = entry
+    return {
+      isFound: true,
+      ...(Buffer.isBuffer(value) ? { base64: value.toString('base64') } : { value }),
+      ...(ttl < Infinity && { expiresAt: session.clock.wall() + ttl }),
+    }
+  } finally {
+    store.close()
+  }
+}
+
+export async function limitKeyReport(
+  session: Session,
+  query: Query,
+): Promise<{ readonly points: number; readonly expiresAt?: number }> {
+  const [path, key] = [query.required('path'), query.required('key')]
+  const found = (await limiterAt(session, path)?.ready({ timeout: WAIT_MS }))?.peek(key)
+  if (found === undefined || found.remaining === ANY_RATE.limit) return { points: 0 }
+  return {
+    points: ANY_RATE.limit - found.remaining,
+    expiresAt: session.clock.wall() + found.resetAfter,
+  }
+}
+
+/** @returns `undefined` if no limit has keys at that path. So a mistyped path gets no znodes. */
+export function limiterAt(session: Session, path: string): RateLimiter | undefined {
+  return hasKeys({ session, path, kind: 'limits' })
+    ? new RateLimiter(session, path, ANY_RATE)
+    : undefined
+}
+
+function hasKeys(place: KeysPlace): boolean {
+  const { batches, others } = listKeysZnodes(place)
+  return batches.length + others.length > 0
+}

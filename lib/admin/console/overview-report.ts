@@ -1,0 +1,153 @@
+/** Reports the queues, schedules, stores and limits for the front page. Those that need attention come first. */
+import type { Session } from '../../app/session/session.js'
+import { wholeState } from '../../app/view/whole-state.js'
+import { nameOf } from '../../core/protocol/path.js'
+import { StateBudget } from '../../recipes/common/budgets.js'
+import { ITEM_START } from '../../recipes/queue/queue-format.js'
+import { parseKeysName } from '../../recipes/sharing/key-znodes.js'
+import { inSlices } from '../slices.js'
+import type { Query } from './query.js'
+import { QueueCheck, queuePausedBy } from './queue-health.js'
+import type { QueueHealth } from './queue-health.js'
+import { scheduleOf } from './recipe-details.js'
+import type { ScheduleReport } from './recipe-details.js'
+import { givenNameOf, placeOf } from './recipe-znodes.js'
+import { Smallest } from './smallest.js'
+import { compareText } from './znode-report.js'
+
+const ROWS_MAX = 50
+/** A store gets at most this share of the state's limit (key-room.ts). */
+const STORE_SHARE = 1 / 5
+/** A checkpoint is a little smaller than the size by which writers decide. */
+const NEARLY_FULL = 0.7
+
+export type Problem = 'dead' | 'paused' | 'noWorker' | 'failed' | 'noProcess' | 'nearlyFull'
+
+interface Row {
+  readonly path: string
+  readonly name: string | undefined
+  readonly problems: readonly Problem[]
+}
+
+interface Rows<T> {
+  readonly total: number
+  readonly rows: readonly (Row & T)[]
+}
+
+export interface OverviewReport {
+  readonly queues: Rows<QueueHealth>
+  readonly schedules: Rows<ScheduleReport>
+  readonly stores: Rows<{ readonly bytes: number; readonly fullness: number }>
+  readonly limits: Rows<{ readonly bytes: number }>
+}
+
+/** The bytes in all znodes of a store or a limit, and in each of its checkpoints. */
+interface Sizes {
+  bytes: number
+  readonly checkpoints: Map<number, number>
+}
+
+interface Scan {
+  readonly queues: Set<string>
+  readonly schedules: Set<string>
+  readonly store: Map<string, Sizes>
+  readonly limits: Map<string, Sizes>
+}
+
+type Described<T> = readonly [fields: T, ...problems: (Problem | false)[]] | undefined
+
+export async function overviewReport(session: Session, query: Query): Promise<OverviewReport> {
+  const filter = (query.text('filter') ?? '').toLowerCase()
+  // This call throws if the session has ended.
+  session.existsSync('/')
+  const check = new QueueCheck(session)
+  const found = await scan(session, check)
+  const rowsOf = async <T>(
+    paths: Iterable<string>,
+    describe: (path: string) => Promise<Described<T>> | Described<T>,
+  ): Promise<Rows<T>> => {
+    const first = new Smallest<Row & T>(ROWS_MAX, troubledFirst)
+    let total = 0
+    await inSlices(
+      paths,
+      async (path) => {
+        const name = givenNameOf(path)
+        if (!(name ?? path).toLowerCase().includes(filter) || !isReadable(session, path)) return
+        const [fields, ...problems] = (await describe(path)) ?? []
+        if (fields === undefined) return
+        total += 1
+        first.add({
+          ...fields,
+          path,
+          name,
+          problems: problems.flatMap((one) => (one === false ? [] : [one])),
+        })
+      },
+      1,
+    )
+    return { total, rows: first.all() }
+  }
+  return {
+    queues: await rowsOf(found.queues, async (path) => {
+      const health = await check.healthOf(path)
+      const { counts, isPaused, lacksWorker } = health
+      return [health, counts.dead > 0 && 'dead', lacksWorker && 'noWorker', isPaused && 'paused']
+    }),
+    schedules: await rowsOf(found.schedules, async (path) => {
+      const schedule = await scheduleOf(session, path)
+      if (schedule === undefined) return undefined
+      return [schedule, schedule.failures > 0 && 'failed', schedule.processes === 0 && 'noProcess']
+    }),
+    stores: await rowsOf(found.store.keys(), (path) => {
+      const { bytes, checkpoints } = found.store.get(path)!
+      const fullness =
+        Math.max(0, ...checkpoints.values()) /
+        (STORE_SHARE * StateBudget.of(session).stateLimitBytes)
+      return [{ bytes, fullness }, fullness >= NEARLY_FULL && 'nearlyFull']
+    }),
+    limits: await rowsOf(found.limits.keys(), (path) => [{ bytes: found.limits.get(path)!.bytes }]),
+  }
+}
+
+async function scan(session: Session, { tally }: QueueCheck): Promise<Scan> {
+  const { znodes } = wholeState(session.replica)
+  const found: Scan = {
+    queues: new Set(),
+    schedules: new Set(),
+    store: new Map(),
+    limits: new Map(),
+  }
+  await inSlices(znodes, ([path, znode]) => {
+    const name = nameOf(path)
+    tally.add(path, znode)
+    // `placeOf` would parse the name of each item a second time.
+    if (name.startsWith(ITEM_START) && !path.includes('/schedules/')) return
+    const queue = /^\/queues\/[^/]+$/.test(path) ? path : queuePausedBy(znodes, path)
+    if (queue !== undefined) found.queues.add(queue)
+    const place = placeOf(path, znode)
+    if (place === undefined) return
+    if (place.kind === 'schedule') found.schedules.add(place.path)
+    const keys = parseKeysName(name)
+    if (keys === undefined) return
+    const sizes: Sizes = found[keys.kind].get(place.path) ?? { bytes: 0, checkpoints: new Map() }
+    found[keys.kind].set(place.path, sizes)
+    const { dataLength } = znode.stat
+    sizes.bytes += dataLength
+    if (keys.role !== 'batch')
+      sizes.checkpoints.set(keys.position, (sizes.checkpoints.get(keys.position) ?? 0) + dataLength)
+  })
+  await inSlices(tally.all(), ({ path }) => found.queues.add(path))
+  return found
+}
+
+function troubledFirst(left: Row, right: Row): number {
+  return right.problems.length - left.problems.length || compareText(left.path, right.path)
+}
+
+function isReadable(session: Session, path: string): boolean {
+  try {
+    return session.existsSync(path) !== null
+  } catch {
+    return false
+  }
+}

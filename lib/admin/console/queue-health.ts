@@ -1,0 +1,107 @@
+/**
+ * Tells whether a queue is paused, and whether it lacks a worker. An idle worker has no znode. So a queue lacks one if
+ * an item could have been taken for a while, and nothing shows that a process takes items.
+ */
+import type { Session } from '../../app/session/session.js'
+import { wholeState } from '../../app/view/whole-state.js'
+import type { WholeState } from '../../app/view/whole-state.js'
+import { joinPath } from '../../core/protocol/path.js'
+import {
+  LOCKS,
+  PAUSED,
+  RATE,
+  TEMPORARY_ITEMS,
+  keyStartIn,
+  pathIn,
+  rankOf,
+} from '../../recipes/queue/queue-format.js'
+import { QueueTally } from '../queue-tally.js'
+import type { CountedItem, QueueFigures } from '../queue-tally.js'
+import { inSlices } from '../slices.js'
+
+/** Workers leave a failed item to each other for half of this time. */
+const UNTAKEN_MS = 10_000
+/** An older look does not tell whether the queue moves now. */
+const LOOK_AGE_MS_MAX = 120_000
+const LOOKS_MAX = 10_000
+const PAUSED_END = `/${LOCKS}/${PAUSED}`
+
+export interface QueueHealth extends QueueFigures {
+  readonly isPaused: boolean
+  readonly lacksWorker: boolean
+}
+
+/** The latest look at a queue: the czxid of the item whose turn it was, and when a look first saw that. */
+interface Look {
+  readonly at: number
+  readonly next: number | undefined
+  readonly movedAt: number
+}
+
+const looks = new WeakMap<Session, Map<string, Look>>()
+
+/** Returns the queue that this znode pauses. A lock with the name "paused" differs by its children. */
+export function queuePausedBy(znodes: WholeState['znodes'], path: string): string | undefined {
+  if (!path.endsWith(PAUSED_END) || znodes.get(path)?.stat.cversion !== 0) return undefined
+  return path.slice(0, -PAUSED_END.length) || '/'
+}
+
+/** One look at some queues. Add their znodes to `tally` first. */
+export class QueueCheck {
+  readonly tally: QueueTally
+  readonly #znodes: WholeState['znodes']
+  readonly #now: number
+  readonly #looks: Map<string, Look>
+  readonly #items = new Map<string, CountedItem[]>()
+
+  constructor(session: Session) {
+    this.#znodes = wholeState(session.replica).znodes
+    this.#now = session.clock.wall()
+    this.#looks = looks.get(session) ?? new Map()
+    if (this.#looks.size > LOOKS_MAX) this.#looks.clear()
+    looks.set(session, this.#looks)
+    this.tally = new QueueTally(this.#znodes, this.#now, (queue, item) => {
+      const items = this.#items.get(queue)
+      if (items === undefined) this.#items.set(queue, [item])
+      else items.push(item)
+    })
+  }
+
+  async healthOf(queue: string): Promise<QueueHealth> {
+    const [znodes, at] = [this.#znodes, this.#now]
+    const figures = this.tally.of(queue)
+    const isPaused = znodes.has(pathIn(queue, LOCKS, PAUSED))
+    const locks = znodes.get(joinPath(queue, LOCKS))?.stat.numChildren ?? 0
+    // The znode of a rate exists while its permits count.
+    const isHeld =
+      isPaused || locks + figures.counts.running > 0 || znodes.has(joinPath(queue, RATE))
+    const { next, dueAt = at } = isHeld ? {} : await this.#freeItemsOf(queue)
+    const last = this.#looks.get(queue)
+    let movedAt = -Infinity
+    if (last !== undefined && at - last.at < LOOK_AGE_MS_MAX)
+      movedAt = last.next === next ? last.movedAt : at
+    this.#looks.set(queue, { at, next, movedAt })
+    return { ...figures, isPaused, lacksWorker: at - Math.max(dueAt, movedAt) >= UNTAKEN_MS }
+  }
+
+  /** Looks at the waiting items that no key holds back. Returns the czxid of the first, and their earliest time. */
+  async #freeItemsOf(queue: string): Promise<{ next?: number | undefined; dueAt?: number }> {
+    const firstOfKeys = new Map<unknown, readonly [order: number, item: CountedItem]>()
+    let next: CountedItem | undefined
+    let dueAt = Infinity
+    const add = (one: CountedItem): void => {
+      if (one.state !== 'waiting') return
+      dueAt = Math.min(dueAt, one.dueAt)
+      if (!next || (rankOf(one.item) - rankOf(next.item) || one.czxid - next.czxid) < 0) next = one
+    }
+    await inSlices(this.#items.get(queue) ?? [], (one) => {
+      const { keyTag } = one.item
+      if (keyTag === undefined) return add(one)
+      const key = keyStartIn(keyTag)
+      const order = (this.#znodes.get(pathIn(queue, TEMPORARY_ITEMS, keyTag)) ?? one).czxid
+      if (order < (firstOfKeys.get(key)?.[0] ?? Infinity)) firstOfKeys.set(key, [order, one])
+    })
+    await inSlices(firstOfKeys.values(), ([, one]) => add(one))
+    return { next: next?.czxid, dueAt }
+  }
+}

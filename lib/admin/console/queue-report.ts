@@ -1,0 +1,158 @@
+/** Reports one queue: its figures, and one page of the items in one state. It needs no leader. */
+import { checkText } from '../../app/api/short-name.js'
+import type { Session } from '../../app/session/session.js'
+import { wholeState } from '../../app/view/whole-state.js'
+import { joinPath, nameOf } from '../../core/protocol/path.js'
+import { childrenOf } from '../../recipes/common/reads.js'
+import { fetchById, fetchDetails } from '../../recipes/queue/item-details.js'
+import type { ListedItem } from '../../recipes/queue/item-details.js'
+import {
+  DEAD_LETTERS,
+  ITEMS,
+  LOCKS,
+  TEMPORARY_ITEMS,
+  idTagOf,
+  isTag,
+  pathIn,
+} from '../../recipes/queue/queue-format.js'
+import { fetchFound } from '../../recipes/queue/queue-survey.js'
+import type { Found, QueueState } from '../../recipes/queue/queue-survey.js'
+import { inSlices } from '../slices.js'
+import { groupLetters, largestGroups } from './error-groups.js'
+import type { ErrorGroup } from './error-groups.js'
+import type { OwnerReport, Processes } from './processes.js'
+import type { Query } from './query.js'
+import { QueueCheck } from './queue-health.js'
+import type { QueueHealth } from './queue-health.js'
+import { errorTextOf, payloadIn } from './recipe-details.js'
+import type { Payload } from './recipe-details.js'
+import { givenNameOf } from './recipe-znodes.js'
+
+export const QUEUE_PARAMETERS: readonly string[] = [
+  'path',
+  'state',
+  'group',
+  'id',
+  'offset',
+  'limit',
+]
+
+/** Without the parameter `state`, the report lists the first of these states that has items. */
+const STATES = ['dead', 'waiting', 'running', 'delayed'] as const
+const ITEMS_DEFAULT = 25
+const ITEMS_MAX = 200
+const DATA_UNITS_MAX = 2000
+const PLOT_STEPS = 60
+
+type Times = Partial<Record<'createdAt' | 'dueAt' | 'startedAt' | 'failedAt', number | undefined>>
+
+/** The times are in ms since 1970. A running item has the process of its worker. */
+export type ItemReport = Omit<ListedItem, 'value' | 'data' | keyof Times> &
+  Times &
+  Payload &
+  OwnerReport
+
+export interface QueueReport extends QueueHealth {
+  readonly name: string | undefined
+  /** An action with this zxid as `until` leaves out the items that are newer than the report. */
+  readonly zxid: number
+  readonly state: QueueState
+  /** The number of items on all pages. */
+  readonly total: number
+  readonly offset: number
+  readonly items: readonly ItemReport[]
+  readonly groups?: readonly ErrorGroup[]
+  /** The number of dead letters for each step of time, up to now. */
+  readonly deaths?: { readonly stepMs: number; readonly counts: readonly number[] }
+}
+
+/** @throws TypeError (`BAD_ARGUMENTS`) for an invalid parameter. */
+export async function queueReport(
+  session: Session,
+  query: Query,
+  processes: Processes,
+): Promise<QueueReport> {
+  const [path, id, group] = [query.required('path'), query.text('id'), query.text('group')]
+  const limit = query.integer('limit', ITEMS_DEFAULT, 1, ITEMS_MAX)
+  const wantedOffset = query.integer('offset', 0, 0, Number.MAX_SAFE_INTEGER)
+  const health = await healthOf(session, path)
+  const state = query.choice(
+    'state',
+    STATES,
+    STATES.find((one) => health.counts[one] > 0) ?? 'waiting',
+  )
+  const common = {
+    ...health,
+    name: givenNameOf(path),
+    zxid: session.replica.status().lastZxid,
+    state,
+  }
+  const reportsOf = (item: ListedItem | undefined): ItemReport[] => {
+    if (item === undefined) return []
+    const lock = session.existsSync(pathIn(path, LOCKS, nameOf(item.path)))
+    return [{ ...itemReport(item), ...(lock && processes.ofSession(lock.ephemeralOwner)) }]
+  }
+  if (id !== undefined) {
+    checkText('the id of an item', id)
+    const items = reportsOf(await fetchById(session, path, idTagOf(id)))
+    return { ...common, total: items.length, offset: 0, items }
+  }
+  let all = await fetchFound(session, path, state)
+  const groups = state === 'dead' ? await groupLetters(session, all) : undefined
+  if (groups !== undefined)
+    all = (group === undefined ? all : (groups.get(group) ?? [])).toReversed()
+  // A list shrinks while an operator reads it. An offset behind its end gives the last page.
+  const offset =
+    wantedOffset < all.length
+      ? wantedOffset
+      : Math.max(Math.ceil(all.length / limit) - 1, 0) * limit
+  const items: ItemReport[] = []
+  for (const found of all.slice(offset, offset + limit))
+    items.push(...reportsOf(await fetchDetails(session, path, found)))
+  const errors = groups && {
+    groups: await largestGroups(session, groups),
+    deaths: deathsOf(all, session.clock.wall()),
+  }
+  return { ...common, total: all.length, offset, items, ...errors }
+}
+
+async function healthOf(session: Session, queue: string): Promise<QueueHealth> {
+  // This call throws if the path is invalid, or if the session may not read it.
+  session.existsSync(queue)
+  const { znodes } = wholeState(session.replica)
+  const check = new QueueCheck(session)
+  for (const folder of [ITEMS, TEMPORARY_ITEMS]) {
+    await inSlices(childrenOf(session, joinPath(queue, folder)), (name) => {
+      if (isTag(name)) return
+      const path = pathIn(queue, folder, name)
+      const znode = znodes.get(path)
+      if (znode !== undefined) check.tally.add(path, znode)
+    })
+  }
+  const health = await check.healthOf(queue)
+  const dead = session.existsSync(joinPath(queue, DEAD_LETTERS))?.numChildren ?? 0
+  return { ...health, counts: { ...health.counts, dead } }
+}
+
+function itemReport({ value: _, data, ...item }: ListedItem): ItemReport {
+  return {
+    ...item,
+    ...payloadIn(data, DATA_UNITS_MAX),
+    error: errorTextOf(item.error),
+    createdAt: item.createdAt?.getTime(),
+    dueAt: item.dueAt?.getTime(),
+    startedAt: item.startedAt?.getTime(),
+    failedAt: item.failedAt?.getTime(),
+  }
+}
+
+/** @param letters The newest comes first. */
+function deathsOf(letters: readonly Found[], now: number): Required<QueueReport>['deaths'] {
+  const stepS = Math.max(now - (letters.at(-1)?.order ?? now), 1) / PLOT_STEPS / 1000
+  const unitS = [86_400, 3600, 60].find((unit) => stepS > unit) ?? 1
+  const stepMs = 1000 * unitS * Math.ceil(stepS / unitS)
+  const counts = Array.from({ length: PLOT_STEPS }, () => 0)
+  for (const { order } of letters)
+    counts[Math.min(Math.max(Math.floor((now - order) / stepMs), 0), PLOT_STEPS - 1)]! += 1
+  return { stepMs, counts: counts.reverse() }
+}

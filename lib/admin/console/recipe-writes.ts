@@ -1,0 +1,91 @@
+/** The console's actions on queues, limits and schedules. Each calls its recipe. */
+import type { IncomingMessage } from 'node:http'
+import { badArguments } from '../../app/api/arguments.js'
+import type { Session } from '../../app/session/session.js'
+import { nameOf, parentOf } from '../../core/protocol/path.js'
+import { PerPath } from '../../recipes/common/per-path.js'
+import { requestRun } from '../../recipes/jobs/schedule-state.js'
+import type { BulkOptions } from '../../recipes/queue/bulk-changes.js'
+import { cancelItem, endDelay } from '../../recipes/queue/item-changes.js'
+import { itemPath, parseItemName } from '../../recipes/queue/queue-format.js'
+import { Queue } from '../../recipes/queue/queue.js'
+import { json } from '../answer.js'
+import type { Answer } from '../answer.js'
+import { groupOf } from './error-groups.js'
+import { limiterAt } from './key-report.js'
+import { Query } from './query.js'
+import { WAIT_MS, inTime } from './znode-writes.js'
+
+interface Progress {
+  done?: number
+  total?: number
+}
+
+const progresses = new PerPath<Progress>()
+
+/** Tells how far the latest `retryAll` or `clear` of that queue is. The result is empty if none runs. */
+export function progressOf(session: Session, query: Query): Progress {
+  return progresses.get(session, query.required('path')) ?? {}
+}
+
+export async function writeQueue(session: Session, { url = '' }: IncomingMessage): Promise<Answer> {
+  const query = new Query(url, ['path', 'action', 'state', 'group', 'until'])
+  const path = query.required('path')
+  const queue = new Queue(session, path)
+  const action = query.choice('action', ['pause', 'resume', 'retryAll', 'clear'])
+  if (action === 'pause' || action === 'resume') {
+    await inTime((signal) => queue[action]({ signal }))
+    return json({ path })
+  }
+  const state =
+    action === 'clear'
+      ? query.choice('state', ['waiting', 'delayed', 'dead'])
+      : query.choice('state', ['dead'], 'dead')
+  const group = query.text('group')
+  const until = query.integer('until', Infinity, 0, Number.MAX_SAFE_INTEGER)
+  const progress: Progress = {}
+  const options: BulkOptions = {
+    timeout: WAIT_MS,
+    filter: (item) =>
+      (session.existsSync(item.path)?.czxid ?? 0) <= until &&
+      (group === undefined || groupOf(item.error ?? '') === group),
+    onProgress: (done, total) => void Object.assign(progress, { done, total }),
+  }
+  const forget = progresses.set(session, path, progress)
+  const changing = action === 'clear' ? queue.clear(state, options) : queue.retryAll(options)
+  return json({ path, count: await changing.finally(forget) })
+}
+
+/** POST ends the delay of an item, and DELETE removes it. The item needs no id. */
+export async function writeItem(
+  session: Session,
+  { method, url = '' }: IncomingMessage,
+): Promise<Answer> {
+  const path = new Query(url, ['path']).required('path')
+  // This call throws if the path is invalid, or if the item is gone.
+  session.getDataSync(path)
+  const item = parseItemName(nameOf(path))
+  const queue = parentOf(parentOf(path))
+  if (item === undefined || itemPath(queue, item) !== path)
+    throw badArguments(`${JSON.stringify(path)} is not the path of a queue's item`)
+  const change = method === 'POST' ? endDelay : cancelItem
+  return json({
+    path,
+    isChanged: await inTime((signal) => change({ session, queue, signal }, item)),
+  })
+}
+
+export async function resetLimit(session: Session, { url = '' }: IncomingMessage): Promise<Answer> {
+  const query = new Query(url, ['path', 'key'])
+  const [path, key] = [query.required('path'), query.required('key')]
+  await inTime(async (signal) => limiterAt(session, path)?.reset(key, { signal }))
+  return json({ path })
+}
+
+export async function runSchedule(
+  session: Session,
+  { url = '' }: IncomingMessage,
+): Promise<Answer> {
+  const path = new Query(url, ['path']).required('path')
+  return json({ path, ...(await requestRun(session, path, { timeout: WAIT_MS })) })
+}

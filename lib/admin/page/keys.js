@@ -1,0 +1,70 @@
+/** The dialog that looks up a key of a store or of a limit. A key may be a secret, so it stays out of the page's address. */
+import { nameOf } from './actions.js'
+import { read, write } from './api.js'
+import { ask } from './dialogs.js'
+import { element, replace } from './elements.js'
+import { plural, when } from './words.js'
+
+const VALUE_UNITS_MAX = 32_000
+
+/** @param kind `store` or `limit`. */
+export function askForKey(kind, row, canWrite) {
+  const input = element('input', { required: true, autocomplete: 'off', spellcheck: 'false' })
+  const output = element('div', { class: 'stack', role: 'status' })
+  const lookUp = async (key) => {
+    replace(output)
+    const place = { path: row.path, key }
+    const found = await read(`api/${kind}`, place)
+    const onclick = async () => (await askToReset(place, found)) && lookUp(key)
+    const reset =
+      canWrite && element('button', { type: 'button', class: 'danger', onclick }, 'Reset this key')
+    replace(output, kind === 'store' ? entry(found) : consumption(found, reset))
+  }
+  return ask(
+    {
+      title: [`A key of the ${kind} `, nameOf(row)],
+      button: 'Look up',
+      staysOpen: true,
+      conflicts: {},
+      act: () => lookUp(input.value),
+    },
+    element('label', {}, 'Key', input),
+    output,
+  )
+}
+
+function entry({ isFound, value, base64, expiresAt }) {
+  if (!isFound) return element('p', {}, 'The store has no such key.')
+  const text = base64 ?? JSON.stringify(value, undefined, 2)
+  return [
+    element('pre', { tabindex: '0' }, text.slice(0, VALUE_UNITS_MAX)),
+    element(
+      'p',
+      { class: 'quiet' },
+      base64 !== undefined && 'These are bytes, in Base64. ',
+      text.length > VALUE_UNITS_MAX && 'The value is cut. ',
+      expiresAt === undefined
+        ? 'The key does not expire.'
+        : ['The key expires ', when(expiresAt), '.'],
+    ),
+  ]
+}
+
+function consumption({ points, expiresAt }, reset) {
+  if (points === 0) return element('p', {}, 'The key has its whole limit.')
+  const text = `The key has used ${plural(points, 'point')}. It has its whole limit again `
+  return [element('p', {}, text, when(expiresAt), '.'), element('p', {}, reset)]
+}
+
+function askToReset(place, { points }) {
+  const act = () => write('DELETE', place, undefined, 'api/limit')
+  return ask(
+    {
+      title: `Give ${plural(points, 'point')} back to this key?`,
+      button: 'Reset',
+      isDangerous: true,
+      act,
+    },
+    element('p', { class: 'path' }, place.key),
+  )
+}

@@ -1,0 +1,80 @@
+/** One page of a queue's items. An item unfolds to show its stack and its times. */
+import { actionButton, askToRemove, runItem } from './actions.js'
+import { badge, element, processText, znodeLink } from './elements.js'
+import { payload } from './recipe-cards.js'
+import { plural, when } from './words.js'
+
+/** The time that matters in each state. */
+const TIMES = {
+  waiting: ['put ', 'createdAt'],
+  running: ['started ', 'startedAt'],
+  delayed: ['due ', 'dueAt'],
+  dead: ['failed ', 'failedAt'],
+}
+
+/** The paths of the items that stay unfolded when the list is renewed. */
+const unfolded = new Set()
+
+export function itemList({ items, canWrite, id }, refresh) {
+  const lines = items.map((item) =>
+    element('li', {}, details(item, id !== undefined), canWrite && buttons(item, refresh)),
+  )
+  return element('ul', { class: 'lines items' }, lines)
+}
+
+function details(item, withState) {
+  const { path, state, id, key, attempts, error, stack, priority, createdAt } = item
+  const [word, time] = TIMES[state]
+  const process = processText(item)
+  const ontoggle = ({ target }) => (target.open ? unfolded.add(path) : unfolded.delete(path))
+  const head = element(
+    'p',
+    { class: 'who' },
+    id === undefined ? quiet('no id') : given(id),
+    key !== undefined && quiet('key ', given(key)),
+    withState && badge(state === 'dead' ? 'bad' : '', state),
+    item[time] !== undefined && quiet(word, when(item[time]), process && ` in ${process}`),
+    attempts > 0 && badge('', plural(attempts, 'failed attempt')),
+  )
+  return element(
+    'details',
+    { open: unfolded.has(path), ontoggle },
+    element(
+      'summary',
+      { 'data-key': path },
+      head,
+      element('p', { class: 'payload problem' }, error),
+      payload(item),
+    ),
+    stack && element('pre', {}, stack),
+    quiet(
+      `priority ${priority} · `,
+      createdAt && ['put ', when(createdAt), ' · '],
+      znodeLink(path, 'znode'),
+    ),
+  )
+}
+
+function buttons(item, refresh) {
+  const run = { dead: 'Retry', delayed: 'Run now' }[item.state]
+  return element(
+    'div',
+    { class: 'buttons' },
+    run && actionButton(run, item.path, () => runItem(item), refresh),
+    item.state !== 'running' &&
+      actionButton('Delete', item.path, () => askToRemove(item), refresh, 'danger'),
+  )
+}
+
+/** Quotes make an empty text, outer blanks and control characters visible. */
+function given(text) {
+  return element(
+    'bdi',
+    { class: 'path name' },
+    /^$|^\s|\s$|\p{Cc}/u.test(text) ? JSON.stringify(text) : text,
+  )
+}
+
+function quiet(...text) {
+  return element('span', { class: 'quiet' }, text)
+}

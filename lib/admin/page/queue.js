@@ -1,0 +1,237 @@
+/** The console's view of one queue: a tab and a plot for each state, the errors of its dead letters, and its items. */
+import { actionButton, askForAll, itemsText, nameOf, pauseButton } from './actions.js'
+import { read } from './api.js'
+import { address, badge, element, empty } from './elements.js'
+import { sparkline } from './plot.js'
+import { itemList } from './queue-items.js'
+import { count, duration, when } from './words.js'
+
+export const STATES = { waiting: 'Waiting', running: 'Running', delayed: 'Delayed', dead: 'Dead' }
+const PAGE_SIZE = 25
+const STEP_MS = 2000
+const STEPS_MIN = 30
+const STEPS_MAX = 150
+
+/** The counts that this page has seen, by the queue's path. The server takes no samples, because counting has a cost. */
+const histories = new Map()
+
+export function recordCounts({ path, counts }) {
+  const now = Date.now()
+  const recent = (histories.get(path) ?? []).filter(({ at }) => at > now - STEPS_MAX * STEP_MS)
+  histories.set(path, [...recent, { at: now, ...counts }])
+}
+
+export function queueBadges({ isPaused, lacksWorker }) {
+  return [isPaused && badge('warn', 'paused'), lacksWorker && badge('bad', 'no worker')]
+}
+
+export const queue = {
+  title: 'Queue',
+
+  controls({ path, id = '' }) {
+    const label = 'The id of an item'
+    const input = element('input', {
+      type: 'search',
+      value: id,
+      placeholder: label,
+      'aria-label': label,
+      spellcheck: 'false',
+    })
+    const onsubmit = (event) => {
+      event.preventDefault()
+      location.hash = address('queue', { path, id: input.value })
+    }
+    return [
+      element('a', { href: address('overview') }, 'All queues'),
+      element(
+        'form',
+        { class: 'find', role: 'search', onsubmit },
+        input,
+        element('button', {}, 'Find'),
+      ),
+    ]
+  },
+
+  async load(parameters) {
+    const { path, state, group, id, offset } = parameters
+    const report = await read('api/queue', { path, state, group, id, offset, limit: PAGE_SIZE })
+    // The server chooses the first tab. A refresh must not put another tab's buttons under the pointer.
+    parameters.state = report.state
+    recordCounts(report)
+    return { ...report, group, id, at: Date.now() }
+  },
+
+  show(report, refresh) {
+    const { canWrite, oldestAgeMs, groups, id } = report
+    const age =
+      oldestAgeMs !== undefined && `The oldest item became due ${duration(oldestAgeMs)} ago.`
+    return [
+      element(
+        'div',
+        { class: 'row' },
+        element('h1', { class: 'name' }, nameOf(report)),
+        queueBadges(report),
+        element('span', { class: 'quiet' }, age),
+        canWrite && element('div', { class: 'buttons' }, pauseButton(report, refresh)),
+      ),
+      !canWrite &&
+        element(
+          'p',
+          { class: 'quiet' },
+          'This console only reads. Actions need admin(…, { write: true }), or --admin-write.',
+        ),
+      element(
+        'nav',
+        { class: 'tabs', 'aria-label': 'States' },
+        Object.keys(STATES).map((state) => tab(report, state)),
+      ),
+      groups?.length > 0 && errors(report, refresh),
+      element(
+        'section',
+        { class: 'panel' },
+        id === undefined ? page(report, refresh) : found(report, refresh),
+      ),
+    ]
+  },
+}
+
+function tab({ path, counts, state: current, id }, state) {
+  const samples = histories.get(path)
+  const end = samples.at(-1).at
+  const length = Math.floor((end - samples[0].at) / STEP_MS) + 2
+  const values = Array.from({ length }, (_, step) => {
+    const time = end - (length - 1 - step) * STEP_MS
+    return (samples.findLast(({ at }) => at <= time) ?? samples[0])[state]
+  })
+  const isCurrent = state === current && id === undefined
+  return element(
+    'a',
+    {
+      class: 'tile',
+      href: address('queue', { path, state }),
+      'aria-current': isCurrent && 'page',
+      'data-key': state,
+    },
+    element('h2', {}, STATES[state]),
+    element(
+      'p',
+      { class: state === 'dead' && counts.dead > 0 ? 'figure problem' : 'figure' },
+      count(counts[state]),
+    ),
+    sparkline(STATES[state], values, Math.max(STEPS_MIN, length)),
+  )
+}
+
+function errors(report, refresh) {
+  const { path, groups, counts, deaths } = report
+  const lines = groups.map((one) => {
+    const { group, error, firstAt, lastAt } = one
+    const href = address('queue', { path, state: 'dead', group })
+    return element(
+      'li',
+      { 'aria-current': group === report.group && 'true' },
+      element(
+        'div',
+        {},
+        element(
+          'p',
+          { class: 'who' },
+          element('a', { href, class: 'name', 'data-key': group }, itemsText(one.count, 'dead')),
+          element('span', { class: 'quiet' }, 'first ', when(firstAt), ', last ', when(lastAt)),
+        ),
+        element('p', { class: 'payload problem' }, error),
+      ),
+      bulkButtons(report, one, 'these', refresh),
+    )
+  })
+  const others = groups.reduce((rest, one) => rest - one.count, counts.dead)
+  const all =
+    report.group === undefined
+      ? bulkButtons(report, { count: report.total }, 'all', refresh)
+      : element('a', { href: address('queue', { path, state: 'dead' }) }, 'Show all')
+  return element(
+    'section',
+    { class: 'panel errors' },
+    element('div', { class: 'row' }, element('h2', {}, 'By error'), all),
+    deathPlot(deaths),
+    element('ul', { class: 'lines' }, lines),
+    others > 0 && element('p', { class: 'quiet' }, `and ${count(others)} with rarer errors`),
+  )
+}
+
+function deathPlot({ stepMs, counts }) {
+  const texts = [
+    `${duration(counts.length * stepMs)} ago`,
+    `at most ${count(Math.max(...counts))} in ${duration(stepMs)}`,
+    'now',
+  ]
+  return element(
+    'div',
+    { class: 'chart deaths' },
+    sparkline('New dead letters', counts, counts.length),
+    element(
+      'p',
+      { class: 'quiet axis' },
+      texts.map((text) => element('span', {}, text)),
+    ),
+  )
+}
+
+function bulkButtons(report, chosen, word, refresh) {
+  if (!report.canWrite || report.state === 'running') return undefined
+  const button = (verb, action, kind) =>
+    actionButton(
+      `${verb} ${word}`,
+      chosen.group,
+      () => askForAll(report, action, chosen),
+      refresh,
+      kind,
+    )
+  return element(
+    'div',
+    { class: 'buttons' },
+    report.state === 'dead' && button('Retry', 'retryAll', word === 'all' && 'main'),
+    button('Delete', 'clear', 'danger'),
+  )
+}
+
+function found(report, refresh) {
+  return report.total > 0
+    ? itemList(report, refresh)
+    : empty('No item has exactly this id. A finished item is not kept.')
+}
+
+function page(report, refresh) {
+  const { state, group, total, offset } = report
+  if (total === 0) return empty(`No item is ${state}`, group && ' with this error', '.')
+  const range =
+    total > PAGE_SIZE && `${count(offset + 1)}–${count(Math.min(offset + PAGE_SIZE, total))} of `
+  return [
+    element(
+      'div',
+      { class: 'row' },
+      element('h2', {}, range, itemsText(total, state), state === 'dead' && ', newest first'),
+      pageLinks(report, 'top'),
+      state !== 'dead' && bulkButtons(report, { count: total }, 'all', refresh),
+    ),
+    itemList(report, refresh),
+    element('div', { class: 'row' }, pageLinks(report, 'bottom')),
+  ]
+}
+
+function pageLinks({ path, state, group, total, offset }, place) {
+  const link = (text, to) =>
+    element(
+      'a',
+      {
+        href: address('queue', { path, state, group, offset: to }),
+        'data-key': `${text} ${place}`,
+      },
+      text,
+    )
+  const last = (Math.ceil(total / PAGE_SIZE) - 1) * PAGE_SIZE
+  return [
+    offset > 0 && [link('First', 0), link('Previous', Math.max(offset - PAGE_SIZE, 0))],
+    offset + PAGE_SIZE < total && [link('Next', offset + PAGE_SIZE), link('Last', last)],
+  ]
+}

@@ -1,0 +1,194 @@
+// The console's front page, the page of a queue, and their actions.
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { groupOf } from '../../../lib/admin/console/error-groups.js'
+import type { OverviewReport } from '../../../lib/admin/console/overview-report.js'
+import type { QueueReport } from '../../../lib/admin/console/queue-report.js'
+import { admin } from '../../../lib/admin/index.js'
+import { viewOf } from '../../../lib/app/view/gateway-sessions.js'
+import type { Session } from '../../../lib/index.js'
+import { Lock, Queue, RateLimiter, Store, schedule } from '../../../lib/recipes/index.js'
+import { world } from '../testing/support.js'
+import { ask } from './support.js'
+
+const HOUR_MS = 3_600_000
+const path = '/queues/a%2Fb'
+const headers = { 'x-vivarium-write': '1' }
+const ignore = (): void => undefined
+const fail = (): Promise<void> => Promise.reject(new Error('down'))
+const PATIENT = { attempts: 5, retryDelay: HOUR_MS, onError: ignore }
+
+type Given = Record<string, string>
+
+interface Scene {
+  readonly zk: Session
+  readonly queue: Queue
+  readonly advance: (ms: number) => Promise<unknown>
+  readonly call: (method: string, route: string, given?: Given) => Promise<object>
+  readonly page: (given?: Given) => Promise<QueueReport>
+  readonly problems: () => Promise<string[]>
+  readonly bury: (id: string, error: string) => Promise<void>
+}
+
+async function scene(t: ExecutionContext): Promise<Scene> {
+  const ensemble = await world(t, { size: 1 })
+  const zk = await ensemble.join(1)
+  const handler = admin(zk, { write: true })
+  t.teardown(() => handler.close())
+  const queue = new Queue(zk, path, { temporary: true })
+  const call: Scene['call'] = async (method, route, given) => {
+    const url = `/api/${route}?${new URLSearchParams(given).toString()}`
+    return JSON.parse((await ask(handler, url, { method, headers })).body) as object
+  }
+  return {
+    zk,
+    queue,
+    call,
+    advance: (ms) => ensemble.advance(ms),
+    page: async (given) => (await call('GET', 'queue', { path, ...given })) as QueueReport,
+    problems: async () => {
+      const { queues, schedules, stores } = (await call('GET', 'overview')) as OverviewReport
+      const rows = [...queues.rows, ...schedules.rows, ...stores.rows]
+      return rows.flatMap(({ name, problems }) => problems.map((one) => `${name} ${one}`))
+    },
+    bury: async (id, error) => {
+      await queue.put('', { id })
+      await (await queue.takeLocked()).bury(new Error(error))
+    },
+  }
+}
+
+test('the front page names a paused queue, dead letters, and items that no worker takes', async (t) => {
+  const { zk, queue, call, problems, bury, advance } = await scene(t)
+  await new Lock(zk, '/locks/paused').acquire()
+  await call('POST', 'queue', { path, action: 'pause' })
+  t.deepEqual(await problems(), ['a/b paused'])
+  await queue.put('')
+  await advance(20_000)
+  t.deepEqual(await problems(), ['a/b paused'])
+  await call('POST', 'queue', { path, action: 'resume' })
+  t.deepEqual(await problems(), [], 'workers get time to begin')
+  await advance(20_000)
+  t.deepEqual(await problems(), ['a/b noWorker'])
+  await bury('a', 'down')
+  t.deepEqual(await problems(), ['a/b dead'])
+})
+
+for (const [name, job, options] of [
+  ['for a rate', ignore, { rate: { limit: 1, interval: HOUR_MS } }],
+  ['behind the retry of their key', fail, PATIENT],
+  ['for a long job', () => new Promise<void>(ignore), {}],
+] as const) {
+  test(`items that wait ${name} do not lack a worker`, async (t) => {
+    const { queue, page, advance } = await scene(t)
+    for (const data of 'abc') await queue.put(data, { key: 'k' })
+    queue.consume(job, options).catch(ignore)
+    await advance(45_000)
+    t.like(await page(), { counts: { waiting: 2 }, lacksWorker: false })
+  })
+}
+
+test('errors form one group unless their words or their statuses differ', (t) => {
+  t.is(groupOf('order 404 of a@b.org: 3f2a-bb'), groupOf('order 17 of c@d.org: aa-9c'))
+  t.not(groupOf('HTTP 503'), groupOf('HTTP 404'))
+  t.not(groupOf('order 1 is late'), groupOf('order 1 is lost'))
+})
+
+test('an action changes only the chosen group, and no item that is newer than the count', async (t) => {
+  const { queue, call, page, bury } = await scene(t)
+  for (const id of '123') await bury(id, `order ${id} is late`)
+  await bury('4', 'other')
+  const { groups = [], zxid } = await page()
+  t.like(groups, [{ count: 3, error: 'order 3 is late' }, { count: 1 }])
+  const { group } = groups[0]!
+  t.like(await page({ group, limit: '2' }), { total: 3, items: [{ id: '3' }, { id: '2' }] })
+  t.like(await page({ group, limit: '2', offset: '8' }), { offset: 2, items: [{ id: '1' }] })
+  await bury('5', 'order 5 is late')
+  const shown = { path, state: 'dead', until: String(zxid) }
+  t.like(await call('POST', 'queue', { ...shown, action: 'retryAll', group }), { count: 3 })
+  t.like(await call('POST', 'queue', { ...shown, action: 'clear' }), { count: 1 })
+  t.like(await call('POST', 'queue', { path, action: 'clear' }), { error: 'BAD_ARGUMENTS' })
+  t.like(await queue.counts(), { waiting: 3, dead: 1 })
+})
+
+test('a long id is found as it was given, also for a dead letter without its error', async (t) => {
+  const { zk, call, page, bury } = await scene(t)
+  const id = 'a/b,\u202E'.repeat(30)
+  await bury(id, 'down')
+  const { items } = await page({ id })
+  t.like(items, [{ id, state: 'dead', error: 'down' }])
+  await zk.delete(`${items[0]!.path}/failure`)
+  t.is((await page({ id })).total, 1)
+  t.regex((await page()).groups![0]!.error, /not stored/)
+  t.regex(JSON.stringify(await call('GET', 'recipes')), /not stored/)
+})
+
+test('an item without an id shows its error and no id, and can be run and removed', async (t) => {
+  const { queue, call, page, advance } = await scene(t)
+  const item = { path: await queue.put('', { attempts: 9 }) }
+  queue.consume(fail, PATIENT).catch(ignore)
+  await advance(1000)
+  t.like(await call('GET', 'recipes'), {
+    recipes: [{ waiters: [{ id: undefined, error: 'down' }] }],
+  })
+  t.like(await call('POST', 'item', item), { isChanged: true })
+  await advance(10_000)
+  t.like(await page(), { state: 'delayed', items: [{ id: undefined, attempts: 2, error: 'down' }] })
+  for (const other of ['/', '/queues', path, 'x'])
+    t.like(await call('DELETE', 'item', { path: other }), { error: 'BAD_ARGUMENTS' })
+  t.like(await call('DELETE', 'item', item), { isChanged: true })
+  t.like(await call('DELETE', 'item', item), { error: 'NO_NODE' })
+})
+
+test('a schedule runs by hand, and its failure needs attention', async (t) => {
+  const { zk, call, problems, advance } = await scene(t)
+  schedule(zk, 'bills', '7 3 29 2 *', fail, { onError: ignore }).catch(ignore)
+  await advance(1000)
+  t.deepEqual(await problems(), [])
+  const running = call('POST', 'schedule', { path: '/schedules/bills' })
+  while ((await Promise.race([running, advance(50).then(problems).then(ignore)])) === undefined);
+  t.like(await running, { outcome: 'started' })
+  t.deepEqual(await problems(), ['bills failed'])
+  t.like(await call('GET', 'recipes'), {
+    recipes: [{ schedule: { ended: { error: 'down', byHand: true } } }],
+  })
+})
+
+test('a key is looked up, a limit is reset, and a nearly full store needs attention', async (t) => {
+  const { zk, call, problems, advance } = await scene(t)
+  Object.defineProperty(viewOf(zk.replica), 'stateLimitBytes', { value: 10_000_000 })
+  const store = new Store(zk, '/stores/s')
+  await store.set('k', null)
+  t.like(await call('GET', 'store', { path: store.path, key: 'k' }), { isFound: true, value: null })
+  t.like(await call('GET', 'store', { path: store.path, key: 'x' }), { isFound: false })
+  const limiter = new RateLimiter(zk, '/limits/l', { limit: 3, interval: HOUR_MS })
+  await limiter.consume('k', 3)
+  t.like(await call('GET', 'limit', { path: limiter.path, key: 'k' }), { points: 3 })
+  for (const one of [limiter.path, '/typo']) await call('DELETE', 'limit', { path: one, key: 'k' })
+  t.like(await limiter.consume('k'), { remaining: 2 })
+  t.is(zk.existsSync('/typo'), null)
+  t.deepEqual(await problems(), [])
+  for (const key of 'abcd') await store.set(key, 'x'.repeat(380_000))
+  await advance(100_000)
+  t.deepEqual(await problems(), ['s nearlyFull'])
+})
+
+test('actions need the option write, its header and the token, and reads obey ACLs', async (t) => {
+  const { zk, page, problems, bury } = await scene(t)
+  const [reader, writer, guarded] = [
+    admin(zk),
+    admin(zk, { write: true }),
+    admin(zk, { write: true, token: 't' }),
+  ]
+  for (const handler of [reader, writer, guarded]) t.teardown(() => handler.close())
+  for (const route of ['queue', 'item', 'schedule', 'limit']) {
+    const [url, method] = [`/api/${route}`, route === 'limit' ? 'DELETE' : 'POST']
+    t.regex(String((await ask(reader, url, { method, headers })).status), /40[45]/)
+    t.is((await ask(writer, url, { method })).status, 403)
+    t.is((await ask(guarded, url, { method, headers })).status, 401)
+  }
+  await bury('a', 'secret')
+  await zk.setACL(path, [{ scheme: 'digest', id: 'other:x', perms: 31 }])
+  t.like(await page(), { error: 'NO_AUTH' })
+  t.deepEqual(await problems(), [])
+})
