@@ -12,14 +12,14 @@ const SLICE_MS = 4
  */
 export async function inSlices<T>(
   items: Iterable<T>,
-  visit: (item: T) => unknown,
+  visit: (item: T) => Promise<void> | void,
   stride: number = 256,
 ): Promise<void> {
   let count = 0
   let begun = performance.now()
   for (const item of items) {
     const visiting = visit(item)
-    if (visiting instanceof Promise) await visiting
+    if (visiting !== undefined) await visiting
     count += 1
     if (count % stride !== 0 || performance.now() - begun < SLICE_MS) continue
     await new Promise((resolve) => setImmediate(resolve))

@@ -21,7 +21,14 @@ const STORE_SHARE = 1 / 5
 /** A checkpoint is a little smaller than the size by which writers decide. */
 const NEARLY_FULL = 0.7
 
-export type Problem = 'dead' | 'paused' | 'noWorker' | 'failed' | 'noProcess' | 'nearlyFull'
+export type Problem =
+  | 'dead'
+  | 'retrying'
+  | 'paused'
+  | 'noWorker'
+  | 'failed'
+  | 'noProcess'
+  | 'nearlyFull'
 
 interface Row {
   readonly path: string
@@ -90,8 +97,14 @@ export async function overviewReport(session: Session, query: Query): Promise<Ov
   return {
     queues: await rowsOf(found.queues, async (path) => {
       const health = await check.healthOf(path)
-      const { counts, isPaused, lacksWorker } = health
-      return [health, counts.dead > 0 && 'dead', lacksWorker && 'noWorker', isPaused && 'paused']
+      const { counts, isPaused, lacksWorker, retrying } = health
+      return [
+        health,
+        counts.dead > 0 && 'dead',
+        lacksWorker && 'noWorker',
+        isPaused && 'paused',
+        retrying > 0 && 'retrying',
+      ]
     }),
     schedules: await rowsOf(found.schedules, async (path) => {
       const schedule = await scheduleOf(session, path)
@@ -136,7 +149,7 @@ async function scan(session: Session, { tally }: QueueCheck): Promise<Scan> {
     if (keys.role !== 'batch')
       sizes.checkpoints.set(keys.position, (sizes.checkpoints.get(keys.position) ?? 0) + dataLength)
   })
-  await inSlices(tally.all(), ({ path }) => found.queues.add(path))
+  await inSlices(tally.all(), ({ path }) => void found.queues.add(path))
   return found
 }
 

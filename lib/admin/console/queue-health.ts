@@ -10,6 +10,7 @@ import {
   LOCKS,
   PAUSED,
   RATE,
+  RETRIES,
   TEMPORARY_ITEMS,
   keyStartIn,
   pathIn,
@@ -29,6 +30,8 @@ const PAUSED_END = `/${LOCKS}/${PAUSED}`
 export interface QueueHealth extends QueueFigures {
   readonly isPaused: boolean
   readonly lacksWorker: boolean
+  /** The number of delayed items that have an error. */
+  readonly retrying: number
 }
 
 /** The latest look at a queue: the czxid of the item whose turn it was, and when a look first saw that. */
@@ -81,7 +84,16 @@ export class QueueCheck {
     if (last !== undefined && at - last.at < LOOK_AGE_MS_MAX)
       movedAt = last.next === next ? last.movedAt : at
     this.#looks.set(queue, { at, next, movedAt })
-    return { ...figures, isPaused, lacksWorker: at - Math.max(dueAt, movedAt) >= UNTAKEN_MS }
+    const lacksWorker = at - Math.max(dueAt, movedAt) >= UNTAKEN_MS
+    return { ...figures, isPaused, lacksWorker, retrying: await this.#retryingIn(queue) }
+  }
+
+  async #retryingIn(queue: string): Promise<number> {
+    let count = 0
+    await inSlices(this.#items.get(queue) ?? [], ({ state, item }) => {
+      if (state === 'delayed' && this.#znodes.has(pathIn(queue, RETRIES, item.name))) count += 1
+    })
+    return count
   }
 
   /** Looks at the waiting items that no key holds back. Returns the czxid of the first, and their earliest time. */

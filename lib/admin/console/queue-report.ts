@@ -134,9 +134,16 @@ async function healthOf(session: Session, queue: string): Promise<QueueHealth> {
   return { ...health, counts: { ...health.counts, dead } }
 }
 
-function itemReport({ value: _, data, ...item }: ListedItem): ItemReport {
+function itemReport(item: ListedItem): ItemReport {
+  const { path, id, key, state, priority, attempts, stack, data } = item
   return {
-    ...item,
+    path,
+    id,
+    key,
+    state,
+    priority,
+    attempts,
+    stack,
     ...payloadIn(data, DATA_UNITS_MAX),
     error: errorTextOf(item.error),
     createdAt: item.createdAt?.getTime(),

@@ -47,7 +47,7 @@ export async function writeQueue(session: Session, { url = '' }: IncomingMessage
   const options: BulkOptions = {
     timeout: WAIT_MS,
     filter: (item) =>
-      (session.existsSync(item.path)?.czxid ?? 0) <= until &&
+      (session.existsSync(item.path)?.mzxid ?? 0) <= until &&
       (group === undefined || groupOf(item.error ?? '') === group),
     onProgress: (done, total) => void Object.assign(progress, { done, total }),
   }

@@ -24,6 +24,9 @@ let resultTimer
 /** @param key Tells the button from others with that text, so that it keeps the focus. */
 export function actionButton(text, key, act, refresh, kind) {
   const onclick = async () => {
+    tell()
+    // A selection would keep the view from showing the result.
+    document.getSelection()?.removeAllRanges()
     await act().catch((error) => tell(error.message))
     await refresh()
   }

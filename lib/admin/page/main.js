@@ -95,7 +95,9 @@ function showData(data) {
   content.inert = false
   content.classList.remove('old')
   const text = JSON.stringify(data)
-  if (text === shown || (shown !== '' && isSelected(content))) return
+  // A click is lost if its button is replaced while it is pressed.
+  const isInUse = isSelected(content) || content.matches(':active')
+  if (text === shown || (shown !== '' && isInUse)) return
   shown = text
   replace(content, view.show(data, refresh))
 }
@@ -209,7 +211,9 @@ document.querySelector('.skip').addEventListener('click', (event) => {
 
 addEventListener('hashchange', () => {
   open()
-  scrollTo(0, 0)
+  // The next page of a list begins at that list.
+  const list = parameters.offset && content.querySelector('.panel:has(.items)')
+  scrollTo(0, list?.offsetTop ?? 0)
   const first = controls.querySelector('[data-first]') ?? main
   first.focus({ preventScroll: true })
 })

@@ -21,9 +21,9 @@ const PROBLEMS = {
   noWorker: (row) => [
     'bad',
     'no worker',
-    `No worker takes the ${itemsText(row.counts.waiting, 'waiting')} of `,
+    'The queue ',
     queueLink(row, 'waiting'),
-    '.',
+    ` has ${itemsText(row.counts.waiting, 'waiting')}, and no worker takes any.`,
   ],
   paused: (row) => [
     'warn',
@@ -31,6 +31,13 @@ const PROBLEMS = {
     'The queue ',
     queueLink(row, 'waiting'),
     ` is paused, with ${itemsText(row.counts.waiting, 'waiting')}.`,
+  ],
+  retrying: (row) => [
+    'warn',
+    'retrying',
+    'The queue ',
+    queueLink(row, 'delayed'),
+    ` has ${itemsText(row.retrying, 'failed')} to try again.`,
   ],
   failed: (row) => [
     'bad',
@@ -151,13 +158,15 @@ function attention({ queues, schedules, stores, established, used, away, filter 
 
 function panel({ total, rows }, heads, cellsOf) {
   if (total === 0) return undefined
+  // A row keeps its place when its problems change, so that a click hits the intended button.
+  const sorted = rows.toSorted((left, right) => left.path.localeCompare(right.path))
   const rest =
     total > rows.length &&
     element('p', { class: 'quiet' }, `The filter finds the ${count(total - rows.length)} others.`)
   return element(
     'section',
     { class: 'panel overview' },
-    table(`${heads[0]}s`, heads, rows.map(cellsOf)),
+    table(`${heads[0]}s`, heads, sorted.map(cellsOf)),
     rest,
   )
 }
@@ -185,7 +194,11 @@ function scheduleCells(row) {
 
 function queueLink(row, state, text) {
   const href = address('queue', { path: row.path, state })
-  return element('a', { href, 'data-key': `${href} ${text === undefined}` }, text ?? nameOf(row))
+  return element(
+    'a',
+    { href, class: state === 'dead' && 'problem', 'data-key': `${href} ${text === undefined}` },
+    text ?? nameOf(row),
+  )
 }
 
 function recipeLink(row) {

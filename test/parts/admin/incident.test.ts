@@ -124,13 +124,14 @@ test('a long id is found as it was given, also for a dead letter without its err
 })
 
 test('an item without an id shows its error and no id, and can be run and removed', async (t) => {
-  const { queue, call, page, advance } = await scene(t)
+  const { queue, call, page, problems, advance } = await scene(t)
   const item = { path: await queue.put('', { attempts: 9 }) }
   queue.consume(fail, PATIENT).catch(ignore)
   await advance(1000)
   t.like(await call('GET', 'recipes'), {
     recipes: [{ waiters: [{ id: undefined, error: 'down' }] }],
   })
+  t.deepEqual(await problems(), ['a/b retrying'])
   t.like(await call('POST', 'item', item), { isChanged: true })
   await advance(10_000)
   t.like(await page(), { state: 'delayed', items: [{ id: undefined, attempts: 2, error: 'down' }] })
@@ -145,9 +146,8 @@ test('a schedule runs by hand, and its failure needs attention', async (t) => {
   schedule(zk, 'bills', '7 3 29 2 *', fail, { onError: ignore }).catch(ignore)
   await advance(1000)
   t.deepEqual(await problems(), [])
-  const running = call('POST', 'schedule', { path: '/schedules/bills' })
-  while ((await Promise.race([running, advance(50).then(problems).then(ignore)])) === undefined);
-  t.like(await running, { outcome: 'started' })
+  t.like(await call('POST', 'schedule', { path: '/schedules/bills' }), { outcome: 'started' })
+  await advance(1000)
   t.deepEqual(await problems(), ['bills failed'])
   t.like(await call('GET', 'recipes'), {
     recipes: [{ schedule: { ended: { error: 'down', byHand: true } } }],
