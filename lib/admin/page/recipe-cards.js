@@ -103,7 +103,7 @@ function holder(contender, kind) {
       element('span', { class: 'quiet' }, 'token ', link, ' · ', since(at)),
     ),
     kind === 'group' && element('p', { class: 'who' }, znodeLink(znode, nameOf(znode))),
-    payload(contender),
+    kind !== 'schedule' && payload(contender),
   ]
 }
 
