@@ -1,7 +1,10 @@
-/** Keeps a recipe's long loops from blocking the thread. Slices have a fixed size, so that simulations repeat exactly. */
+/** Keeps a recipe's long loops from blocking the thread. */
 import type { Coordinator } from '../../app/session/coordinator.js'
 
+/** The clock is read after so many values. */
 export const SLICE_SIZE = 1000
+/** Each slice waits for a whole turn of a busy event loop. So shorter ones would make a loop take seconds. */
+const SLICE_MS = 10
 
 /**
  * Visits the first slice before it returns. The event loop runs between two slices.
@@ -14,14 +17,18 @@ export async function inSlices<T>(
   visit: (value: T) => Promise<unknown> | void,
 ): Promise<void> {
   const pending: Promise<unknown>[] = []
-  let count = 0
+  let [count, begunAt] = [0, clock.mono()]
   for (const value of values) {
     const visiting = visit(value)
     if (visiting !== undefined) pending.push(visiting)
     count += 1
     if (count % SLICE_SIZE > 0) continue
+    const tookMs = clock.mono() - begunAt
+    // A virtual clock stands still. Simulations must meet slices too.
+    if (pending.length < SLICE_SIZE / 2 && tookMs > 0 && tookMs < SLICE_MS) continue
     await Promise.all(pending.splice(0))
     await new Promise<void>((resolve) => clock.afterTurn(resolve))
+    begunAt = clock.mono()
   }
   if (pending.length > 0) await Promise.all(pending)
 }

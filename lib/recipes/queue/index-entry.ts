@@ -6,7 +6,7 @@ export interface Entry extends Slotted {
   readonly name: string
   /** The result of `rankOf`; `DELAYED` for an item with a delay. */
   readonly rank: number
-  /** The sequence number; for a temporary item the czxid. */
+  /** The sequence number; for a temporary item the czxid; for a delayed one the end of its delay. */
   readonly order: number
   /** The calls of this session that are using the item. */
   claims: number

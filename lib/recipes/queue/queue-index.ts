@@ -34,8 +34,9 @@ import {
   parseItemName,
   pathIn,
   rankOf,
+  stateOf,
 } from './queue-format.js'
-import type { Facts, ItemName } from './queue-format.js'
+import type { Facts, ItemName, ItemState } from './queue-format.js'
 import { followNames, idleMsOf } from './queue-names.js'
 import type { Following } from './queue-names.js'
 import { QueueTags } from './queue-tags.js'
@@ -268,6 +269,25 @@ export class QueueIndex {
     this.hasQuota = quotas.some((quota) => quota !== undefined)
   }
 
+  get size(): number {
+    return this.#entries.size
+  }
+
+  /** Counts the unlocked items by their states, and returns the names of the others; `undefined` if the index has closed. */
+  async tally(counts: Record<ItemState, number>): Promise<string[] | undefined> {
+    await this.#following.caughtUp()
+    if (this.users.isOver) return undefined
+    const now = this.session.clock.wall()
+    const count = (entry: Entry, change: number): void => {
+      const dueAt = entry.rank === DELAYED ? entry.order : this.retries.dueAtOf(entry)
+      counts[stateOf(undefined, dueAt, now)] += change
+    }
+    for (const entry of this.#entries.values()) count(entry, 1)
+    const locked = [...this.#locked].flatMap((name) => this.#entries.get(name) ?? [])
+    for (const entry of locked) count(entry, -1)
+    return locked.map(({ name }) => name)
+  }
+
   async nameOfId(idTag: string): Promise<string | undefined> {
     await this.#following.caughtUp()
     return this.tags.byName.get(idTag)?.entry?.name
@@ -277,7 +297,8 @@ export class QueueIndex {
     const { name, delayMs, sequence } = item
     let entry = this.#entries.get(name)
     if (entry === undefined) {
-      const [rank, order] = [delayMs > 0 ? DELAYED : rankOf(item), sequence ?? facts?.czxid ?? 0]
+      const rank = delayMs > 0 ? DELAYED : rankOf(item)
+      const order = delayMs > 0 ? (facts?.ctime ?? 0) + delayMs : (sequence ?? facts?.czxid ?? 0)
       entry = {
         name,
         rank,
@@ -289,7 +310,6 @@ export class QueueIndex {
         retry: undefined,
       }
       if (delayMs > 0) awaitDelay(this.session, this.queue, item, facts)
-      if (delayMs > 0 && (item.idTag ?? item.keyTag) === undefined) return
       this.#entries.set(name, entry)
       this.tags.link(entry, item)
     }
@@ -299,7 +319,7 @@ export class QueueIndex {
 
   #remove(name: string): void {
     const entry = this.#entries.get(name)
-    if ((entry?.rank ?? DELAYED) === DELAYED) forgetDelay(this.session, this.queue, name)
+    if (entry?.rank === DELAYED) forgetDelay(this.session, this.queue, name)
     if (entry !== undefined) {
       this.#entries.delete(name)
       this.#free.delete(entry)

@@ -19,6 +19,7 @@ import {
   stateOf,
 } from './queue-format.js'
 import type { Facts, ItemName, ItemState } from './queue-format.js'
+import { knownIndex } from './queue-index.js'
 
 export interface QueueCounts {
   /** The items that are due and not running, also those behind another of their key. */
@@ -67,17 +68,8 @@ async function survey(
     fetchChildren(session, joinPath(queue, RETRIES)),
   ])
   const now = session.clock.wall()
-  const [locks, failed, times] = [
-    new Map<string, { version: number }>(),
-    new Set<string>(),
-    new RetryTimes(),
-  ]
-  // If a znode has gone since the listing, that lock's item was running, and that delay is over.
-  await inSlices(session, lockNames, (name) =>
-    withFacts(session, pathIn(queue, LOCKS, name), (lock) =>
-      locks.set(name, { version: lock?.version ?? 0 }),
-    ),
-  )
+  const locks = await fetchLocks(session, queue, lockNames)
+  const [failed, times] = [new Set<string>(), new RetryTimes()]
   await inSlices(session, retries, (name) => {
     times.add(name)
     if (!session.hasWholeTree) failed.add(itemOf(name))
@@ -96,9 +88,39 @@ async function survey(
   return dead.length
 }
 
+/** If a lock has gone since its listing, its item was running. */
+async function fetchLocks(
+  session: Coordinator,
+  queue: string,
+  names: readonly string[],
+): Promise<Map<string, { version: number }>> {
+  const locks = new Map<string, { version: number }>()
+  await inSlices(session, names, (name) =>
+    withFacts(
+      session,
+      pathIn(queue, LOCKS, name),
+      (lock) => void locks.set(name, { version: lock?.version ?? 0 }),
+    ),
+  )
+  return locks
+}
+
+/** A taker of a long queue counts in its index, and so lists nothing. */
 export async function fetchCounts(session: Coordinator, queue: string): Promise<QueueCounts> {
   const counts = { waiting: 0, running: 0, delayed: 0, dead: 0 }
-  counts.dead = await survey(session, queue, (_, state) => (counts[state] += 1))
+  const index = knownIndex(session.current, queue)
+  const locked =
+    index !== undefined && index.size > READS_MAX ? await index.tally(counts) : undefined
+  if (locked === undefined)
+    counts.dead = await survey(session, queue, (_, state) => (counts[state] += 1))
+  else {
+    const [dead, locks] = await Promise.all([
+      fetchStat(session, joinPath(queue, DEAD_LETTERS)),
+      fetchLocks(session, queue, locked),
+    ])
+    counts.dead = dead?.numChildren ?? 0
+    for (const lock of locks.values()) counts[stateOf(lock, undefined, 0)] += 1
+  }
   return counts
 }
 

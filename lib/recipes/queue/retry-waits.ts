@@ -36,7 +36,7 @@ export class RetryWaits {
   readonly #session: Coordinator
   readonly #queue: string
   readonly #listener: RetryListener
-  readonly #waiting = new SlotHeap<Retry>((left, right) => dueAtOf(left) - dueAtOf(right))
+  readonly #waiting = new SlotHeap<Retry>((left, right) => takenAtOf(left) - takenAtOf(right))
   readonly #timer: DueTimer
   /** The delays of this session's consumers. */
   readonly #ownMs: number[] = []
@@ -98,10 +98,16 @@ export class RetryWaits {
     if (retry === undefined) return false
     this.#waiting.delete(retry)
     retry.waitMs = Math.ceil(this.#waitMsOf(retry))
-    if (retry.waitMs === 0 || dueAtOf(retry) <= this.#timer.now) return false
+    if (retry.waitMs === 0 || takenAtOf(retry) <= this.#timer.now) return false
     this.#waiting.add(retry)
     this.#schedule()
     return true
+  }
+
+  /** The end of the item's retry delay; `undefined` if it has none. */
+  dueAtOf({ retry }: Entry): number | undefined {
+    const waitMs = retry === undefined ? 0 : this.#backoffMsOf(retry)
+    return waitMs === 0 ? undefined : retry!.failedAt + waitMs
   }
 
   /** Tells by the leader's clock whether a locked item may run. */
@@ -118,7 +124,8 @@ export class RetryWaits {
   }
 
   #backoffMsOf({ entry, version, ownVersion, ownDelayMs }: Retry): number {
-    const waitMs = waitMsIn(this.#listener.waits.get(entry.name), version)
+    const { waits } = this.#listener
+    const waitMs = waits.size === 0 ? undefined : waitMsIn(waits.get(entry.name), version)
     if (waitMs !== undefined) return waitMs
     const isOwn = ownVersion === version && this.#ownMs.includes(ownDelayMs)
     return backoffMs(isOwn ? ownDelayMs : this.#delayMs, version)
@@ -154,14 +161,14 @@ export class RetryWaits {
 
   #schedule(): void {
     const { first } = this.#waiting
-    if (first !== undefined) this.#timer.fireBy(dueAtOf(first))
+    if (first !== undefined) this.#timer.fireBy(takenAtOf(first))
   }
 
   #wake(): void {
     const { now } = this.#timer
     for (let count = 0; count < SLICE_SIZE; count++) {
       const { first } = this.#waiting
-      if (first === undefined || dueAtOf(first) > now) break
+      if (first === undefined || takenAtOf(first) > now) break
       this.#waiting.delete(first)
       this.#listener.onDue(first.entry)
     }
@@ -220,6 +227,6 @@ export class RetryWaits {
   }
 }
 
-function dueAtOf({ failedAt, waitMs }: Retry): number {
+function takenAtOf({ failedAt, waitMs }: Retry): number {
   return failedAt + waitMs
 }
