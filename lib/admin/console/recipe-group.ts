@@ -68,11 +68,7 @@ export class RecipeGroup {
    * @param data The data of the recipe's znode. For a semaphore it is the number of permits.
    * @param round The names of the members that are inside a double barrier.
    */
-  contention(
-    znodes: WholeState['znodes'],
-    data: string,
-    round: readonly string[],
-  ): Contention {
+  contention(znodes: WholeState['znodes'], data: string, round: readonly string[]): Contention {
     const isThere = ({ znode, czxid }: Contender): boolean => znodes.get(znode)?.czxid === czxid
     const all = this.#first.all().filter(isThere)
     if (this.kind === 'queue') return this.#queue(all, this.#locks.all().filter(isThere))

@@ -83,6 +83,12 @@ export function isPlain(tree: Tree, path: string, znode: Znode | undefined): zno
   return znode !== undefined && znode.acl === OPEN_ACL && quotaStatsData(tree, path) === undefined
 }
 
+/** Returns the cached stat of a row, if `isPlain` surely holds for it. */
+export function plainStat(tree: Tree, path: string, row: number | undefined): Stat | undefined {
+  const stat = tree.znodes.cachedStat(row)
+  return stat !== undefined && quotaStatsData(tree, path) === undefined ? stat : undefined
+}
+
 /**
  * The fast path of asynchronous reads. Returns the znode if the read needs no waiting, tracing, namespace prefix, ACL
  * check or quota usage; `undefined` if the caller must take the normal path.
@@ -94,13 +100,13 @@ export function plainZnode({ core, prefix }: Namespace, path: string): Znode | u
   return isPlain(tree, path, znode) ? znode : undefined
 }
 
-/** Checks the arguments of a Sync method. If a znode was found, its path is valid and needs no check. */
+/** Checks the arguments of a Sync method. If a znode or its row was found, its path is valid and needs no check. */
 export function checkSyncRead(
   path: string,
-  znode: Znode | undefined,
+  found: Znode | number | undefined,
   options: ReadOptions | undefined,
 ): void {
-  if (znode === undefined) checkPath(path)
+  if (found === undefined) checkPath(path)
   if (options === undefined) return
   checkReadOptions(options)
   options.signal?.throwIfAborted()

@@ -34,6 +34,7 @@ import {
   isPlain,
   multiRead,
   placeOf,
+  plainStat,
   plainZnode,
   readAcl,
   readChildren,
@@ -277,7 +278,10 @@ export class Session extends Coordinator<SessionId> {
     if (core.syncRefusal !== undefined) throw refusalError(core.syncRefusal)
     const at = this.#prefix === '' ? path : this.#namespace.toTreePath(path)
     const { tree } = core.localState
-    const znode = tree.get(at)
+    const row = tree.znodes.rowOf(at)
+    const stat = options === undefined ? plainStat(tree, at, row) : undefined
+    if (stat !== undefined) return stat
+    const znode = tree.znodes.at(row)
     if (options === undefined && isPlain(tree, at, znode)) return znode.stat
     checkSyncRead(path, znode, options)
     return readStat(this.#namespace, { at, shown: path, auth: core.auth }, options)
@@ -292,8 +296,13 @@ export class Session extends Coordinator<SessionId> {
     if (core.syncRefusal !== undefined) throw refusalError(core.syncRefusal)
     const at = this.#prefix === '' ? path : this.#namespace.toTreePath(path)
     const { tree } = core.localState
-    const znode = tree.get(at)
-    checkSyncRead(path, znode, options)
+    const row = tree.znodes.rowOf(at)
+    checkSyncRead(path, row, options)
+    const encoding = options?.watch === undefined ? options?.encoding : undefined
+    const stat = encoding === 'json' || encoding === 'utf8' ? plainStat(tree, at, row) : undefined
+    const data = stat === undefined ? undefined : tree.znodes.cachedValue(row!, encoding === 'json')
+    if (data !== undefined) return { data: data as Decoded[E], stat: stat! }
+    const znode = tree.znodes.at(row)
     if (options?.watch === undefined && isPlain(tree, at, znode)) {
       return { data: decodeData(path, znode, options?.encoding) as Decoded[E], stat: znode.stat }
     }
@@ -305,7 +314,11 @@ export class Session extends Coordinator<SessionId> {
     const core = this.#target.core
     if (core.syncRefusal !== undefined) throw refusalError(core.syncRefusal)
     const at = this.#prefix === '' ? path : this.#namespace.toTreePath(path)
-    checkSyncRead(path, core.localState.tree.get(at), options)
+    const { tree } = core.localState
+    const znode = tree.get(at)
+    checkSyncRead(path, znode, options)
+    if (options === undefined && isPlain(tree, at, znode))
+      return { children: [...znode.childNames], stat: znode.stat }
     return readChildren(this.#namespace, { at, shown: path, auth: core.auth }, options)
   }
 

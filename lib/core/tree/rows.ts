@@ -1,6 +1,6 @@
 /**
  * The memory of znodes: one row for each, in pages of columns. Numbers lie in typed arrays, outside the heap. So the garbage
- * collector sees only a znode's path. Only znode.ts reads and writes the rows.
+ * collector sees only a znode's path. Only znode.ts writes the rows.
  */
 import type { Acl } from '../protocol/acl.js'
 import type { SessionId } from '../protocol/request.js'

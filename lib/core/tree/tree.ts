@@ -128,7 +128,7 @@ export class Tree implements Store {
   }
 
   /** All znodes by path, in order of creation: parents before their children. */
-  get znodes(): Znodes {
+  get znodes(): Znodes & Pick<ZnodeMap, 'rowOf' | 'at' | 'cachedStat' | 'cachedValue'> {
     return this.#znodes
   }
 

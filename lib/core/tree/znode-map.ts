@@ -1,5 +1,6 @@
 /** The znodes of a tree by their paths, in the order of their creation. */
-import { Rows } from './rows.js'
+import type { Stat } from '../protocol/stat.js'
+import { PAGE_ROWS, Rows } from './rows.js'
 import { Znode } from './znode.js'
 
 /** Like those of a `Map`, its iterators go on while znodes come and go. */
@@ -20,8 +21,29 @@ export class ZnodeMap implements Znodes {
   }
 
   get(path: string): Znode | undefined {
-    const row = this.#byPath.get(path)
+    return this.at(this.rowOf(path))
+  }
+
+  rowOf(path: string): number | undefined {
+    return this.#byPath.get(path)
+  }
+
+  at(row: number | undefined): Znode | undefined {
     return row === undefined ? undefined : new Znode(this.rows, row)
+  }
+
+  /** Returns the stat that an earlier read has cached, if the znode is persistent and open to all. It makes no `Znode`. */
+  cachedStat(row: number | undefined): Stat | undefined {
+    if (row === undefined) return undefined
+    const page = this.rows.pageOf(row)
+    const at = row & (PAGE_ROWS - 1)
+    return page.traits[at] === undefined ? page.stats[at] : undefined
+  }
+
+  /** The same for the decoded data. */
+  cachedValue(row: number, isJson: boolean): unknown {
+    const page = this.rows.pageOf(row)
+    return (isJson ? page.jsons : page.texts)[row & (PAGE_ROWS - 1)]
   }
 
   has(path: string): boolean {

@@ -11,5 +11,11 @@ export function flipVersion(tree: Tree, path: string): void {
 export function flipAcl(tree: Tree, path: string, acl: readonly Acl[]): void {
   const { row, owner, retention, aversion } = tree.get(path)!
   const page = tree.rows.pageOf(row)
-  page.traits = withValue(page.traits, row % PAGE_ROWS, { acl, owner, retention, aversion, access: 0 })
+  page.traits = withValue(page.traits, row % PAGE_ROWS, {
+    acl,
+    owner,
+    retention,
+    aversion,
+    access: 0,
+  })
 }
