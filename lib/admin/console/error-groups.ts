@@ -6,12 +6,11 @@ import type { ZnodeEntry } from '../../app/view/whole-state.js'
 import { failurePath, parseFailure } from '../../recipes/queue/queue-format.js'
 import type { Found } from '../../recipes/queue/queue-survey.js'
 import { inSlices } from '../slices.js'
+import { patternOf } from '../../recipes/queue/error-pattern.js'
 import { Smallest } from './smallest.js'
 
 const GROUPS_MAX = 20
 const PATTERN_UNITS_MAX = 200
-/** Matches each word. The first group is a status of HTTP or SMTP, which tells causes apart. */
-const WORD = /((?:^|(?:HTTP|[Ss]tatus|[Cc]ode):? )[3-5]\d\d\b|[3-5]\d\d(?= [A-Z]))|\w[\w.@-]*/g
 
 export interface ErrorGroup {
   readonly group: string
@@ -24,12 +23,10 @@ export interface ErrorGroup {
 }
 
 /** A dead letter never changes, so its error is read only once. */
-const known = new WeakMap<ZnodeEntry, string>()
+const known = new WeakMap<ZnodeEntry['stat'], string>()
 
 export function groupOf(error: string): string {
-  const pattern = error
-    .slice(0, 2 * PATTERN_UNITS_MAX)
-    .replace(WORD, (word, status?: string) => status ?? (/[\d@]/.test(word) ? '#' : word))
+  const pattern = patternOf(error)
   return createHash('sha256').update(pattern.slice(0, PATTERN_UNITS_MAX)).digest('hex').slice(0, 12)
 }
 
@@ -43,8 +40,8 @@ export async function groupLetters(
   await inSlices(letters, (letter) => {
     const znode = znodes.get(letter.path)
     if (znode === undefined) return
-    const group = known.get(znode) ?? groupOf(errorOf(session, letter))
-    known.set(znode, group)
+    const group = known.get(znode.stat) ?? groupOf(errorOf(session, letter))
+    known.set(znode.stat, group)
     const members = groups.get(group)
     if (members === undefined) groups.set(group, [letter])
     else members.push(letter)

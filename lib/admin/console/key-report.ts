@@ -1,6 +1,6 @@
 /** Looks up one key of a store or of a limit. No report lists keys, because they may be secrets. */
 import type { Session } from '../../app/session/session.js'
-import { RateLimiter } from '../../recipes/limits/rate-limiter.js'
+import { ANY_RATE, RateLimiter } from '../../recipes/limits/rate-limiter.js'
 import { listKeysZnodes } from '../../recipes/sharing/key-znodes.js'
 import type { KeysPlace } from '../../recipes/sharing/key-znodes.js'
 import { Store } from '../../recipes/sharing/store.js'
@@ -8,9 +8,6 @@ import type { Query } from './query.js'
 import { WAIT_MS } from './znode-writes.js'
 
 export const KEY_PARAMETERS: readonly string[] = ['path', 'key']
-
-/** The options of a limit are not stored. The points of a key, and its reset, do not depend on them. */
-const ANY_RATE = { limit: Number.MAX_SAFE_INTEGER, interval: 1 }
 
 export interface StoreKeyReport {
   readonly isFound: boolean

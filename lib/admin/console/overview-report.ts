@@ -6,6 +6,7 @@ import { StateBudget } from '../../recipes/common/budgets.js'
 import { ITEM_START } from '../../recipes/queue/queue-format.js'
 import { parseKeysName } from '../../recipes/sharing/key-znodes.js'
 import { inSlices } from '../slices.js'
+import { OWN_STATE_SHARE } from '../../recipes/sharing/key-room.js'
 import type { Query } from './query.js'
 import { QueueCheck, queuePausedBy } from './queue-health.js'
 import type { QueueHealth } from './queue-health.js'
@@ -16,8 +17,6 @@ import { Smallest } from './smallest.js'
 import { compareText } from './znode-report.js'
 
 const ROWS_MAX = 50
-/** A store gets at most this share of the state's limit (key-room.ts). */
-const STORE_SHARE = 1 / 5
 /** A checkpoint is a little smaller than the size by which writers decide. */
 const NEARLY_FULL = 0.7
 
@@ -115,7 +114,7 @@ export async function overviewReport(session: Session, query: Query): Promise<Ov
       const { bytes, checkpoints } = found.store.get(path)!
       const fullness =
         Math.max(0, ...checkpoints.values()) /
-        (STORE_SHARE * StateBudget.of(session).stateLimitBytes)
+        (OWN_STATE_SHARE * StateBudget.of(session).stateLimitBytes)
       return [{ bytes, fullness }, fullness >= NEARLY_FULL && 'nearlyFull']
     }),
     limits: await rowsOf(found.limits.keys(), (path) => [{ bytes: found.limits.get(path)!.bytes }]),

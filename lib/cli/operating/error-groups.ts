@@ -1,4 +1,5 @@
 /** Groups the errors of items. Errors that differ only in numbers and ids are one group. */
+import { patternOf } from '../../recipes/queue/error-pattern.js'
 import { excerpt } from './records.js'
 
 const LINE_LENGTH = 200
@@ -39,10 +40,6 @@ function contains(whole: string, text: string): boolean {
   return false
 }
 
-/** The pattern keeps the failure codes of HTTP and SMTP, because they tell causes apart. */
 function formsOf(error: string): [line: string, pattern: string] {
-  const pattern = error.replaceAll(/[\w@-]+(?:\.[\w@-]+)*/g, (word) =>
-    /[\d@]/.test(word) && !/^[45]\d\d$/.test(word) ? '*' : word,
-  )
-  return [excerpt(error, LINE_LENGTH), excerpt(pattern, LINE_LENGTH)]
+  return [excerpt(error, LINE_LENGTH), excerpt(patternOf(error), LINE_LENGTH)]
 }

@@ -1,12 +1,9 @@
 /** `vivarium limit`. Only the program knows the size of a limit, so the command shows the used points. */
-import { RateLimiter } from '../../recipes/limits/rate-limiter.js'
+import { ANY_RATE, RateLimiter } from '../../recipes/limits/rate-limiter.js'
 import { SharedKeys } from '../../recipes/sharing/shared-keys.js'
 import { notFound } from './operate.js'
 import type { Kind, Target } from './operate.js'
 import { counted, printList, printRecord, quoted } from './records.js'
-
-/** Each stored point has its own end, so `peek` and `reset` work with any rate. */
-const ANY_RATE = { limit: Number.MAX_SAFE_INTEGER, interval: 1 }
 
 type Use = { readonly key: string; readonly used: number; readonly resetAfterMs: number }
 

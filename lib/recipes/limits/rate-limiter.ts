@@ -44,6 +44,9 @@ export interface RateLimiterOptions {
   readonly evict?: boolean | undefined
 }
 
+/** For tools, which do not know a limit's options. Each stored point has its own end, so `peek` and `reset` work with any rate. */
+export const ANY_RATE: RateLimiterOptions = { limit: Number.MAX_SAFE_INTEGER, interval: 1 }
+
 /**
  * Guarantees: within any `interval` ms, callers get at most `limit` permits. This also holds when answers are slow, and
  * when processes pause or die. The znodes are deleted some seconds after the last permit has stopped counting.

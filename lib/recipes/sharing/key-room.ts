@@ -27,7 +27,7 @@ const CACHE_BYTES_MIN = 4096
 const BYTES_MIN = 16 * 1024
 const FALLEN_FACTOR = 3 / 2
 /** A set takes at most this share of the state's limit, because a compaction needs room for its batches and two checkpoints. */
-const OWN_STATE_SHARE = 1 / 5
+export const OWN_STATE_SHARE: number = 1 / 5
 /** Decoded values may take the free part of the heap's budget, within these shares of that budget. */
 const DECODED_SHARE_MIN = 1 / 32
 const DECODED_SHARE_MAX = 1 / 6

@@ -29,5 +29,5 @@ test('a znode takes far less heap than the limit counts, also after a snapshot h
     znode.toRecord(path)
   }
   const bytes = ((await heapBytes()) - before) / COUNT
-  t.true(bytes < (2 / 3) * ZNODE_BYTES, `${bytes} bytes for each of ${tree.size} znodes`)
+  t.true(bytes < ZNODE_BYTES / 3, `${bytes} bytes for each of ${tree.size} znodes`)
 })
