@@ -86,7 +86,7 @@ export class Namespace implements WatchOwner, Requester {
     if (syncRefusal !== undefined) throw refusalError(syncRefusal)
   }
 
-  /** Looks into the tree of a replica, without checking the ACL or the session. `created` counts all children ever. */
+  /** Looks into the tree of a replica, without checking the ACL or the session. `created` counts all children ever. Do not keep the result. */
   peek(
     path: string,
   ):
@@ -102,6 +102,7 @@ export class Namespace implements WatchOwner, Requester {
           | 'ctime'
           | 'mtime'
           | 'dataLength'
+          | 'childPaths'
         >
       >
     | undefined {

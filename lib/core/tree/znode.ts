@@ -350,6 +350,21 @@ export class Znode implements DataOwner {
     return names
   }
 
+  /** Like `childNames`, in a new array. It makes no strings, and so is faster for a long folder. */
+  childPaths(): string[] {
+    const paths: string[] = []
+    for (
+      let row = this.family?.first ?? -1, left = this.numChildren;
+      left > 0 && row >= 0;
+      left--
+    ) {
+      const child = new Znode(this.rows, row)
+      paths.push(child.path)
+      row = child.integer(NEXT)
+    }
+    return paths
+  }
+
   private keptName(): string {
     const { page, at } = this
     if (page.names[at] === undefined) page.names = withValue(page.names, at, nameOf(this.path))

@@ -66,19 +66,46 @@ export async function fetchRider(
   return { rider: parseObject<Rider>(found.data), tag: { path, version, ctime } }
 }
 
+export interface Listing extends Iterable<string> {
+  readonly length: number
+}
+
+/** Lists a replica's folder now, but cuts each name from its path only at its turn. So a long folder blocks less. */
+export function listingOf({ local, scope }: Coordinator, folder: string): Listing {
+  const paths = local.existsSync(folder) === null ? [] : scope.peek(folder)!.childPaths()
+  const start = scope.toTreePath(folder).length + 1
+  return {
+    length: paths.length,
+    *[Symbol.iterator]() {
+      for (const path of paths) yield path.slice(start)
+    },
+  }
+}
+
+/** Lists folders of the queue at one moment. */
+export async function fetchFolders(
+  session: Coordinator,
+  queue: string,
+  folders: readonly string[],
+): Promise<Listing[]> {
+  const paths = folders.map((folder) => joinPath(queue, folder))
+  return session.hasWholeTree
+    ? paths.map((path) => listingOf(session, path))
+    : fetchListings(session, paths)
+}
+
 /** Visits the items of both folders, as of one moment. */
 export async function forEachItem(
   session: Coordinator,
   queue: string,
   visit: (item: ItemName) => Promise<void> | void,
 ): Promise<void> {
-  const folders = [ITEMS, TEMPORARY_ITEMS].map((folder) => joinPath(queue, folder))
-  await forEachItemIn(session, await fetchListings(session, folders), visit)
+  await forEachItemIn(session, await fetchFolders(session, queue, [ITEMS, TEMPORARY_ITEMS]), visit)
 }
 
 export async function forEachItemIn(
   session: Coordinator,
-  listings: readonly (readonly string[])[],
+  listings: readonly Listing[],
   visit: (item: ItemName) => Promise<void> | void,
 ): Promise<void> {
   for (const names of listings) {

@@ -11,7 +11,7 @@ import type { WatchEvent } from '../common/persistent-watch.js'
 import { childrenOf } from '../common/reads.js'
 import { inSlices } from '../common/slices.js'
 import { sleep } from '../common/wait-for.js'
-import { peekFacts, withFacts } from './queue-folders.js'
+import { listingOf, peekFacts, withFacts } from './queue-folders.js'
 import {
   ITEMS,
   TEMPORARY_ITEMS,
@@ -163,7 +163,7 @@ class TreeFollowing extends Following {
         await inSlices(session, listener.known(folder), read)
         const path = joinPath(queue, folder)
         session.scope.checkReadable()
-        if (peekFacts(session, path)) await inSlices(session, childrenOf(session, path), read)
+        if (peekFacts(session, path)) await inSlices(session, listingOf(session, path), read)
       }
       this.isLoading = false
       this.update()

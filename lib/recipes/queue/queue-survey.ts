@@ -1,9 +1,9 @@
 /** Tells the states of a queue's items, for counts and lists. */
 import { joinPath } from '../../core/protocol/path.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { fetchChildren, fetchListings, fetchStat } from '../common/reads.js'
+import { fetchChildren, fetchStat } from '../common/reads.js'
 import { inSlices } from '../common/slices.js'
-import { forEachItem, forEachItemIn, withFacts } from './queue-folders.js'
+import { fetchFolders, forEachItem, forEachItemIn, withFacts } from './queue-folders.js'
 import {
   DEAD_LETTERS,
   ITEMS,
@@ -62,10 +62,9 @@ async function survey(
   visit: Visit,
   detailed?: ItemState,
 ): Promise<number> {
-  const folders = FOLDERS.map((folder) => joinPath(queue, folder))
-  const [[lockNames = [], dead = [], ...listings], retries] = await Promise.all([
-    fetchListings(session, folders),
-    fetchChildren(session, joinPath(queue, RETRIES)),
+  const [[lockNames = [], dead = [], ...listings], [retries = []]] = await Promise.all([
+    fetchFolders(session, queue, FOLDERS),
+    fetchFolders(session, queue, [RETRIES]),
   ])
   const now = session.clock.wall()
   const locks = await fetchLocks(session, queue, lockNames)
@@ -92,7 +91,7 @@ async function survey(
 async function fetchLocks(
   session: Coordinator,
   queue: string,
-  names: readonly string[],
+  names: Iterable<string>,
 ): Promise<Map<string, { version: number }>> {
   const locks = new Map<string, { version: number }>()
   await inSlices(session, names, (name) =>

@@ -47,6 +47,8 @@ function report(name: string, error: unknown): void {
 }
 
 const shared = await open({ ...place, onError: (error) => report('work', error) })
+// A service does not serve before `open` has loaded the state, so those blocks do not count.
+await readGauge()
 const queue = shared.queue<Hook | { id: string; putMs: number }>('hooks')
 const limit = shared.limit('visits', { limit: 5, interval: 1000 })
 const state = { isMorning: false, isResting: false }
