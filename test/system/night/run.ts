@@ -60,7 +60,8 @@ let figures: Record<string, number> = {}
 let awaited = new Set<string>()
 
 function fault(text: string): void {
-  if (!faults.has(text) && faults.add(text).size <= FAULTS_PRINTED) console.log(`fault: ${text}`)
+  const form = text.replaceAll(/\d+/g, '')
+  if (!faults.has(form) && faults.add(form).size <= FAULTS_PRINTED) console.log(`fault: ${text}`)
 }
 
 function finish(reason?: string): never {
