@@ -1,7 +1,7 @@
 /**
  * The cost of a single write in an ensemble of 2 processes, and of 16.
  *
- *   npm run bench -- many-processes [--checkout <another built checkout>] [--size 1] [--rounds 5]
+ *   npm run bench -- many-processes [--checkout <another built checkout>] [--size 1] [--rounds 6]
  *
  * One process that does not lead writes 100 B, one write at a time, at most 500 a second. Every process watches a
  * setting that does not change. All ensembles are warmed up and then take turns. The table shows the medians of the rounds.
@@ -30,7 +30,7 @@ const { values } = parseArgs({
   options: {
     checkout: { type: 'string' },
     size: { type: 'string', default: '1' },
-    rounds: { type: 'string', default: '5' },
+    rounds: { type: 'string', default: '6' },
   },
 })
 const size = Number(values.size)
@@ -165,13 +165,15 @@ try {
       ensembles[index]!.set(processes, ensemble)
     }
   }
+  const turns = [...ensembles.entries()]
   // The first ensembles have rested while the later ones warmed up. So round 0 does not count.
   for (let round = 0; round <= Number(values.rounds); round += 1) {
-    for (const [index, each] of ensembles.entries()) {
-      const results: Result[] = []
-      for (const { processes, watchers } of LINES)
-        results.push(await measure(each.get(processes)!, watchers))
-      if (round > 0) rounds[index]!.push(results)
+    turns.reverse()
+    for (const { processes, watchers } of LINES) {
+      for (const [index, each] of turns) {
+        const result = await measure(each.get(processes)!, watchers)
+        if (round > 0) (rounds[index]![round - 1] ??= []).push(result)
+      }
     }
   }
 } finally {
