@@ -86,7 +86,7 @@ export function askForAll(queue, action, { count: number, group, error }) {
   }
   const note = isRetry
     ? [
-        'They go back into the queue, with all their attempts.',
+        'They go back into the queue. Their attempts count from zero.',
         isPaused && ' They wait until you resume it.',
       ]
     : 'Their data cannot be brought back. Items that are newer than this count stay.'

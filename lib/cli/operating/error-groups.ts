@@ -27,6 +27,9 @@ export class ErrorGroups {
 
 /** True if the error contains the text, as it is stored or as its group shows it. */
 export function hasText(error: string, text: string): boolean {
+  // `404` must not choose `HTTP 503 for order 404`.
+  const statuses = /^[3-5]\d\d$/.test(text) ? patternOf(error).match(/\d+/g) : null
+  if (statuses !== null) return statuses.includes(text)
   return contains(error, text) || formsOf(error).some((form) => contains(form, text))
 }
 

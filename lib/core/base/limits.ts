@@ -37,10 +37,8 @@ export const STATE_BYTES_MIN: number = 64 * KIB
 export const STATE_BYTES_DEFAULT_MIN: number = 8 * MIB
 /** Bytes by which the znodes of locks, elections and claims may grow a state that has reached its limit. */
 export const STATE_RESERVE_BYTES: number = MIB
-/** Bytes of the state without its data, in a heap of any size. */
+/** Bytes of the state without its data, in a heap of any size. More znodes would exceed the 2²⁴ entries of a `Map`. */
 export const STATE_HEAP_BYTES_MAX: number = 9 * 1024 * MIB
-/** Znodes of a tree. A `Map` has at most 2²⁴ entries. */
-export const ZNODES_MAX = 16_700_000
 /** Bytes of buffers that a tree may keep although it uses less than half of each. */
 export const SPARSE_BYTES_MAX: number = 2 * MIB
 /** Identities of one session, added by `addAuth`. */

@@ -8,8 +8,8 @@ const ENVELOPE_BYTES = 64
 /** Approximate bytes that an operation or an item of a list takes besides its strings and data. */
 const ITEM_BYTES = 16
 
-/** Approximate memory of a znode or session besides its path and data. It includes what a read or a queue's index adds. */
-export const ZNODE_BYTES = 480
+/** Approximate memory of a znode or session besides its path and data. */
+export const ZNODE_BYTES = 600
 
 export interface StateSize {
   /** Approximate memory of one copy of the state. */

@@ -33,7 +33,7 @@ const TRIM_MS = 1000
 
 export interface BulkOptions<T = Buffer> extends TimeoutOptions {
   /** Only the items for which it returns true are changed. */
-  readonly filter?: ((item: ListedItem<T>) => boolean) | undefined
+  readonly filter?: ((item: ListedItem<T>) => boolean | Promise<boolean>) | undefined
   /** Called after each batch, with the number of items that were looked at, and the number of all. */
   readonly onProgress?: ((done: number, total: number) => void) | undefined
 }
@@ -68,7 +68,10 @@ async function inBatches(
       const items = await step(() =>
         Promise.all(batch.map((one) => fetchDetails(session, queue, one))),
       )
-      batch = batch.filter((_, index) => items[index] !== undefined && filter(items[index]))
+      const verdicts = await Promise.all(
+        items.map(async (item) => item !== undefined && filter(item)),
+      )
+      batch = batch.filter((_, index) => verdicts[index])
     }
     count += await change(batch)
     onProgress?.(Math.min(at + BATCH_MAX, all.length), all.length)
@@ -174,7 +177,7 @@ async function tryToRevive(
 }
 
 function noRoom(queue: string, count: number): Error {
-  const message = `${count} dead letters of ${queue} are back in the queue, and there is no room for the others. Retry those when consumers have made room`
+  const message = `${count} dead letters of ${queue} are back in the queue, and there is no room for the others. Retry those when consumers have made room, which they do not while the queue is paused`
   return new ZooKeeperError('QUOTA_EXCEEDED', message, { path: queue })
 }
 

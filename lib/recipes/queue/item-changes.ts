@@ -22,7 +22,6 @@ import {
   itemCreation,
   itemOf,
   itemPath,
-  markPath,
   pathIn,
   riderText,
   tagPathsOf,
@@ -34,6 +33,8 @@ import { putItem } from './queue-puts.js'
 import type { NewItem } from './queue-puts.js'
 import { locate } from './queue-survey.js'
 import { RACES } from './queue-taking.js'
+
+const RESERVED_WAITS = 100
 
 export interface Target {
   readonly session: Coordinator
@@ -135,9 +136,11 @@ export async function endDelay(
           op.create(wait, ''),
           ...(await keptLockDeletion(session, queue, item)),
         ]
-  await withReserve(queue, (reserving) =>
-    multiInFolders(session, [...ops, ...reserving], item.isTemporary, signal),
-  )
+  const send = (reserving: readonly Op[]): Promise<unknown> =>
+    multiInFolders(session, [...ops, ...reserving], item.isTemporary, signal)
+  // Waits stay, so only a few may use the reserve.
+  const waits = (await fetchStat(session, parentOf(wait)))?.numChildren ?? 0
+  await (item.delayMs > 0 || waits < RESERVED_WAITS ? withReserve(queue, send) : send([]))
   forgetDelay(session.current, queue, item.name)
   return true
 }
@@ -192,10 +195,11 @@ async function replacementOf(
   hasDelay: boolean,
 ): Promise<Op[]> {
   const [path, lock] = [itemPath(queue, item), pathIn(queue, LOCKS, item.name)]
-  const [stat, lockStat, { rider, tag }] = await Promise.all([
+  const [stat, lockStat, { rider, tag }, allMarks] = await Promise.all([
     fetchStat(session, path),
     fetchStat(session, lock),
     fetchRider(session, queue, item),
+    fetchChildren(session, joinPath(queue, MARKS)),
   ])
   if (stat === null || tag === undefined)
     throw new ZooKeeperError('NO_NODE', `no znode ${path}`, { path })
@@ -212,8 +216,10 @@ async function replacementOf(
     ]
   }
   const wait = waitName(item.name, stat.version + 1, fresh.delayMs)
-  // A holder of 0.3.0 does not check the tag. Without its mark, its result fails too.
-  const marks = lockStat ? [markPath({ id: lockStat.ephemeralOwner }, queue, item.name)] : []
+  // The deaths count from zero. A holder of 0.3.0 does not check the tag, but its result fails without its mark.
+  const marks = allMarks
+    .filter((name) => itemOf(name) === item.name)
+    .map((name) => pathIn(queue, MARKS, name))
   const stale =
     rider.replaced === undefined ? marks : [...marks, pathIn(queue, RETRIES, rider.replaced)]
   const stats = await Promise.all(stale.map((one) => fetchStat(session, one)))

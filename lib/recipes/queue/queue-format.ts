@@ -235,7 +235,12 @@ export function backoffMs(retryDelayMs: number, failures: number): number {
 
 /** A wait replaces the backoff for one version of an item. */
 export function waitName(item: string, version: number, waitMs: number): string {
-  return `${item}@${version}-${Math.ceil(waitMs)}`
+  // With a fixed length, a full state accepts a wait in place of the one before.
+  return `${item}@${version}-${String(Math.ceil(waitMs)).padStart(12 - String(version).length, '0')}`
+}
+
+export function versionOfWait(name: string): number {
+  return Number.parseInt(name.slice(name.indexOf('@') + 1))
 }
 
 /** Returns the shortest of an item's waits for that version, in ms. */
@@ -243,7 +248,7 @@ export function waitMsIn(
   names: readonly string[] | undefined,
   version: number,
 ): number | undefined {
-  const fitting = names?.filter((name) => name.includes(`@${version}-`)) ?? []
+  const fitting = names?.filter((name) => versionOfWait(name) === version) ?? []
   const all = fitting.map((name) => Number(name.slice(name.lastIndexOf('-') + 1)) || 0)
   return all.length === 0 ? undefined : Math.min(...all)
 }
@@ -297,9 +302,7 @@ export function failuresOf(
   // A delayed item is written only to learn the leader's time.
   if (delayMs > 0) return 0
   const isReplaced = replaced !== undefined && itemOf(replaced) === name
-  return isReplaced
-    ? Math.max(version - Number.parseInt(replaced.slice(name.length + 1)), 0)
-    : version
+  return isReplaced ? Math.max(version - versionOfWait(replaced), 0) : version
 }
 
 /** Data that somebody has spoilt by hand counts as empty. */
@@ -390,7 +393,8 @@ export function lockCreation(lock: string): Op {
 /** These operations leave nothing, and fail if the item has a lock. */
 export function unlockedCheck(queue: string, { name }: ItemName): Op[] {
   const lock = pathIn(queue, LOCKS, name)
-  return [lockCreation(lock), op.delete(lock)]
+  // With an ephemeral, the multi could grow into the reserve of a full state.
+  return [op.create(lock, ''), op.delete(lock)]
 }
 
 /** @param number The token of the item's lock; without `failure`, the number of attempts. */

@@ -13,7 +13,15 @@ import { SLICE_SIZE } from '../common/slices.js'
 import { DueTimer } from './due-timer.js'
 import type { Entry, Retry } from './index-entry.js'
 import { multiInFolders } from './queue-folders.js'
-import { RETRIES, backoffMs, newNoticeName, parseNotice, pathIn, waitMsIn } from './queue-format.js'
+import {
+  RETRIES,
+  backoffMs,
+  newNoticeName,
+  parseNotice,
+  pathIn,
+  versionOfWait,
+  waitMsIn,
+} from './queue-format.js'
 import type { Facts } from './queue-format.js'
 
 /** A session that has failed with an item leaves it to the others for one more delay, within these bounds. */
@@ -125,7 +133,14 @@ export class RetryWaits {
 
   #backoffMsOf({ entry, version, ownVersion, ownDelayMs }: Retry): number {
     const { waits } = this.#listener
-    const waitMs = waits.size === 0 ? undefined : waitMsIn(waits.get(entry.name), version)
+    const names = waits.size === 0 ? undefined : waits.get(entry.name)
+    // A client has missed a replacement. Its attempt to lock the item will tell it the version.
+    if (
+      names?.some((name) => versionOfWait(name) > version) === true &&
+      !this.#session.hasWholeTree
+    )
+      return 0
+    const waitMs = names && waitMsIn(names, version)
     if (waitMs !== undefined) return waitMs
     const isOwn = ownVersion === version && this.#ownMs.includes(ownDelayMs)
     return backoffMs(isOwn ? ownDelayMs : this.#delayMs, version)

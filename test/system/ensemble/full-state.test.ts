@@ -149,6 +149,7 @@ test('a queue can be paused, retried, paced and cleared in a full state', async 
   await Promise.allSettled(Array.from({ length: 600 }, (_, n) => shared.zk.create(`/${n}`)))
   await queue.pause()
   t.deepEqual([await queue.retryAll(), await queue.runNow('later')], [20, true])
+  await t.throwsAsync(queue.put('longer', { id: '1', replace: true }), { code: 'QUOTA_EXCEEDED' })
   await queue.resume()
   await runOnce((job) => queue.work(job, { rate: { limit: 1, interval: 3_600_000 } }))
   t.is(await queue.clear('waiting'), 20)

@@ -5,7 +5,7 @@
  * @see org.apache.zookeeper.server.PrepRequestProcessor
  */
 import { unreachable } from '../../base/assert.js'
-import { EPHEMERAL_BYTES_MAX, ZNODES_MAX } from '../../base/limits.js'
+import { EPHEMERAL_BYTES_MAX } from '../../base/limits.js'
 import { OPEN_ACL, PERMS, QUOTA_EXEMPT } from '../../protocol/acl.js'
 import type { Identity } from '../../protocol/acl.js'
 import type { TxnErrorCode } from '../../protocol/error-code.js'
@@ -78,7 +78,6 @@ function prepareCreate(
   if (parent.owner !== 0) return 'NO_CHILDREN_FOR_EPHEMERALS'
   if (!isQuotaData(path, data)) return 'BAD_ARGUMENTS'
   if (isOverQuota(overlay, path, 1, data?.length ?? 0, auth)) return 'QUOTA_EXCEEDED'
-  if (overlay.tree.size + overlay.size >= ZNODES_MAX) return 'QUOTA_EXCEEDED'
   const owner = ephemeral ? session : 0
   if (owner !== 0 && overlay.ephemeralBytesOf(owner) + path.length > EPHEMERAL_BYTES_MAX)
     return 'QUOTA_EXCEEDED'

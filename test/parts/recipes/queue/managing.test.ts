@@ -85,7 +85,7 @@ inBoth('get, list and clear know each state', async (t, { world, queue, worker }
   t.like((await queue.list('waiting').next()).value, { id: undefined, priority: 1 })
   t.deepEqual(await valuesIn(queue, 'waiting', 1), ['second'])
   t.deepEqual(await valuesIn(queue, 'delayed'), ['failed', 'delayed'])
-  t.is(await queue.clear('waiting', { filter: ({ id }) => id === 'second' }), 1)
+  t.is(await queue.clear('waiting', { filter: async ({ id }) => id === 'second' }), 1)
   t.deepEqual(
     [await queue.clear('waiting'), await queue.clear('delayed'), await queue.clear('dead')],
     [1, 2, 1],
@@ -248,3 +248,21 @@ test('wrong arguments of the managing calls are refused by name', async (t) => {
   ] as const)
     await t.throwsAsync(call, { code: 'BAD_ARGUMENTS', message })
 })
+
+inBoth(
+  'an item that is replaced in each run waits for no retry, and inherits no deaths',
+  async (t, { world, queue, worker, zk }) => {
+    const path = await queue.put('poison', { id: 'a' })
+    await zk.createPath(`${path!.replace('temporary', 'begun')}@1`, 'alone')
+    const replace = () => queue.put('good', { id: 'a', replace: true })
+    await replace()
+    let runs = 0
+    void worker.consume(async () => void (++runs < 8 && (await replace())), {
+      attempts: 2,
+      retryDelay: HOUR_MS,
+      deaths: 1,
+    })
+    await world.advance(10_000)
+    t.deepEqual([runs, await queue.counts()], [8, NONE])
+  },
+)
