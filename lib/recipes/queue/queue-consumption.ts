@@ -228,6 +228,7 @@ export class ConsumeLoop {
     const { concurrency, rules } = this.#plan
     const { signal } = this.#ending
     const isAlone = isReserved || (concurrency === 1 && this.#admission.calls.count === 1)
+    const wasBusy = this.#index.hasLocks || this.#admission.count > 0
     this.#running.count += wanted
     this.#admission.count += wanted
     this.#batches += 1
@@ -237,7 +238,8 @@ export class ConsumeLoop {
       items = await lockItems(claims, { wanted, writes, marking: rules && { isAlone }, signal })
     } catch (error) {
       // In a full state, the running items make room for further locks.
-      if (codeOf(error) !== 'QUOTA_EXCEEDED' || !this.#index.hasLocks) this.#fail(error)
+      if (codeOf(error) !== 'QUOTA_EXCEEDED' || !(wasBusy || this.#index.hasLocks))
+        this.#fail(error)
       else await sleep(this.#session, FULL_MS, signal).catch(() => undefined)
     }
     this.#batches -= 1

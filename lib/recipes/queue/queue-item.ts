@@ -1,6 +1,7 @@
 /** A queue item that is locked for this process. It stays in the queue until `done`. */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
+import { SCAFFOLD } from '../../core/protocol/retention.js'
 import { onAbort } from '../../app/api/abort.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
@@ -24,7 +25,7 @@ import {
   textsIn,
 } from './queue-format.js'
 import type { FoundRider } from './queue-folders.js'
-import type { Facts } from './queue-format.js'
+import type { Failure, Facts } from './queue-format.js'
 import { withReserve } from '../common/reserve.js'
 import { describe } from '../../app/api/arguments.js'
 import { warn } from '../../app/api/warning.js'
@@ -318,11 +319,35 @@ async function bury(place: LockedPlace, data: Buffer, error: unknown): Promise<v
     if (!isEarly) await unlock(place)
   } catch (refusal) {
     if (codeOf(refusal) !== 'QUOTA_EXCEEDED') throw refusal
-    const hasRoom = ((await fetchStat(session, folder))?.numChildren ?? 0) < RESERVED_LETTERS
-    const write = (letter: readonly Op[]): Promise<unknown> =>
-      writeInReserve(place, [...completionOf(place), ...letter])
-    if (hasRoom) await write(deadLetterCreation(queue, item, data, place.token, briefly(failure)))
-    else await write(deadLetterCreation(queue, item, data, failure.attempts))
+    await buryInFullState(place, data, briefly(failure))
+  }
+}
+
+/**
+ * Locks may have filled the reserve too. A dead letter without its error still fits, even with its folder, because the same
+ * multi deletes the item and the lock.
+ */
+async function buryInFullState(place: LockedPlace, data: Buffer, failure: Failure): Promise<void> {
+  const { session, queue, item } = place.claim
+  const folder = joinPath(queue, DEAD_LETTERS)
+  const stat = await fetchStat(session, folder)
+  const making = stat === null ? [op.create(folder, '', { ttl: SCAFFOLD })] : []
+  const write = (letter: readonly Op[]): Promise<unknown> =>
+    writeInReserve(place, [...completionOf(place), ...making, ...letter])
+  const writeBare = (): Promise<unknown> =>
+    write(deadLetterCreation(queue, item, data, failure.attempts))
+  try {
+    if ((stat?.numChildren ?? 0) >= RESERVED_LETTERS) await writeBare()
+    else
+      await write(deadLetterCreation(queue, item, data, place.token, failure)).catch(
+        (error: unknown) => {
+          if (codeOf(error) !== 'QUOTA_EXCEEDED') throw error
+          return writeBare()
+        },
+      )
+  } catch (error) {
+    if (stat !== null || codeOf(error) !== 'NODE_EXISTS') throw error
+    await buryInFullState(place, data, failure)
   }
 }
 

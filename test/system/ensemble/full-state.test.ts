@@ -137,6 +137,18 @@ test('a full queue drains although all its jobs fail, with more consumers than t
   t.is(await shared.lock('a', () => 'held'), 'held')
 })
 
+test('the first dead letter finds room although ephemerals have filled the reserve', async (t) => {
+  await using shared = await open({ dir: temporaryDirectory(t), maxStateBytes: LIMIT_BYTES })
+  const queue = new recipes.Queue(shared.zk, '/mails')
+  await queue.put('a mail')
+  const item = await queue.takeLocked()
+  const options = { ephemeral: true, sequential: true }
+  await Promise.allSettled(Array.from({ length: 5000 }, () => shared.zk.create('/e', '', options)))
+  await t.throwsAsync(shared.zk.create('/e', '', options), { code: 'QUOTA_EXCEEDED' })
+  await item.bury(LONG_ERROR)
+  t.like(await queue.counts(), { waiting: 0, running: 0, dead: 1 })
+})
+
 test('a queue can be paused, retried, paced and cleared in a full state', async (t) => {
   const options = { maxStateBytes: 4 * LIMIT_BYTES, timeout: 60_000, onError: nothing }
   await using shared = await open({ dir: temporaryDirectory(t), ...options })
