@@ -167,7 +167,11 @@ test.serial('names that are no longer used keep no watch and no znode', async (t
   const before = watchesOf(one.zk as typeof zk)
   await Promise.all(Array.from({ length: 100 }, (_, index) => use(`user ${index}`)))
   await world.advance(60_000)
-  await collect()
+  // V8 serves one FinalizationRegistry at a time, and the other tests of this process leave many.
+  for (let round = 0; round < 40 && watchesOf(one.zk as typeof zk) > before + 32; round++) {
+    await collect()
+    await world.advance(1000)
+  }
   // The settings that were asked for last are held.
   t.is(watchesOf(one.zk as typeof zk), before + 32)
   for (const folder of ['settings', 'stores', 'limits', 'locks', 'topics', 'queues'])
