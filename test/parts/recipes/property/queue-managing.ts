@@ -1,7 +1,7 @@
 /** Properties of `pause`, `replace`, `rate` and `retryAll`. */
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import type { Session } from '../../../../lib/index.js'
-import { childrenOf } from '../../../../lib/recipes/common/reads.js'
+import { childrenOf, fetchStat } from '../../../../lib/recipes/common/reads.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { ConsumeOptions, Consumer } from '../../../../lib/recipes/index.js'
 import { stepClock } from '../support.js'
@@ -63,7 +63,7 @@ const pause: Property = {
           await user.sleep(200)
           const begunToken = newestToken
           await user.session.patient.sync()
-          const since = (await user.session.patient.exists('/jobs/locks/paused'))?.czxid ?? Infinity
+          const since = (await fetchStat(user.session, '/jobs/locks/paused'))?.czxid ?? Infinity
           if (begunToken > since)
             trial.fail('a job has begun with a lock that is newer than the pause')
           await queue.resume()
