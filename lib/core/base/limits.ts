@@ -36,7 +36,9 @@ export const STATE_BYTES_MIN: number = 64 * KIB
 /** The default limit on the state is never below this, however little memory there is. */
 export const STATE_BYTES_DEFAULT_MIN: number = 8 * MIB
 /** Bytes by which the znodes of locks, elections and claims may grow a state that has reached its limit. */
-export const STATE_RESERVE_BYTES: number = MIB
+export const STATE_RESERVE_BYTES: number = 2 * MIB
+/** The part of that reserve for writes that replace a lasting znode, as a dead letter does. Such growth stays. */
+export const REPLACING_RESERVE_BYTES: number = 1.25 * MIB
 /** Bytes of the state without its data, in a heap of any size. More znodes would exceed the 2²⁴ entries of a `Map`. */
 export const STATE_HEAP_BYTES_MAX: number = 9 * 1024 * MIB
 /** Bytes of buffers that a tree may keep although it uses less than half of each. */

@@ -76,6 +76,7 @@ export interface Parts {
   readonly sizes: readonly number[]
   /** The parts from this index on are choices. The leader stops when `wanted` of them have succeeded. */
   readonly firstChoice: number
+  /** If n choices succeed, no other write has one of the n zxids up to that of the multi. They can serve as fencing tokens. */
   readonly wanted: number
 }
 

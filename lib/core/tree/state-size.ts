@@ -1,6 +1,6 @@
 /** The size of the state, and the leader's check of writes against its limit. */
 import { Fifo } from '../base/fifo.js'
-import { STATE_RESERVE_BYTES } from '../base/limits.js'
+import { REPLACING_RESERVE_BYTES, STATE_RESERVE_BYTES } from '../base/limits.js'
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
 import { CONTAINER, SCAFFOLD } from '../protocol/retention.js'
@@ -14,6 +14,8 @@ import type { OperationTxn, SetAclTxn } from './txn.js'
 export interface Growth extends StateSize {
   /** True if the write creates an ephemeral, a container or a scaffold. Those go away after their use. */
   readonly isTemporary?: boolean
+  /** True if the write deletes a znode that is no ephemeral. */
+  readonly isReplacing?: boolean
 }
 
 export const NO_GROWTH: Growth = Object.freeze({ bytes: 0, dataBytes: 0 })
@@ -23,6 +25,7 @@ export function addSizes(one: Growth, other: Growth): Growth {
     bytes: one.bytes + other.bytes,
     dataBytes: one.dataBytes + other.dataBytes,
     isTemporary: one.isTemporary === true || other.isTemporary === true,
+    isReplacing: one.isReplacing === true || other.isReplacing === true,
   }
 }
 
@@ -44,7 +47,11 @@ export function growthBy(overlay: Overlay, txn: OperationTxn | SetAclTxn): Growt
   }
   const length = before?.dataLength ?? 0
   if (txn.kind === 'delete')
-    return { bytes: -(ZNODE_BYTES + txn.path.length + length), dataBytes: -length }
+    return {
+      bytes: -(ZNODE_BYTES + txn.path.length + length),
+      dataBytes: -length,
+      isReplacing: before?.owner === 0,
+    }
   const dataBytes = (txn.data?.length ?? 0) - length
   return dataBytes === 0 ? NO_GROWTH : { bytes: dataBytes, dataBytes }
 }
@@ -90,7 +97,9 @@ export class ProposedSize {
       if (bytes <= limit) this.#fullBytes = undefined
       else {
         this.#fullBytes ??= bytes - growth.bytes
-        const endBytes = Math.max(limit, this.#fullBytes) + STATE_RESERVE_BYTES
+        const reserveBytes =
+          growth.isReplacing === true ? REPLACING_RESERVE_BYTES : STATE_RESERVE_BYTES
+        const endBytes = Math.max(limit, this.#fullBytes) + reserveBytes
         if (growth.isTemporary !== true || bytes > endBytes) return limit
       }
     }

@@ -1,6 +1,6 @@
 /**
  * Sends many small multis as one request, in which each can fail alone (`Parts` in core/protocol/request.ts). Apache
- * ZooKeeper, gateways and leaders up to 0.3.0 lack that request. They get whole multis, and the parts of one that fails.
+ * ZooKeeper, gateways and leaders up to 0.3.0 lack that request. They get the writes as whole multis, and each choice alone.
  */
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
 import type { OperationResult } from '../../core/protocol/request.js'
@@ -44,7 +44,8 @@ export async function sendBatch(
   const hasParts = session.hasWholeTree && lackingEpochs.get(state) !== epochOf(state.lastZxid)
   const requests = divide(session, writes)
   if (!hasParts || writes.length + choices.length === 1) {
-    requests.push(...divide(session, choices.slice(0, wanted)))
+    // Each choice needs a zxid of its own.
+    requests.push(...choices.slice(0, wanted).map((choice) => [choice]))
     return void (await Promise.all(requests.map((parts) => sendWhole(session, parts))))
   }
   const [offered = []] = divide(session, choices)

@@ -3,8 +3,9 @@
  * Each is a share of that memory, less the bytes that other things take there.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { STATE_RESERVE_BYTES } from '../../core/base/limits.js'
 
+/** A smaller limit on the state does not shrink the budgets further. */
+const STATE_LIMIT_BYTES_MIN = 2 ** 20
 /** The shares of `heapBytes`, which is about four fifths of the heap. The second holds however large the application is. */
 const HEAP_SHARE = 0.9
 const HEAP_SHARE_MIN = 0.5
@@ -78,7 +79,7 @@ export class StateBudget {
   }
 
   get stateLimitBytes(): number {
-    return Math.max(this.#session.origin.stateLimitBytes(), STATE_RESERVE_BYTES)
+    return Math.max(this.#session.origin.stateLimitBytes(), STATE_LIMIT_BYTES_MIN)
   }
 
   /** True if the state has no room for long logs, or for several compactions at once. */

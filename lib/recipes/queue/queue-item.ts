@@ -30,8 +30,6 @@ import { withReserve } from '../common/reserve.js'
 import { describe } from '../../app/api/arguments.js'
 import { warn } from '../../app/api/warning.js'
 
-/** So many dead letters may keep their errors in the reserve of a full state. They take about a third of it. */
-const RESERVED_LETTERS = 300
 /** Above this share of its limit, the state gets no further stacks. */
 const STACKS_STATE_SHARE = 0.5
 
@@ -40,8 +38,10 @@ export interface LockedPlace extends FoundRider {
   readonly claim: Claim
   readonly lock: string
   /** The czxid of the lock. */
+  readonly lockZxid: number
+  /** A zxid that no other lock has as its token. */
   readonly token: number
-  /** Distinguishes the locks that share the token. */
+  /** The number of items that its batch has offered before it. */
   readonly position: number
   /** The path of the mark, if deaths are counted. */
   readonly mark: string | undefined
@@ -71,11 +71,11 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   constructor(place: LockedPlace) {
     this.data = Buffer.from(place.stored)
     this.place = place
-    const { claim, lock, token } = place
+    const { claim, lock, lockZxid } = place
     // `close` is an orderly end, and no death.
     const onClose = (): void => (this.#isSettling ? undefined : removeMark(place))
     this.#endJob = claim.session.jobs.begin({ name: `the item ${this.path}`, onClose })
-    this.#ownership = new Ownership(claim.session, { path: lock, czxid: token }, () => {
+    this.#ownership = new Ownership(claim.session, { path: lock, czxid: lockZxid }, () => {
       if (!claim.session.alive) this.#lapse = claim.session.scope.wasBlocked ? 'block' : 'outage'
       if (this.#isSettling) return
       removeMark(place)
@@ -104,7 +104,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     return this.place.claim.session as S
   }
 
-  /** Fencing token. If another process locks the item later, its token is greater. Items that run at the same time can share one. */
+  /** Fencing token. If another process locks the item later, its token is greater. */
   get token(): number {
     this.#mayKnow = true
     return this.place.token
@@ -212,13 +212,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     if (!this.held) return
     const { place } = this
     const { session, queue, item } = place.claim
-    const creation = itemCreation(
-      queue,
-      item,
-      this.data,
-      `${place.token}.${place.position}`,
-      delayMs,
-    )
+    const creation = itemCreation(queue, item, this.data, `${place.token}.0`, delayMs)
     const ops = [...unreplacedCheck(place), ...removalOf(place), ...unlockingOf(place), creation]
     const made = (await this.settle(() => writeInReserve(place, ops)))?.[ops.length - 1]
     const delayed =
@@ -252,7 +246,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   }
 }
 
-type OwnLock = Pick<LockedPlace, 'claim' | 'lock' | 'token' | 'mark'>
+type OwnLock = Pick<LockedPlace, 'claim' | 'lock' | 'lockZxid' | 'mark'>
 
 export function removeMark({ claim, mark }: Pick<OwnLock, 'claim' | 'mark'>): void {
   if (mark !== undefined) leave(claim.session, mark).catch(() => undefined)
@@ -261,7 +255,7 @@ export function removeMark({ claim, mark }: Pick<OwnLock, 'claim' | 'mark'>): vo
 /** The mark goes first, so that the next taker does not count it. Never rejects. */
 export function unlock(own: OwnLock): Promise<void> {
   removeMark(own)
-  return leave(own.claim.session, own.lock, own.token).catch(() => undefined)
+  return leave(own.claim.session, own.lock, own.lockZxid).catch(() => undefined)
 }
 
 export function unlockingOf({ lock, mark }: OwnLock): Op[] {
@@ -273,9 +267,9 @@ export function unreplacedCheck({ tag }: LockedPlace): Op[] {
 }
 
 /** Deletes the item's znode, its note and its waits, if the lock is still there. */
-function removalOf({ claim, lock, token }: LockedPlace): Op[] {
+function removalOf({ claim, lock, lockZxid }: LockedPlace): Op[] {
   const paths = [claim.path, ...claim.retryPaths]
-  return [checkSameZnode(lock, token), ...paths.map((path) => op.delete(path))]
+  return [checkSameZnode(lock, lockZxid), ...paths.map((path) => op.delete(path))]
 }
 
 /** The tags come first, so that a replacement fails the multi with `BAD_VERSION`. */
@@ -297,7 +291,7 @@ function writeInReserve({ claim }: OwnLock, ops: readonly Op[]): ReturnType<type
 
 /**
  * The leader accepts every multi that does not grow the state. So an error could take the room of the lock and the mark,
- * until no consumer finds room for those. Therefore only the first dead letters are written together with the unlocking.
+ * until no consumer finds room for those. Therefore the unlocking is a write of its own.
  */
 async function bury(place: LockedPlace, data: Buffer, error: unknown): Promise<void> {
   const { session, queue, item } = place.claim
@@ -309,45 +303,39 @@ async function bury(place: LockedPlace, data: Buffer, error: unknown): Promise<v
     createdAt: (place.tag ?? place.stat).ctime,
     rider: riderText(rider) === '' ? undefined : rider,
   }
-  const folder = joinPath(queue, DEAD_LETTERS)
-  const known = peekStat(session, folder)
-  const isEarly = known !== undefined && (known?.numChildren ?? 0) < RESERVED_LETTERS
+  const opsFor = (kept: Failure): Op[] => [
+    ...departureOf(place),
+    ...deadLetterCreation(queue, item, data, place.token, kept),
+  ]
+  const isWritten =
+    (await fits(multiInFolders(session, opsFor(failure), item.isTemporary))) ||
+    (await fits(writeInReserve(place, opsFor({ ...failure, stack: undefined })))) ||
+    (await fits(writeInReserve(place, opsFor(briefly(failure)))))
+  await (isWritten ? unlock(place) : buryWithoutError(place, data, failure.attempts))
+}
+
+async function fits(writing: Promise<unknown>): Promise<boolean> {
   try {
-    const removal = isEarly ? completionOf(place) : departureOf(place)
-    const letter = deadLetterCreation(queue, item, data, place.token, failure)
-    await multiInFolders(session, [...removal, ...letter], item.isTemporary)
-    if (!isEarly) await unlock(place)
+    await writing
+    return true
   } catch (refusal) {
     if (codeOf(refusal) !== 'QUOTA_EXCEEDED') throw refusal
-    await buryInFullState(place, data, briefly(failure))
+    return false
   }
 }
 
-/**
- * Locks may have filled the reserve too. A dead letter without its error still fits, even with its folder, because the same
- * multi deletes the item and the lock.
- */
-async function buryInFullState(place: LockedPlace, data: Buffer, failure: Failure): Promise<void> {
+/** Such a dead letter always fits, even with its folder, because the same multi deletes the item and the lock. */
+async function buryWithoutError(place: LockedPlace, data: Buffer, attempts: number): Promise<void> {
   const { session, queue, item } = place.claim
   const folder = joinPath(queue, DEAD_LETTERS)
   const stat = await fetchStat(session, folder)
   const making = stat === null ? [op.create(folder, '', { ttl: SCAFFOLD })] : []
-  const write = (letter: readonly Op[]): Promise<unknown> =>
-    writeInReserve(place, [...completionOf(place), ...making, ...letter])
-  const writeBare = (): Promise<unknown> =>
-    write(deadLetterCreation(queue, item, data, failure.attempts))
+  const letter = deadLetterCreation(queue, item, data, attempts)
   try {
-    if ((stat?.numChildren ?? 0) >= RESERVED_LETTERS) await writeBare()
-    else
-      await write(deadLetterCreation(queue, item, data, place.token, failure)).catch(
-        (error: unknown) => {
-          if (codeOf(error) !== 'QUOTA_EXCEEDED') throw error
-          return writeBare()
-        },
-      )
+    await writeInReserve(place, [...completionOf(place), ...making, ...letter])
   } catch (error) {
     if (stat !== null || codeOf(error) !== 'NODE_EXISTS') throw error
-    await buryInFullState(place, data, failure)
+    await buryWithoutError(place, data, attempts)
   }
 }
 

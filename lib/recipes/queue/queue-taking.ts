@@ -121,7 +121,11 @@ async function placeBids(bids: readonly Bid[], plan: LockPlan): Promise<LockedPl
   }
   await sendBatch(session, plan.writes, bids, plan.wanted)
   for (const bid of bids) if (bid.won === undefined) bid.claim.giveBack()
-  const places = await Promise.all(bids.filter(({ won }) => won).map((bid) => bid.read()))
+  const winners = bids.filter(({ won }) => won)
+  // The locks of one txn take the zxids that the leader has kept free before it.
+  const tokenOf = (czxid: number, at: number): number =>
+    czxid - (winners.findLastIndex(({ won }) => won!.czxid === czxid) - at)
+  const places = await Promise.all(winners.map((bid, at) => bid.read(tokenOf(bid.won!.czxid, at))))
   return places.filter((place) => place !== undefined)
 }
 
@@ -167,9 +171,9 @@ class Bid implements Part {
   }
 
   /** Only the winner of a race reads the item. Unlocks it if it must not run now. */
-  async read(): Promise<LockedPlace | undefined> {
+  async read(token: number): Promise<LockedPlace | undefined> {
     const { claim, mark } = this
-    const { czxid: token, ctime } = this.won!
+    const { czxid: lockZxid, ctime } = this.won!
     const lock = this.#lock
     try {
       const { session, queue, item, index, entry } = claim
@@ -180,7 +184,7 @@ class Bid implements Part {
       // An item that is newer than the lock was replaced, or belongs to a queue that was deleted and made anew.
       if (
         found &&
-        found.stat.mzxid <= token &&
+        found.stat.mzxid <= lockZxid &&
         claim.hasTurn &&
         index.retries.isDue(entry, found.stat, ctime)
       ) {
@@ -189,6 +193,7 @@ class Bid implements Part {
         return {
           claim,
           lock,
+          lockZxid,
           token,
           position: this.#position,
           mark,
@@ -202,7 +207,7 @@ class Bid implements Part {
     } catch (error) {
       this.failure = { error }
     }
-    void unlock({ claim, lock, token, mark }).then(() => claim.giveBack())
+    void unlock({ claim, lock, lockZxid, mark }).then(() => claim.giveBack())
     return undefined
   }
 }

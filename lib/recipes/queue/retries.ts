@@ -76,9 +76,9 @@ export function storeFailure(
   write: Write,
 ): Promise<void> {
   const { place } = item
-  const { claim, lock, token, rider, stat, failures } = place
+  const { claim, lock, lockZxid, rider, stat, failures } = place
   const { session, queue, index, entry } = claim
-  const checks = [checkSameZnode(lock, token), ...unreplacedCheck(place)]
+  const checks = [checkSameZnode(lock, lockZxid), ...unreplacedCheck(place)]
   // A full state refuses these writes. The failure counts without them.
   const tryTo = (...ops: Op[]): void => void write(ops).catch(() => undefined)
   return item.settle(async () => {

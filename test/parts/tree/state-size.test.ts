@@ -66,7 +66,18 @@ test('above the limit, the znodes of a lock can be created, but only within a re
     leader.commit()
   }
   t.is(limitIn(leader.submit(session, ephemeral)), limitBytes)
-  t.is(Math.round((leader.tree.bytes - before) / 2 ** 12), 2 ** 8, 'the reserve is 1 MiB')
+  t.is(Math.round((leader.tree.bytes - before) / 2 ** 12), 2 ** 9, 'the reserve is 2 MiB')
+})
+
+test('writes that replace lasting znodes leave a part of the reserve to locks', (t) => {
+  const { leader, session } = withRoom(0)
+  const lock = create('/lock-', { ephemeral: true, sequential: true })
+  const large = (path: string) => create(path, { data: Buffer.alloc(700_000) })
+  t.like(leader.submit(session, multi(remove('/a'), create('/a'), large('/b'), lock)), {
+    kind: 'multi',
+  })
+  t.is(limitIn(leader.submit(session, multi(remove('/a'), large('/c'), lock))), leader.limitBytes)
+  t.like(leader.submit(session, multi(large('/c'), lock)), { kind: 'multi' })
 })
 
 test('a multi that grows the state too much is refused as a whole, at its first growing operation', (t) => {

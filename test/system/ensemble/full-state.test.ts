@@ -125,16 +125,34 @@ test('a full queue drains although all its jobs fail, with more consumers than t
   await Promise.allSettled(Array.from({ length: 4500 }, () => queue.put('a mail')))
   const { waiting } = await queue.counts()
   t.true(waiting > 2500 && waiting < 4500)
-  queue.work(() => Promise.reject(LONG_ERROR), { attempts: 2, retryDelay: 1, concurrency: 1000 })
+  queue.work(() => Promise.reject(LONG_ERROR), { attempts: 2, retryDelay: 1, concurrency: 2000 })
   await eventually('all are buried', async () => (await queue.counts()).dead === waiting, 100_000)
   const letters = await queue.deadLetters()
   t.true(letters.some(({ error }) => error.startsWith('long long')))
-  t.like(letters.at(-1), {
-    value: 'a mail',
-    attempts: 2,
-    error: 'the state was full, so the error was not stored',
-  })
+  t.like(
+    letters.find(({ error }) => !error.startsWith('long')),
+    {
+      value: 'a mail',
+      attempts: 2,
+      error: 'the state was full, so the error was not stored',
+    },
+  )
   t.is(await shared.lock('a', () => 'held'), 'held')
+})
+
+test('1,500 dead letters keep their errors in a full state, and many failing queues still drain', async (t) => {
+  const options = { maxStateBytes: 2 ** 21, timeout: 60_000, onError: nothing }
+  await using shared = await open({ dir: temporaryDirectory(t), ...options })
+  const queues = Array.from({ length: 10 }, (_, n) => shared.queue(`${n}`))
+  await Promise.allSettled(Array.from({ length: 4500 }, (_, n) => queues[n % 10]!.put('a mail')))
+  let kept = 0
+  for (const queue of queues) {
+    const { waiting } = await queue.counts()
+    queue.work(() => Promise.reject(new Error('down')), { attempts: 1, concurrency: 20 })
+    await eventually('all are buried', async () => (await queue.counts()).dead === waiting, 100_000)
+    kept += (await queue.deadLetters()).filter(({ error }) => error === 'down').length
+  }
+  t.true(kept > 1500, `${kept}`)
 })
 
 test('the first dead letter finds room although ephemerals have filled the reserve', async (t) => {

@@ -86,6 +86,8 @@ export class Proposer {
   /** True while a change from `change` waits for its turn. */
   isChanging = false
   #intake: Work[] = []
+  /** The empty txns that were proposed for the first waiting task. */
+  #spacers = 0
 
   constructor(
     now: number,
@@ -144,11 +146,15 @@ export class Proposer {
       const work = this.#intake[taken]
       assert(work !== undefined, 'the task queue of the leader must have no gap')
       const zxid = this.#leading.nextZxid
-      const txn = this.#prepare(work, zxid, now)
+      const isSpacer = this.#spacers < spacersBefore(work)
+      const txn = isSpacer
+        ? prepareOwn(this.#overlay, { kind: 'sync' }, zxid, now.wall)
+        : this.#prepare(work, zxid, now)
       // This leader is about to be removed, or has handed over. The waiting requests will be sent again to the next
       // leader.
       if (txn === 'wait') break
-      taken += 1
+      this.#spacers = isSpacer ? this.#spacers + 1 : 0
+      if (!isSpacer) taken += 1
       if (txn === undefined) continue
       this.#leading.propose(zxid, this.#compact?.(txn) ?? txn, registrationOf(txn))
       room -= 1
@@ -373,4 +379,13 @@ function registrationOf({ body }: Txn): Entry<Txn>['registration'] {
   if (body.kind !== 'register') return undefined
   const { databaseId, incarnation, incarnationKey } = body.incarnation
   return { replica: body.replica, databaseId, incarnation, incarnationKey, vote: body.vote }
+}
+
+/** Each wanted choice of a multi gets a zxid of its own (`Parts`). A log has no gaps, so empty txns take the further ones. */
+function spacersBefore(work: Work): number {
+  if (work.kind !== 'request' || work.request.kind === 'createSession') return 0
+  const { body } = work.request
+  if (body.kind !== 'multi' || body.parts === undefined) return 0
+  const { sizes, firstChoice, wanted } = body.parts
+  return Math.min(wanted, sizes.length - firstChoice) - 1
 }

@@ -53,6 +53,21 @@ for (const kind of ['replica', 'client']) {
     t.deepEqual(namesIn(other, '/jobs'), [])
   })
 
+  test(`each run on a ${kind} has a token of its own, which grows from attempt to attempt`, async (t) => {
+    const { world, client, other } = await simulated(t)
+    await putMany(new Queue(other, '/jobs'), 60)
+    const tokens = Array.from({ length: 60 }, (): number[] => [])
+    const job: Consumer<Coordinator> = (data, { token, attempt }) => {
+      tokens[Number(data)]!.push(token)
+      if (attempt < 3) fail()
+    }
+    for (const session of [kind === 'client' ? client : other, await other.replica.openSession()])
+      consume(session, job, { attempts: 3, retryDelay: 0, concurrency: 13 })
+    await world.until(() => tokens.flat().length === 180)
+    t.is(new Set(tokens.flat()).size, 180)
+    t.true(tokens.every(([first, second, third]) => first! < second! && second! < third!))
+  })
+
   test(`a ${kind} that loads a long queue in slices keeps priorities and keys`, async (t) => {
     const { client, other } = await simulated(t)
     const producer = new Queue(other, '/jobs', { temporary: true })
@@ -89,7 +104,7 @@ test('a broken consumer leaves a long backlog to a slow, healthy one', async (t)
   t.deepEqual(await queue.counts(), NONE)
 })
 
-test('rival consumers all get items, and need fewer txns than items', async (t) => {
+test('rival consumers all get items, and need about one txn for each', async (t) => {
   const { world, sessions } = await scene(t)
   await putMany(new Queue(sessions[0], '/jobs'), 300)
   const done = sessions.map((): number[] => [])
@@ -98,11 +113,11 @@ test('rival consumers all get items, and need fewer txns than items', async (t) 
     consume(session, (data) => void done[at]!.push(Number(data)), { attempts: 2, concurrency: 5 })
   await world.until(() => done.flat().length >= 300)
   t.is(new Set(done.flat()).size, 300)
-  t.true(sessions[0].scope.state.lastZxid - before < 100)
+  t.true(sessions[0].scope.state.lastZxid - before < 400)
   for (const own of done) t.true(own.length > 30)
 })
 
-test('temporary items that share a token can all be put off', async (t) => {
+test('temporary items of one batch can all be put off', async (t) => {
   const { world, sessions } = await scene(t)
   const queue = new Queue(sessions[0], '/jobs', { temporary: true })
   await putMany(queue, 5)

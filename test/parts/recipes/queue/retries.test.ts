@@ -59,6 +59,7 @@ test('after the last attempt an item becomes a dead letter, which can be put bac
     ],
   )
   t.true(Math.abs((letters[0]?.time.getTime() ?? 0) - two.clock.wall()) < 5000)
+  await world.advance(100)
   t.deepEqual([namesIn(two, '/jobs/items'), namesIn(two, '/jobs/locks')], [[], []])
 
   await letters[0]?.delete()
