@@ -1,5 +1,5 @@
 /** Formats the figures of queues in the text format of Prometheus. The figures may come from any source. */
-import type { QueueCounts } from '../recipes/queue/queue-survey.js'
+import type { QueueCounts } from '../recipes/queue/index/queue-survey.js'
 import { Smallest } from './console/smallest.js'
 import { compareText } from './console/znode-report.js'
 import type { QueueFigures } from './queue-tally.js'

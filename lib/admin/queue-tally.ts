@@ -11,9 +11,9 @@ import {
   parseDeadLetter,
   parseItemName,
   stateOf,
-} from '../recipes/queue/queue-format.js'
-import type { ItemName, ItemState } from '../recipes/queue/queue-format.js'
-import type { QueueCounts } from '../recipes/queue/queue-survey.js'
+} from '../recipes/queue/znodes/queue-format.js'
+import type { ItemName, ItemState } from '../recipes/queue/znodes/queue-format.js'
+import type { QueueCounts } from '../recipes/queue/index/queue-survey.js'
 import { joinPath } from '../core/protocol/path.js'
 import { inSlices } from './slices.js'
 

@@ -3,10 +3,10 @@ import { createHash } from 'node:crypto'
 import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import type { ZnodeEntry } from '../../app/view/whole-state.js'
-import { failurePath, parseFailure } from '../../recipes/queue/queue-format.js'
-import type { Found } from '../../recipes/queue/queue-survey.js'
+import { failurePath, parseFailure } from '../../recipes/queue/znodes/queue-format.js'
+import type { Found } from '../../recipes/queue/index/queue-survey.js'
 import { inSlices } from '../slices.js'
-import { patternOf } from '../../recipes/queue/error-pattern.js'
+import { patternOf } from '../../recipes/queue/managing/error-pattern.js'
 import { Smallest } from './smallest.js'
 
 const GROUPS_MAX = 20

@@ -15,7 +15,7 @@ import {
   keyStartIn,
   pathIn,
   rankOf,
-} from '../../recipes/queue/queue-format.js'
+} from '../../recipes/queue/znodes/queue-format.js'
 import { QueueTally } from '../queue-tally.js'
 import type { CountedItem, QueueFigures } from '../queue-tally.js'
 import { inSlices } from '../slices.js'

@@ -4,8 +4,8 @@ import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { childrenOf } from '../../recipes/common/reads.js'
-import { fetchById, fetchDetails } from '../../recipes/queue/item-details.js'
-import type { ListedItem } from '../../recipes/queue/item-details.js'
+import { fetchById, fetchDetails } from '../../recipes/queue/managing/item-details.js'
+import type { ListedItem } from '../../recipes/queue/managing/item-details.js'
 import {
   DEAD_LETTERS,
   ITEMS,
@@ -14,9 +14,9 @@ import {
   idTagOf,
   isTag,
   pathIn,
-} from '../../recipes/queue/queue-format.js'
-import { fetchFound } from '../../recipes/queue/queue-survey.js'
-import type { Found, QueueState } from '../../recipes/queue/queue-survey.js'
+} from '../../recipes/queue/znodes/queue-format.js'
+import { fetchFound } from '../../recipes/queue/index/queue-survey.js'
+import type { Found, QueueState } from '../../recipes/queue/index/queue-survey.js'
 import { inSlices } from '../slices.js'
 import { groupLetters, largestGroups } from './error-groups.js'
 import type { ErrorGroup } from './error-groups.js'

@@ -19,8 +19,8 @@ import {
   RETRIES,
   tagPathsOf,
   textIn,
-} from '../../recipes/queue/queue-format.js'
-import type { ItemName, Tags } from '../../recipes/queue/queue-format.js'
+} from '../../recipes/queue/znodes/queue-format.js'
+import type { ItemName, Tags } from '../../recipes/queue/znodes/queue-format.js'
 import type { Session } from '../../app/session/session.js'
 import type { OwnerReport, Processes } from './processes.js'
 import type { Contender } from './recipe-znodes.js'

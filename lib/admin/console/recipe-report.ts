@@ -3,8 +3,8 @@
  * with the most waiters come first. The search visits all znodes, and yields to the event loop every few ms.
  */
 import { codeOf } from '../../core/base/kind.js'
-import { RetryTimes, itemPath, parseItemName } from '../../recipes/queue/queue-format.js'
-import type { QueueCounts } from '../../recipes/queue/queue-survey.js'
+import { RetryTimes, itemPath, parseItemName } from '../../recipes/queue/znodes/queue-format.js'
+import type { QueueCounts } from '../../recipes/queue/index/queue-survey.js'
 import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import type { WholeState } from '../../app/view/whole-state.js'

@@ -11,8 +11,8 @@ import {
   isAnchorOrNotice,
   parseDeadLetter,
   parseItemName,
-} from '../../recipes/queue/queue-format.js'
-import type { ItemName } from '../../recipes/queue/queue-format.js'
+} from '../../recipes/queue/znodes/queue-format.js'
+import type { ItemName } from '../../recipes/queue/znodes/queue-format.js'
 import type { ZnodeEntry } from '../../app/view/whole-state.js'
 
 export type RecipeKind =

@@ -3,7 +3,7 @@
  * plans with the names of the file, and gives each item the rest of its delay when it sends the create.
  */
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
-import { itemLabel } from '../../recipes/queue/queue-format.js'
+import { itemLabel } from '../../recipes/queue/znodes/queue-format.js'
 import { chunksOf, unlessGone } from '../commands/read.js'
 import type { ZnodeReader } from '../source/znode-reader.js'
 import type { Write } from './import-requests.js'

@@ -10,8 +10,8 @@ import {
   folderOf,
   isTag,
   parseItemName,
-} from '../../recipes/queue/queue-format.js'
-import type { ItemName } from '../../recipes/queue/queue-format.js'
+} from '../../recipes/queue/znodes/queue-format.js'
+import type { ItemName } from '../../recipes/queue/znodes/queue-format.js'
 import { parseKeysName, splitRuns } from '../../recipes/sharing/key-znodes.js'
 import type { CommandBatch } from '../../recipes/sharing/key-znodes.js'
 import type { WireStat } from '../../shell/jute/records.js'

@@ -1,5 +1,5 @@
 /** Groups the errors of items. Errors that differ only in numbers and ids are one group. */
-import { patternOf } from '../../recipes/queue/error-pattern.js'
+import { patternOf } from '../../recipes/queue/managing/error-pattern.js'
 import { excerpt } from './records.js'
 
 const LINE_LENGTH = 200

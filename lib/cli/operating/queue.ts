@@ -1,8 +1,8 @@
 /** `vivarium queue`. */
 import type { Coordinator } from '../../app/session/coordinator.js'
-import type { BulkOptions } from '../../recipes/queue/bulk-changes.js'
-import type { ListedItem } from '../../recipes/queue/item-details.js'
-import type { QueueCounts, QueueState } from '../../recipes/queue/queue-survey.js'
+import type { BulkOptions } from '../../recipes/queue/managing/bulk-changes.js'
+import type { ListedItem } from '../../recipes/queue/managing/item-details.js'
+import type { QueueCounts, QueueState } from '../../recipes/queue/index/queue-survey.js'
 import { Queue } from '../../recipes/queue/queue.js'
 import { isSet, textsOf } from '../command.js'
 import { usageFailure } from '../failure.js'

@@ -1,6 +1,6 @@
 /**
  * The names of the recipes' znodes. All Vivarium releases share them, and the console recognizes recipes by them
- * (lib/admin/console/recipe-znodes.ts). Those of a queue are in ../queue/queue-format.ts.
+ * (lib/admin/console/recipe-znodes.ts). Those of a queue are in ../queue/znodes/queue-format.ts.
  */
 
 /** For each recipe, the text that comes right before the sequence number in the names of its znodes. */

@@ -131,7 +131,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'given-before-deleted',
     recipe: 'queue-at-most-once',
     bug: '`take` returns an item before its deletion is confirmed',
-    file: 'queue/queue-taking.js',
+    file: 'queue/taking/queue-taking.js',
     edits: [
       [
         'await session.patient.multi([',
@@ -155,14 +155,14 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'lock-outlives',
     recipe: 'queue-at-least-once',
     bug: 'the lock of an item is not ephemeral',
-    file: 'queue/queue-format.js',
+    file: 'queue/znodes/queue-format.js',
     edits: [["op.create(lock, '', { ephemeral: true })", "op.create(lock, '')"]],
   },
   {
     name: 'item-before-lock',
     recipe: 'queue-at-least-once',
     bug: 'finishing an item leaves its lock behind',
-    file: 'queue/queue-item.js',
+    file: 'queue/taking/queue-item.js',
     edits: [[', ...unlockingOf(own)', '']],
   },
   {
@@ -179,7 +179,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'client-takes-plainly',
     recipe: 'queue-at-most-once',
     bug: 'a client does not find out whether it has deleted an item',
-    file: 'queue/queue-taking.js',
+    file: 'queue/taking/queue-taking.js',
     edits: [
       [
         'await session.patient.multi([',
@@ -191,7 +191,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'client-keeps-aborted-lock',
     recipe: 'queue-at-least-once',
     bug: 'a client keeps the lock of an item that it has got after an abort',
-    file: 'queue/queue-taking.js',
+    file: 'queue/taking/queue-taking.js',
     edits: [['const place of late', 'const place of session.hasWholeTree ? late : []']],
   },
   {
@@ -210,21 +210,21 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'requeue-loses',
     recipe: 'queue-at-least-once',
     bug: 'a requeued item is deleted and not created again',
-    file: 'queue/queue-item.js',
+    file: 'queue/taking/queue-item.js',
     edits: [['(place), creation]', '(place)]']],
   },
   {
     name: 'delay-ignored',
     recipe: 'queue-options',
     bug: 'when one delayed item is due, all are',
-    file: 'queue/queue-delays.js',
+    file: 'queue/index/queue-delays.js',
     edits: [['await this.#replaceUntil(now);', 'await this.#replaceUntil(now + 1e9);']],
   },
   {
     name: 'delayed-twice',
     recipe: 'queue-options',
     bug: 'a due item is deleted and created in two transactions',
-    file: 'queue/queue-delays.js',
+    file: 'queue/index/queue-delays.js',
     edits: [
       [
         'return withReserve(',
@@ -236,7 +236,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'one-too-many',
     recipe: 'queue-options',
     bug: '`consume` runs one item more than its concurrency',
-    file: 'queue/queue-consumption.js',
+    file: 'queue/consuming/queue-consumption.js',
     edits: [['this.#plan.concurrency -', 'this.#plan.concurrency + 1 -']],
   },
   {
@@ -250,7 +250,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'retry-at-once',
     recipe: 'queue-retries',
     bug: 'a failed item does not wait for its retry',
-    file: 'queue/queue-format.js',
+    file: 'queue/znodes/queue-format.js',
     edits: [['failures <= 0 ||', 'true ||']],
   },
   {

@@ -2,16 +2,16 @@
  * Tells a listener which names the folders of a queue have. A replica reads them from its tree. A client copies only the
  * names, because items may be large, and asks for the stats that decide their order.
  */
-import { joinPath } from '../../core/protocol/path.js'
-import { codeOf } from '../../core/base/kind.js'
-import { microtask } from '../../app/api/microtask.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { observe } from '../common/persistent-watch.js'
-import type { WatchEvent } from '../common/persistent-watch.js'
-import { childrenOf } from '../common/reads.js'
-import { inSlices } from '../common/slices.js'
-import { sleep } from '../common/wait-for.js'
-import { listingOf, peekFacts, withFacts } from './queue-folders.js'
+import { joinPath } from '../../../core/protocol/path.js'
+import { codeOf } from '../../../core/base/kind.js'
+import { microtask } from '../../../app/api/microtask.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { observe } from '../../common/persistent-watch.js'
+import type { WatchEvent } from '../../common/persistent-watch.js'
+import { childrenOf } from '../../common/reads.js'
+import { inSlices } from '../../common/slices.js'
+import { sleep } from '../../common/wait-for.js'
+import { listingOf, peekFacts, withFacts } from '../znodes/queue-folders.js'
 import {
   ITEMS,
   TEMPORARY_ITEMS,
@@ -20,8 +20,8 @@ import {
   parseItemName,
   pathIn,
   rankOf,
-} from './queue-format.js'
-import type { Facts, ItemName } from './queue-format.js'
+} from '../znodes/queue-format.js'
+import type { Facts, ItemName } from '../znodes/queue-format.js'
 
 /** The time before a client repeats reads that have failed. */
 const RETRY_MS = 100

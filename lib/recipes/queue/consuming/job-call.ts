@@ -1,9 +1,9 @@
 /** Calls a program's function for one item, with its timeout and its trace. */
-import { codeOf } from '../../core/base/kind.js'
-import { isTraced, trace } from '../../app/api/job-channels.js'
-import type { DefaultSession } from '../../app/session/any-session.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import type { QueueItem } from './queue-item.js'
+import { codeOf } from '../../../core/base/kind.js'
+import { isTraced, trace } from '../../../app/api/job-channels.js'
+import type { DefaultSession } from '../../../app/session/any-session.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import type { QueueItem } from '../taking/queue-item.js'
 
 /** Processes an item. The item is removed when the returned promise has resolved. */
 export type Consumer<S extends Coordinator = DefaultSession> = (

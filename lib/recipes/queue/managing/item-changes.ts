@@ -1,18 +1,18 @@
 /** Changes one item from outside: `cancel`, `runNow`, and a `put` that replaces. */
-import { codeOf } from '../../core/base/kind.js'
-import { joinPath, parentOf } from '../../core/protocol/path.js'
-import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import { checkSameZnode, op } from '../../app/api/op.js'
-import type { Op } from '../../app/api/op.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { leave } from '../common/entry.js'
-import { fetchChildren, fetchStat, fetchZnode } from '../common/reads.js'
-import { abortable } from '../common/requests.js'
-import { withReserve } from '../common/reserve.js'
-import { SLICE_SIZE } from '../common/slices.js'
-import { findItem } from './item-ids.js'
-import { forgetDelay } from './queue-delays.js'
-import { createFolder, fetchRider, multiInFolders } from './queue-folders.js'
+import { codeOf } from '../../../core/base/kind.js'
+import { joinPath, parentOf } from '../../../core/protocol/path.js'
+import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
+import { checkSameZnode, op } from '../../../app/api/op.js'
+import type { Op } from '../../../app/api/op.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { leave } from '../../common/entry.js'
+import { fetchChildren, fetchStat, fetchZnode } from '../../common/reads.js'
+import { abortable } from '../../common/requests.js'
+import { withReserve } from '../../common/reserve.js'
+import { SLICE_SIZE } from '../../common/slices.js'
+import { findItem } from '../index/item-ids.js'
+import { forgetDelay } from '../index/queue-delays.js'
+import { createFolder, fetchRider, multiInFolders } from '../znodes/queue-folders.js'
 import {
   LOCKS,
   MARKS,
@@ -27,12 +27,12 @@ import {
   tagPathsOf,
   unlockedCheck,
   waitName,
-} from './queue-format.js'
-import type { ItemName } from './queue-format.js'
-import { putItem } from './queue-puts.js'
-import type { NewItem } from './queue-puts.js'
-import { locate } from './queue-survey.js'
-import { RACES } from './queue-taking.js'
+} from '../znodes/queue-format.js'
+import type { ItemName } from '../znodes/queue-format.js'
+import { putItem } from '../putting/queue-puts.js'
+import type { NewItem } from '../putting/queue-puts.js'
+import { locate } from '../index/queue-survey.js'
+import { RACES } from '../taking/queue-taking.js'
 
 const RESERVED_WAITS = 100
 

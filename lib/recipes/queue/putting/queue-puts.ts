@@ -10,16 +10,16 @@
  * A client does not know whether the folder of lasting items exists. So after a lasting put, its further puts wait until
  * that has succeeded, or it has asked.
  */
-import { assert } from '../../core/base/assert.js'
-import { codeOf } from '../../core/base/kind.js'
-import { joinPath, nameOf } from '../../core/protocol/path.js'
-import { onAbort } from '../../app/api/abort.js'
-import { op } from '../../app/api/op.js'
-import type { Coordinator, Data } from '../../app/session/coordinator.js'
-import { leave } from '../common/entry.js'
-import { PerPath, Users } from '../common/per-path.js'
-import { fetchStat, peekStat } from '../common/reads.js'
-import { multiInFolders } from './queue-folders.js'
+import { assert } from '../../../core/base/assert.js'
+import { codeOf } from '../../../core/base/kind.js'
+import { joinPath, nameOf } from '../../../core/protocol/path.js'
+import { onAbort } from '../../../app/api/abort.js'
+import { op } from '../../../app/api/op.js'
+import type { Coordinator, Data } from '../../../app/session/coordinator.js'
+import { leave } from '../../common/entry.js'
+import { PerPath, Users } from '../../common/per-path.js'
+import { fetchStat, peekStat } from '../../common/reads.js'
+import { multiInFolders } from '../znodes/queue-folders.js'
 import {
   ITEMS,
   folderOf,
@@ -28,10 +28,10 @@ import {
   newAnchorPath,
   parseItemName,
   tagCreations,
-} from './queue-format.js'
-import type { Rider } from './queue-format.js'
+} from '../znodes/queue-format.js'
+import type { Rider } from '../znodes/queue-format.js'
 import { checkRoom, countPut } from './queue-room.js'
-import { createParent } from '../common/parents.js'
+import { createParent } from '../../common/parents.js'
 
 export interface NewItem {
   readonly priority: number

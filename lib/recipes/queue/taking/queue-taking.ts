@@ -1,15 +1,15 @@
 /** The two ways to take claimed items: to delete one, and to lock some. Both end the claims that are not needed any more. */
-import { codeOf } from '../../core/base/kind.js'
-import { joinPath } from '../../core/protocol/path.js'
-import { checkSameZnode, op } from '../../app/api/op.js'
-import type { Op } from '../../app/api/op.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { sendBatch, withoutChecks } from '../common/batches.js'
-import type { Part, Results } from '../common/batches.js'
-import { failedOp } from '../common/multis.js'
-import { fetchZnode, withZnode } from '../common/reads.js'
-import { abortable } from '../common/requests.js'
-import { createFolder, fetchRider, multiInFolders } from './queue-folders.js'
+import { codeOf } from '../../../core/base/kind.js'
+import { joinPath } from '../../../core/protocol/path.js'
+import { checkSameZnode, op } from '../../../app/api/op.js'
+import type { Op } from '../../../app/api/op.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { sendBatch, withoutChecks } from '../../common/batches.js'
+import type { Part, Results } from '../../common/batches.js'
+import { failedOp } from '../../common/multis.js'
+import { fetchZnode, withZnode } from '../../common/reads.js'
+import { abortable } from '../../common/requests.js'
+import { createFolder, fetchRider, multiInFolders } from '../znodes/queue-folders.js'
 import {
   ALONE,
   LOCKS,
@@ -19,9 +19,9 @@ import {
   markPath,
   pathIn,
   tagDeletions,
-} from './queue-format.js'
-import type { Facts } from './queue-format.js'
-import type { Claim } from './queue-index.js'
+} from '../znodes/queue-format.js'
+import type { Facts } from '../znodes/queue-format.js'
+import type { Claim } from '../index/queue-index.js'
 import { QueueItem, removeMark, unlock } from './queue-item.js'
 import type { LockedPlace } from './queue-item.js'
 

@@ -1,5 +1,5 @@
 /** What an index keeps of an item and its tags. A backlog has many of these, so they hold nothing that the name tells. */
-import type { Slotted } from '../../core/base/slot-heap.js'
+import type { Slotted } from '../../../core/base/slot-heap.js'
 
 /** Its slot is among the free items. */
 export interface Entry extends Slotted {

@@ -1,9 +1,9 @@
 /** The marks, notes and waits of a queue's items as one taker sees them. It deletes those whose item is gone. */
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { leave } from '../common/entry.js'
-import { fetchStat } from '../common/reads.js'
-import { inSlices } from '../common/slices.js'
-import { MARKS, RETRIES, itemOf, itemPath, parseItemName, pathIn } from './queue-format.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { leave } from '../../common/entry.js'
+import { fetchStat } from '../../common/reads.js'
+import { inSlices } from '../../common/slices.js'
+import { MARKS, RETRIES, itemOf, itemPath, parseItemName, pathIn } from '../znodes/queue-format.js'
 
 export class Attachments {
   readonly notes: Set<string> = new Set()

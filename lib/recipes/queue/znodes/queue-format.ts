@@ -2,14 +2,14 @@
  * The znodes of a queue: their names, the writes that change an item's state, and the state that they show. All releases
  * share this format. docs/internals/queue.md draws it.
  */
-import { explain } from '../../core/base/explanation.js'
-import { isError } from '../../core/base/kind.js'
-import { joinPath } from '../../core/protocol/path.js'
-import { decodeName } from '../../app/api/names.js'
-import { op } from '../../app/api/op.js'
-import type { Op } from '../../app/api/op.js'
-import { shortName } from '../../app/api/short-name.js'
-import type { Coordinator, Data } from '../../app/session/coordinator.js'
+import { explain } from '../../../core/base/explanation.js'
+import { isError } from '../../../core/base/kind.js'
+import { joinPath } from '../../../core/protocol/path.js'
+import { decodeName } from '../../../app/api/names.js'
+import { op } from '../../../app/api/op.js'
+import type { Op } from '../../../app/api/op.js'
+import { shortName } from '../../../app/api/short-name.js'
+import type { Coordinator, Data } from '../../../app/session/coordinator.js'
 
 /** The child of a queue's znode that holds the items. It is never deleted. */
 export const ITEMS = 'items'

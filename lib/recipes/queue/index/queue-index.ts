@@ -5,20 +5,20 @@
  * All `Queue` objects of a session and path share one index. It closes itself when nobody has used it for a while. So a
  * dropped `Queue` leaves nothing behind.
  */
-import { SlotHeap } from '../../core/base/slot-heap.js'
-import { SortedSet } from '../../core/base/sorted-set.js'
-import { parentOf } from '../../core/protocol/path.js'
-import { onAbort } from '../../app/api/abort.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { heapBudget } from '../common/budgets.js'
-import { PerPath, Users } from '../common/per-path.js'
-import { inSlices } from '../common/slices.js'
+import { SlotHeap } from '../../../core/base/slot-heap.js'
+import { SortedSet } from '../../../core/base/sorted-set.js'
+import { parentOf } from '../../../core/protocol/path.js'
+import { onAbort } from '../../../app/api/abort.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { heapBudget } from '../../common/budgets.js'
+import { PerPath, Users } from '../../common/per-path.js'
+import { inSlices } from '../../common/slices.js'
 import { Attachments } from './attachments.js'
 import { DELAYED, compareEntries } from './index-entry.js'
 import type { Entry } from './index-entry.js'
 import { Backoff } from './queue-backoff.js'
 import { awaitDelay, forgetDelay } from './queue-delays.js'
-import { withFacts } from './queue-folders.js'
+import { withFacts } from '../znodes/queue-folders.js'
 import {
   ITEMS,
   ITEM_START,
@@ -35,8 +35,8 @@ import {
   pathIn,
   rankOf,
   stateOf,
-} from './queue-format.js'
-import type { Facts, ItemName, ItemState } from './queue-format.js'
+} from '../znodes/queue-format.js'
+import type { Facts, ItemName, ItemState } from '../znodes/queue-format.js'
 import { followNames, idleMsOf } from './queue-names.js'
 import type { Following } from './queue-names.js'
 import { QueueTags } from './queue-tags.js'

@@ -3,9 +3,9 @@
  * attempt, and by then it mostly knows that the item is taken. It waits as long as the lost attempt took, and a random time.
  * The longest random time doubles with each loss. A win ends the waiting.
  */
-import { Random } from '../../core/base/random.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import type { Clock, TimerHandle } from '../../app/session/port.js'
+import { Random } from '../../../core/base/random.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import type { Clock, TimerHandle } from '../../../app/session/port.js'
 
 const WAIT_MS_MIN = 4
 const WAIT_MS_MAX = 500

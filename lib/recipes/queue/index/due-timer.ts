@@ -3,7 +3,7 @@
  * stands while the machine sleeps, and the wall clock can be set back. The later estimate counts, because the leader's answer
  * corrects an early one.
  */
-import type { Clock, TimerHandle } from '../../app/session/port.js'
+import type { Clock, TimerHandle } from '../../../app/session/port.js'
 
 /** The timer fires at least this often, and so notices a step of the clock. */
 export const TICK_MS = 30_000

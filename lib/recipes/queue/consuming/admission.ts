@@ -1,6 +1,6 @@
 /** Counts the items that run at the same time. */
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { PerPath, Users } from '../common/per-path.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { PerPath, Users } from '../../common/per-path.js'
 
 export class RunningItems {
   count = 0

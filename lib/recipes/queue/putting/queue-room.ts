@@ -2,13 +2,13 @@
  * Refuses the puts of a client whose queue has become too long for its takers. A replica needs no such rule: the limit on
  * the state counts more for each znode than the tree and an index take together.
  */
-import { nameOf, parentOf } from '../../core/protocol/path.js'
-import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { PerPath } from '../common/per-path.js'
-import { sleep } from '../common/wait-for.js'
-import { parseItemName, tagsOf } from './queue-format.js'
-import { knownIndex } from './queue-index.js'
+import { nameOf, parentOf } from '../../../core/protocol/path.js'
+import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { PerPath } from '../../common/per-path.js'
+import { sleep } from '../../common/wait-for.js'
+import { parseItemName, tagsOf } from '../znodes/queue-format.js'
+import { knownIndex } from '../index/queue-index.js'
 
 /** A taker lists a folder in one reply, which may have 64 MiB. Apache ZooKeeper would let the folder grow beyond that. */
 const LISTING_BYTES_MAX = 60 * 2 ** 20

@@ -4,15 +4,15 @@
  * A death leaves a mark on every item that was running. So an item has its last chance alone, and only a death alone makes
  * it a dead letter.
  */
-import { joinPath } from '../../core/protocol/path.js'
-import { SCAFFOLD } from '../../core/protocol/retention.js'
-import { badArguments, checkDuration, describe } from '../../app/api/arguments.js'
-import { checkSameZnode, op } from '../../app/api/op.js'
-import type { Op } from '../../app/api/op.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import type { Write } from '../common/batches.js'
-import { fetchZnode, peekStat, textOf } from '../common/reads.js'
-import type { Claim } from './queue-index.js'
+import { joinPath } from '../../../core/protocol/path.js'
+import { SCAFFOLD } from '../../../core/protocol/retention.js'
+import { badArguments, checkDuration, describe } from '../../../app/api/arguments.js'
+import { checkSameZnode, op } from '../../../app/api/op.js'
+import type { Op } from '../../../app/api/op.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import type { Write } from '../../common/batches.js'
+import { fetchZnode, peekStat, textOf } from '../../common/reads.js'
+import type { Claim } from '../index/queue-index.js'
 import {
   ALONE,
   RETRIES,
@@ -22,9 +22,9 @@ import {
   failureOf,
   pathIn,
   waitName,
-} from './queue-format.js'
-import { unlockingOf, unreplacedCheck } from './queue-item.js'
-import type { LockedPlace, QueueItem } from './queue-item.js'
+} from '../znodes/queue-format.js'
+import { unlockingOf, unreplacedCheck } from '../taking/queue-item.js'
+import type { LockedPlace, QueueItem } from '../taking/queue-item.js'
 
 const DELAY_MS = 1000
 const DEATHS = 5

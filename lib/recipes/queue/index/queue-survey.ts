@@ -1,9 +1,9 @@
 /** Tells the states of a queue's items, for counts and lists. */
-import { joinPath } from '../../core/protocol/path.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { fetchChildren, fetchStat } from '../common/reads.js'
-import { inSlices } from '../common/slices.js'
-import { fetchFolders, forEachItem, forEachItemIn, withFacts } from './queue-folders.js'
+import { joinPath } from '../../../core/protocol/path.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { fetchChildren, fetchStat } from '../../common/reads.js'
+import { inSlices } from '../../common/slices.js'
+import { fetchFolders, forEachItem, forEachItemIn, withFacts } from '../znodes/queue-folders.js'
 import {
   DEAD_LETTERS,
   ITEMS,
@@ -17,8 +17,8 @@ import {
   rankOf,
   pathIn,
   stateOf,
-} from './queue-format.js'
-import type { Facts, ItemName, ItemState } from './queue-format.js'
+} from '../znodes/queue-format.js'
+import type { Facts, ItemName, ItemState } from '../znodes/queue-format.js'
 import { knownIndex } from './queue-index.js'
 
 export interface QueueCounts {

@@ -2,9 +2,9 @@
  * Keeps the order of one session's `put` and `cancel` calls for an id. A `cancel` reads before it writes, and a `put` may
  * wait for its folder. So either could overtake the other, and a `cancel` could remove the item that replaces its own.
  */
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { PerPath } from '../common/per-path.js'
-import { abortable } from '../common/requests.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { PerPath } from '../../common/per-path.js'
+import { abortable } from '../../common/requests.js'
 
 interface Place {
   readonly session: Coordinator

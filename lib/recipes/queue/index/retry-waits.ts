@@ -3,16 +3,16 @@
  * except after a failure in this session.
  * While items have failed, each consuming session tells its delay by one ephemeral, its *notice*.
  */
-import { SlotHeap } from '../../core/base/slot-heap.js'
-import { op } from '../../app/api/op.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import type { TimerHandle } from '../../app/session/port.js'
-import type { Write } from '../common/batches.js'
-import { leave } from '../common/entry.js'
-import { SLICE_SIZE } from '../common/slices.js'
+import { SlotHeap } from '../../../core/base/slot-heap.js'
+import { op } from '../../../app/api/op.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import type { TimerHandle } from '../../../app/session/port.js'
+import type { Write } from '../../common/batches.js'
+import { leave } from '../../common/entry.js'
+import { SLICE_SIZE } from '../../common/slices.js'
 import { DueTimer } from './due-timer.js'
 import type { Entry, Retry } from './index-entry.js'
-import { multiInFolders } from './queue-folders.js'
+import { multiInFolders } from '../znodes/queue-folders.js'
 import {
   RETRIES,
   backoffMs,
@@ -21,8 +21,8 @@ import {
   pathIn,
   versionOfWait,
   waitMsIn,
-} from './queue-format.js'
-import type { Facts } from './queue-format.js'
+} from '../znodes/queue-format.js'
+import type { Facts } from '../znodes/queue-format.js'
 
 /** A session that has failed with an item leaves it to the others for one more delay, within these bounds. */
 const YIELD_MS_MIN = 250

@@ -1,17 +1,17 @@
 /** Dead letters: queue items whose processing has failed for good. */
-import { assert } from '../../core/base/assert.js'
-import { codeOf } from '../../core/base/kind.js'
-import { joinPath } from '../../core/protocol/path.js'
-import { op } from '../../app/api/op.js'
-import type { Op } from '../../app/api/op.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import { multiInFolders } from './queue-folders.js'
-import { fetchChildren, fetchZnode, withZnode } from '../common/reads.js'
-import type { Znode } from '../common/reads.js'
-import { dateOf } from '../common/date.js'
-import { withReserve } from '../common/reserve.js'
-import { inSlices } from '../common/slices.js'
+import { assert } from '../../../core/base/assert.js'
+import { codeOf } from '../../../core/base/kind.js'
+import { joinPath } from '../../../core/protocol/path.js'
+import { op } from '../../../app/api/op.js'
+import type { Op } from '../../../app/api/op.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
+import { multiInFolders } from '../znodes/queue-folders.js'
+import { fetchChildren, fetchZnode, withZnode } from '../../common/reads.js'
+import type { Znode } from '../../common/reads.js'
+import { dateOf } from '../../common/date.js'
+import { withReserve } from '../../common/reserve.js'
+import { inSlices } from '../../common/slices.js'
 import {
   DEAD_LETTERS,
   failurePath,
@@ -22,7 +22,7 @@ import {
   pathIn,
   tagCreations,
   textsIn,
-} from './queue-format.js'
+} from '../znodes/queue-format.js'
 
 /** An item that has failed for good. */
 export class DeadLetter {

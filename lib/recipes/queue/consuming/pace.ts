@@ -2,12 +2,12 @@
  * The option `rate` of one consumer. A job gets its permit when its item is locked, right before it begins. So no permit is
  * lost to a race, and none is used late. An item waits only briefly for that: before a longer wait it is given back.
  */
-import { joinPath } from '../../core/protocol/path.js'
-import { onAbort } from '../../app/api/abort.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import type { TimerHandle } from '../../app/session/port.js'
-import { PermitQueue } from '../limits/permit-queue.js'
-import { RATE } from './queue-format.js'
+import { joinPath } from '../../../core/protocol/path.js'
+import { onAbort } from '../../../app/api/abort.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import type { TimerHandle } from '../../../app/session/port.js'
+import { PermitQueue } from '../../limits/permit-queue.js'
+import { RATE } from '../znodes/queue-format.js'
 
 /** An item keeps its lock if a permit will be free within this time. */
 const WAIT_MS_MAX = 1000

@@ -1,15 +1,15 @@
 /** Reads and creates the folders of a queue, which are the children of its znode. */
-import { codeOf } from '../../core/base/kind.js'
-import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
-import type { OperationResult } from '../../core/protocol/request.js'
-import { handled } from '../../app/api/deferred.js'
-import { mayRead } from '../../app/session/permitted-reads.js'
-import type { Op } from '../../app/api/op.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { failedOp } from '../common/multis.js'
-import { createParent, prepareParents, withParents } from '../common/parents.js'
-import { fetchListings, fetchZnode } from '../common/reads.js'
-import { inSlices } from '../common/slices.js'
+import { codeOf } from '../../../core/base/kind.js'
+import { joinPath, nameOf, parentOf } from '../../../core/protocol/path.js'
+import type { OperationResult } from '../../../core/protocol/request.js'
+import { handled } from '../../../app/api/deferred.js'
+import { mayRead } from '../../../app/session/permitted-reads.js'
+import type { Op } from '../../../app/api/op.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { failedOp } from '../../common/multis.js'
+import { createParent, prepareParents, withParents } from '../../common/parents.js'
+import { fetchListings, fetchZnode } from '../../common/reads.js'
+import { inSlices } from '../../common/slices.js'
 import {
   ITEMS,
   RETRIES,

@@ -5,16 +5,16 @@
  * All tags are in one folder. So a process that sees a tag also sees the older ones that still exist. A tag that it sees
  * as the first of its line is the first, and stays so.
  */
-import { SlotHeap } from '../../core/base/slot-heap.js'
-import { checkSameZnode, op } from '../../app/api/op.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { fetchStat } from '../common/reads.js'
-import { SLICE_SIZE } from '../common/slices.js'
-import { sleep } from '../common/wait-for.js'
+import { SlotHeap } from '../../../core/base/slot-heap.js'
+import { checkSameZnode, op } from '../../../app/api/op.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { fetchStat } from '../../common/reads.js'
+import { SLICE_SIZE } from '../../common/slices.js'
+import { sleep } from '../../common/wait-for.js'
 import type { Entry, Tag } from './index-entry.js'
-import { forEachItem, multiInFolders } from './queue-folders.js'
-import { TEMPORARY_ITEMS, itemPath, keyStartIn, pathIn, tagsOf } from './queue-format.js'
-import type { ItemName, Tags } from './queue-format.js'
+import { forEachItem, multiInFolders } from '../znodes/queue-folders.js'
+import { TEMPORARY_ITEMS, itemPath, keyStartIn, pathIn, tagsOf } from '../znodes/queue-format.js'
+import type { ItemName, Tags } from '../znodes/queue-format.js'
 
 /** A tag and its item appear one after the other. If one stays alone for this time, somebody has deleted the other by hand. */
 const MEND_MS = 1000

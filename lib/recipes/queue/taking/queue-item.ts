@@ -1,18 +1,18 @@
 /** A queue item that is locked for this process. It stays in the queue until `done`. */
-import { codeOf } from '../../core/base/kind.js'
-import { joinPath, nameOf } from '../../core/protocol/path.js'
-import { SCAFFOLD } from '../../core/protocol/retention.js'
-import { onAbort } from '../../app/api/abort.js'
-import { checkSameZnode, op } from '../../app/api/op.js'
-import type { Op } from '../../app/api/op.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import type { DefaultSession } from '../../app/session/any-session.js'
-import { fetchStat, peekStat } from '../common/reads.js'
-import { leave } from '../common/entry.js'
-import { Ownership } from '../common/ownership.js'
-import type { Claim } from './queue-index.js'
-import { awaitDelay, DELAY_MS_MAX, delayOf } from './queue-delays.js'
-import { multiInFolders } from './queue-folders.js'
+import { codeOf } from '../../../core/base/kind.js'
+import { joinPath, nameOf } from '../../../core/protocol/path.js'
+import { SCAFFOLD } from '../../../core/protocol/retention.js'
+import { onAbort } from '../../../app/api/abort.js'
+import { checkSameZnode, op } from '../../../app/api/op.js'
+import type { Op } from '../../../app/api/op.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import type { DefaultSession } from '../../../app/session/any-session.js'
+import { fetchStat, peekStat } from '../../common/reads.js'
+import { leave } from '../../common/entry.js'
+import { Ownership } from '../../common/ownership.js'
+import type { Claim } from '../index/queue-index.js'
+import { awaitDelay, DELAY_MS_MAX, delayOf } from '../index/queue-delays.js'
+import { multiInFolders } from '../znodes/queue-folders.js'
 import {
   DEAD_LETTERS,
   briefly,
@@ -23,12 +23,12 @@ import {
   riderText,
   tagDeletions,
   textsIn,
-} from './queue-format.js'
-import type { FoundRider } from './queue-folders.js'
-import type { Failure, Facts } from './queue-format.js'
-import { withReserve } from '../common/reserve.js'
-import { describe } from '../../app/api/arguments.js'
-import { warn } from '../../app/api/warning.js'
+} from '../znodes/queue-format.js'
+import type { FoundRider } from '../znodes/queue-folders.js'
+import type { Failure, Facts } from '../znodes/queue-format.js'
+import { withReserve } from '../../common/reserve.js'
+import { describe } from '../../../app/api/arguments.js'
+import { warn } from '../../../app/api/warning.js'
 
 /** Above this share of its limit, the state gets no further stacks. */
 const STACKS_STATE_SHARE = 0.5

@@ -1,14 +1,14 @@
 /** Reads all that is known of an item, for `get` and `list`. */
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { dateOf } from '../common/date.js'
-import { fetchStat, fetchZnode } from '../common/reads.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { dateOf } from '../../common/date.js'
+import { fetchStat, fetchZnode } from '../../common/reads.js'
 import { fetchDeadLetter } from './dead-letter.js'
-import { findItem } from './item-ids.js'
-import { fetchRider } from './queue-folders.js'
-import { LOCKS, RETRIES, failuresOf, parseObject, pathIn, textsIn } from './queue-format.js'
-import type { Failure } from './queue-format.js'
-import { fetchLetters, locate } from './queue-survey.js'
-import type { Found, QueueState } from './queue-survey.js'
+import { findItem } from '../index/item-ids.js'
+import { fetchRider } from '../znodes/queue-folders.js'
+import { LOCKS, RETRIES, failuresOf, parseObject, pathIn, textsIn } from '../znodes/queue-format.js'
+import type { Failure } from '../znodes/queue-format.js'
+import { fetchLetters, locate } from '../index/queue-survey.js'
+import type { Found, QueueState } from '../index/queue-survey.js'
 
 export interface ListedItem<T = Buffer> {
   /** For a `Queue` it is `data`. */

@@ -2,16 +2,16 @@
  * Deals with consumers that end after their session's lease, as they do if they compute for long. A success counts if
  * nobody else has taken the item meanwhile. Otherwise this process at least does not run it a second time.
  */
-import { op, checkSameZnode } from '../../app/api/op.js'
-import { codeOf } from '../../core/base/kind.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { leave } from '../common/entry.js'
-import { isLostWithSession } from '../common/session-life.js'
-import { withTimeout } from '../common/timeouts.js'
-import { fetchZnode, unlessGone } from '../common/reads.js'
-import { multiInFolders } from './queue-folders.js'
-import { tagDeletions, unlockedCheck } from './queue-format.js'
-import type { LockedPlace } from './queue-item.js'
+import { op, checkSameZnode } from '../../../app/api/op.js'
+import { codeOf } from '../../../core/base/kind.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { leave } from '../../common/entry.js'
+import { isLostWithSession } from '../../common/session-life.js'
+import { withTimeout } from '../../common/timeouts.js'
+import { fetchZnode, unlessGone } from '../../common/reads.js'
+import { multiInFolders } from '../znodes/queue-folders.js'
+import { tagDeletions, unlockedCheck } from '../znodes/queue-format.js'
+import type { LockedPlace } from '../taking/queue-item.js'
 
 /** Other processes finish most of the remembered items, and this one does not learn of that. */
 const SUCCESSES_MAX = 1000
