@@ -1,5 +1,5 @@
 /**
- * The resident memory of a process after `join`, and after bursts of writes.
+ * The resident memory of a process after `join`, after bursts of writes, and for waiting jobs.
  *
  *   node dist/benchmarks/memory.js [--checkout <a built checkout>]
  *
@@ -11,7 +11,7 @@ import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { MeasuredProcess, WRITES, ZNODES } from './memory-process.js'
+import { JOBS, MeasuredProcess, WRITES, ZNODES } from './memory-process.js'
 import { machineLine, printTable } from './report.js'
 
 const IDLE_MS = 20_000
@@ -19,7 +19,7 @@ const MIB = 1024 * 1024
 const ROWS = [
   ['after join', '25'],
   [`${IDLE_MS / 1000} s after ${WRITES.toLocaleString('en')} writes of 1 KiB, tiny state`, '60'],
-  [`then with ${ZNODES.toLocaleString('en')} znodes of 100 B`, '150'],
+  [`then with ${ZNODES.toLocaleString('en')} znodes of 100 B`, '115'],
   ['the most at any time', ''],
 ] as const
 
@@ -44,6 +44,24 @@ async function measure(checkout: string): Promise<number[][]> {
   }
 }
 
+/** Returns the bytes by which a waiting job grows three processes together. */
+async function measureJob(checkout: string, task: 'put' | 'putWithKeys'): Promise<number> {
+  const dir = await mkdtemp(join(tmpdir(), 'vivarium-bench-'))
+  const all = [new MeasuredProcess(), new MeasuredProcess(), new MeasuredProcess()]
+  try {
+    let bytes = 0
+    for (const one of all) bytes -= await one.join(checkout, dir)
+    await all[0]!.ask(task)
+    await Promise.all(all.map((one) => one.ask('sync')))
+    await delay(IDLE_MS)
+    for (const one of all) bytes += await one.ask('resident')
+    return bytes / JOBS
+  } finally {
+    await Promise.all(all.map((one) => one.end()))
+    await rm(dir, { recursive: true, force: true })
+  }
+}
+
 const { values } = parseArgs({ options: { checkout: { type: 'string' } } })
 const checkouts = new Map([['', fileURLToPath(new URL('../..', import.meta.url))]])
 if (values.checkout !== undefined) checkouts.set('checkout: ', resolve(values.checkout))
@@ -62,3 +80,12 @@ printTable(
     return [title, ...cells, wanted]
   }),
 )
+
+console.log(
+  `\nResident KB of three processes for each of ${JOBS.toLocaleString('en')} waiting jobs.\n`,
+)
+for (const [name, checkout] of checkouts) {
+  const plain = (await measureJob(checkout, 'put')) / 1000
+  const keyed = (await measureJob(checkout, 'putWithKeys')) / 1000
+  console.log(`${name}${plain.toFixed(1)}, and ${keyed.toFixed(1)} with an id and a key`)
+}
