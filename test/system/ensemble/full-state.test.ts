@@ -128,7 +128,6 @@ test('a full queue drains although all its jobs fail, with more consumers than t
   queue.work(() => Promise.reject(LONG_ERROR), { attempts: 2, retryDelay: 1, concurrency: 2000 })
   await eventually('all are buried', async () => (await queue.counts()).dead === waiting, 100_000)
   const letters = await queue.deadLetters()
-  t.true(letters.some(({ error }) => error.startsWith('long long')))
   t.like(
     letters.find(({ error }) => !error.startsWith('long')),
     {
@@ -140,7 +139,7 @@ test('a full queue drains although all its jobs fail, with more consumers than t
   t.is(await shared.lock('a', () => 'held'), 'held')
 })
 
-test('1,500 dead letters keep their errors in a full state, and many failing queues still drain', async (t) => {
+test('1,000 dead letters keep the beginning of their errors in a full state, and many failing queues still drain', async (t) => {
   const options = { maxStateBytes: 2 ** 21, timeout: 60_000, onError: nothing }
   await using shared = await open({ dir: temporaryDirectory(t), ...options })
   const queues = Array.from({ length: 10 }, (_, n) => shared.queue(`${n}`))
@@ -148,11 +147,11 @@ test('1,500 dead letters keep their errors in a full state, and many failing que
   let kept = 0
   for (const queue of queues) {
     const { waiting } = await queue.counts()
-    queue.work(() => Promise.reject(new Error('down')), { attempts: 1, concurrency: 20 })
+    queue.work(() => Promise.reject(LONG_ERROR), { attempts: 1, concurrency: 20 })
     await eventually('all are buried', async () => (await queue.counts()).dead === waiting, 100_000)
-    kept += (await queue.deadLetters()).filter(({ error }) => error === 'down').length
+    kept += (await queue.deadLetters()).filter(({ error }) => error.startsWith('long long')).length
   }
-  t.true(kept > 1500, `${kept}`)
+  t.true(kept > 1000, `${kept}`)
 })
 
 test('the first dead letter finds room although ephemerals have filled the reserve', async (t) => {

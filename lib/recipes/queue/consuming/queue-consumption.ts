@@ -36,8 +36,9 @@ const WANTED_MAX = 50
 const SPARE_MAX = 200
 /** The share of the spare items that the next batch still offers, if this one has needed none. */
 const SPARE_DECAY = 0.9
-/** The pause of a batch while other locks fill the reserve of a full state. */
-const FULL_MS = 500
+/** The pauses of a batch while other locks fill a quota, or the reserve of a full state. */
+const FULL_MS_MIN = 5
+const FULL_MS_MAX = 500
 
 /** The checked arguments of `consume`. */
 export interface ConsumePlan extends Job {
@@ -80,6 +81,8 @@ export class ConsumeLoop {
   #isSendDue = false
   #batches = 0
   #spare = 0
+  /** While locks find no room: since when, and when the queue has last had running items. */
+  #full: { readonly since: number; busyAt: number } | undefined
   /** The first error of an item. A consumer can throw `undefined`, so it is wrapped. */
   #failure: { readonly error: unknown } | undefined
 
@@ -228,7 +231,7 @@ export class ConsumeLoop {
     const { concurrency, rules } = this.#plan
     const { signal } = this.#ending
     const isAlone = isReserved || (concurrency === 1 && this.#admission.calls.count === 1)
-    const wasBusy = this.#index.hasLocks || this.#admission.count > 0
+    const wasBusy = this.#index.hasLocks
     this.#running.count += wanted
     this.#admission.count += wanted
     this.#batches += 1
@@ -236,11 +239,10 @@ export class ConsumeLoop {
     let items: Item[] = []
     try {
       items = await lockItems(claims, { wanted, writes, marking: rules && { isAlone }, signal })
+      this.#full = undefined
     } catch (error) {
-      // In a full state, the running items make room for further locks.
-      if (codeOf(error) !== 'QUOTA_EXCEEDED' || !(wasBusy || this.#index.hasLocks))
-        this.#fail(error)
-      else await sleep(this.#session, FULL_MS, signal).catch(() => undefined)
+      if (codeOf(error) === 'QUOTA_EXCEEDED') await this.#awaitRoom(error, wasBusy)
+      else this.#fail(error)
     }
     this.#batches -= 1
     if (this.#pace) this.#pace.waiting -= wanted
@@ -254,6 +256,16 @@ export class ConsumeLoop {
     for (const item of items.splice(kept)) this.#start(item.requeue())
     if (kept < wanted) this.#free(wanted - kept)
     for (const item of items) this.#start(this.#work(item, isAlone))
+  }
+
+  /** Running items make room for further locks. Without any, the refusal soon ends the call. */
+  async #awaitRoom(refusal: unknown, wasBusy: boolean): Promise<void> {
+    const now = this.#session.clock.mono()
+    const full = (this.#full ??= { since: now, busyAt: now })
+    if (wasBusy || this.#index.hasLocks) full.busyAt = now
+    if (now - full.busyAt > 2 * FULL_MS_MAX) return this.#fail(refusal)
+    const pauseMs = Math.min(Math.max(now - full.since, FULL_MS_MIN), FULL_MS_MAX)
+    await sleep(this.#session, pauseMs, this.#ending.signal).catch(() => undefined)
   }
 
   /** Counts the last items that give way, because a write before the batch has brought more urgent ones. */

@@ -30,6 +30,8 @@ import { withReserve } from '../../common/reserve.js'
 import { describe } from '../../../app/api/arguments.js'
 import { warn } from '../../../app/api/warning.js'
 
+/** A longer error is cut before it goes into the reserve of a full state. */
+const RESERVED_ERROR_UNITS_MAX = 700
 /** Above this share of its limit, the state gets no further stacks. */
 const STACKS_STATE_SHARE = 0.5
 
@@ -307,11 +309,18 @@ async function bury(place: LockedPlace, data: Buffer, error: unknown): Promise<v
     ...departureOf(place),
     ...deadLetterCreation(queue, item, data, place.token, kept),
   ]
-  const isWritten =
-    (await fits(multiInFolders(session, opsFor(failure), item.isTemporary))) ||
-    (await fits(writeInReserve(place, opsFor({ ...failure, stack: undefined })))) ||
-    (await fits(writeInReserve(place, opsFor(briefly(failure)))))
-  await (isWritten ? unlock(place) : buryWithoutError(place, data, failure.attempts))
+  const isLong = failure.error.length > RESERVED_ERROR_UNITS_MAX
+  const small = isLong ? briefly(failure) : { ...failure, stack: undefined }
+  const onClose = (): void => removeMark(place)
+  const endJob = session.jobs.begin({ name: `the item ${place.claim.path}`, onClose })
+  try {
+    const isWritten =
+      (await fits(multiInFolders(session, opsFor(failure), item.isTemporary))) ||
+      (await fits(writeInReserve(place, opsFor(small))))
+    await (isWritten ? unlock(place) : buryWithoutError(place, data, failure.attempts))
+  } finally {
+    endJob()
+  }
 }
 
 async function fits(writing: Promise<unknown>): Promise<boolean> {

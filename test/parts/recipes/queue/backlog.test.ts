@@ -205,3 +205,37 @@ test('the errors of failed items take no room below a quota', async (t) => {
   await world.advance(1000)
   await t.notThrowsAsync(queue.put('x'.repeat(4000)))
 })
+
+test('a consumer ends when a quota leaves no room for any lock', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  await putMany(queue, 30)
+  const job = (data: Buffer) => world.advance(1000 + 130 * Number(data))
+  let code: unknown
+  void codeOf(queue.consume(job, { concurrency: 4 })).then((found) => (code = found))
+  await world.advance(500)
+  await sessions[0].setQuota('/jobs', { hardCount: 5 })
+  await world.advance(10_000)
+  t.is(code, 'QUOTA_EXCEEDED')
+})
+
+test('failing jobs near a quota do not wait long for the room of their locks', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  await putMany(queue, 60)
+  await sessions[0].setQuota('/jobs', { hardCount: 75 })
+  consume(sessions[0], fail, { attempts: 1 })
+  await world.advance(8000)
+  t.deepEqual(await queue.counts(), { ...NONE, dead: 60 })
+})
+
+test('a close right after a burial leaves no mark', async (t) => {
+  const { world, sessions } = await scene(t)
+  const session = await sessions[0].replica.openSession()
+  await putMany(new Queue(session, '/jobs'), 1)
+  consume(session, (_, item) => void Promise.allSettled([item.bury('no'), session.close()]), {
+    attempts: 2,
+  })
+  await world.advance(1000)
+  t.deepEqual(namesIn(sessions[0], '/jobs/begun'), [])
+})
