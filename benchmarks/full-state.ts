@@ -41,7 +41,8 @@ const CASES: readonly Case[] = [
 ]
 
 async function measure({ dataBytes, totalBytes }: Case, dir: string): Promise<Figures> {
-  const memory = { heapBytes: heapRoomBytes(), processes: 1, copies: 2 }
+  const rowShare = ZNODE_BYTES / (ZNODE_BYTES + PATH_BYTES)
+  const memory = { heapBytes: heapRoomBytes(), processes: 1, copies: 2, rowShare }
   const size = { bytes: ZNODE_BYTES + PATH_BYTES + dataBytes, dataBytes }
   const maxStateBytes = totalBytes && fittingBytes({ ...memory, totalBytes }, size)
   const zk = await join({ dir, maxStateBytes, sessionTimeout: 60_000 })

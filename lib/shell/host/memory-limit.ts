@@ -8,6 +8,7 @@ import { STATE_BYTES_DEFAULT_MIN, STATE_HEAP_BYTES_MAX } from '../../core/base/l
 import type { ProcessIdentity } from '../../core/protocol/member.js'
 import type { LoadedReplica } from '../../core/replica/loaded-replica.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
+import { ZNODE_BYTES } from '../../core/tree/size.js'
 import type { StateLimit, StateSize } from '../../core/tree/size.js'
 import { mono } from './clock.js'
 import { heapRoomBytes, memoryBytes } from '../memory/heap-room.js'
@@ -22,6 +23,8 @@ const PASSING_SHARE = 1.5
 const PASSING_BYTES_MAX = 132 * MIB
 /** A heap takes this share more memory than its objects. */
 const HEAP_SLACK_SHARE = 0.35
+/** The row of a znode takes less memory than `ZNODE_BYTES` with that slack, by this share of `ZNODE_BYTES`. */
+const ROW_SAVING_SHARE = 0.22
 /** The processes are counted again after this time, because some may have ended unnoticed. */
 const RECOUNT_MS = 10_000
 
@@ -35,13 +38,15 @@ export interface Memory {
   /** The number of the ensemble's processes in that memory, and of their copies of the state. */
   readonly processes: number
   readonly copies: number
+  /** Of the state's bytes besides its data, the share that is neither paths nor ACLs. Default: 0. */
+  readonly rowShare?: number
 }
 
 /** The greatest `bytes` of a state with this share of data that fits into the memory. */
 export function fittingBytes(memory: Memory, { bytes, dataBytes }: StateSize): number {
-  const { totalBytes, heapBytes, processes, copies } = memory
+  const { totalBytes, heapBytes, processes, copies, rowShare = 0 } = memory
   const heapShare = 1 - dataBytes / bytes
-  const costPerByte = copies * (1 + HEAP_SLACK_SHARE * heapShare)
+  const costPerByte = copies * (1 + (HEAP_SLACK_SHARE - ROW_SAVING_SHARE * rowShare) * heapShare)
   const freeBytes = totalBytes - processes * PROCESS_BYTES
   const inMemory = Math.max(
     freeBytes / (costPerByte + processes * PASSING_SHARE),
@@ -87,6 +92,8 @@ export class MemoryLimit {
   ): Record<string, number> {
     const threads = views.filter((view) => view < FIRST_BACKUP_VIEW).length
     if (this.#maxBytes === undefined) this.#count(tree.members, connected.length, threads)
+    const rowShare = (tree.size * ZNODE_BYTES) / (tree.bytes - tree.dataBytes)
+    this.#memory = { ...this.#memory, rowShare }
     return { treeBytesLimit: Math.min(this.of(tree), Number.MAX_SAFE_INTEGER) }
   }
 

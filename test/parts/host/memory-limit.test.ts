@@ -26,6 +26,11 @@ test('the default limit uses most of a container, and its processes share it', (
   t.is(fittingBytes({ ...CONTAINER, processes: 20, copies: 40 }, DATA), STATE_BYTES_DEFAULT_MIN)
 })
 
+test('a container holds more bytes of small znodes than of long paths', (t) => {
+  const gain = fittingBytes({ ...CONTAINER, rowShare: 1 }, ZNODES) / fittingBytes(CONTAINER, ZNODES)
+  t.true(gain > 1.15 && gain < 1.25)
+})
+
 test('a heap limits the number of znodes, but not their data', (t) => {
   const machine = { ...CONTAINER, totalBytes: 64 * 1024 * MIB }
   t.is(fittingBytes(machine, ZNODES), machine.heapBytes)
