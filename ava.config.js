@@ -85,7 +85,7 @@ const areFilesNamed = process.argv.some(
 /** The build keeps the output of a file that was renamed, so the sources decide. */
 function testsIn(folder) {
   const sources = readdirSync(`test/${folder}`, { recursive: true })
-  return sources.flatMap((name) => /^(.*)\.test\.ts$/.exec(name)?.[1] ?? [])
+  return sources.flatMap((name) => /^(.*)\.test\.ts$/.exec(name.replaceAll('\\', '/'))?.[1] ?? [])
 }
 
 /** @returns Patterns that leave out the long files without a sample. */

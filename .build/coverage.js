@@ -7,17 +7,17 @@
 import { spawnSync } from 'node:child_process'
 import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { from, publicEntries, root } from './shared.js'
+import { AVA, BUILD, NPM, from, publicEntries, root } from './shared.js'
 
 const THREAD = 'shell/thread/replica-thread.bundle.cjs'
 const copy = join(root, 'dist/copy')
 
-function run(command, ...args) {
+function run(...args) {
   const env = { ...process.env, VIVARIUM_COVERAGE: '1' }
-  return spawnSync(command, args, { cwd: root, env, stdio: 'inherit' }).status ?? 1
+  return spawnSync(process.execPath, args, { cwd: root, env, stdio: 'inherit' }).status ?? 1
 }
 
-if (run('npm', 'run', '--silent', 'build') !== 0) process.exit(1)
+if (run(...BUILD) !== 0) process.exit(1)
 writeFileSync(join(from, THREAD), "import('./replica-thread.js')\n")
 writeFileSync(join(from, 'cluster/worker.bundle.cjs'), "require('./worker.js')\n")
 cpSync(from, copy, { recursive: true })
@@ -29,6 +29,15 @@ for (const entry of [...publicEntries, 'cli/index.js']) {
     `#!/usr/bin/env node\nexport * from '${up}copy/${entry}'\n`,
   )
 }
-process.exitCode = run('npx', '--yes', 'c8@12.0.0', 'ava', ...process.argv.slice(2))
+process.exitCode = run(
+  NPM,
+  'exec',
+  '--yes',
+  '--',
+  'c8@12.0.0',
+  'node',
+  AVA,
+  ...process.argv.slice(2),
+)
 rmSync(copy, { recursive: true })
-run('npm', 'run', '--silent', 'build')
+run(...BUILD)

@@ -29,6 +29,7 @@ export const LAYERS = {
       'recipes',
       'app',
       OWN_FILE,
+      'shell/platform',
       'shell/tls',
       'shell/jute',
       ...COMMON,
@@ -51,7 +52,7 @@ export const LAYERS = {
   },
   cluster: {
     packages: [NODE, 'debug'],
-    only: ['app', 'shell/thread', 'shell/directory', 'shell/time', ...COMMON],
+    only: ['app', 'shell/thread', 'shell/directory', 'shell/platform', 'shell/time', ...COMMON],
   },
   client: {
     packages: [NODE],
@@ -91,6 +92,7 @@ export const LAYERS = {
     packages: [NODE, 'debug', 'node-ipc'],
     onlyTypes: [...REPLICA, 'core/tree'],
   },
+  'shell/platform': { packages: [NODE], only: ['shell/tls', 'shell/time', ...COMMON] },
   'shell/dns': { packages: [NODE], only: ['shell/time'] },
   'shell/tls': { packages: [NODE] },
   'shell/jute': { only: COMMON },
@@ -156,6 +158,10 @@ const downwards = {
       ImportExpression: check,
       ExportAllDeclaration: check,
       ExportNamedDeclaration: check,
+      'MemberExpression[object.name="process"][property.name="platform"]'(node) {
+        if (!isIn(file, ['shell/platform']))
+          context.report({ node, message: 'Only lib/shell/platform may ask for the platform.' })
+      },
     }
   },
 }

@@ -1,6 +1,6 @@
 /** `npm run long -- NAME [arguments]`: builds, and starts one of the long runs. Without a name it lists them. docs/internals/testing.md has their arguments. */
 import { spawnSync } from 'node:child_process'
-import { root } from './shared.js'
+import { BUILD, root } from './shared.js'
 
 /** Each run has a description, and its programs below `dist/test`. */
 const RUNS = {
@@ -59,6 +59,7 @@ const RUNS = {
     'opens the stores that each release has filled',
     'system/releases/filled-stores-run.js',
   ],
+  wine: ['tests on a Windows Node, under wine', 'system/windows/run.js'],
   upgrade: ['upgrades and downgrades an ensemble under load', 'system/releases/upgrade.js'],
   'install-matrix': [
     'package managers, runtimes, tools and frameworks',
@@ -66,17 +67,16 @@ const RUNS = {
   ],
 }
 
-function run(command, args) {
-  const { status } = spawnSync(command, args, { cwd: root, stdio: 'inherit' })
+function run(args) {
+  const { status } = spawnSync(process.execPath, args, { cwd: root, stdio: 'inherit' })
   if (status !== 0) process.exit(status ?? 1)
 }
 
 const [name, ...args] = process.argv.slice(2)
 if (Object.hasOwn(RUNS, name)) {
-  run('npm', ['run', '--silent', 'build'])
+  run(BUILD)
   // The fuzzer measures the heap.
-  for (const program of RUNS[name].slice(1))
-    run(process.execPath, ['--expose-gc', `dist/test/${program}`, ...args])
+  for (const program of RUNS[name].slice(1)) run(['--expose-gc', `dist/test/${program}`, ...args])
 } else {
   if (name !== undefined) process.exitCode = 2
   console.log('npm run long -- NAME [arguments]\n')

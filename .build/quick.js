@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync, statSync, watch } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
-import { root } from './shared.js'
+import { AVA, BUILD, root, slashed } from './shared.js'
 
 const SOURCES = ['lib', 'test', 'examples', 'benchmarks']
 /** An editor saves a file in several steps. */
@@ -40,18 +40,18 @@ function builtTestsOf(path) {
   return process.exit(2)
 }
 
-async function succeeds(command, args, env = process.env) {
-  const [code] = await once(spawn(command, args, { cwd: root, env, stdio: 'inherit' }), 'exit')
+async function succeeds(args, env = process.env) {
+  const [code] = await once(
+    spawn(process.execPath, args, { cwd: root, env, stdio: 'inherit' }),
+    'exit',
+  )
   return code === 0
 }
 
 async function buildAndTest() {
   const files = paths.flatMap(builtTestsOf)
   const env = { ...process.env, VIVARIUM_QUICK: '1' }
-  return (
-    (await succeeds('npm', ['run', '--silent', 'build'])) &&
-    succeeds('ava', [...files, ...flags], env)
-  )
+  return (await succeeds(BUILD)) && succeeds([AVA, ...files.map(slashed), ...flags], env)
 }
 
 async function runAfterEachChange() {

@@ -7,6 +7,11 @@ export const root = fileURLToPath(new URL('..', import.meta.url))
 /** The output of `tsc`. */
 export const from = join(root, 'dist/lib')
 
+/** Arguments for Node that start npm and AVA. On Windows, their commands would need a shell. */
+export const NPM = process.env.npm_execpath
+export const AVA = join(root, 'node_modules/ava/entrypoints/cli.mjs')
+export const BUILD = [NPM, 'run', '--silent', 'build']
+
 /** The public entry points, relative to `dist/lib`. */
 const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 export const publicEntries = Object.values(exports)

@@ -29,3 +29,19 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
       - run: .ci/run
+
+  windows:
+    runs-on: windows-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: npm ci --ignore-scripts
+      - run: npm test
+      - run: npm run quick -- test/system/windows
+        env:
+          VIVARIUM_THOROUGH: 1

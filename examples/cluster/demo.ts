@@ -199,8 +199,8 @@ class Demo {
   }
 
   async #restart(victim: WorkerHandle): Promise<void> {
-    const { signal } = await victim.exited
-    claim(signal === 'SIGKILL', 'the victim was killed')
+    const { code, signal } = await victim.exited
+    claim(process.platform === 'win32' ? code === 1 : signal === 'SIGKILL', 'the victim was killed')
     this.#workers = this.#workers.filter((worker) => worker !== victim)
     const startedAt = monotonicMs()
     const worker = await this.#startWorker()

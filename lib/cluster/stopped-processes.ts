@@ -1,14 +1,13 @@
 /** Asks the system which processes a signal has stopped. A process that a debugger holds does not count. */
 import { spawnSync } from 'node:child_process'
 import { isStopped } from '../shell/directory/process-identity.js'
+import { HAS_PROC, HAS_SIGNALS } from '../shell/platform/system.js'
 
 const PS_MS_MAX = 1000
 
-export function stoppedAmong(
-  pids: readonly number[],
-  platform: string = process.platform,
-): number[] {
-  if (platform === 'linux') return pids.filter(isStopped)
+export function stoppedAmong(pids: readonly number[], hasProc: boolean = HAS_PROC): number[] {
+  if (!HAS_SIGNALS) return []
+  if (hasProc) return pids.filter(isStopped)
   const args = ['-o', 'pid=', '-o', 'stat=', '-p', pids.join(',')]
   const { output } = spawnSync('ps', args, { encoding: 'utf8', timeout: PS_MS_MAX })
   // `T` means stopped, and `X` traced. There is no output if `ps` is missing.

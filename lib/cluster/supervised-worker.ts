@@ -13,6 +13,7 @@ import type { Status } from '../app/session/handle.js'
 import { warn } from '../app/api/warning.js'
 import { clearTimeout, performance, setTimeout } from '../shell/time/real-time.js'
 import type { Timer } from '../shell/time/real-time.js'
+import { terminate } from '../shell/platform/processes.js'
 import { closeUntakenConnections } from './handoffs.js'
 import type { Program } from './options.js'
 import { NO_REPLICA, reportIn } from './report.js'
@@ -249,7 +250,7 @@ export class SupervisedWorker {
 
   #terminate(): void {
     const worker = this.#worker
-    worker?.process.kill('SIGTERM')
+    if (worker !== undefined) terminate(worker)
     const { stopMs } = this.#program
     this.#killing = setTimeout(() => {
       warn(

@@ -9,6 +9,7 @@ import { channel } from 'node:diagnostics_channel'
 import type { Channel } from 'node:diagnostics_channel'
 import type { ReplicaMessage } from '../app/join/join.js'
 import { setInterval } from '../shell/time/real-time.js'
+import { acceptTermination } from '../shell/platform/processes.js'
 import { WorkerReporter } from './worker-reporter.js'
 import type { ClientMessage } from './worker-reporter.js'
 
@@ -32,6 +33,7 @@ if (cluster.worker !== undefined) {
   channels.ready.subscribe(() => reporter.serves())
   setInterval(() => reporter.report(), REPORT_MS).unref()
   process.on('SIGTERM', reporter.onTerminate)
+  acceptTermination(cluster.worker)
   // Workers ignore SIGINT. Ctrl-C in a terminal also signals the primary process, which can then stop the workers in
   // order. If the signal kills the primary, the workers exit too.
   process.on('SIGINT', () => undefined)

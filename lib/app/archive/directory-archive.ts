@@ -5,12 +5,13 @@ import { link, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promis
 import { join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { wallMs } from '../../shell/time/real-time.js'
+import { awaitDespiteRefusals } from '../../shell/platform/files.js'
 import type { Archive } from './archive.js'
 
 const UNFINISHED = /^\.[\da-f-]{36}\.unfinished$/
 /** An unfinished file of this age belongs to a process that has died. */
 const ABANDONED_MS = 3_600_000
-const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS']
+const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS', 'EISDIR']
 
 export class DirectoryArchive implements Archive {
   readonly #dir: string
@@ -42,7 +43,7 @@ export class DirectoryArchive implements Archive {
       await writeFile(unfinished, data.stream(), { flag: 'wx', mode: 0o640, flush: true, signal })
       if (!(await this.#publish(unfinished, name))) return false
     } finally {
-      await rm(unfinished, { force: true })
+      await awaitDespiteRefusals(() => rm(unfinished, { force: true }))
     }
     const directory = await open(this.#dir)
     // Some network file systems cannot sync a directory, and need not.
@@ -52,17 +53,17 @@ export class DirectoryArchive implements Archive {
   }
 
   delete(name: string): Promise<void> {
-    return rm(join(this.#dir, name), { force: true })
+    return awaitDespiteRefusals(() => rm(join(this.#dir, name), { force: true }))
   }
 
   async #publish(unfinished: string, name: string): Promise<boolean> {
     try {
-      await link(unfinished, join(this.#dir, name))
+      await awaitDespiteRefusals(() => link(unfinished, join(this.#dir, name)))
     } catch (error) {
       if (codeOf(error) === 'EEXIST') return false
       if (!NO_HARD_LINKS.includes(codeOf(error) ?? '')) throw error
       if ((await readdir(this.#dir)).includes(name)) return false
-      await rename(unfinished, join(this.#dir, name))
+      await awaitDespiteRefusals(() => rename(unfinished, join(this.#dir, name)))
     }
     return true
   }

@@ -18,6 +18,7 @@ import type { Status } from '../session/handle.js'
 import type { TimerHandle } from '../session/port.js'
 import { successorIdOf } from '../tools/restore-record.js'
 import { backupDirectory } from '../tools/write-backup.js'
+import { awaitDespiteRefusals } from '../../shell/platform/files.js'
 import type { Archive } from './archive.js'
 import { DirectoryArchive } from './directory-archive.js'
 import { Founder } from './founder.js'
@@ -164,7 +165,7 @@ export class ReplicaArchive {
         manualEpoch: () => manualEpochOf(file, time),
       }
     } catch (error) {
-      await rm(file, { force: true })
+      await awaitDespiteRefusals(() => rm(file, { force: true }))
       if (codeOf(error) !== 'DAMAGED') throw error
       throw new ZooKeeperError('DAMAGED', reasonOf(error).replace(file, name))
     }
@@ -173,7 +174,8 @@ export class ReplicaArchive {
   /** The folder has the slot's id, so the slot's next process removes what a killed one has left. */
   #inFolder(use: (file: string) => Promise<void>): Promise<void> {
     const folder = join(this.#dir, `archiving-${this.#served?.id}`)
-    const remove = (): Promise<void> => rm(folder, { recursive: true, force: true })
+    const remove = (): Promise<void> =>
+      awaitDespiteRefusals(() => rm(folder, { recursive: true, force: true }))
     const using = this.#free.then(remove).then(async () => {
       await mkdir(folder, { mode: 0o700 })
       try {

@@ -19,6 +19,7 @@ import {
 import { checkArchive } from '../archive/archive.js'
 import type { Archive } from '../archive/archive.js'
 import { SESSION_TIMEOUT_MS_DEFAULT } from '../api/lease.js'
+import { HAS_UNIX_SOCKETS } from '../../shell/platform/system.js'
 import { DISCOVER_OPTIONS, checkDiscover } from './discover-options.js'
 import type { CheckedDiscover, Discover } from './discover-options.js'
 
@@ -250,6 +251,10 @@ function checkPeers(peers: unknown): (readonly [number, string])[] {
 }
 
 function checkAddress(name: string, address: unknown): string {
+  if (!HAS_UNIX_SOCKETS && typeof address === 'string' && address.startsWith('unix:'))
+    throw badArguments(
+      `option '${name}' must be 'tcp://host:port', not ${describe(address)}: Node has no Unix sockets on Windows`,
+    )
   if (typeof address === 'string' && /^(tcp:\/\/|unix:)./.test(address)) return address
   throw badArguments(
     `option '${name}' must be an address, 'tcp://host:port' or 'unix:/path', not ${describe(address)}`,

@@ -8,14 +8,12 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
-  renameSync,
   rmdirSync,
   statSync,
 } from 'node:fs'
 import { basename, join } from 'node:path'
 import { reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import { syncDirectory } from '../../shell/storage/database-file.js'
 import { SlotLock, isLocked } from '../../shell/storage/slot-lock.js'
 import {
   copyEnsembleFile,
@@ -27,6 +25,7 @@ import {
   sizesOf,
 } from '../../shell/directory/ensemble-file.js'
 import type { Exchange } from '../../shell/directory/ensemble-file.js'
+import { renameSync, syncDirectory } from '../../shell/platform/files.js'
 import { RESTORE_RECORD } from './restore-record.js'
 
 /** Matches a database file and its lock, write-ahead log and other side files: all begin with the replica's id. */

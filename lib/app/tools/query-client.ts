@@ -2,7 +2,6 @@
  * Sends queries to the running replicas of a directory. The process that asks need not be a member (query-message.ts).
  */
 import { readdirSync } from 'node:fs'
-import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { reasonOf } from '../../core/base/kind.js'
@@ -14,6 +13,7 @@ import { querySocketNameOf } from '../../shell/directory/query-message.js'
 import type { Answer, Query } from '../../shell/directory/query-message.js'
 import { SharedDirectory } from '../../shell/directory/shared-directory.js'
 import { holderOf } from '../../shell/directory/slot-holder.js'
+import { connectTo, refusalOf } from '../../shell/platform/sockets.js'
 
 /** How long to wait for an answer. The time is long because a replica cannot answer while it writes to its disk. */
 export const TIMEOUT_MS_DEFAULT = 30_000
@@ -186,14 +186,7 @@ export class QueryClient {
 }
 
 /** @returns `undefined` if no process listens. */
-function opened(path: string): Promise<Socket | undefined> {
-  const socket = connect(path)
-  return new Promise((resolve) => {
-    socket.once('connect', () => {
-      socket.off('error', onError)
-      resolve(socket)
-    })
-    const onError = (): void => resolve(undefined)
-    socket.once('error', onError)
-  })
+async function opened(path: string): Promise<Socket | undefined> {
+  const socket = connectTo(path)
+  return (await refusalOf(socket)) === undefined ? socket : undefined
 }

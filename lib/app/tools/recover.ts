@@ -3,7 +3,7 @@
  * case that a majority of the voters is lost for good. Only an operator may decide this, because the survivor may lack
  * acknowledged writes.
  */
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Backup } from './write-backup.js'
 import {
@@ -22,6 +22,7 @@ import type { Zxid } from '../../core/protocol/zxid.js'
 import { backup } from './backup.js'
 import { inspect } from './read-state.js'
 import { isInstance } from '../../shell/directory/instance-file.js'
+import { rmSync } from '../../shell/platform/files.js'
 
 export interface Recovery {
   /** The only voter of the new ensemble. */

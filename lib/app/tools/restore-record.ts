@@ -5,10 +5,11 @@
  * Ensembles with the same data are a *family*: their cluster ids have the same last digits.
  */
 import { createHash, randomBytes } from 'node:crypto'
-import { closeSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { closeSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Epoch } from '../../core/protocol/zxid.js'
 import { openNewFile } from '../../shell/storage/file-access.js'
+import { readText, rmSync } from '../../shell/platform/files.js'
 
 export const RESTORE_RECORD = 'restored.json'
 const RECORD_BYTES_MAX = 1000
@@ -60,7 +61,7 @@ function epochIn(path: string, family: string): Epoch {
   try {
     const found = statSync(path, { throwIfNoEntry: false })
     if (found?.isFile() !== true || found.size > RECORD_BYTES_MAX) return 0
-    const { clusterId, epoch } = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>
+    const { clusterId, epoch } = JSON.parse(readText(path)) as Record<string, unknown>
     const isRelated = typeof clusterId === 'string' && familyOf(clusterId) === family
     return isRelated && Number.isSafeInteger(epoch) ? Number(epoch) : 0
   } catch {

@@ -1,5 +1,5 @@
 /** Makes the databases of a new ensemble from a backup. */
-import { existsSync, readdirSync, rmSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { SNAPSHOT_SLICE_BYTES } from '../../core/base/limits.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -29,6 +29,7 @@ import { recordRestore, recordedEpochNear, successorIdOf } from './restore-recor
 import type { Unchecked } from '../session/compatible-types.js'
 import { INSTANCE_ID_MIN } from '../../core/protocol/card.js'
 import { isInstance } from '../../shell/directory/instance-file.js'
+import { rmSync } from '../../shell/platform/files.js'
 
 /** The number of snapshot slices in one transaction. */
 const SLICES_PER_WRITE = 16

@@ -15,6 +15,7 @@ import { PAUSE_MS } from '../source/server-session.js'
 import { openRemote } from '../source/server.js'
 import type { Remote } from '../source/server.js'
 import { durationOf } from '../times.js'
+import { HAS_SIGNALS } from '../../shell/platform/system.js'
 
 /** These signals end the wait for the lock. Later the command gets them. */
 const ENDING_SIGNALS = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'] as const
@@ -40,7 +41,10 @@ export async function lock(
   const fault = validatePath(path)
   if (fault !== undefined) throw usageFailure(`${path}: ${fault}`)
   if (words[0] === '') throw usageFailure('the name of the command is empty')
-  if (process.platform === 'win32') throw usageFailure('lock needs Unix: use WSL or a container')
+  if (!HAS_SIGNALS)
+    throw usageFailure(
+      'lock needs Unix, because Windows has no process groups: use WSL or a container',
+    )
   const wish = { path, words, waitMs: waitOf(given), conflictExitCode: conflictExitCodeOf(given) }
   const timeoutText = textOf(given, 'session-timeout') ?? '20000'
   const sessionTimeoutMs = durationOf('--session-timeout', timeoutText)

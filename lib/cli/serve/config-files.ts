@@ -10,6 +10,7 @@ import {
 import { reasonOf } from '../../core/base/kind.js'
 import { pemText } from '../../shell/tls/credentials.js'
 import { failureOf, usageFailure } from '../failure.js'
+import { HAS_FILE_MODES } from '../../shell/platform/system.js'
 import { parseLoginFile } from './login-file.js'
 
 const FILE_MIB_MAX = 4
@@ -75,7 +76,7 @@ export function readLogins(
 }
 
 export function notesOnAccess(path: string): string[] {
-  const isOpen = process.platform !== 'win32' && (statSync(path).mode & 0o077) !== 0
+  const isOpen = HAS_FILE_MODES && (statSync(path).mode & 0o077) !== 0
   return isOpen ? [`${path} can be read by other users`] : []
 }
 

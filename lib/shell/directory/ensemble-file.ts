@@ -10,26 +10,16 @@
  * replica opens the directory then.
  */
 import { createHash, randomBytes } from 'node:crypto'
-import {
-  closeSync,
-  existsSync,
-  linkSync,
-  readFileSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { closeSync, existsSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
-import { syncDirectory } from '../storage/database-file.js'
 import { openNewFile } from '../storage/file-access.js'
 import { isLocked } from '../storage/slot-lock.js'
 import { StorageError } from '../storage/storage-error.js'
+import { linkSync, readText, renameSync, rmSync, syncDirectory } from '../platform/files.js'
 import { hasRoomForSocket } from './shared-directory.js'
 
 const FILE = 'ensemble.json'
@@ -124,7 +114,7 @@ export function exchangeIn(dir: string): Exchange | undefined {
 
 function markIn(dir: string): Record<string, unknown> {
   try {
-    const value = parse(FILE, readFileSync(join(dir, FILE), 'utf8'))
+    const value = parse(FILE, readText(join(dir, FILE)))
     return value['version'] === INCOMPLETE_VERSION ? value : {}
   } catch {
     // There is no such file, or it is damaged. `read` reports the damage.
@@ -319,10 +309,14 @@ export function writeJson(
   const own = `${path}.${randomBytes(8).toString('hex')}`
   const opened = openNewFile(own)
   try {
-    writeFileSync(opened, `${JSON.stringify(file)}\n`, { flush: true })
+    try {
+      writeFileSync(opened, `${JSON.stringify(file)}\n`, { flush: true })
+    } finally {
+      // On Windows, no other process can replace an open file.
+      closeSync(opened)
+    }
     put(own, path)
   } finally {
-    closeSync(opened)
     rmSync(own, { force: true })
   }
 }
@@ -331,7 +325,7 @@ function read(dir: string): EnsembleFile | undefined {
   const path = join(dir, FILE)
   let text: string
   try {
-    text = readFileSync(path, 'utf8')
+    text = readText(path)
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return undefined
     throw error

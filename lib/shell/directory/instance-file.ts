@@ -1,11 +1,11 @@
 /** The file `vivarium-instance.json`, which has the ids of an instance. The first process of the directory creates it. */
 import { randomInt } from 'node:crypto'
-import { existsSync, linkSync, readFileSync, readdirSync, rmSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { INSTANCE_BLOCK_IDS, INSTANCE_ID_MIN } from '../../core/protocol/card.js'
-import { syncDirectory } from '../storage/database-file.js'
 import { StorageError } from '../storage/storage-error.js'
+import { linkSync, readText, rmSync, syncDirectory } from '../platform/files.js'
 import { isInhabited, sizeOf, writeJson } from './ensemble-file.js'
 
 const FILE = 'vivarium-instance.json'
@@ -67,7 +67,7 @@ function firstIdsOf(dir: string): InstanceIds {
 }
 
 function read(path: string): InstanceIds {
-  const text = readFileSync(path, 'utf8')
+  const text = readText(path)
   const { version, id, block } = fieldsIn(text)
   if (typeof version === 'number' && version > VERSION) {
     const message = `${path} has format ${version}, but this version of Vivarium reads only format ${VERSION}: upgrade Vivarium`

@@ -11,13 +11,13 @@ import { existsSync, statSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { groupOf } from '../storage/file-access.js'
-import { SocketFile, probe, removeTemporary, temporaryName } from '../transport/socket-file.js'
+import { SocketFile, removeTemporary, temporaryName } from '../transport/socket-file.js'
+import { knock, newEndpoint } from '../platform/sockets.js'
 import { isAnswered } from './probe.js'
 import { SharedDirectory } from './shared-directory.js'
 
 /** Listens, and returns the function that ends it. After an error, the replica works without the socket. */
 export function showLife(dir: string, id: number): () => void {
-  if (process.platform === 'win32') return () => undefined
   const server = createServer((socket) => socket.destroy()).unref()
   let directory: SharedDirectory | undefined
   let file: SocketFile | undefined
@@ -28,7 +28,9 @@ export function showLife(dir: string, id: number): () => void {
     const temporary = temporaryName(path)
     try {
       // Without `exclusive`, the primary process of `node:cluster` would own the socket.
-      server.on('error', () => undefined).listen({ path: temporary, exclusive: true })
+      server
+        .on('error', () => undefined)
+        .listen({ path: newEndpoint(temporary).name, exclusive: true })
       file = new SocketFile(temporary, path, groupOf(join(dir, `${id}.lock`)))
     } finally {
       removeTemporary(temporary)
@@ -71,7 +73,7 @@ export async function isLifeShown(dir: string, id: number): Promise<boolean> {
 
 /** True if the socket exists, and no process listens on it. */
 export async function isLifeOver(directory: SharedDirectory, id: number): Promise<boolean> {
-  return (await probe(pathIn(directory, id))) === 'ECONNREFUSED'
+  return (await knock(pathIn(directory, id))) === 'ECONNREFUSED'
 }
 
 function pathIn({ shortName }: SharedDirectory, id: number): string {

@@ -7,7 +7,12 @@
  */
 import { existsSync } from 'node:fs'
 import { connect } from 'node:net'
+import { basename, dirname } from 'node:path'
+import { socketNamesOf } from '../platform/processes.js'
+import { knock, showsListener } from '../platform/sockets.js'
+import { HIDES_FULL_BACKLOGS } from '../platform/system.js'
 import { parseAddress } from '../transport/address.js'
+import { holderOf } from './slot-holder.js'
 
 /**
  * The timeout of the probe. A local process answers at once. A wrong address must not delay the start for long;
@@ -18,10 +23,9 @@ const ANSWER_MS_MAX = 500
 /** True if a process listens at the address; false if not, or if unclear. Rejects only for an invalid address. */
 export async function isAnswered(listen: string): Promise<boolean> {
   const address = parseAddress(listen)
-  if (address.kind === 'unix' && !existsSync(address.path)) return false
+  if (address.kind === 'unix') return existsSync(address.path) && hasListener(address.path)
   return new Promise((resolve) => {
-    const socket =
-      address.kind === 'unix' ? connect(address.path) : connect(address.port, address.host)
+    const socket = connect(address.port, address.host)
     let isTaken = false
     socket.setTimeout(ANSWER_MS_MAX, () => socket.destroy())
     socket.once('connect', () => {
@@ -34,4 +38,21 @@ export async function isAnswered(listen: string): Promise<boolean> {
     })
     socket.once('close', () => resolve(isTaken))
   })
+}
+
+async function hasListener(path: string): Promise<boolean> {
+  const refusal = await knock(path)
+  return refusal === 'ECONNREFUSED' && HIDES_FULL_BACKLOGS
+    ? isHolderBusy(path)
+    : showsListener(refusal)
+}
+
+/** True if the process of that socket's slot still has sockets in the directory. Its pid alone could have a new owner. */
+async function isHolderBusy(path: string): Promise<boolean> {
+  const { pid } = holderOf({ lockPath: path.replace(/\w+$/, 'lock') })
+  if (pid === undefined || pid === process.pid) return false
+  // A listener keeps its temporary name (socket-file.ts). `lsof` escapes unusual characters.
+  const folderEnd = /[\w-]*$/.exec(basename(dirname(path)))![0]
+  const pattern = new RegExp(`${folderEnd}/\\.\\w{6}/s\\b`, 'i')
+  return (await socketNamesOf(pid))?.some((name) => pattern.test(name)) ?? true
 }

@@ -8,6 +8,8 @@
 import { readFileSync, readlinkSync } from 'node:fs'
 import { codeOf } from '../../core/base/kind.js'
 import type { ProcessIdentity } from '../../core/protocol/member.js'
+import { isKnownPid } from '../platform/processes.js'
+import { HAS_PROC } from '../platform/system.js'
 
 /**
  * Indexes of fields in /proc/<pid>/stat, counted after the command. The command is in parentheses and may contain any
@@ -54,6 +56,7 @@ export function isStopped(pid: number): boolean {
 }
 
 function ownMachine(): Pick<ProcessIdentity, 'bootId' | 'pidNamespace'> | undefined {
+  if (!HAS_PROC) return undefined
   try {
     // A /proc that was mounted for another pid namespace is unusable, because its pids mean other processes.
     if (Number(readlinkSync('/proc/self')) !== process.pid) return undefined
@@ -62,7 +65,7 @@ function ownMachine(): Pick<ProcessIdentity, 'bootId' | 'pidNamespace'> | undefi
     const namespaces = [readlinkSync('/proc/self/ns/pid'), timeNamespace()]
     return { bootId, pidNamespace: namespaces.join(' ') }
   } catch {
-    // This is not Linux, or access to /proc is restricted.
+    // Access to /proc is restricted.
     return undefined
   }
 }
@@ -73,19 +76,6 @@ function timeNamespace(): string {
   } catch {
     // The kernel has no time namespaces.
     return ''
-  }
-}
-
-/**
- * True if the kernel has no process with that pid. With the mount option `hidepid`, processes of other users have no
- * entry in /proc, but signal 0 still finds them.
- */
-function isUnknownToKernel(pid: number): boolean {
-  try {
-    process.kill(pid, 0)
-    return false
-  } catch (error) {
-    return codeOf(error) === 'ESRCH'
   }
 }
 
@@ -102,7 +92,8 @@ function statOf(pid: number): ProcessStat | 'gone' | 'unknown' {
     const code = codeOf(error)
     // Other errors (EPERM, EACCES, EMFILE) do not prove that the process has ended.
     const isMissing = code === 'ENOENT' || code === 'ESRCH'
-    return isMissing && isUnknownToKernel(pid) ? 'gone' : 'unknown'
+    // With the mount option `hidepid`, processes of other users have no entry in /proc, but signal 0 still finds them.
+    return isMissing && !isKnownPid(pid) ? 'gone' : 'unknown'
   }
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
   const state = fields[STATE_FIELD]

@@ -16,6 +16,7 @@ import createDebug from 'debug'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import { createFile } from '../storage/file-access.js'
 import { performance } from '../time/real-time.js'
+import { HAS_PROC } from '../platform/system.js'
 import type { Slot } from './slots.js'
 
 const log = createDebug('vivarium:slots')
@@ -83,7 +84,7 @@ export class ZxidWriter {
   }
 
   #open(): number | null {
-    if (process.platform !== 'linux') return null
+    if (!HAS_PROC) return null
     try {
       const { id, lockPath, listen } = this.#slot
       const file = pathOf(dirname(lockPath), id)
@@ -173,8 +174,7 @@ export class ZxidReader {
     this.#retryAt = Infinity
     let unused: number | undefined
     try {
-      if (process.platform !== 'linux' || !FILE_SYSTEMS.has((await fs.promises.statfs(dir)).type))
-        return
+      if (!HAS_PROC || !FILE_SYSTEMS.has((await fs.promises.statfs(dir)).type)) return
       const flags = fs.constants.O_RDONLY | fs.constants.O_NOATIME
       const descriptor = await promisify(fs.open)(pathOf(dir, voter), flags)
       unused = descriptor

@@ -6,18 +6,12 @@
  * is therefore an open descriptor (`/proc/self/fd/N`), which refers to the directory itself.
  */
 import { createHash, randomBytes } from 'node:crypto'
-import {
-  closeSync,
-  lstatSync,
-  openSync,
-  readlinkSync,
-  renameSync,
-  statSync,
-  symlinkSync,
-} from 'node:fs'
+import { closeSync, lstatSync, openSync, readlinkSync, statSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { SOCKET_PATH_BYTES_MAX } from '../../core/base/limits.js'
+import { renameSync } from '../platform/files.js'
+import { HAS_PROC, HAS_UNIX_SOCKETS } from '../platform/system.js'
 
 const SOCKET_SUFFIX_BYTES = '/99999.sock'.length
 
@@ -30,13 +24,13 @@ export class SharedDirectory {
   /** @param path An absolute path without symbolic links. */
   constructor(path: string) {
     this.#path = path
-    const descriptor = openSync(path, 'r')
+    const descriptor = HAS_PROC ? openSync(path, 'r') : undefined
     const name = `/proc/self/fd/${descriptor}`
-    if (isSameDirectory(name, path)) {
+    if (descriptor !== undefined && isSameDirectory(name, path)) {
       this.#descriptor = descriptor
       this.shortName = name
     } else {
-      closeSync(descriptor)
+      if (descriptor !== undefined) closeSync(descriptor)
       this.shortName = hasRoomForSocket(path) ? path : linkTo(path)
     }
   }
@@ -55,7 +49,7 @@ export class SharedDirectory {
 
 /** True if a socket in that directory fits into the length limit of socket paths. */
 export function hasRoomForSocket(dir: string): boolean {
-  return Buffer.byteLength(dir) + SOCKET_SUFFIX_BYTES <= SOCKET_PATH_BYTES_MAX
+  return !HAS_UNIX_SOCKETS || Buffer.byteLength(dir) + SOCKET_SUFFIX_BYTES <= SOCKET_PATH_BYTES_MAX
 }
 
 /**

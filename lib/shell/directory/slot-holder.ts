@@ -3,12 +3,14 @@
  * tell its owner. The lock alone decides which process has the slot. The file serves for messages, and as a part of the
  * proof of a death (slot-death.ts).
  */
-import { closeSync, readFileSync, rmSync, statSync, writeSync } from 'node:fs'
+import { closeSync, statSync, writeSync } from 'node:fs'
 import { hostname } from 'node:os'
 import createDebug from 'debug'
-import { codeOf } from '../../core/base/kind.js'
 import type { ProcessIdentity } from '../../core/protocol/member.js'
 import { openNewFile } from '../storage/file-access.js'
+import { readText, rmSync } from '../platform/files.js'
+import { isKnownPid } from '../platform/processes.js'
+import { HAS_PROC } from '../platform/system.js'
 import { isGone, isStopped, ownProcess } from './process-identity.js'
 import type { Slot } from './slots.js'
 
@@ -81,7 +83,7 @@ export function holderOf(slot: HeldSlot): Holder {
     const name = `process ${pid} of another pid namespace (host name ${host})`
     return { ...UNKNOWN, name }
   }
-  if (identity === undefined ? !exists(pid) : isGone(identity)) return UNKNOWN
+  if (identity === undefined ? !isKnownPid(pid) : isGone(identity)) return UNKNOWN
   return { pid, name: `process ${pid}`, isStopped: identity !== undefined && isStopped(pid) }
 }
 
@@ -96,7 +98,7 @@ export function isHolderGone(slot: HeldSlot, incarnationKey: number, isLocal: bo
   if (file?.incarnationKey !== incarnationKey) return false
   if (file.identity !== undefined && ownProcess() !== undefined) return false
   if (file.lock === undefined || file.lock !== lockOf(slot)) return false
-  return (isLocal || [FIRST_HOST, hostname()].includes(file.host)) && !exists(file.pid)
+  return (isLocal || [FIRST_HOST, hostname()].includes(file.host)) && !isKnownPid(file.pid)
 }
 
 function lockOf({ lockPath }: HeldSlot): string | undefined {
@@ -110,23 +112,15 @@ function isVisible({ host, identity, lock }: HolderFile, slot: HeldSlot): boolea
   if (own !== undefined && identity !== undefined)
     return own.bootId === identity.bootId && own.pidNamespace === identity.pidNamespace
   // Other systems have no pid namespaces. On Linux, a process without /proc may be in any.
-  if (process.platform === 'linux') return false
+  if (HAS_PROC) return false
   return (
     host === hostname() || (identity === undefined && lock !== undefined && lock === lockOf(slot))
   )
 }
 
-function exists(pid: number): boolean {
-  try {
-    return process.kill(pid, 0)
-  } catch (error) {
-    return codeOf(error) !== 'ESRCH'
-  }
-}
-
 function read(path: string): HolderFile | undefined {
   try {
-    const file = JSON.parse(readFileSync(path, 'utf8')) as HolderFile
+    const file = JSON.parse(readText(path)) as HolderFile
     const { pid, host, identity } = file
     const isValid = Number.isInteger(pid) && pid > 0 && pid < 2 ** 31 && /^[!-~]{0,255}$/.test(host)
     return isValid && (identity === undefined || identity.pid === pid) ? file : undefined

@@ -1,9 +1,9 @@
 /** Executes the effects that only an instance has, and turns their results into inputs. */
-import { rmSync } from 'node:fs'
 import { reasonOf } from '../../core/base/kind.js'
 import type { InstanceEffect, InstanceInput } from '../../core/replica/instance/events.js'
 import { wallMs } from '../time/real-time.js'
 import type { Transport } from '../transport/transport.js'
+import { rmSync } from '../platform/files.js'
 import type { HostOptions } from './host-options.js'
 import { loadBackup } from './load-backup.js'
 

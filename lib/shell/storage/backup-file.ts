@@ -10,16 +10,14 @@ import {
   fsync,
   fsyncSync,
   ftruncate,
-  openSync,
   readSync,
-  renameSync,
-  rmSync,
   statSync,
   write,
 } from 'node:fs'
 import { randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
 import { WireError } from '../wire/wire-error.js'
+import { openSync, renameSync, rmSync, syncDirectory } from '../platform/files.js'
 import {
   BackupEncoder,
   HEADER_BYTES,
@@ -30,7 +28,7 @@ import {
   readHeader,
 } from './backup-format.js'
 import type { BackupEnd, BackupPart, FrameHeader } from './backup-format.js'
-import { FORMAT_VERSION, syncDirectory } from './database-file.js'
+import { FORMAT_VERSION } from './database-file.js'
 import { openNewFile } from './file-access.js'
 import { StorageError, storageErrorOf } from './storage-error.js'
 

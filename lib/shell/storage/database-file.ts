@@ -2,22 +2,19 @@
  * The database file: creates it atomically, checks its header before SQLite opens it, opens it with the settings
  * that durability depends on, and keeps a damaged one aside.
  */
-import {
-  closeSync,
-  constants,
-  copyFileSync,
-  fsyncSync,
-  linkSync,
-  lstatSync,
-  openSync,
-  readSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from 'node:fs'
-import { dirname } from 'node:path'
+import { closeSync, constants, fsyncSync, lstatSync, readSync, statSync } from 'node:fs'
 import type Database from 'better-sqlite3'
 import { assert } from '../../core/base/assert.js'
+import {
+  REFUSAL_MS_MAX,
+  copyFileSync,
+  linkSync,
+  openSync,
+  renameSync,
+  rmSync,
+  syncDirectory,
+  whileWritable,
+} from '../platform/files.js'
 import { createFile } from './file-access.js'
 import { writeMeta } from './meta-row.js'
 import type { MetaRow } from './meta-row.js'
@@ -153,7 +150,7 @@ export function createDatabase(path: string, meta: MetaRow): void {
 
 function writeEmptyDatabase(path: string, meta: MetaRow): void {
   createFile(path)
-  const database = connect(path, { timeout: 0 })
+  const database = whileWritable(path, () => connect(path, { timeout: 0 }))
   try {
     database.pragma(`page_size = ${PAGE_BYTES}`)
     database.pragma('locking_mode = EXCLUSIVE')
@@ -232,12 +229,14 @@ export function inspectHeader(path: string): HeaderFinding {
 export function openDatabase(path: string): Database.Database {
   // The WAL is created here because SQLite would give it the database file's permissions, but not that file's group.
   createFile(walPathOf(path))
-  const database = connect(path, { timeout: 0, fileMustExist: true })
+  const database = whileWritable(path, () =>
+    connect(path, { timeout: REFUSAL_MS_MAX, fileMustExist: true }),
+  )
   try {
     // EXCLUSIVE comes before WAL. Then there is no shared-memory file, and no other process can open the
     // database.
     database.pragma('locking_mode = EXCLUSIVE')
-    database.pragma('journal_mode = WAL')
+    whileWritable(walPathOf(path), () => database.pragma('journal_mode = WAL'))
     // This setting belongs to the connection, not to the file. The default for WAL is NORMAL, which does not
     // sync commits.
     database.pragma('synchronous = FULL')
@@ -339,7 +338,7 @@ export function withCopy<T>(path: string, look: (database: Database.Database) =>
   removeDatabase(copy)
   try {
     copyDatabase(path, copy)
-    const database = connect(copy, { timeout: 0, fileMustExist: true })
+    const database = whileWritable(copy, () => connect(copy, { timeout: 0, fileMustExist: true }))
     try {
       database.pragma('locking_mode = EXCLUSIVE')
       return look(database)
@@ -348,17 +347,5 @@ export function withCopy<T>(path: string, look: (database: Database.Database) =>
     }
   } finally {
     removeDatabase(copy)
-  }
-}
-
-/** Makes a rename in the directory of `path` durable. */
-export function syncDirectory(path: string): void {
-  // Windows neither supports nor needs an fsync of a directory.
-  if (process.platform === 'win32') return
-  const directory = openSync(dirname(path), 'r')
-  try {
-    fsyncSync(directory)
-  } finally {
-    closeSync(directory)
   }
 }

@@ -1,19 +1,13 @@
 /** How long to wait for a disk that fails temporarily. */
+import { sleep } from '../time/sleep.js'
 
 /** The pauses before each further attempt, ms. */
 export const PAUSES_MS = [10, 100, 500] as const
-
-const NEVER = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
 
 /** Thrown if the disk returned incomplete or inconsistent data. Has the code `EIO`, like any failed read. */
 export class ReadError extends Error {
   override readonly name = 'ReadError'
   readonly code = 'EIO'
-}
-
-/** Blocks this thread, including its event loop. */
-export function sleep(ms: number): void {
-  Atomics.wait(NEVER, 0, 0, ms)
 }
 
 /**

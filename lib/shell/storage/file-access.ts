@@ -11,12 +11,11 @@ import {
   existsSync,
   fchmodSync,
   fchownSync,
-  linkSync,
-  openSync,
-  rmSync,
   statSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
+import { linkSync, openSync, rmSync } from '../platform/files.js'
+import { HAS_FILE_MODES } from '../platform/system.js'
 import { StorageError, codeOf } from './storage-error.js'
 
 const GROUP_WRITES = 0o020
@@ -29,6 +28,7 @@ export const PERMISSIONS_ADVICE =
 /** Creates a file and opens it for writing. Its mode does not depend on the umask. */
 export function openNewFile(path: string): number {
   const file = openSync(path, 'wx', 0o600)
+  if (!HAS_FILE_MODES) return file
   try {
     fchmodSync(file, giveToGroupOf(dirname(path), file) ? 0o660 : 0o600)
     return file
@@ -124,6 +124,7 @@ function refusalOf(path: string, mode: number): string | undefined {
 }
 
 function demand(what: string, path: string): string {
+  if (!HAS_FILE_MODES) return `this account must be allowed to ${what} ${path}`
   const { uid, gid, mode } = statSync(path)
   const groups = process.getgroups?.().join(', ')
   const bits = (mode & 0o7777).toString(8).padStart(4, '0')

@@ -9,8 +9,9 @@
  * The database stores the generation of its newest write (position-row.ts). A file beside it, `N.db.witness`, stores
  * the newest generation with an acknowledged write. A database with that generation is complete.
  */
-import { closeSync, fdatasyncSync, openSync, readFileSync, writeSync } from 'node:fs'
+import { closeSync, fdatasyncSync, writeSync } from 'node:fs'
 import type Database from 'better-sqlite3'
+import { openSync, readText } from '../platform/files.js'
 import { checksumOfRow } from './checksum.js'
 import { createFile } from './file-access.js'
 import type { MetaRow } from './meta-row.js'
@@ -39,7 +40,7 @@ export function ackedGenerationPathOf(path: string): string {
 function readAckedGeneration(path: string): number | undefined {
   let text: string
   try {
-    text = readFileSync(ackedGenerationPathOf(path), 'latin1')
+    text = readText(ackedGenerationPathOf(path))
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
     throw error

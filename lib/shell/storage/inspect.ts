@@ -5,20 +5,12 @@
  * copied while no replica uses them, and only the copy is read. Recovery (recovery.ts) stops at the first fault;
  * here all checks run, and each reports its result.
  */
-import {
-  closeSync,
-  copyFileSync,
-  existsSync,
-  mkdtempSync,
-  openSync,
-  readSync,
-  rmSync,
-  statSync,
-} from 'node:fs'
+import { closeSync, existsSync, mkdtempSync, readSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type Database from 'better-sqlite3'
 import { reasonOf } from '../../core/base/kind.js'
+import { copyFileSync, openSync, rmSync } from '../platform/files.js'
 import {
   copyDatabase,
   damagedPathOf,

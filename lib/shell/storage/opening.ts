@@ -5,9 +5,11 @@
  * only if the next attempt finds it again, after every byte of the files could be read. An error of the disk is
  * never treated as damage.
  */
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
+import { closeSync, fstatSync, readSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type Database from 'better-sqlite3'
+import { sleep } from '../time/sleep.js'
+import { openSync } from '../platform/files.js'
 import {
   checkSettings,
   checkpoint,
@@ -25,7 +27,7 @@ import { AckedGeneration, firstGeneration, lossOf } from './generation.js'
 import { checkIdentity, mintDatabaseId } from './identity.js'
 import { emptyMeta, readMeta, writeMeta } from './meta-row.js'
 import type { MetaRow } from './meta-row.js'
-import { PAUSES_MS, ReadError, sleep } from './disk-retries.js'
+import { PAUSES_MS, ReadError } from './disk-retries.js'
 import { addColumns, readPosition, writePosition } from './position-row.js'
 import { Damage, damageOf, readContents } from './recovery.js'
 import type { Contents } from './recovery.js'

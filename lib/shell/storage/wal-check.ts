@@ -12,7 +12,8 @@
  * Call this only while the database is closed and its lock file is held: closing the file here would drop the locks
  * of this process on it. File format: https://sqlite.org/fileformat2.html#walformat
  */
-import { closeSync, openSync, readSync, statSync } from 'node:fs'
+import { closeSync, readSync, statSync } from 'node:fs'
+import { openSync } from '../platform/files.js'
 
 const HEADER_BYTES = 32
 const FRAME_HEADER_BYTES = 24

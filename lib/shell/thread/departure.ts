@@ -5,7 +5,7 @@
  * A process holds the lock `N.stays` from its first leader until it begins to leave. The file `left` says that the hand-over
  * is done, so that the other processes do not wait for another one.
  */
-import { existsSync, readdirSync, rmSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import createDebug from 'debug'
@@ -13,6 +13,7 @@ import type { Slots } from '../directory/slots.js'
 import type { Host } from '../host/host.js'
 import { createFile } from '../storage/file-access.js'
 import { SlotLock, isLocked } from '../storage/slot-lock.js'
+import { rmSync } from '../platform/files.js'
 import type { Adoption } from './adoption.js'
 
 const log = createDebug('vivarium:adoption')

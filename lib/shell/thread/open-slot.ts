@@ -25,10 +25,11 @@ import { MemoryLimit } from '../host/memory-limit.js'
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import { ownProcess } from '../directory/process-identity.js'
 import { hasDied } from '../directory/slot-death.js'
-import { eraseHolder, recordHolder } from '../directory/slot-holder.js'
+import { eraseHolder, holderOf, recordHolder } from '../directory/slot-holder.js'
 import type { Slot } from '../directory/slots.js'
 import type { ThreadOptions } from './thread-options.js'
 import { ZxidWriter } from '../directory/published-zxid.js'
+import { despiteRefusals } from '../platform/files.js'
 
 export interface HostEvents {
   readonly toView: (view: number, inputs: readonly ViewInput[], isPreload?: boolean) => void
@@ -133,7 +134,11 @@ async function checkUnanswered({ id, listen, lockPath }: Slot): Promise<void> {
 
 /** Takes the lock, and names this process as its holder. Returns an idempotent function that undoes both. */
 function hold(slot: Slot, lock: SlotLock): (isExit?: boolean) => void {
-  lock.acquire()
+  // The lock of a dead holder can outlast it.
+  despiteRefusals(
+    () => lock.acquire(),
+    (error) => isTaken(error) && holderOf(slot).pid === undefined,
+  )
   recordHolder(slot)
   let isHeld = true
   return (isExit = false) => {

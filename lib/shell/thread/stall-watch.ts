@@ -6,7 +6,6 @@
  * runs. So the watch asks each voter for its status (query-server.ts). The voter's replica thread answers, even while
  * its application is blocked or waits at a breakpoint.
  */
-import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import createDebug from 'debug'
@@ -18,6 +17,7 @@ import type { Query } from '../directory/query-message.js'
 import { SharedDirectory } from '../directory/shared-directory.js'
 import { holderOf } from '../directory/slot-holder.js'
 import type { Slots } from '../directory/slots.js'
+import { connectTo, refusalOf, showsListener } from '../platform/sockets.js'
 
 const log = createDebug('vivarium:slots')
 
@@ -124,14 +124,16 @@ class Probe {
   }
 
   #connect(): Socket {
-    const socket = connect(this.#path)
-    socket.once('connect', () => (this.#isListening = true))
+    const socket = connectTo(this.#path)
+    void refusalOf(socket).then((refusal) => (this.#isListening = showsListener(refusal)))
     socket.on('data', () => {
       this.#isAsked = false
       this.#misses = 0
     })
-    // EAGAIN: the queue of connections is full, so there is a listener.
-    socket.on('error', (error) => (this.#isListening = codeOf(error) === 'EAGAIN'))
+    socket.on(
+      'error',
+      (error) => (this.#isListening = showsListener(codeOf(error) ?? 'ECONNREFUSED')),
+    )
     socket.once('close', (hasFailed) => {
       this.#socket = undefined
       this.#isAsked = false

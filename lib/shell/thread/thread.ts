@@ -26,7 +26,6 @@ import {
   isBatch,
   makeBatchCounter,
 } from './thread-options.js'
-import type { Ensemble } from '../directory/slots.js'
 import type { FromThread, ThreadOptions, ToThread } from './thread-options.js'
 import { UNREADABLE, ViewChannel } from './view-channel.js'
 
@@ -106,7 +105,7 @@ export class ReplicaThread extends ViewChannel {
    * @throws ZooKeeperError with the code from `openingFailureOf` if the replica cannot open a slot or listen.
    */
   static async start(options: ThreadOptions, events: ThreadEvents): Promise<ReplicaThread> {
-    checkPlatform(options.ensemble)
+    checkPlatform()
     const thread = new ReplicaThread(options, events)
     const error = await new Promise<ZooKeeperError | undefined>((resolve) => {
       thread.#settle = resolve
@@ -259,19 +258,11 @@ export function releaseThreads(): void {
 /**
  * Refuses unsupported systems with a clear message. Otherwise an unclear error would follow later.
  *
- * @throws ZooKeeperError INSTALLATION if Node.js has no `zlib.crc32`, or a shared directory is used on Windows.
+ * @throws ZooKeeperError INSTALLATION if Node.js has no `zlib.crc32`.
  */
-export function checkPlatform(
-  ensemble: Pick<Ensemble, 'kind'>,
-  platform: string = process.platform,
-  hasChecksums: boolean = typeof zlib.crc32 === 'function',
-): void {
+export function checkPlatform(hasChecksums: boolean = typeof zlib.crc32 === 'function'): void {
   if (!hasChecksums) {
     throw refusal(`a replica needs Node 20.19, 22.2 or later, and this is ${process.version}`)
-  }
-  if (platform === 'win32' && ensemble.kind === 'shared') {
-    const reason = 'processes share a directory through Unix sockets in it'
-    throw refusal(`Windows is not supported: ${reason}. Use WSL, or a container`)
   }
 }
 

@@ -2,6 +2,7 @@
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
 import { SOCKET_PATH_BYTES_MAX } from '../../core/base/limits.js'
+import { HAS_UNIX_SOCKETS } from '../platform/system.js'
 import { TransportError } from './transport-error.js'
 
 export type Address =
@@ -44,7 +45,7 @@ export function isLoopback(host: string): boolean {
 /** @throws TransportError `PATH_TOO_LONG` if the path exceeds `SOCKET_PATH_BYTES_MAX`. */
 export function checkSocketPath(path: string): void {
   const bytes = Buffer.byteLength(path)
-  if (bytes <= SOCKET_PATH_BYTES_MAX) return
+  if (!HAS_UNIX_SOCKETS || bytes <= SOCKET_PATH_BYTES_MAX) return
   throw new TransportError(
     'PATH_TOO_LONG',
     `the path of a Unix socket has ${bytes} bytes; the limit is ${SOCKET_PATH_BYTES_MAX}: ${path}`,

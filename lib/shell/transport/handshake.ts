@@ -20,10 +20,10 @@
  * release that knows only the oldest version accepts this HELLO as one of its own. Two newer releases use the newest
  * version that both know. These messages are the same in every supported version.
  */
-import { createHmac, timingSafeEqual } from 'node:crypto'
 import { reasonOf } from '../../core/base/kind.js'
 import { commonProtocol } from '../../core/protocol/member.js'
 import type { Member, ProcessIdentity, Versions } from '../../core/protocol/member.js'
+import { PROOF_BYTES, isSame, seal } from '../tls/proofs.js'
 import { parseAddress, type Address } from './address.js'
 import type { Refusal } from './transport.js'
 
@@ -37,7 +37,6 @@ export const SECRET_ADVICE =
 const MAGIC = Buffer.from('vivarium', 'latin1')
 const KIND_AT: number = MAGIC.length
 const BODY_AT: number = KIND_AT + 1
-const PROOF_BYTES = 32
 /**
  * The layout of a HELLO: oldest version, flags, nonce, the nonce of the HELLO that this one replies to (zeros for
  * none), the sender's identity as JSON. With a secret, an HMAC of all these bytes (the seal) follows.
@@ -156,18 +155,6 @@ export function decodeHandshake(frame: Uint8Array, own: Versions): Handshake {
 }
 
 /**
- * Computes the HMAC with which the sender of `hello` proves its identity to the sender of `other`. The HMAC covers
- * both whole HELLOs, with their nonces and identities, in this order. So it is valid only for these two sockets and
- * this direction. Without a secret it still shows that both sides mean the same two sockets.
- */
-export function prove(secret: Uint8Array, hello: Uint8Array, other: Uint8Array): Uint8Array {
-  const length = Buffer.alloc(4)
-  length.writeUInt32BE(hello.length)
-  const mac = createHmac('sha256', secret)
-  return mac.update('vivarium answer').update(length).update(hello).update(other).digest()
-}
-
-/**
  * Parses an address that another member has sent.
  *
  * @throws HandshakeError if the text is not a valid address.
@@ -178,11 +165,6 @@ export function readAddress(text: string): Address {
   } catch (error) {
     throw malformed(reasonOf(error))
   }
-}
-
-/** Compares in constant time, so that the time does not tell how many bytes are equal. */
-export function isSame(left: Uint8Array, right: Uint8Array): boolean {
-  return left.length === right.length && timingSafeEqual(left, right)
 }
 
 function decodeHello(bytes: Buffer, own: Versions): Hello {
@@ -300,10 +282,6 @@ function isAscending(values: readonly unknown[]): values is readonly number[] {
     last = value
   }
   return true
-}
-
-function seal(secret: Uint8Array, hello: Uint8Array): Uint8Array {
-  return createHmac('sha256', secret).update('vivarium hello').update(hello).digest()
 }
 
 function writeKind(bytes: Uint8Array, kind: string): void {

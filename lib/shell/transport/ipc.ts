@@ -16,6 +16,8 @@ import { Server, type Socket } from 'node:net'
 import type * as NodeIpc from 'node-ipc'
 import { assert } from '../../core/base/assert.js'
 import { lookUp } from '../dns/lookups.js'
+import type { Endpoint } from '../platform/endpoint.js'
+import { endpointAt, newEndpoint } from '../platform/sockets.js'
 import type { Address } from './address.js'
 import {
   SocketFile,
@@ -54,7 +56,8 @@ export function dial(address: Address, events: DialEvents): Socket {
   ipc.config.interface.lookup = (host, options, done) => {
     lookUp(host, options, { done, isWaiting: () => !socket.destroyed })
   }
-  if (address.kind === 'unix') ipc.connectTo(PEER, address.path)
+  let endpoint: Endpoint | undefined
+  if (address.kind === 'unix') ipc.connectTo(PEER, (endpoint = endpointAt(address.path)).name)
   else ipc.connectToNet(PEER, address.host, address.port)
   const client = ipc.of[PEER]
   assert(client !== undefined, 'node-ipc must create its client synchronously')
@@ -69,7 +72,8 @@ export function dial(address: Address, events: DialEvents): Socket {
     reason = realPathsIn(error.message)
   })
   client.on('disconnect', () => events.ended(reason))
-  client.on('connect', () => events.opened())
+  if (endpoint === undefined) client.on('connect', () => events.opened())
+  else endpoint.onDialled(socket, () => events.opened())
   prepare(socket, address)
   return socket
 }
@@ -90,15 +94,18 @@ export async function listen(
   onSocket: (socket: Socket) => void,
   group: number | undefined,
 ): Promise<Listener> {
-  if (address.kind === 'tcp') return new IpcListener(await bind(address, onSocket), undefined)
+  if (address.kind === 'tcp') return new IpcListener(await bind(address, onSocket))
   await makeWay(address.path)
   const temporary = temporaryName(address.path)
   try {
-    const server = await bind({ kind: 'unix', path: temporary }, onSocket)
+    const endpoint = newEndpoint(temporary)
+    const server = await bind({ kind: 'unix', path: endpoint.name }, (socket) =>
+      endpoint.onAccepted(socket, () => onSocket(socket)),
+    )
     try {
-      return new IpcListener(server, new SocketFile(temporary, address.path, group))
+      return new IpcListener(server, endpoint, new SocketFile(temporary, address.path, group))
     } catch (error) {
-      await new IpcListener(server, undefined).close()
+      await new IpcListener(server, endpoint).close()
       throw error
     }
   } finally {
@@ -108,15 +115,18 @@ export async function listen(
 
 class IpcListener implements Listener {
   readonly #server: Server
+  readonly #endpoint: Endpoint | undefined
   readonly #file: SocketFile | undefined
 
-  constructor(server: Server, file: SocketFile | undefined) {
+  constructor(server: Server, endpoint?: Endpoint, file?: SocketFile) {
     this.#server = server
+    this.#endpoint = endpoint
     this.#file = file
   }
 
   close(): Promise<void> {
     this.#file?.release()
+    this.#endpoint?.close()
     // `close` calls back only after the accepted sockets are closed too. It does not close them itself.
     return new Promise((resolve) => {
       this.#server.close(() => resolve())

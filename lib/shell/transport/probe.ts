@@ -19,8 +19,9 @@ import { objectionIn, printable } from '../tls/objections.js'
 import { decodeAsker, decodeCard } from '../wire/card.js'
 import type { Asker } from '../wire/card.js'
 import { FRAME_HEADER_BYTES, FrameReader, writeFrameHeader } from '../wire/frame.js'
+import { isSame } from '../tls/proofs.js'
 import { addressIn } from './address.js'
-import { HandshakeError, NONCE_BYTES, SECRET_ADVICE, isSame } from './handshake.js'
+import { HandshakeError, NONCE_BYTES, SECRET_ADVICE } from './handshake.js'
 
 const QUESTION = Buffer.from('vivariumP', 'latin1')
 const SEAL_BYTES = 32

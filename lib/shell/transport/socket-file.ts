@@ -13,20 +13,13 @@
  * Some file systems refuse `link` for sockets (gVisor), and some `chmod` (a Mac's folder in a container). There the socket
  * is renamed, and keeps its mode if that lets no stranger connect.
  */
-import {
-  chmodSync,
-  lchownSync,
-  linkSync,
-  lstatSync,
-  mkdtempSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from 'node:fs'
+import { chmodSync, lchownSync, lstatSync, mkdtempSync, statSync } from 'node:fs'
 import type { Stats } from 'node:fs'
-import { connect } from 'node:net'
 import { dirname, join } from 'node:path'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
+import { despiteRefusals, linkSync, renameSync, rmSync } from '../platform/files.js'
+import { isSocketFile, knock, showsListener } from '../platform/sockets.js'
+import { HAS_FILE_MODES } from '../platform/system.js'
 import { checkSocketPath } from './address.js'
 import { TransportError } from './transport-error.js'
 
@@ -80,13 +73,12 @@ export async function makeWay(path: string): Promise<void> {
   if (found === undefined) return
   // The kind of the file is checked before connecting. On Linux, a regular file refuses a connection in the same way as
   // a socket without a listener.
-  if (!found.isSocket())
+  if (!isSocketFile(found))
     throw new TransportError('NOT_A_SOCKET', `${path} exists and is not a socket`)
-  const code = await probe(path)
+  const code = await knock(path)
   if (code === 'ENOENT') return
   if (code === 'ECONNREFUSED') return removeStale(path, found)
-  // EAGAIN: the queue of connections is full, so there is a listener.
-  if (code === undefined || code === 'EAGAIN') throw taken(path)
+  if (showsListener(code)) throw taken(path)
   throw new TransportError('LISTEN_FAILED', `${path} exists, and connecting to it failed: ${code}`)
 }
 
@@ -104,7 +96,7 @@ export class SocketFile {
    */
   constructor(temporary: string, path: string, group: number | undefined) {
     try {
-      restrict(temporary, dirname(path), group)
+      if (HAS_FILE_MODES) restrict(temporary, dirname(path), group)
       giveName(temporary, path)
       this.#own = lstatSync(path)
     } catch (cause) {
@@ -164,19 +156,6 @@ export function socketAdviceOn(error: unknown): string {
     : ''
 }
 
-/** Tries to connect. Resolves with `undefined` if a process answers, otherwise with the error code. */
-export function probe(path: string): Promise<string | undefined> {
-  return new Promise((resolve) => {
-    const socket = connect(path)
-    let code: string | undefined
-    socket.once('connect', () => socket.destroy())
-    socket.once('error', (error) => {
-      code = codeOf(error)
-    })
-    socket.once('close', () => resolve(code))
-  })
-}
-
 /**
  * Deletes the file of a socket without a listener. Another process may have put its own socket at `path` since the
  * probe. So the file is first moved aside, and is put back if it is not the probed file.
@@ -217,7 +196,7 @@ function putBack(aside: string, path: string): void {
 
 function statOf(path: string): Stats | undefined {
   try {
-    return lstatSync(path, { throwIfNoEntry: false })
+    return despiteRefusals(() => lstatSync(path, { throwIfNoEntry: false }))
   } catch (cause) {
     throw new TransportError(
       'LISTEN_FAILED',

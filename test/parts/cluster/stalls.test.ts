@@ -51,5 +51,5 @@ test('a stopped process is told from a running one, with /proc and with ps', asy
   const pids = [process.pid, child.pid ?? 0]
   await eventually('it is stopped', () => stoppedAmong(pids).length > 0)
   t.deepEqual(stoppedAmong(pids), [child.pid])
-  if (spawnSync('ps').error === undefined) t.deepEqual(stoppedAmong(pids, 'darwin'), [child.pid])
+  if (spawnSync('ps').error === undefined) t.deepEqual(stoppedAmong(pids, false), [child.pid])
 })

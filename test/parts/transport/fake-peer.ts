@@ -11,11 +11,11 @@ import {
   encodeAnswer,
   encodeHello,
   encodeWelcome,
-  prove,
   type Handshake,
   type Hello,
 } from '../../../lib/shell/transport/handshake.js'
 import { FrameReader } from '../../../lib/shell/wire/frame.js'
+import { prove } from '../../../lib/shell/tls/proofs.js'
 import { memberOf } from './support.js'
 
 const ANY_VERSION = { protocol: Infinity, oldestProtocol: 0 }

@@ -4,8 +4,8 @@ import {
   encodeAnswer,
   encodeHello,
   encodeWelcome,
-  prove,
 } from '../../../lib/shell/transport/handshake.js'
+import { prove } from '../../../lib/shell/tls/proofs.js'
 import { memberOf } from './support.js'
 
 const OWN = memberOf(1)

@@ -1,0 +1,104 @@
+/**
+ * Calls of the file system that Windows may refuse for a moment. There a virus scanner or another reader keeps a file from
+ * being renamed or deleted, and the locks of a dead process can outlast it. Other systems get one attempt.
+ */
+import * as fs from 'node:fs'
+import { dirname } from 'node:path'
+import { codeOf } from '../../core/base/kind.js'
+import { setTimeout } from '../time/real-time.js'
+import { sleep } from '../time/sleep.js'
+import { IS_WINDOWS } from './system.js'
+
+/** How long a refusal may last. */
+export const REFUSAL_MS_MAX: number = IS_WINDOWS ? 3000 : 0
+const PAUSE_MS = 20
+const REFUSALS: readonly unknown[] = ['EACCES', 'EBUSY', 'ENOTEMPTY', 'EPERM']
+
+const isRefusal = (error: unknown): boolean => REFUSALS.includes(codeOf(error))
+
+/** Repeats a call while it is refused. The pauses block the thread. */
+export function despiteRefusals<T>(
+  call: () => T,
+  mayPass: (error: unknown) => boolean = isRefusal,
+): T {
+  for (let waitedMs = 0; ; waitedMs += PAUSE_MS) {
+    try {
+      return call()
+    } catch (error) {
+      if (waitedMs >= REFUSAL_MS_MAX || !mayPass(error)) throw error
+      sleep(PAUSE_MS)
+    }
+  }
+}
+
+export async function awaitDespiteRefusals<T>(call: () => Promise<T>): Promise<T> {
+  for (let waitedMs = 0; ; waitedMs += PAUSE_MS) {
+    try {
+      return await call()
+    } catch (error) {
+      if (waitedMs >= REFUSAL_MS_MAX || !isRefusal(error)) throw error
+      await new Promise((resolve) => void setTimeout(resolve, PAUSE_MS))
+    }
+  }
+}
+
+export function renameSync(from: string, to: string): void {
+  despiteRefusals(() => fs.renameSync(from, to))
+}
+
+export function rmSync(path: string, options?: fs.RmOptions): void {
+  despiteRefusals(() => fs.rmSync(path, options))
+}
+
+export function openSync(path: string, flags: string, mode?: number): number {
+  return despiteRefusals(() => fs.openSync(path, flags, mode))
+}
+
+/**
+ * Runs code in which SQLite opens that file. If a scanner has the file at that moment, SQLite silently opens it only for reading.
+ * A second descriptor keeps scanners out meanwhile. On other systems its close would drop the locks.
+ */
+export function whileWritable<T>(path: string, open: () => T): T {
+  if (!IS_WINDOWS || !fs.existsSync(path)) return open()
+  const file = openSync(path, 'r+')
+  try {
+    return open()
+  } finally {
+    fs.closeSync(file)
+  }
+}
+
+export function copyFileSync(from: string, to: string, mode?: number): void {
+  despiteRefusals(() => fs.copyFileSync(from, to, mode))
+}
+
+export function readText(path: string): string {
+  return despiteRefusals(() => fs.readFileSync(path, 'utf8'))
+}
+
+export function linkSync(from: string, to: string): void {
+  try {
+    despiteRefusals(() => fs.linkSync(from, to))
+  } catch (cause) {
+    // libuv has this code for a call that the file system lacks.
+    if (!IS_WINDOWS || codeOf(cause) !== 'EISDIR') throw cause
+    const message = `${dirname(to)} is on a drive without hard links, such as FAT or exFAT. Use a local NTFS drive`
+    throw Object.assign(new Error(message, { cause }), { code: 'ENOTSUP' })
+  }
+}
+
+/** Makes a rename in the directory of `path` durable. */
+export function syncDirectory(path: string): void {
+  try {
+    // Windows flushes only what is open for writing.
+    const directory = fs.openSync(dirname(path), IS_WINDOWS ? 'r+' : 'r')
+    try {
+      fs.fsyncSync(directory)
+    } finally {
+      fs.closeSync(directory)
+    }
+  } catch (error) {
+    // Windows does not promise this call for directories.
+    if (!IS_WINDOWS) throw error
+  }
+}

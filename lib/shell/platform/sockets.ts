@@ -1,0 +1,85 @@
+/** Listens at the path of a socket, and connects to it, on every system. */
+import type { Stats } from 'node:fs'
+import { connect } from 'node:net'
+import type { Socket } from 'node:net'
+import { codeOf } from '../../core/base/kind.js'
+import { clearTimeout, setTimeout } from '../time/real-time.js'
+import type { Endpoint } from './endpoint.js'
+import { absentPipe, createPipe, pipeAt } from './pipes.js'
+import { HAS_UNIX_SOCKETS } from './system.js'
+
+/** A dead pipe fails at once. For a busy one, libuv waits 30 s. */
+const BUSY_AFTER_MS = 500
+
+/** The mode of a Unix socket's file decides who may connect. */
+function unixSocket(name: string): Endpoint {
+  return {
+    name,
+    onAccepted: (_, admit) => admit(),
+    onDialled: (socket, onOpen) => void (onOpen && socket.once('connect', onOpen)),
+    close: () => undefined,
+  }
+}
+
+/** For a listener. No file may have that path. */
+export function newEndpoint(path: string): Endpoint {
+  return HAS_UNIX_SOCKETS ? unixSocket(path) : createPipe(path)
+}
+
+/** For a dialler. If the file of a pipe cannot be read, the connection fails. */
+export function endpointAt(path: string): Endpoint {
+  if (HAS_UNIX_SOCKETS) return unixSocket(path)
+  try {
+    return pipeAt(path)
+  } catch {
+    return absentPipe()
+  }
+}
+
+/** After a power cut, the file of a pipe can have any content. */
+export function isSocketFile(stats: Stats): boolean {
+  return HAS_UNIX_SOCKETS ? stats.isSocket() : stats.isFile()
+}
+
+export function connectTo(path: string): Socket {
+  const endpoint = endpointAt(path)
+  const socket = connect(endpoint.name)
+  endpoint.onDialled(socket)
+  return socket
+}
+
+/**
+ * Resolves with the code of the error by which a new socket fails to connect, or else with `undefined`. A busy pipe counts as
+ * connected, like a Unix socket whose listener has not accepted it yet.
+ */
+export function refusalOf(socket: Socket): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const end = (error?: unknown): void => {
+      clearTimeout(timer)
+      resolve(error === undefined ? undefined : (codeOf(error) ?? 'EIO'))
+    }
+    // After a pause of this thread, the timer comes before an error that is waiting already.
+    const onLate = (): void => void (timer = setTimeout(() => end(), BUSY_AFTER_MS / 2))
+    let timer = HAS_UNIX_SOCKETS ? undefined : setTimeout(onLate, BUSY_AFTER_MS / 2)
+    socket.once('connect', end).on('error', end)
+  })
+}
+
+/** True if that result of `refusalOf` or `knock` shows a listener. One with a full backlog is alive too. */
+export function showsListener(refusal: string | undefined): boolean {
+  if (refusal === undefined || refusal === 'EAGAIN') return true
+  return !HAS_UNIX_SOCKETS && refusal !== 'ENOENT' && refusal !== 'ECONNREFUSED'
+}
+
+/** Connects, and hangs up. Resolves like `refusalOf`; ECONNREFUSED means that no process listens. */
+export async function knock(path: string): Promise<string | undefined> {
+  let socket: Socket
+  try {
+    socket = connect(HAS_UNIX_SOCKETS ? path : pipeAt(path).name)
+  } catch (error) {
+    return codeOf(error) ?? 'EIO'
+  }
+  const refusal = await refusalOf(socket)
+  socket.destroy()
+  return !HAS_UNIX_SOCKETS && refusal === 'ENOENT' ? 'ECONNREFUSED' : refusal
+}

@@ -1,0 +1,18 @@
+/** What this operating system offers. Code outside this folder asks for an ability, and never for the system's name. */
+
+export const IS_WINDOWS: boolean = process.platform === 'win32'
+
+/** Only Linux has /proc. It also has pid namespaces, so there a pid alone identifies no process. */
+export const HAS_PROC: boolean = process.platform === 'linux' || process.platform === 'android'
+
+/** Windows has access lists instead, which a new file inherits from its directory. */
+export const HAS_FILE_MODES: boolean = !IS_WINDOWS
+
+/** On Windows, Node has named pipes instead (pipes.ts). */
+export const HAS_UNIX_SOCKETS: boolean = !IS_WINDOWS
+
+/** Windows has no process groups, and each signal from another process ends its target at once. */
+export const HAS_SIGNALS: boolean = !IS_WINDOWS
+
+/** On macOS and the BSDs, a Unix socket with a full backlog refuses a connection as if nobody listened. */
+export const HIDES_FULL_BACKLOGS: boolean = !IS_WINDOWS && !HAS_PROC

@@ -1,0 +1,68 @@
+/**
+ * Runs tests on a Windows Node under wine: `npm run long -- wine NODE.EXE [arguments of AVA]`. Without arguments for AVA it
+ * runs the tests of this folder, with 50 kills. docs/internals/windows.md says what to install.
+ */
+import { spawnSync } from 'node:child_process'
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { basename, join, resolve } from 'node:path'
+import '../../guard.js'
+import { rootPath } from '../../support.js'
+
+const [node = '', ...chosen] = process.argv.slice(2)
+if (!existsSync(node)) {
+  console.error(`expected the path of a Windows node.exe, 22.14 or later, found '${node}'`)
+  process.exit(2)
+}
+const scratch = mkdtempSync(join(tmpdir(), 'vivarium-wine-'))
+const cwd = join(scratch, 'checkout')
+const log = join(scratch, 'log')
+// Under wine, Node cannot write to a pipe of Linux.
+const output = openSync(log, 'a')
+const env = {
+  ...process.env,
+  ...(chosen.length === 0 && { VIVARIUM_THOROUGH: '1' }),
+  WINEPREFIX: join(scratch, 'prefix'),
+  WINEDEBUG: '-all',
+  // Otherwise wine offers to download Mono and Gecko, and adds entries to the desktop's menu.
+  WINEDLLOVERRIDES: 'mscoree=;mshtml=;winemenubuilder.exe=',
+  LC_ALL: 'C.UTF-8',
+}
+
+function run(command: string, ...args: string[]): void {
+  const { status, error } = spawnSync(command, args, {
+    cwd,
+    env,
+    stdio: ['ignore', output, output],
+  })
+  if (status !== 0) throw error ?? new Error(`${command} has ended with ${status}`)
+}
+
+try {
+  const filter = (path: string): boolean => !['node_modules', '.git'].includes(basename(path))
+  cpSync(rootPath(), cwd, { recursive: true, filter })
+  const flags = ['--os=win32', '--cpu=x64', '--ignore-scripts', '--no-audit', '--no-fund']
+  // Under Node 20, npm leaves better-sqlite3 13 out while it is optional.
+  const { optionalDependencies, ...manifest } = JSON.parse(
+    readFileSync(rootPath('package.json'), 'utf8'),
+  )
+  Object.assign(manifest.dependencies, optionalDependencies)
+  writeFileSync(join(cwd, 'package.json'), JSON.stringify(manifest))
+  run('npm', 'install', ...flags, '--loglevel=error')
+  for (const name of ['package.json', 'package-lock.json']) cpSync(rootPath(name), join(cwd, name))
+  run('wine', 'winecfg', '-v', 'win10')
+  const tests = chosen.length > 0 ? chosen : ['dist/test/system/windows/*.test.js']
+  run('wine', resolve(node), 'node_modules/ava/entrypoints/cli.mjs', ...tests)
+} finally {
+  spawnSync('wineserver', ['-k'], { env })
+  console.log(readFileSync(log, 'utf8'))
+  rmSync(scratch, { recursive: true, force: true, maxRetries: 5 })
+}
