@@ -74,7 +74,8 @@ export function dial(address: Address, events: DialEvents): Socket {
   client.on('disconnect', () => events.ended(reason))
   if (endpoint === undefined) client.on('connect', () => events.opened())
   else endpoint.onDialled(socket, () => events.opened())
-  prepare(socket, address)
+  // Before the connection, an option that the system lacks would fail it.
+  socket.prependOnceListener('connect', () => prepare(socket, address))
   return socket
 }
 
