@@ -2,7 +2,7 @@
  * A partitioned message broker in the way of Kafka's controller: node dist/examples/broker/demo.js
  *
  * A producer writes all the time, while brokers are killed and the controller is paused. The exit code is 0 only if the
- * paused controller was fenced off, and the last living broker has every acknowledged message. docs/broker.md explains it.
+ * paused controller was fenced off, and the last living broker has every acknowledged message. docs/reference/broker.md explains it.
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'

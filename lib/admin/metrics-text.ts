@@ -7,7 +7,7 @@ const PROMETHEUS = 'text/plain; version=0.0.4; charset=utf-8'
 
 type Kind = 'counter' | 'gauge'
 
-/** For each metric: its name without `vivarium_`, its kind, and its description. docs/metrics.md says more. */
+/** For each metric: its name without `vivarium_`, its kind, and its description. docs/running/metrics.md says more. */
 const METRICS: Readonly<Record<string, readonly [name: string, kind: Kind, help: string]>> = {
   requests: ['requests_total', 'counter', 'Requests of the sessions of this process.'],
   requestsPending: ['requests_pending', 'gauge', 'Requests that are not settled yet.'],

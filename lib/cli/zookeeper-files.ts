@@ -9,6 +9,6 @@ export function notesOnZooKeeperFiles(dir: string): readonly string[] {
   const folder = basename(resolve(dir)) === FOLDER ? dir : join(dir, FOLDER)
   if (!existsSync(folder)) return []
   return [
-    `${folder} holds ZooKeeper's own data, which is not read or served. If it has not been moved in yet, stop ZooKeeper, make a backup with vivarium convert ${dir} FILE, and restore that into a new directory (docs/moving.md)`,
+    `${folder} holds ZooKeeper's own data, which is not read or served. If it has not been moved in yet, stop ZooKeeper, make a backup with vivarium convert ${dir} FILE, and restore that into a new directory (docs/zookeeper/moving.md)`,
   ]
 }

@@ -4,7 +4,7 @@
  *
  * One-shot watches work exactly as in ZooKeeper (DataTree.setWatches). For persistent and recursive watches, ZooKeeper
  * loses the changes that happened meanwhile. Here the client gets the changes that can be inferred from the znodes'
- * stats. The stats do not show which znodes were deleted: see docs/gateway.md.
+ * stats. The stats do not show which znodes were deleted: see docs/zookeeper/gateway.md.
  */
 import type { Stat } from '../core/protocol/stat.js'
 import type { WatchEvent } from '../core/protocol/watch-event.js'

@@ -25,7 +25,7 @@ function messagesIn(text: string): string[][] {
 
 const MESSAGES = [
   readPage(TROUBLESHOOTING),
-  /^## Warnings$[^]*?^## /m.exec(readPage('docs/faults.md'))?.[0] ?? '',
+  /^## Warnings$[^]*?^## /m.exec(readPage('docs/running/faults.md'))?.[0] ?? '',
 ].flatMap(messagesIn)
 
 const hasMessage = (code: string, parts: readonly string[]): boolean =>

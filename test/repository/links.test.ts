@@ -37,11 +37,11 @@ test('a missing file and a missing heading are found, but code and other sites a
     '[far](https://127.0.0.1/a#b) `list[0](gone)` [own](#gone) [up](../README.md)',
     '```\nlist[0](gone)\n```',
   ].join('\n')
-  t.deepEqual(linksOf('docs/cli.md', text).filter(isBroken), [
-    { file: 'docs/gone.md', anchor: undefined },
-    { file: 'docs/api.md', anchor: 'no-such-heading' },
-    { file: 'docs/gone.png', anchor: undefined },
-    { file: 'docs/cli.md', anchor: 'gone' },
+  t.deepEqual(linksOf('docs/reference/open.md', text).filter(isBroken), [
+    { file: 'docs/reference/gone.md', anchor: undefined },
+    { file: 'docs/reference/api.md', anchor: 'no-such-heading' },
+    { file: 'docs/reference/gone.png', anchor: undefined },
+    { file: 'docs/reference/open.md', anchor: 'gone' },
   ])
 })
 

@@ -1,6 +1,6 @@
 /**
  * The console for operators: a page, and the JSON data for it. It reads and writes znodes through the given session,
- * with the permissions of that session. docs/console.md describes each path.
+ * with the permissions of that session. docs/running/console.md describes each path.
  */
 import type { IncomingMessage } from 'node:http'
 import { codeOf, isError } from '../../core/base/kind.js'

@@ -1,4 +1,4 @@
-/** Recognizes the recipes of `vivarium/recipes` by the names of their znodes. docs/recipes.md describes the recipes. */
+/** Recognizes the recipes of `vivarium/recipes` by the names of their znodes. docs/reference/recipes.md describes the recipes. */
 import { decodeName } from '../../app/api/names.js'
 import { parseContender } from '../../recipes/common/contenders.js'
 import { parseKeysName } from '../../recipes/sharing/key-znodes.js'

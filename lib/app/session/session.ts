@@ -60,7 +60,7 @@ export type SessionEvents<S = Session> = EventsOf<S>
 /** The application's interface to the replica behind its sessions. The code that opens a replica implements it. */
 export interface ReplicaHandle {
   status(): Status
-  /** Returns the counters and gauges by name. All names are present from the start. docs/metrics.md describes them. */
+  /** Returns the counters and gauges by name. All names are present from the start. docs/running/metrics.md describes them. */
   metrics(): Readonly<Record<string, number>>
   openSession(options?: SessionOptions): Promise<Session>
   /**

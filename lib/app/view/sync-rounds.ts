@@ -1,5 +1,5 @@
 /**
- * The syncs of a View's sessions (promise P4 in docs/promises.md). Concurrent syncs share a *round*. A round learns a zxid that
+ * The syncs of a View's sessions (promise P4 in docs/reference/promises.md). Concurrent syncs share a *round*. A round learns a zxid that
  * is at least as new as all that was committed when the round began. It ends when the View has applied that txn.
  *
  * The leader names the zxid (core/replica/leader/sync-questions.ts). The only voter of a directory also publishes it. A View that

@@ -1,7 +1,7 @@
 /**
  * The copy of the state in the application's thread. It applies the committed txns from its replica one by one. For
  * each txn it fires watches, then settles requests, then evaluates the reads that waited for those requests (promises
- * P4 and P5 in docs/promises.md).
+ * P4 and P5 in docs/reference/promises.md).
  *
  * The replica does everything that depends on a leader, such as sending requests again after an election. A View never
  * throws into its caller. If it detects a broken invariant, its sessions end as `failed`.

@@ -28,7 +28,7 @@ export const ERRNO = {
   RECONFIG_DISABLED: -123,
   /** The write would exceed the hard limit of a quota, or the limit for the ephemerals of one session. */
   QUOTA_EXCEEDED: -125,
-  /** The write may or may not have taken effect. Promise P3 in docs/promises.md lists the only cases. */
+  /** The write may or may not have taken effect. Promise P3 in docs/reference/promises.md lists the only cases. */
   OUTCOME_UNKNOWN: -901,
   /** The data is over the limit. The request was not sent. */
   DATA_TOO_LARGE: -902,

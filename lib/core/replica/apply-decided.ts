@@ -1,6 +1,6 @@
 /**
  * Applies decided txns. If a txn cannot be applied or gives a wrong digest, the state or the log of this replica
- * differs from the leader's (P9 in docs/promises.md).
+ * differs from the leader's (P9 in docs/reference/promises.md).
  */
 import { InvariantError } from '../base/assert.js'
 import type { Applied } from '../tree/change.js'

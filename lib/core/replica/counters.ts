@@ -1,5 +1,5 @@
 /**
- * The names of all counters of a replica, so that each is reported from the start, at 0. docs/metrics.md describes
+ * The names of all counters of a replica, so that each is reported from the start, at 0. docs/running/metrics.md describes
  * them.
  */
 import type { ZabCounter } from '../zab/member.js'

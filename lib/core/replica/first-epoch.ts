@@ -1,6 +1,6 @@
 /**
  * Chooses the epoch with which a restored or recovered ensemble begins. Its zxids are fencing tokens, so they should be
- * greater than all that its predecessors have used. docs/backup.md says when that holds.
+ * greater than all that its predecessors have used. docs/running/backup.md says when that holds.
  */
 import { EPOCH_MAX, TOKEN_MAX, epochOf } from '../protocol/zxid.js'
 import type { Epoch, Zxid } from '../protocol/zxid.js'

@@ -3,7 +3,7 @@
  * answers it is applied here.
  *
  * The replica, never the View, sends a request again to each newly established leader. The replicated session table
- * makes each request take effect exactly once (P3 in docs/promises.md): a leader ignores requests that it has seen, and
+ * makes each request take effect exactly once (P3 in docs/reference/promises.md): a leader ignores requests that it has seen, and
  * requests that the table answers are not sent again.
  *
  * A session is an orphan if its View has ended (for example, when its worker thread exits) while its replica lives on.

@@ -324,7 +324,7 @@ export class Replica {
   }
 
   /**
-   * Called when the state does not match the txns (P9 in docs/promises.md). At the first mismatch at a zxid, only the
+   * Called when the state does not match the txns (P9 in docs/reference/promises.md). At the first mismatch at a zxid, only the
    * memory may be wrong, so the disk is read again. If the state is still wrong, the replica waits for a leader's
    * snapshot. If even that does not help, the replica fails.
    */

@@ -59,7 +59,7 @@ export class Uplink {
     if (link !== undefined) this.#tellWatches({ added: views.watched.keys, removed: [] })
     views.syncs.repeat()
     // A request without an outcome in the session table has not taken effect yet, and is sent again (exactly once: P3 in
-    // docs/promises.md).
+    // docs/reference/promises.md).
     pendingRequests.reconcile(tree)
     const pending = pendingRequests.takeAll()
     reports.count('resubmissions', pending.length)

@@ -74,7 +74,7 @@ export interface ReplicaStatus {
   readonly stalled?: readonly StalledVoter[] | undefined
   /** Only for an instance: true once the platform may stop another instance. It stays true. */
   readonly isSettled?: boolean | undefined
-  /** Counters for metrics and tests, by name. docs/metrics.md describes them. */
+  /** Counters for metrics and tests, by name. docs/running/metrics.md describes them. */
   readonly counters: Readonly<Record<string, number>>
 }
 

@@ -7,7 +7,7 @@ import type { Digest } from './txn.js'
 
 /**
  * After the txn at `zxid`, the state's digest differs from the leader's. The code that catches this error must
- * stop serving from that tree and load it again (P9 in docs/promises.md).
+ * stop serving from that tree and load it again (P9 in docs/reference/promises.md).
  */
 export class DivergenceError extends Error {
   override readonly name = 'DivergenceError'

@@ -2,7 +2,7 @@
  * Enters and leaves a queue. The znode of one contender is created and deleted here.
  *
  * A session's write takes effect once, and its answer reports the outcome, also if the leader dies in between (promise
- * P3 in docs/promises.md). So either the create is answered, or the session ends and its znode is deleted. Curator
+ * P3 in docs/reference/promises.md). So either the create is answered, or the session ends and its znode is deleted. Curator
  * needs a "protection" for this case: after a lost connection it searches for its znode by a unique name. This code
  * needs no such search. The same holds for the patient writes of a client, unless they have no receipt.
  */

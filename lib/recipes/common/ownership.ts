@@ -24,7 +24,7 @@ interface HandleSession {
 export interface LockHandle<S extends Coordinator = DefaultSession>
   extends AsyncDisposable, AlwaysSet<HandleSession, S> {
   /**
-   * True while no other process can hold the lock (promise P8 in docs/promises.md). Each read checks the session's
+   * True while no other process can hold the lock (promise P8 in docs/reference/promises.md). Each read checks the session's
    * lease again by the clock of this process. So if the thread was blocked for too long, `held` is false as soon as the
    * thread continues. Once false, it stays false.
    *

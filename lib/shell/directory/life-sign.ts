@@ -3,7 +3,7 @@
  * thread, so the application's thread listens on this one. The kernel answers for it even while that thread is blocked.
  *
  * - If the replica's thread dies of a full heap, the application trusts its leases until its next turn. So no process
- *   takes the slot while the socket answers: its start would end the sessions (promise P8 in docs/promises.md).
+ *   takes the slot while the socket answers: its start would end the sessions (promise P8 in docs/reference/promises.md).
  * - On Linux without /proc, an unknown pid proves nothing, because it may belong to another pid namespace. The file is
  *   deleted before the socket is closed. So only the end of the process leaves a file without a listener.
  */

@@ -1,5 +1,5 @@
 /**
- * Identifies this process, and proves that another one has ended (promise P7 in docs/promises.md).
+ * Identifies this process, and proves that another one has ended (promise P7 in docs/reference/promises.md).
  *
  * A pid is not enough. It is used again for later processes, and means another process in another pid namespace.
  * Together with the boot id, the namespaces and the start time it is unique. Only Linux provides these values. Other

@@ -111,7 +111,7 @@ interface OpenFile {
 }
 
 /**
- * Reads the file in a thread of the application, which must not wait for a disk (promise P10 in docs/promises.md). So it
+ * Reads the file in a thread of the application, which must not wait for a disk (promise P10 in docs/reference/promises.md). So it
  * opens the file and reads it first in the background, and its reads leave no access time.
  */
 export class ZxidReader {

@@ -1,6 +1,6 @@
 /**
  * Proves that the process of a replica in this directory has ended, on a system without /proc (promises P7 and P8 in
- * docs/promises.md). All of these must hold:
+ * docs/reference/promises.md). All of these must hold:
  *
  * - The slot's pid file names this incarnation and this very lock file. So the process ran here, and not on another
  *   machine or in a directory of which this one is a copy.

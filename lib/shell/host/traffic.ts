@@ -1,4 +1,4 @@
-/** Counters of a replica's links and refusals. docs/metrics.md explains each. */
+/** Counters of a replica's links and refusals. docs/running/metrics.md explains each. */
 import type { Refusal } from '../transport/transport.js'
 
 /**

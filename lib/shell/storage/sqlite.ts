@@ -78,7 +78,7 @@ function only12(versions: Versions, packages: Packages): Sqlite {
   } catch (error) {
     const advice = isMissing(error)
       ? `A package manager drops it if its install script fails; that script needs GitHub, or python3, make and g++. ${MISSING_ADVICE}`
-      : 'Its install script did not run, or ran for another version of Node: allow it, and run npm rebuild better-sqlite3 (docs/installing.md has the steps for pnpm and Yarn)'
+      : 'Its install script did not run, or ran for another version of Node: allow it, and run npm rebuild better-sqlite3 (docs/reference/installing.md has the steps for pnpm and Yarn)'
     throw refusal(12, versions, error, `${advice}. Node 22.14 and later need no install script`)
   }
 }

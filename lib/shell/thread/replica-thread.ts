@@ -1,7 +1,7 @@
 /**
  * The entry point of the replica's thread. This thread handles elections, the log, fsync and the sockets. So the
  * application's event loop never waits for them, and a blocked application does not disturb the ensemble (promise P10
- * in docs/promises.md).
+ * in docs/reference/promises.md).
  *
  * The thread ends by itself when everything is closed. It is never terminated while a database is open.
  */

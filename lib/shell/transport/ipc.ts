@@ -2,7 +2,7 @@
  * Dials and listens with node-ipc.
  *
  * node-ipc only opens the sockets. It must not process the data of Vivarium, because version 12.0.0, the only usable
- * one (docs/installing.md):
+ * one (docs/reference/installing.md):
  *
  * - sets a text encoding on every socket, also in raw mode, which destroys binary data;
  * - has one message parser per process, which the latest client or server configures for all;

@@ -1,4 +1,4 @@
-/** Starts one unchanged program in all documented ways: those of examples/workers/ and of docs/cluster.md. */
+/** Starts one unchanged program in all documented ways: those of examples/workers/ and of docs/running/cluster.md. */
 import { execFile, spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -90,7 +90,7 @@ withFullDisk('a service whose replica has failed ends, so that it is started aga
 
 /** Returns a line of the documented unit, with the specifiers replaced as by systemd. */
 function unitLine(name: string, specifiers: Readonly<Record<string, string>>): string[] {
-  const page = readFileSync(rootPath('docs/cluster.md'), 'utf8')
+  const page = readFileSync(rootPath('docs/running/cluster.md'), 'utf8')
   const [, value = ''] = new RegExp(`^${name}=(.*)$`, 'm').exec(page) ?? []
   return value
     .split(' ')

@@ -146,7 +146,7 @@ test.serial('links, frames, bytes and forwarded requests are counted at both end
 test.serial('the docs name every metric of a real replica, and no other', async (t) => {
   const zk = await join({ dir: directory(t), size: 1 })
   t.teardown(() => zk.close())
-  const page = readFileSync(new URL('../../../../docs/metrics.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../../../docs/running/metrics.md', import.meta.url), 'utf8')
   const [, section = ''] = page.split('## `replica.metrics()`')
   const more = readFileSync(
     new URL('../../../../docs/internals/metrics.md', import.meta.url),

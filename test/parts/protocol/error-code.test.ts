@@ -5,7 +5,7 @@ import { ERRNO } from '../../../lib/core/protocol/error-code.js'
 import { rootPath } from '../../support.js'
 
 test('the page of the API lists every error code with its number', (t) => {
-  const page = readFileSync(rootPath('docs/api.md'), 'utf8')
+  const page = readFileSync(rootPath('docs/reference/api.md'), 'utf8')
   const listed = new Map<string, number>()
   for (const [, names = '', numbers = ''] of page.matchAll(
     /^\| ((?:`[A-Z_]+`(?:, )?)+) \| (−[−\d …]+) \|/gm,

@@ -1,4 +1,4 @@
-// The example of docs/testing-your-application.md works as it is shown, under node:test and under AVA.
+// The example of docs/reference/testing-your-application.md works as it is shown, under node:test and under AVA.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -67,7 +67,7 @@ test('all tests of the example pass under AVA', async (t) => {
 })
 
 test('the page names every option and every method', async (t) => {
-  const page = readFileSync(rootPath('docs/testing-your-application.md'), 'utf8')
+  const page = readFileSync(rootPath('docs/reference/testing-your-application.md'), 'utf8')
   const options: { [Name in keyof Required<EnsembleOptions>]: true } = {
     size: true,
     observers: true,

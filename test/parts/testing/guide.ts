@@ -1,8 +1,10 @@
-/** The files that docs/testing-your-application.md shows, word for word. */
+/** The files that docs/reference/testing-your-application.md shows, word for word. */
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
-const page = fileURLToPath(new URL('../../../../docs/testing-your-application.md', import.meta.url))
+const page = fileURLToPath(
+  new URL('../../../../docs/reference/testing-your-application.md', import.meta.url),
+)
 
 /** The block of code that begins with the comment `// name`. */
 export function shownFile(name: string): string {

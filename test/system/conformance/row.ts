@@ -20,7 +20,7 @@ export interface Row {
   readonly expect: unknown
   /** The expected result with the public API, if the library refuses the argument before it sends a request. */
   readonly inProcess?: unknown
-  /** The result at Debian's ZooKeeper 3.8.0, where that server differs. docs/client.md names each case. */
+  /** The result at Debian's ZooKeeper 3.8.0, where that server differs. docs/reference/client.md names each case. */
   readonly atApache?: unknown
   /** True if the result at that server depends on timing. */
   readonly variesAtApache?: true

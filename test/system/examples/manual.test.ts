@@ -43,7 +43,7 @@ test('the manual installs the present version, and the changelog begins with it'
 })
 
 test("the indexes name every users' page", (t) => {
-  const linked = ['README.md', 'docs/README.md', 'docs/recipes.md'].flatMap((page) =>
+  const linked = ['README.md', 'docs/README.md', 'docs/reference/recipes.md'].flatMap((page) =>
     linksOf(page, readPage(page)).map(({ file }) => file),
   )
   t.deepEqual(

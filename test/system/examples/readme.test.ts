@@ -70,7 +70,7 @@ sample('the other program of the README runs, ends by itself, and runs again', a
   }
 })
 
-sample('docs/api.md names every value that the package exports', (t) => {
-  const text = readFileSync(rootPath('docs/api.md'), 'utf8')
+sample('docs/reference/api.md names every value that the package exports', (t) => {
+  const text = readFileSync(rootPath('docs/reference/api.md'), 'utf8')
   for (const name of Object.keys(vivarium)) t.regex(text, new RegExp(`\`${name}\\b`), name)
 })

@@ -1,4 +1,4 @@
-/** Runs the programs of docs/frameworks.md as they are written, with the real frameworks. */
+/** Runs the programs of docs/reference/frameworks.md as they are written, with the real frameworks. */
 import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { freePorts, pause, rootPath } from '../../support.js'
@@ -25,7 +25,7 @@ const NEXT = 'node_modules/next/dist/bin/next'
 /** The files of the page, by the name in their first line. */
 const FILES = new Map(
   Array.from(
-    readFileSync(rootPath('docs/frameworks.md'), 'utf8').matchAll(
+    readFileSync(rootPath('docs/reference/frameworks.md'), 'utf8').matchAll(
       /```[jt]s\n\/\/ (\S+)\n([^]*?)```/g,
     ),
     ([, name = '', code = '']) => [name, code],

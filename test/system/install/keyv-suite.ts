@@ -44,7 +44,7 @@ test.it('Keyv 6 keeps values, times and namespaces', async ({ expect }) => {
 })
 `
 
-/** One test of the suite gives one store to two namespaces. The adapter refuses that (docs/adapters.md). */
+/** One test of the suite gives one store to two namespaces. The adapter refuses that (docs/reference/adapters.md). */
 const TITLES = '^(?!.*yield values from other namespaces)'
 
 export async function checkKeyv(node: string, tarball: string): Promise<void> {

@@ -1,4 +1,4 @@
-/** The README's first program after each package manager, with its defaults and the steps of docs/installing.md. */
+/** The README's first program after each package manager, with its defaults and the steps of docs/reference/installing.md. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { lendPrebuilt } from './addon.js'

@@ -322,7 +322,7 @@ export class Proposer {
       const isRemoved = this.#history.registry.voterIds?.includes(member.replicaId) === false
       return this.#prepareRegister(member, vote && !isRemoved, zxid, wall)
     }
-    // A duplicate gets no second txn. Its first txn or the session table answers it (P3 in docs/promises.md).
+    // A duplicate gets no second txn. Its first txn or the session table answers it (P3 in docs/reference/promises.md).
     if (isDuplicate(this.#overlay, work.request)) return undefined
     if (work.request.kind === 'createSession') {
       return prepareCreateSession(this.#overlay, work.request, zxid, wall)
