@@ -2,29 +2,22 @@
 import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 
-const ALL = [
-  'host-cost',
-  'read-path',
-  'write-path',
-  'many-processes',
-  'read-write-mix',
-  'links',
-  'client',
-  'restart',
-  'memory',
-  'full-state',
-  'recipes',
-  'redis',
-  'recipes-beside-redis',
-  'queue',
-  'web-requests',
-  'large-store',
-  'names',
-]
+/** The benchmarks of each folder. README.md says what they show. */
+const FOLDERS = {
+  open: ['queue', 'web-requests', 'names'],
+  recipes: ['redis', 'recipes-beside-redis', 'large-store', 'recipes'],
+  znodes: ['read-path', 'write-path', 'read-write-mix', 'many-processes', 'links', 'client'],
+  process: ['host-cost', 'memory', 'full-state', 'restart'],
+}
+const ALL = Object.values(FOLDERS).flat()
 const given = process.argv.slice(2)
 const firstOption = given.findIndex((word) => word.startsWith('--'))
 /** The options follow the names, and each benchmark gets them. */
 const options = firstOption < 0 ? [] : given.splice(firstOption)
+if (options.includes('--help')) {
+  console.log(`npm run bench -- [NAME …] [options]\n\nThe names are ${ALL.join(', ')}.`)
+  process.exit(0)
+}
 const unknown = given.find((name) => !ALL.includes(name))
 if (unknown !== undefined) {
   console.error(`expected some of ${ALL.join(', ')}, found ${unknown}`)
@@ -32,7 +25,8 @@ if (unknown !== undefined) {
 }
 
 for (const name of given.length > 0 ? given : ALL) {
-  const entry = fileURLToPath(new URL(`./${name}.js`, import.meta.url))
+  const [folder] = Object.entries(FOLDERS).find(([, names]) => names.includes(name))!
+  const entry = fileURLToPath(new URL(`./${folder}/${name}.js`, import.meta.url))
   const code = await new Promise((resolve) => {
     spawn(process.execPath, [entry, ...options], { stdio: 'inherit' }).once('exit', resolve)
   })

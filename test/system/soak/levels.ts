@@ -1,7 +1,7 @@
 /** Memory, znodes, watches, descriptors and disk over time, and whether they are level. */
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { median } from '../../../benchmarks/report.js'
+import { median } from '../../../benchmarks/harness/report.js'
 import type { Usage } from './service.js'
 
 const MB = 2 ** 20

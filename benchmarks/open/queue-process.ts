@@ -1,0 +1,72 @@
+/** One process of queue.ts: a producer and a worker, of `open` or of BullMQ. */
+import { randomUUID } from 'node:crypto'
+import { Queue as BullQueue, Worker } from 'bullmq'
+import { Redis } from 'ioredis'
+import type { Session } from 'vivarium'
+import { joinOptions, library, redisSocket, takeOrders } from '../rivals/beside-redis-process.js'
+import type { Contender, Count, Order } from '../rivals/beside-redis-process.js'
+
+export type Work = 'put' | 'putWithKeys' | 'work' | 'look' | 'stop'
+
+interface Calls {
+  put(): Promise<unknown>
+  putWithKeys(): Promise<unknown>
+  /** Returns the function that stops the worker. */
+  work(concurrency: number, job: () => Promise<void>): () => Promise<void>
+}
+
+/** 100 B as JSON. */
+const VALUE = 'x'.repeat(98)
+
+const shared = await library.open(joinOptions)
+const queue = shared.queue('jobs')
+const connection = new Redis({ path: redisSocket, maxRetriesPerRequest: null })
+const bull = new BullQueue('jobs', { connection, defaultJobOptions: { removeOnComplete: true } })
+
+const CALLS: Record<Contender, Calls> = {
+  vivarium: {
+    put: () => queue.put(VALUE),
+    putWithKeys: () => queue.put(VALUE, { id: randomUUID(), key: randomUUID() }),
+    work: (concurrency, job) => {
+      const running = queue.work(job, { concurrency })
+      return () => running.stop()
+    },
+  },
+  redis: {
+    put: () => bull.add('job', VALUE),
+    // The free BullMQ has no keys.
+    putWithKeys: () => bull.add('job', VALUE, { jobId: randomUUID() }),
+    work: (concurrency, job) => {
+      const worker = new Worker('jobs', job, { connection, concurrency })
+      return () => worker.close()
+    },
+  },
+}
+
+async function countPuts({ callers, jobs }: Order, put: () => Promise<unknown>): Promise<Count> {
+  const startMs = performance.now()
+  let begun = 0
+  const repeat = async (): Promise<void> => {
+    while (begun++ < jobs) await put()
+  }
+  await Promise.all(Array.from({ length: callers }, repeat))
+  return { calls: jobs, tookMs: performance.now() - startMs }
+}
+
+/** From the start of the worker to its last job. */
+let drained: Count = { calls: 0, tookMs: 0 }
+let stop: (() => Promise<void>) | undefined
+
+takeOrders<Work>(shared.zk as Session, async (order) => {
+  const { contender, work, callers } = order
+  if (work === 'put' || work === 'putWithKeys') return countPuts(order, CALLS[contender][work])
+  if (work === 'stop') await stop?.()
+  if (work === 'work') {
+    const startMs = performance.now()
+    drained = { calls: 0, tookMs: 0 }
+    stop = CALLS[contender].work(callers, async () => {
+      drained = { calls: drained.calls + 1, tookMs: performance.now() - startMs }
+    })
+  }
+  return drained
+})

@@ -1,0 +1,222 @@
+/**
+ * Compares calls of three processes with the same calls to Redis. The contenders take turns, so a change in the machine's
+ * load affects all. Reads these arguments:
+ *
+ *   [--checkout <a built checkout>] [--warm-up 8] [--seconds 1] [--jobs 20000] [--rounds 3] [beginnings of rows]
+ */
+import { fork } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
+import { mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { parseArgs } from 'node:util'
+import '../../test/guard.js'
+import type { Contender, Order, Report } from './beside-redis-process.js'
+import { answerOf, killAll, redisVersion, startRedis } from './redis-server.js'
+import { machineLine, median, printRow, printTable, spread } from '../harness/report.js'
+
+export interface Row<Work extends string = string> {
+  readonly title: string
+  readonly work: Work
+  readonly callers: number
+  /** Only one process calls, and it does not lead. */
+  readonly isAlone?: boolean
+  /** The least ratio to Redis that the row should reach. */
+  readonly wanted?: number
+  /** The ensemble still works for a run during this time after it. A run lasts that much longer too. */
+  readonly cleaningMs?: number
+  /** For a row that does a number of jobs instead of calling for a time. Only `measured` counts. */
+  readonly steps?: {
+    readonly before?: Step<Work>
+    readonly measured: Step<Work>
+    readonly after?: Step<Work>
+  }
+}
+
+/** @param askAll Gives all processes an order, each with its share of the jobs. */
+export type Step<Work> = (
+  askAll: (work: Work, callers: number) => Promise<Report[]>,
+  jobs: number,
+) => Promise<Report[]>
+
+/** One table. */
+export interface Comparison {
+  readonly title: string
+  readonly program: URL
+  readonly rows: readonly Row[]
+  /** True for three listed members, false for a shared directory with the default `size`. */
+  readonly isListed?: boolean
+}
+
+/** Three processes, and what they call. */
+interface Side {
+  readonly contender: Contender
+  readonly processes: readonly ChildProcess[]
+}
+
+interface Result {
+  readonly perSecond: number
+  /** For each call, in all three processes. */
+  readonly cpuUs: number
+  readonly txns: number
+}
+
+const PROCESSES = 3
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    checkout: { type: 'string' },
+    // Six threads compile their code on the same cores. On two cores the rates rise for about this many seconds.
+    'warm-up': { type: 'string', default: '8' },
+    seconds: { type: 'string', default: '1' },
+    jobs: { type: 'string', default: '20000' },
+    rounds: { type: 'string', default: '3' },
+  },
+})
+const warmUpMs = numberOf('warm-up', 0) * 1000
+const runMs = numberOf('seconds', 0.01) * 1000
+const jobs = Math.floor(numberOf('jobs', PROCESSES))
+const rounds = numberOf('rounds', 1)
+const own = fileURLToPath(new URL('../../..', import.meta.url))
+const checkouts = values.checkout === undefined ? [own] : [own, resolve(values.checkout)]
+const COLUMNS = [
+  { title: 'calls a second', width: 40 },
+  { title: 'vivarium', width: 8 },
+  { title: 'Redis', width: 8 },
+  { title: 'ratio (range)', width: 17 },
+  { title: 'wanted', width: 6 },
+  { title: 'µs, txns', width: 12 },
+  { title: 'checkout', width: 8 },
+  { title: 'ratio', width: 6 },
+  { title: 'µs, txns', width: 12 },
+  { title: '× checkout', width: 17 },
+].slice(0, checkouts.length === 1 ? 6 : undefined)
+
+function numberOf(name: keyof typeof values, least: number): number {
+  const number = Number(values[name])
+  if (Number.isFinite(number) && number >= least) return number
+  console.error(`expected a number of at least ${least} for --${name}, found ${values[name]}`)
+  return process.exit(2)
+}
+
+function ask(
+  { contender, processes }: Side,
+  orderOf: (index: number) => Omit<Order, 'contender' | 'jobs'>,
+): Promise<Report[]> {
+  const answers = processes.map(answerOf<Report>)
+  for (const [index, child] of processes.entries())
+    child.send({ contender, jobs: Math.floor((jobs + index) / PROCESSES), ...orderOf(index) })
+  return Promise.all(answers)
+}
+
+function sumOf(reports: readonly Report[], figure: (report: Report) => number): number {
+  return reports.reduce((sum, report) => sum + figure(report), 0)
+}
+
+async function resultOf(side: Side, row: Row): Promise<Result> {
+  const { isAlone, cleaningMs = 0, steps } = row
+  const askAll = (work: string, callers: number): Promise<Report[]> =>
+    ask(side, () => ({ work, callers, durationMs: 0 }))
+  await steps?.before?.(askAll, jobs)
+  const before = await askAll(row.work, 0)
+  const follower = before.findIndex(({ isLeader }) => !isLeader)
+  const reports = await (steps?.measured(askAll, jobs) ??
+    ask(side, (index) => {
+      const callers = isAlone === true && index !== follower ? 0 : row.callers
+      return { work: row.work, callers, durationMs: runMs + cleaningMs }
+    }))
+  if (cleaningMs > 0 && side.contender === 'vivarium') await delay(cleaningMs)
+  const after = await askAll(row.work, 0)
+  await steps?.after?.(askAll, jobs)
+  const calls = sumOf(reports, (report) => report.calls)
+  const growthOf = (name: 'cpuMs' | 'zxid'): number =>
+    sumOf(after, (report) => report[name]) - sumOf(before, (report) => report[name])
+  return {
+    perSecond: (calls * 1000) / Math.max(...reports.map(({ tookMs }) => tookMs)),
+    cpuUs: (growthOf('cpuMs') * 1000) / calls,
+    txns: growthOf('zxid') / PROCESSES / calls,
+  }
+}
+
+/** The sides warm up in turns. Otherwise the first one would rest for long before its first round, and the last one not at all. */
+async function warmUp(sides: readonly Side[], row: Row): Promise<void> {
+  const endMs = performance.now() + sides.length * warmUpMs
+  while (performance.now() < endMs) for (const side of sides) await resultOf(side, row)
+}
+
+/** @param sides Redis, and then each checkout. */
+async function cellsOf(sides: readonly Side[], row: Row): Promise<string[]> {
+  await warmUp(sides, row)
+  const [redis, ours, other]: [Result[], Result[], Result[]] = [[], [], []]
+  for (let round = 0; round < rounds; round += 1) {
+    // A run affects the next one. So each checkout always follows Redis.
+    for (const [index, results] of [ours, other].slice(0, checkouts.length).entries()) {
+      redis[round] = await resultOf(sides[0]!, row)
+      results.push(await resultOf(sides[index + 1]!, row))
+    }
+  }
+  const middle = (all: Result[], name: keyof Result): number => median(all.map((one) => one[name]))
+  const whole = (figure: number): string => Math.round(figure).toLocaleString('en')
+  const rate = (all: Result[]): string => whole(middle(all, 'perSecond'))
+  const cost = (all: Result[]): string =>
+    `${whole(middle(all, 'cpuUs'))}, ${middle(all, 'txns').toFixed(2)}`
+  const ratiosOf = (all: Result[], rival: Result[]): number[] =>
+    all.map(({ perSecond }, round) => perSecond / rival[round]!.perSecond)
+  const cells = [row.title, rate(ours), rate(redis), spread(ratiosOf(ours, redis), 2)]
+  cells.push(String(row.wanted ?? ''), cost(ours))
+  if (other.length > 0) {
+    cells.push(rate(other), median(ratiosOf(other, redis)).toFixed(2), cost(other))
+    cells.push(spread(ratiosOf(ours, other), 2))
+  }
+  return cells
+}
+
+async function compare({ title, program, rows, isListed }: Comparison): Promise<void> {
+  const dir = await mkdtemp(join(tmpdir(), 'vivarium-bench-'))
+  const running: ChildProcess[] = []
+  try {
+    const unixsocket = join(dir, 'redis.sock')
+    running.push(await startRedis({ dir, port: 0, unixsocket, appendfsync: 'always' }))
+    const sides: Side[] = []
+    // The clients of Redis have their own processes, because their work would slow the replicas of one checkout afterwards.
+    for (const [index, checkout] of [own, ...checkouts].entries()) {
+      const home = join(dir, String(index))
+      await mkdir(home)
+      const processes = Array.from({ length: PROCESSES }, (_, at) => {
+        return fork(program, [checkout, home, unixsocket, String(isListed === true ? at + 1 : 0)])
+      })
+      running.push(...processes)
+      await Promise.all(processes.map(answerOf))
+      sides.push({ contender: index === 0 ? 'redis' : 'vivarium', processes })
+    }
+    console.log(`\n${title}\n`)
+    printTable(COLUMNS, [])
+    for (const row of rows) printRow(COLUMNS, await cellsOf(sides, row))
+  } finally {
+    await killAll(running)
+    await rm(dir, { recursive: true, force: true })
+  }
+}
+
+export async function compareWithRedis(comparisons: readonly Comparison[]): Promise<void> {
+  const isChosen = ({ title }: Row): boolean =>
+    positionals.length === 0 || positionals.some((start) => title.startsWith(start))
+  const all = comparisons.flatMap(({ rows }) => rows)
+  if (!all.some(isChosen)) {
+    const titles = all.map(({ title }) => `'${title}'`).join(', ')
+    console.error(`expected the beginning of one of ${titles}, found ${positionals.join(', ')}`)
+    process.exit(2)
+  }
+  const version = redisVersion()
+  if (version === undefined)
+    return console.log('Skipped the comparison with Redis: there is no redis-server on the path.')
+  console.log(`${machineLine()}, Redis ${version} with appendfsync always`)
+  console.log('\nµs, txns: the processor time of all three processes, and the txns, for each call.')
+  for (const comparison of comparisons) {
+    const rows = comparison.rows.filter(isChosen)
+    if (rows.length > 0) await compare({ ...comparison, rows })
+  }
+}
