@@ -13,8 +13,7 @@ const THREAD = 'shell/thread/replica-thread.bundle.cjs'
 const copy = join(root, 'dist/copy')
 
 function run(...args) {
-  const env = { ...process.env, VIVARIUM_COVERAGE: '1' }
-  return spawnSync(process.execPath, args, { cwd: root, env, stdio: 'inherit' }).status ?? 1
+  return spawnSync(process.execPath, args, { cwd: root, stdio: 'inherit' }).status ?? 1
 }
 
 if (run(...BUILD) !== 0) process.exit(1)
@@ -29,6 +28,8 @@ for (const entry of [...publicEntries, 'cli/index.js']) {
     `#!/usr/bin/env node\nexport * from '${up}copy/${entry}'\n`,
   )
 }
+// These tests need the published files, which this run has replaced.
+const bundled = '!dist/test/system/install/*'
 process.exitCode = run(
   NPM,
   'exec',
@@ -37,6 +38,7 @@ process.exitCode = run(
   'c8@12.0.0',
   'node',
   AVA,
+  bundled,
   ...process.argv.slice(2),
 )
 rmSync(copy, { recursive: true })

@@ -1,5 +1,5 @@
 /**
- * Runs tests on a Windows Node under wine: `npm run long -- wine NODE.EXE [arguments of AVA]`. Without arguments for AVA it
+ * Runs tests on a Windows Node under wine: `npm run long -- wine NODE.EXE [PATH …] [flags of AVA]`. With only the first argument it
  * runs the tests of this folder, with 50 kills. docs/internals/windows.md says what to install.
  */
 import { spawnSync } from 'node:child_process'
@@ -34,6 +34,7 @@ const env = {
   WINEDEBUG: '-all',
   // Otherwise wine offers to download Mono and Gecko, and adds entries to the desktop's menu.
   WINEDLLOVERRIDES: 'mscoree=;mshtml=;winemenubuilder.exe=',
+  INIT_CWD: '.',
   LC_ALL: 'C.UTF-8',
 }
 
@@ -59,8 +60,8 @@ try {
   run('npm', 'install', ...flags, '--loglevel=error')
   for (const name of ['package.json', 'package-lock.json']) cpSync(rootPath(name), join(cwd, name))
   run('wine', 'winecfg', '-v', 'win10')
-  const tests = chosen.length > 0 ? chosen : ['dist/test/system/windows/*.test.js']
-  run('wine', resolve(node), 'node_modules/ava/entrypoints/cli.mjs', ...tests)
+  const tests = chosen.length > 0 ? chosen : ['test/system/windows']
+  run('wine', resolve(node), '.build/test.js', ...tests)
 } finally {
   spawnSync('wineserver', ['-k'], { env })
   console.log(readFileSync(log, 'utf8'))

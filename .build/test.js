@@ -1,0 +1,64 @@
+/**
+ * Runs built tests: `node .build/test.js [--pure] [PATH …] [flags of AVA]`. A path is a source file or a folder.
+ *
+ * The short set leaves out the files `*.slow.test.ts`. Paths, `--match` and VIVARIUM_THOROUGH=1 include them.
+ */
+import { spawnSync } from 'node:child_process'
+import { readdirSync, writeFileSync } from 'node:fs'
+import { relative, resolve } from 'node:path'
+import { AVA, root, slashed } from './shared.js'
+
+/**
+ * These folders start no process, and `--pure` runs only them. The files of each share one process, because its start takes
+ * longer than their tests. So they have no hooks, no samples and no top-level `await`, and their titles are unique in the folder.
+ */
+const PURE =
+  /^test\/(parts\/(api|base|copy|link|open|protocol|recipes|replica|session|tree|view|wire|zab)|simulation\/(golden|model|sim\/checkers))\//
+const FLAG_WITH_VALUE = /^(--(match|timeout|concurrency|config)|-[mTc])$/
+
+const given = process.argv.slice(2).filter((word) => word !== '--pure')
+const isFlag = (word, at) => word.startsWith('-') || FLAG_WITH_VALUE.test(given[at - 1])
+const flags = given.filter(isFlag)
+const paths = given.filter((word, at) => !isFlag(word, at))
+const isWhole =
+  process.env.VIVARIUM_THOROUGH === '1' ||
+  paths.length > 0 ||
+  flags.some((flag) => /^(-m$|--match)/.test(flag))
+
+/** The build keeps the output of a file that was renamed, so the sources decide. */
+const ALL = readdirSync('test', { recursive: true })
+  .map((name) => `test/${slashed(name)}`)
+  .filter((file) => file.endsWith('.test.ts'))
+
+const built = (file) => `dist/${file.replace(/\.ts$/, '.js')}`
+
+function testsAt(typed) {
+  // npm runs a script in the root, and tells where the command was typed.
+  const path = slashed(relative(root, resolve(process.env.INIT_CWD ?? '.', typed)))
+  const isBelow = (file) => `${file}/`.startsWith(`${path}/`)
+  const found = ALL.filter((file) => isBelow(file) || isBelow(built(file)))
+  if (found.length > 0) return found.map(built)
+  console.error(
+    `expected a file that ends with .test.ts, or a folder with such files, found ${path}`,
+  )
+  return process.exit(2)
+}
+
+/** Returns a file that imports those of `files` that are in the folder. */
+function together(folder, files) {
+  const own = files.filter((file) => file.startsWith(folder))
+  const imports = own.map((file) => `import './${built(file).slice(`dist/${folder}`.length)}'\n`)
+  writeFileSync(`dist/${folder}together.js`, imports.join(''))
+  return `dist/${folder}together.js`
+}
+
+function defaultTests() {
+  const files = ALL.filter((file) => isWhole || !file.endsWith('.slow.test.ts'))
+  const folders = new Set(files.flatMap((file) => PURE.exec(file)?.[0] ?? []))
+  const others = process.argv.includes('--pure') ? [] : files.filter((file) => !PURE.test(file))
+  return [...Array.from(folders, (folder) => together(folder, files)), ...others.map(built)]
+}
+
+const args = [AVA, ...(paths.length > 0 ? paths.flatMap(testsAt) : defaultTests()), ...flags]
+const env = { ...process.env, VIVARIUM_SHORT: isWhole ? '' : '1' }
+process.exitCode = spawnSync(process.execPath, args, { env, stdio: 'inherit' }).status ?? 1
