@@ -1,4 +1,4 @@
-/** The rules for changes of the voters (docs/internals/architecture.md), each as a sequence of events. */
+/** The rules for changes of the voters (docs/internals/members.md), each as a sequence of events. */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { refusalOf } from '../../../lib/core/protocol/change-refusal.js'

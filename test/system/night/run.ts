@@ -1,6 +1,6 @@
 /**
  * The night: the receiver of a queue's jobs is down, through a deployment and a kill. Then it returns. The exit code is 1 if a
- * process ends, a call fails, or a job is lost or out of order. docs/internals/testing.md explains the table.
+ * process ends, a call fails, or a job is lost or out of order. docs/internals/long-runs.md explains the table.
  *
  *   npm run long -- night [--jobs 100000] [--zookeeper]
  */

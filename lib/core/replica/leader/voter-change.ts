@@ -1,6 +1,5 @@
 /**
- * Decides whether the voters may change now. docs/internals/architecture.md has the rules and their reasons ("Changes of
- * members").
+ * Decides whether the voters may change now. docs/internals/members.md has the rules and their reasons.
  *
  * The checks run in the same order as in ZooKeeper. The first request to add a voter is refused, but grants the new
  * voter's database the right to vote. A repeated request can succeed once that grant is on the new voter's disk.
