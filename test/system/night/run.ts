@@ -2,7 +2,7 @@
  * The night: the receiver of a queue's jobs is down, through a deployment and a kill. Then it returns. The exit code is 1 if a
  * process ends, a call fails, or a job is lost or out of order. docs/internals/long-runs.md explains the table.
  *
- *   npm run long -- night [--jobs 100000] [--zookeeper]
+ *   npm run long -- night [--jobs 100000] [--size 1] [--zookeeper]
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -33,6 +33,7 @@ const COLUMNS = ['phase     ', ...FIGURES].map((title) => ({
 const { values } = parseArgs({
   options: {
     jobs: { type: 'string', default: '100000' },
+    size: { type: 'string', default: '1' },
     zookeeper: { type: 'boolean', default: false },
   },
 })
@@ -43,7 +44,9 @@ if (values.zookeeper && zooKeeperMissing() !== undefined) throw new Error(zooKee
 /** Due retries go before newer jobs. So the delay grows with the backlog, and leaves time for healthy jobs. */
 const retryDelayMs = Math.max(2000, Math.round(0.15 * jobs))
 const [dir, port] = [mkdtempSync(join(tmpdir(), 'vivarium-night-')), await freePorts(1)]
-const place = values.zookeeper ? { connect: `127.0.0.1:${port}` } : { dir }
+const place = values.zookeeper
+  ? { connect: `127.0.0.1:${port}` }
+  : { dir, size: Number(values.size) }
 
 const workers = new Set<ChildProcess>()
 let server: ChildProcess | undefined
