@@ -21,18 +21,33 @@ export interface Window {
   readonly leftMs: number
 }
 
-/** Longer keys are stored as their hash. Clients often choose their keys, and an error could let them pass. */
+/**
+ * A key with more UTF-16 code units is shortened with a hash. HTTP clients often choose their keys, so an error for a
+ * long key could let them bypass the rate limit.
+ */
 const PLAIN_UNITS_MAX = 200
 
 export class Hits {
   readonly #backend: Backend<number>
-  /** The number of running calls that lower a count, by key; `undefined` stands for all keys. Memory does not show them yet. */
+  /**
+   * The number of running subtractions and resets, by key; `undefined` stands for all keys. The counts in this
+   * process's memory may not include them yet.
+   */
   readonly #lowering = new Map<string | undefined, number>()
-  /** The number of running hits that a barrier has delayed, by key. A sync that began before they were sent does not show them. */
+  /**
+   * The number of hits, by key, that have waited for a promise in `#barriers` and are now being written. A sync that
+   * began before they were sent does not show them.
+   */
   readonly #delayed = new Map<string, number>()
-  /** The window of the latest of those hits. */
+  /**
+   * The `windowMs` of the latest hit that had to wait for a promise in `#barriers`. `subtract` uses it as the time to
+   * live of a key that is not in this process's memory yet.
+   */
   #delayedWindowMs = 0
-  /** The subtractions that were sent since the last reset of their key. One that ends below 0 is undone. */
+  /**
+   * The running subtractions that were sent since their key's last reset. Only these are undone if the count falls
+   * below 0.
+   */
   readonly #subtractions = new Set<{ readonly key: string }>()
   /** The sync that the latest `subtract` of a key waits for. Later calls for that key wait too, and so keep their order. */
   readonly #barriers = new Map<string | undefined, Promise<unknown>>()
@@ -63,7 +78,7 @@ export class Hits {
   ): Promise<Window> {
     const { copy } = SharedKeys.of(session, store.path, 'store')
     copy.room.isLimit = true
-    // A read would make a large store read all its keys at once. A write waits for its slices.
+    // A large store loads its keys in slices. A read meanwhile would load all at once, but a write waits for the load.
     const isLoading = copy.loadInSlices() !== undefined
     const known = isLoading ? undefined : windowOf(store, key)
     const isLowered = this.#lowering.has(key) || this.#lowering.has(undefined)
@@ -79,7 +94,7 @@ export class Hits {
     const own = storedKeyOf(key)
     return this.#lower(own, async (store) => {
       const barrier = this.#barrierOf(own)
-      // This process may lack a hit of another one.
+      // The key has no hit in memory, but another process may have counted one. So this call syncs first.
       if (!windowOf(store, own)?.count)
         await this.#setBarrier(own, Promise.all([barrier, store.ready()]))
       else if (barrier !== undefined) await barrier

@@ -51,7 +51,7 @@ interface WithReplica {
 const READS = ['GET', 'HEAD']
 
 /**
- * @param from A session from `join`, or the result of `open`. A client has no console.
+ * @param from A session from `join`, or the result of `open`. There is no console if `open` runs no replica in this process.
  * @throws TypeError (`BAD_ARGUMENTS`) for wrong options.
  */
 export function admin(from: SharedSource, options?: AdminOptions): AdminHandler

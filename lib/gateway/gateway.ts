@@ -206,7 +206,7 @@ export class Gateway {
   }
 
   /**
-   * Checks all connections for timeouts and for a missing leader. Clients wait during a short election. After a tick
+   * Checks all connections for timeouts and for a missing leader. Clients wait during a short election. After `tickTime`
    * without a leader their connections are closed: they may find a leader at another server, and must not believe that
    * their session is alive. Clients in read-only mode are disconnected when there is a leader again.
    */
@@ -293,7 +293,8 @@ export async function serve(
   const gateway = await serveReplica(replica, { ...options, sharePort: options?.sharePort ?? true })
   const closeAtEnd = (): void => {
     if (session.endReason === undefined) return
-    // A remaining listener would count as the program's handler of a failure.
+    // A remaining `state` listener would count as the program's own handler of a failed replica. The process would then
+    // exit with code 0 (app/join/unhandled-failure.ts).
     session.off('state', closeAtEnd)
     void gateway.close()
   }

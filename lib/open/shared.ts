@@ -36,7 +36,10 @@ import type { SharedStoreOptions } from './shared-store.js'
 import { SharedTopic } from './shared-topic.js'
 import type { InputOf, OutputOf, ValidateOptions, Validator } from './validation.js'
 
-/** These are not collected. So a program that asks for its settings in each request has them in an outage too. */
+/**
+ * The garbage collector cannot take this many of the most recently used settings objects. So a program that calls
+ * `settings` in each request still gets its value during an outage.
+ */
 const RECENT_SETTINGS_MAX = 32
 
 /**

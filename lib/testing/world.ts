@@ -28,14 +28,17 @@ export interface WorldOptions {
   readonly viewLatencyMs: number
   /** True if processes notice each other's deaths, because they run on the same machine. */
   readonly sameMachine: boolean
-  /** True if Views can read what the only voter publishes, as in a shared directory. */
+  /**
+   * True if an ensemble's only voter publishes its last committed zxid, as in a shared directory. A View that has
+   * applied that txn can answer a sync without a message.
+   */
   readonly publishes: boolean
   /** True if messages are encoded to bytes and decoded again. */
   readonly throughWire: boolean
   /** The maximum rate error of a machine's monotonic clock, as a fraction: 0.01 is 1 % fast or slow. */
   readonly drift: number
   readonly viewsPerProcess: number
-  /** True if Views get no snapshot of their own before the first leader, as in `join` without `readOnly`. */
+  /** True if the application reads nothing before its replica first has a leader, as in `join` without `readOnly`. */
   readonly areViewsWaiting: boolean
   /** True if the voters can change. Observers then link to each other too. */
   readonly canVotersChange: boolean

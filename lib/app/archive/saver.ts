@@ -1,4 +1,10 @@
-/** Writes the heartbeats and the backups of a running ensemble, and the last backup of a voter. docs/internals/archive.md has the rules. */
+/**
+ * Saves an ensemble to its archive. The leader writes backups, and *heartbeats*: empty files that show that the
+ * ensemble runs. A voter that stops saves once more.
+ *
+ * The files belong to numbered *generations*. An ensemble *claims* a generation with a file that names it as the
+ * writer. docs/internals/archive.md has the rules.
+ */
 import { reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { epochOf } from '../../core/protocol/zxid.js'
@@ -44,14 +50,14 @@ export type WithBackup = (use: (backup: LocalBackup) => Promise<void>) => Promis
 export class Saver {
   readonly #around: Surroundings
   readonly #withBackup: WithBackup
-  /** This time and the next two are by the monotonic clock. */
+  /** `#nextBeatAt`, `#nextSaveAt` and `#warnedAt` are times of the monotonic clock. */
   #nextBeatAt = -Infinity
   #nextSaveAt = -Infinity
   #warnedAt = -Infinity
   #isBeating = false
   #isSaving = false
   #hasStopped = false
-  /** The generation whose claim this process has last found to be its ensemble's. */
+  /** The generation that belonged to this ensemble at the last successful check; 0 before the first. */
   #generation = 0
   #failures = 0
   /** The names in the archive at the last heartbeat. */
@@ -123,7 +129,8 @@ export class Saver {
     const isOld = Math.abs(clock.wall() - (last?.time ?? 0)) >= SAVE_MS - BEAT_MS / 2
     // Heartbeats go on during a long upload.
     if (!isComplete && isOld) void this.#save(generation, position).catch(this.#onFailure)
-    // This leader has outlived the voters that had ended before its last heartbeat. They may run again.
+    // Deletes old heartbeats, and the `ended` files that the previous heartbeat has already listed. Such a file says
+    // that a voter has stopped. But the ensemble has run on since then, and the voter may run again.
     const earlier = this.#listed
     this.#listed = listing.files.map(({ name }) => name)
     for (const { name, kind, zxid, generation: of } of listing.files) {
@@ -186,13 +193,13 @@ export class Saver {
     if (clusterId === own.clusterId) return
     const isRevival = revivalOf(own.clusterId, clusterId) !== undefined
     const isRelated = isRevival || familyOf(clusterId) === familyOf(own.clusterId)
-    // Members that are no instances have no name, and their data may move to instances.
+    // An ensemble without `discover` has no service name. An ensemble with `discover` may take over its data.
     const isSameService = service === '' || service === this.#around.service
     if (!isRelated || !isSameService || own.zxid <= newestSign.zxid) {
       const message = `it has the data of the ensemble ${clusterId}, which may be newer than that of this one, ${own.clusterId}. Keep that archive. Only if this ensemble has the right data, give it an empty one`
       throw new ZooKeeperError('FOREIGN_CLUSTER', message)
     }
-    // A trial of a restore must not take the archive from the running service.
+    // An ensemble that was restored only to test a backup must not take the archive from the running service.
     if (!isRevival && !hasEndedInOrder && this.#around.clock.wall() - newestSign.time < SILENCE_MS)
       throw new Error(`it waits until the ensemble ${clusterId} no longer writes there`)
   }

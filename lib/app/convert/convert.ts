@@ -16,7 +16,7 @@ import type { Source } from './zookeeper-directory.js'
 
 /** Takes the place of the cluster id in the backup. */
 const ORIGIN = 'Apache ZooKeeper'
-/** The other half of the epochs is left for restores and elections. */
+/** ZooKeeper's epoch must be below this limit, so that half of all epochs remain for later restores and elections. */
 const CONVERTED_EPOCH_MAX: number = EPOCH_MAX / 2
 const VOTER_ID_MAX = 0xffff
 
@@ -64,7 +64,7 @@ export function convert(source: Source, file: string, note: (text: string) => vo
   return { path, bytes, snapshot, txns, zxid, znodes, ephemerals, voterIds, zooKeeperDigest }
 }
 
-/** Loads the rows as a replica would, so that no backup is written that a replica would refuse. */
+/** Loads the znodes as a replica would, so that no backup is written that a replica would refuse. */
 function treeOf(records: readonly ZnodeRecord[], zxid: Zxid, snapshot: string): Tree {
   const tree = new Tree()
   try {

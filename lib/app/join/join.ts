@@ -2,6 +2,8 @@
  * `join` makes this process a replica of an ensemble and opens a session. A further call for the same directory shares
  * that replica, and a call with a port attaches another thread to it. This file waits for the session, warns if that
  * takes long, and cleans up after an error. shell/ has the code that runs the replica.
+ *
+ * Each call holds a *share* of the replica. The replica closes when its last share ends (shared-replica.ts).
  */
 import { channel } from 'node:diagnostics_channel'
 import { reasonOf } from '../../core/base/kind.js'
@@ -55,7 +57,7 @@ export interface ReplicaMessage {
 export type JoinInternals = Partial<
   Pick<ThreadOptions, 'bounds' | 'timing' | 'isVisitor' | 'servers'>
 > & {
-  /** The options `secret` and `acceptSecret` have the bytes of the command's files (secret.ts). */
+  /** True if the command `vivarium` has read the options `secret` and `acceptSecret` from files (secret.ts). */
   readonly isSecretFromFile?: boolean
   /** Called when the replica runs, before it has a session. */
   readonly onStart?: (replica: Pick<OpenReplica, 'reported'>) => void
@@ -128,7 +130,7 @@ function settingsOf(checked: CheckedJoin): Settings {
   const { ensemble, secret, tls, insecure, maxStateBytes, strictAddresses } = checked
   const shared = ensemble.kind === 'shared' ? ensemble : undefined
   const listed = ensemble.kind === 'listed' ? ensemble : undefined
-  // A module that is loaded again has another function for `discover`.
+  // The function in `discover` is not compared, because a reloaded module of the application passes a new one.
   const instance = ensemble.kind === 'discover' ? { ...ensemble, source: undefined } : undefined
   return {
     discover: instance,
@@ -143,7 +145,7 @@ function settingsOf(checked: CheckedJoin): Settings {
     insecure,
     maxStateBytes,
     strictAddresses,
-    // Such a module also has another object for `archive`.
+    // An object in `archive` is not compared, because a reloaded module of the application passes a new one.
     archive: typeof checked.archive === 'object' || checked.archive,
   }
 }
@@ -295,7 +297,8 @@ async function attachedShare(
   const onEnd = (): Promise<void> | undefined => outer?.close(CLOSE_TIMEOUT_MS)
   const replica = Replica.attached(port, { readOnly, superDigest }, onEnd)
   const leave = (): boolean => {
-    // The last share ends the first View too, with the sessions that `openSession` has opened there.
+    // The end of the last share also ends the sessions of the replica's first View. So a drain waits for their jobs
+    // too.
     if (outer?.leave() === true) replica.jobs.include(outer.replica.jobs)
     return true
   }
@@ -357,8 +360,9 @@ function causeOf(error: unknown): unknown {
 }
 
 /**
- * If the replica waits long, warns. The warning names the missing members and says how to start them.
- * An instance passes through several waits. So it looks again, at intervals that double, and warns of a new reason.
+ * Warns if the replica waits long. The warning names the missing members and says how to start them. With the option
+ * `discover`, a replica waits for several things in turn. So the check then repeats at intervals that double, and warns
+ * of each new reason.
  */
 function warnWhileWaiting(replica: OpenReplica, name: string, waiting?: Waiting): () => void {
   let warned = ''

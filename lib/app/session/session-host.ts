@@ -44,9 +44,15 @@ export interface ViewSession {
   confirm(sent: Moment): void
   /** @returns true if the next heartbeat must include the session. */
   takeHeartbeatDue(): boolean
-  /** Returns all unsent requests with their cxids, and marks them as sent. */
+  /** Returns all unsent requests with their cxids (sequence numbers in the session), and marks them as sent. */
   takeRequests(rounds: Rounds): SessionRequest[]
-  /** Settles the syncs of the rounds up to `ended` that wait for no write. Returns true if other syncs still wait. */
+  /**
+   * Resolves the session's `sync` calls whose round has ended. A *round* is a numbered group of concurrent syncs that
+   * share one answer (app/view/sync-rounds.ts). A sync behind an unsettled write of this session keeps waiting.
+   *
+   * @param ended The number of the last round that has ended; `Infinity` for all rounds.
+   * @returns true if the session still has waiting syncs.
+   */
   settleSyncs(ended: number): boolean
   /** Settles request `cxid`. Called after its txn is applied and its watches have fired. */
   onOutcome(cxid: number, outcome: Outcome): void
@@ -81,7 +87,7 @@ export interface ViewSession {
 /** The parts of a View that its sessions use. */
 export interface SessionHost {
   readonly clock: Clock
-  /** The clock of the timers that keep the sessions alive. */
+  /** The clock of the timers that keep the sessions alive. Its late timers show for how long the thread was blocked. */
   readonly blocks: BlockMeter
   readonly localState: LocalState
   /** True if a leader serves and everything committed is applied. */

@@ -51,7 +51,7 @@ import { SyncRounds } from './sync-rounds.js'
 export interface ViewOptions {
   readonly port: ViewPort
   readonly clock: Clock
-  /** If absent, every round of syncs asks the leader. */
+  /** Reads the last committed zxid that an ensemble's only voter publishes. If absent, syncs always ask the leader. */
   readonly published?: PublishedReader | undefined
   /** Shared memory. Element 0 becomes nonzero when the replica has stopped. */
   readonly gone?: Int32Array | undefined
@@ -107,13 +107,13 @@ export class View implements SessionHost {
   readonly #outbox: Outbox
   readonly #syncs: SyncRounds
   readonly #traces: ReplicaTraces
-  /** The keys of all watches. The leader may delay the txns that have none of them. */
+  /** The keys (hashes of path and scope) of all watches. The leader may delay sending a txn that matches none of them. */
   readonly #watchKeys = new KeyCounts()
   #status: ReplicaStatus | undefined
   #statusAt = 0
   /** True while a leader serves the replica, even if this View has not applied all committed txns yet. */
   #hasLeader = false
-  /** False until this View can have a session. */
+  /** False while no session can read the tree: before the first leader, unless `readOnly` is set. */
   #mayBeRead: boolean
   #isDiverged = false
   /** Why all calls are refused: the View was closed or has failed. `undefined` while the View is open. */
@@ -350,7 +350,7 @@ export class View implements SessionHost {
         this.#sessions.identify(input)
         return this.flushLater()
       case 'snapshotBegin':
-        // A start must not need memory for two states.
+        // No session can read the old tree yet. It is dropped, so that a start does not need memory for two trees.
         if (!this.#mayBeRead) this.localState.drop()
         this.localState.beginSnapshot()
         return this.#outbox.countInput()

@@ -47,10 +47,16 @@ import * as reads from './reads.js'
 import * as walks from './walks.js'
 import { serverError } from './wire.js'
 
-/** The protocol does not tell whether a znode is a scaffold. */
+/**
+ * For `createPath`: a client has no tree in which to look for parents. ZooKeeper's protocol also does not tell whether
+ * a znode is a scaffold (a parent that a recipe has created, and that the leader deletes when it is empty).
+ */
 const NO_KNOWLEDGE: Knowledge = { has: () => false, keep: () => true }
 
-/** One object for each list of servers. The simulated world has a clock for each process. */
+/**
+ * The `Origin.identity` that all clients with the same list of servers share. The outer key is the clock, which tells
+ * the processes of a simulation apart.
+ */
 const identities = new WeakMap<Clock, Map<string, object>>()
 
 /** The clients that recipes have opened through a client. They end with it, as the sessions of a replica do. */
@@ -239,7 +245,7 @@ export class Client extends Coordinator {
     )
   }
 
-  /** Later requests of this session find the watch set. For those of other sessions, await the promise. */
+  /** The watch sees the later writes of this session. Await the promise to be sure that it sees those of other sessions. */
   async addWatch(path: string, mode: WatchMode, listener: WatchListener): Promise<void> {
     const namespace = this.#namespace
     addWatch(namespace, path, mode, listener)

@@ -29,15 +29,18 @@ export const IDENTITY_UNITS_MAX = 256
 export const CLEANER_INTERVAL_MS = 1000
 /** Expired znodes that a leader deletes in one batch. Each new container or TTL znode allows one deletion more. */
 export const CLEANED_MAX = 64
-/** Containers and TTL znodes from before its time that a new leader examines in one check. */
+/** A new leader examines at most this many of the already existing containers and TTL znodes in one check. */
 export const CLEANER_EXAMINED_MAX = 20_000
 /** The lowest value of the option `maxStateBytes`. */
 export const STATE_BYTES_MIN: number = 64 * KIB
 /** The default limit on the state is never below this, however little memory there is. */
 export const STATE_BYTES_DEFAULT_MIN: number = 8 * MIB
-/** Bytes by which the znodes of locks, elections and claims may grow a state that has reached its limit. */
+/** Bytes by which temporary znodes, such as those of locks and elections, may grow a state that has reached its limit. */
 export const STATE_RESERVE_BYTES: number = 2 * MIB
-/** The part of that reserve for writes that replace a lasting znode, as a dead letter does. Such growth stays. */
+/**
+ * The part of `STATE_RESERVE_BYTES` for writes that replace a persistent znode, as when a queue's item becomes a dead
+ * letter. They get only a part, because their bytes stay in use.
+ */
 export const REPLACING_RESERVE_BYTES: number = 1.25 * MIB
 /** Bytes of the state without its data, in a heap of any size. More znodes would exceed the 2²⁴ entries of a `Map`. */
 export const STATE_HEAP_BYTES_MAX: number = 9 * 1024 * MIB
@@ -67,9 +70,12 @@ export const FRAME_BYTES_MAX: number = 16 * MIB
 export const PROPOSAL_BYTES_MAX: number = MIB
 /** Bytes of proposals that were sent to one learner and not acknowledged yet. */
 export const LEARNER_WINDOW_BYTES: number = 16 * MIB
-/** Txns that a leader delays for a batch. A larger batch would save nothing, and block its receiver for longer. */
+/**
+ * Bytes of txns that a leader may hold back to send them as one batch. A larger batch would save nothing, and block its
+ * receiver for longer.
+ */
 export const PACED_BYTES_MAX: number = 64 * 1024
-/** Txns that an observer collects for one transaction on its disk. */
+/** Bytes of txns that an observer collects for one transaction on its disk. */
 export const UNSTORED_BYTES_MAX: number = 256 * 1024
 /** Smaller requests of other sessions may overtake a request of at least this size on the way to the leader. */
 export const LARGE_REQUEST_BYTES: number = 16 * KIB
@@ -103,7 +109,7 @@ export const LOG_BYTES_BEFORE_SNAPSHOT_MAX: number = 32 * MIB
 export const LOG_BYTES_MAX: number = 128 * MIB
 /** Bytes of log kept for one slow receiver of a snapshot. Above this limit, the receiver must begin again. */
 export const LOG_BYTES_PINNED_MAX: number = 96 * MIB
-/** Bytes of log kept from before a snapshot, so that a member that was away for a short time catches up by DIFF. */
+/** Bytes of log kept from before a snapshot, so that a member that was away for a short time needs no snapshot. */
 export const LOG_BYTES_RETAINED: number = 4 * MIB
 /** A learner sends the last zxid of at most this many epochs, so that the leader finds where their logs diverge. */
 export const EPOCH_ENDS_MAX = 1024

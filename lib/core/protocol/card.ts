@@ -1,19 +1,22 @@
-/** What an instance tells about itself when it is probed. docs/internals/discovery.md says how cards are used. */
+/**
+ * An *instance* is a member that finds the others by the option `discover`. It *probes* their addresses, and each
+ * instance answers with its *card*: a description of itself. docs/internals/discovery.md says how cards are used.
+ */
 import type { Epoch, Zxid } from './zxid.js'
 
-/** The ids of instances begin here, above those of listed members and of the processes beside them. */
+/** The lowest replica id of an instance. All processes that use the option `peers` have lower ids. */
 export const INSTANCE_ID_MIN: number = 2 ** 24
 
-/** Each directory has this many ids. The first is that of its main slot. */
+/** The directory of an instance has this many replica ids for its processes. Only the first, its main slot, may vote. */
 export const INSTANCE_BLOCK_IDS = 256
 
-/** The greatest number of other addresses on a card. */
+/** An instance passes on at most this many addresses of other instances when it answers a probe (`Card.known`). */
 export const CARD_ADDRESSES_MAX = 16
 
 export interface Card {
   /** The option `name`. Instances of different services never link. */
   readonly service: string
-  /** True if `name` was given. Otherwise `service` comes from the host name in `discover`. 0.3.0 does not tell. */
+  /** True if `service` comes from the option `name`, and not from the host name in `discover`. Release 0.3.0 omits it. */
   readonly isNamed?: boolean | undefined
   readonly id: number
   /** Tells apart two processes that use one id. */

@@ -68,15 +68,19 @@ export interface MultiOperation {
 }
 
 /**
- * Divides a multi into parts, of which each is applied wholly or not at all. The multi itself always succeeds. Its txn has
- * one check for each part that has failed, and the other parts without their checks. A leader up to 0.3.0 gets an empty multi instead.
+ * Divides a multi into parts, of which each is applied wholly or not at all. The multi itself always succeeds. In its
+ * txn, one `check` stands for each failed part, and a successful part has only its writes. A leader of release 0.3.0 or
+ * older gets an empty multi instead.
  */
 export interface Parts {
   /** The number of operations in each part. */
   readonly sizes: readonly number[]
   /** The parts from this index on are choices. The leader stops when `wanted` of them have succeeded. */
   readonly firstChoice: number
-  /** If n choices succeed, no other write has one of the n zxids up to that of the multi. They can serve as fencing tokens. */
+  /**
+   * The greatest number of choices to apply. If n succeed, the multi's zxid and the n − 1 zxids before it belong to no
+   * other write. So each choice can use one of them as its fencing token.
+   */
   readonly wanted: number
 }
 

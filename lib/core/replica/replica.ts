@@ -58,7 +58,7 @@ export class Replica {
   #refills = 0
   /** The last zxid at which this replica's state diverged, and the remedy that was tried. */
   #divergence: { readonly zxid: Zxid; readonly remedy: Remedy } | undefined
-  /** The transaction with a state from the archive. The disk is loaded again when it is durable. */
+  /** The disk transaction that stores a backup from the archive. The replica reloads its disk when that is durable. */
   #restoring: Ticket | undefined
   #isOver = false
 
@@ -85,7 +85,10 @@ export class Replica {
     return Math.min(this.#loaded.deadline, this.#instance?.deadline ?? Infinity)
   }
 
-  /** The answer to a probe; `undefined` while the disk is being loaded, or if this replica is no instance. */
+  /**
+   * How this replica describes itself to members that search for the ensemble; `undefined` while the disk is being
+   * loaded, or without the option `discover`.
+   */
   get card(): Card | undefined {
     return this.#loaded && this.#instance?.shownCardOf(this.#loaded)
   }

@@ -1,4 +1,6 @@
 /**
+ * A *txn* (transaction) is one change of the replicated state. Its *zxid* is its position in the log.
+ *
  * Txns are logged, broadcast and applied. The leader makes all checks when it prepares a request, and puts the
  * resulting versions, sequence numbers and times into the txn. So applying a txn cannot fail and reads no clock, and
  * applying any suffix of the log again gives the same tree. Values that follow from the txn's own zxid (czxid, mzxid,
@@ -62,8 +64,8 @@ export interface ErrorTxn {
   readonly kind: 'error'
   readonly code: TxnErrorCode
   /**
-   * For a multi: 0-based index of the failing operation, and the number of its operations. A write that exceeds the limit
-   * on the state has them too (core/protocol/state-refusal.ts).
+   * For a multi: 0-based index of the failing operation, and the number of its operations. If a write is refused
+   * because the state is at its size limit, `count` has that limit instead (core/protocol/state-refusal.ts).
    */
   readonly index?: number | undefined
   readonly count?: number | undefined
@@ -117,7 +119,10 @@ export interface ReconfigureTxn {
   readonly kind: 'reconfigure'
   /** Ids of all voters from now on, ascending. */
   readonly voterIds: readonly number[]
-  /** Id of the removed voter. Its database no longer holds the vote of that id. An instance is also forgotten, and need not be a voter. */
+  /**
+   * Id of the removed member. Its database no longer holds the vote of that id. For a member that uses `discover`, the
+   * txn also deletes its `MemberRecord`, and the member need not be a voter.
+   */
   readonly removed: number | undefined
   /** The new list of voters and their addresses, as text (core/protocol/voter-list.ts). */
   readonly data: Uint8Array

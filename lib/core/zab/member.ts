@@ -51,7 +51,10 @@ export class ZabMember<T> {
   round = 0
   /** Why this member stopped leading, as a text for users. `undefined` once it leads or follows again. */
   lastResignation: string | undefined
-  /** Only for an instance, whose options have no voters: the empty members that have agreed to form a cluster. */
+  /**
+   * The ids of the members without data that have agreed to form a cluster. It is used only with `discover`, where the
+   * options name no voters.
+   */
   founders: readonly number[] = []
   /** True while this member must not stand for election, although it may follow. */
   isHeldBack = false
@@ -208,7 +211,7 @@ export class ZabMember<T> {
     this.#effects.push({ kind: 'logCheckWanted' })
   }
 
-  /** Sends this member's notification on every link other than `except`. */
+  /** Sends this member's election message (`notification`) on every link other than `except`. */
   tellOthers(except: LinkNumber | undefined): void {
     const notification = this.role.notification()
     for (const { link } of this.links.all()) {

@@ -1,4 +1,9 @@
-/** Makes a contender for a lock, a permit or a leadership wait for its turn. line.ts decides whose turn it is. */
+/**
+ * Makes a contender for a lock, a permit or a leadership wait for its turn. line.ts decides whose turn it is.
+ *
+ * A *contender* is one znode in the line of waiters. In this file, `queue` describes that line, and `view` reads it.
+ * They are not the classes `Queue` and `View`.
+ */
 import { abortable } from '../common/requests.js'
 import { enter, leave } from '../common/entry.js'
 import type { OwnContender } from '../common/entry.js'

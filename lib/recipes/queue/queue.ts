@@ -61,7 +61,7 @@ import { fetchCounts, fetchFound } from './index/queue-survey.js'
 import type { QueueCounts, QueueState } from './index/queue-survey.js'
 import { deleteItem, lockItem } from './taking/queue-taking.js'
 
-/** `list` reads so many items at once. */
+/** `list` reads this many items at once. */
 const PAGE_SIZE = 50
 
 /**
@@ -103,10 +103,11 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     this.#isTemporary = options?.temporary === true
   }
 
-  /** Adds an item without an id, and resolves with its path. Options of the type `any` get this form. */
+  /** Adds an item without an id, and resolves with its path. TypeScript also picks this overload if `options` is `any`. */
   put(data: Data, options: PutOptions & { readonly id?: never }): Promise<string>
   /**
-   * Adds an item, unless one with that id is in the queue: waiting, delayed or running. A dead letter does not count.
+   * Adds an item, unless one with that id is in the queue: waiting, delayed or running. A dead letter (an item
+   * that has failed too often or was given up) does not count.
    *
    * @returns The path of the item; `undefined` if the call has done nothing.
    */
@@ -161,7 +162,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   /**
    * Ends the delay or the retry delay of the item with that id.
    *
-   * @returns false if no such item has one.
+   * @returns false if no item with that id is delayed or awaits a retry.
    */
   runNow(id: string, options?: TimeoutOptions): Promise<boolean> {
     return this.#change(id, options, endDelay)
@@ -196,8 +197,9 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Yields the items that are in that state at the call, unless they are gone by their turn. Delayed ones come as they are due,
-   * dead ones from the oldest, and others by priority and age. The timeout counts for each step.
+   * Yields the items that are in `state` at the time of the call. It reads them in batches, and skips those that are
+   * gone by then. Delayed items are ordered by their due time, dead letters from the oldest, and others by priority and
+   * age. The timeout applies to each batch.
    */
   async *list(
     state: QueueState,
@@ -234,7 +236,10 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     )
   }
 
-  /** A `pause` may be sent twice, so the calls take turns. */
+  /**
+   * Runs the calls of `pause` and `resume` one after the other. A `pause` may have to send its write again, and that
+   * write must not undo a later `resume`.
+   */
   #switch(
     options: TimeoutOptions | undefined,
     write: (path: string, signal?: AbortSignal) => Promise<unknown>,
@@ -256,14 +261,18 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Puts the dead letters back, the oldest first, and resolves with their number. One whose id is in the queue stays. The
-   * timeout counts for each batch. After a rejection, some may be back already.
+   * Puts the dead letters back into the queue, the oldest first, and resolves with their number. A dead letter stays if
+   * an item with its id is in the queue. The timeout applies to each batch. If the call rejects, some may be back
+   * already.
    */
   retryAll(options?: BulkOptions): Promise<number> {
     return this.#bulk(options, retryLetters)
   }
 
-  /** Removes the items that are in that state at the call, and resolves with their number. Otherwise like `retryAll`. */
+  /**
+   * Removes the items that are in `state` at the time of the call, and resolves with their number. The timeout applies
+   * to each batch. If the call rejects, some items may be removed already.
+   */
   clear(state: Exclude<QueueState, 'running'> = 'waiting', options?: BulkOptions): Promise<number> {
     return this.#bulk(options, (bulk) => {
       checkState(state, ['waiting', 'delayed', 'dead'])
@@ -416,7 +425,10 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     }
   }
 
-  /** Begins the job of the loop's body while the take still runs. Otherwise a drain could end between the two. */
+  /**
+   * Takes an item for `items`, and registers the body of the caller's loop as a job for which `drain` waits. The job
+   * begins before the take ends, because a drain could otherwise finish between the two.
+   */
   async #takeForLoop(
     claim: Claim,
     stop: AbortSignal,

@@ -6,6 +6,9 @@
  *
  * In a shared directory, slots 1 to `size` vote and the others observe. In the directory of a listed member, one slot
  * belongs to the member, and the others to further processes, which observe.
+ *
+ * A *listed member* knows the voters from the option `peers`. An *instance* finds them by the option `discover`. Only
+ * one slot of an instance may vote: its *main slot*.
  */
 import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
@@ -22,7 +25,7 @@ import { instanceIdsOf } from './instance-file.js'
 export interface InstanceEnsemble {
   readonly kind: 'instance'
   readonly service: string
-  /** True if the option `name` has given the service. */
+  /** True if `service` comes from the option `name`. */
   readonly isNamed?: boolean
   readonly listen: string
   /** The address at which others reach the main slot. */

@@ -52,7 +52,7 @@ function persisted(ticket: Ticket): Input {
 export class Host {
   /** The voters whose processes do not answer. The next status shows them. */
   stalled: readonly StalledVoter[] = []
-  /** `undefined` unless the replica is an instance. */
+  /** `undefined` unless the replica is an *instance*: a member that finds the others by the option `discover`. */
   readonly instance: HostInstance | undefined
   readonly #options: Omit<HostOptions, 'opened'>
   readonly #replica: Replica
@@ -68,7 +68,7 @@ export class Host {
   readonly #disk: Disk
   readonly #traffic = new Traffic()
   readonly #peers = new Peers(this.#traffic)
-  /** Kept only until `start`. Otherwise the log of the start would stay in memory for ever. */
+  /** The data that was read from the disk. `start` drops it, because its log would otherwise stay in memory for ever. */
   #recovered: Recovered | undefined
   #inbox: Input[] = []
   #identity: Member
@@ -374,7 +374,7 @@ export class Host {
     if (status.waitingFor === undefined) return { ...status, counters }
     const { stalled } = this
     const reasons = this.#admission.describe() + stalled.map((each) => `; ${each.reason}`).join('')
-    // A twin is refused at the right addresses, so it gets no advice about them.
+    // If peers refuse this replica because another process uses its id, their addresses are right and need no advice.
     const cause = this.#twins.describe(mono()) || this.#voters.describe(status)
     const waitingFor = status.waitingFor + cause + reasons
     return { ...status, waitingFor, stalled, counters }

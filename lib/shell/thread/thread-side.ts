@@ -1,4 +1,9 @@
-/** Opens and closes everything in the replica's thread: the host, the Views of other threads, and the adopted slots. */
+/**
+ * Opens and closes everything in the replica's thread: the host, the Views of other threads, and the adopted slots.
+ *
+ * A *slot* is the id, database and socket of one replica in a directory. A process *adopts* the slot of a voter whose
+ * process is gone: it runs that replica too, in a further thread (adoption.ts).
+ */
 import type { MessagePort } from 'node:worker_threads'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
 import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
@@ -118,7 +123,7 @@ export class ThreadSide {
     this.#post({ kind: 'left' })
   }
 
-  /** Waits for a hand-over that has begun, and warns if it does not end in time. */
+  /** If this process has begun to hand its vote over (departure.ts), waits for that. Warns if it does not end in time. */
   async #awaitDeparture(timeoutMs: number): Promise<void> {
     const end = performance.now() + timeoutMs
     while (this.#departure?.isFree === false && performance.now() < end)

@@ -19,7 +19,7 @@ export const setImmediate: Timers['setImmediate'] = timers.setImmediate
 export const clearTimeout: Timers['clearTimeout'] = timers.clearTimeout
 export const clearInterval: Timers['clearTimeout'] = timers.clearTimeout
 
-/** Fake timers replace only the global of this name. */
+/** The real monotonic clock. Fake timers replace the global `performance`, but not the export of `node:perf_hooks`. */
 export const performance: { now(): number } = { now: nodePerformance.now.bind(nodePerformance) }
 
 /** Reads the wall clock, in ms. If `Date` was replaced, a new context has the original. */

@@ -53,9 +53,9 @@ type Loaded = SecureContextOptions & { readonly ca: string[] | undefined }
 
 interface Prepared {
   readonly loaded: Loaded
-  /** With the marks of trusted intermediate authorities. */
+  /** Like `loaded`, but intermediate authorities in `ca` may be marked as trusted for OpenSSL (authorities.ts). */
   readonly context: SecureContextOptions
-  /** The time at which the marks may change, in ms since 1970. */
+  /** When `context` must be made again, because an authority becomes valid or expires. In ms since 1970. */
   readonly untilMs: number
 }
 

@@ -81,7 +81,10 @@ export interface TransportEvents {
   down(link: Link, reason: string): void
   /** A connection was refused, or ended because of invalid input. `detail` is for the log and contains no secret. */
   refused(refusal: Refusal, detail: string): void
-  /** An instance asks for this replica's card. Without a card it gets no answer. */
+  /**
+   * A member that uses `discover` asks for this replica's card (its description of itself). If the result is
+   * `undefined`, the member gets no answer.
+   */
   probed?(asker: Asker): Card | undefined
 }
 
@@ -97,7 +100,7 @@ export interface Transport {
    * are not in `peers` stay up, but these members become guests: they are dialled only if they dial first.
    */
   setPeers(peers: ReadonlyMap<number, readonly string[]>): void
-  /** Asks an instance for its card. Never rejects. */
+  /** Asks the member at `address` for its card (its description of itself). Never rejects. */
   probe?(address: string): Promise<ProbeResult>
   /** How many connections were refused or ended for invalid input (the count of `refused` events). */
   readonly refusals: number

@@ -84,7 +84,10 @@ const [PROPOSAL] = ZAB_MESSAGES.proposal
 const [ACK] = ZAB_MESSAGES.ack
 const [COMMIT] = ZAB_MESSAGES.commit
 
-/** Writes the large messages, and those that each write causes, field by field. `isLarge` of a forward is not sent. */
+/**
+ * Encodes a message. Large and frequent kinds are written field by field, for speed. The flag `isLarge` of a `forward`
+ * message is not sent.
+ */
 function write(to: Writer, message: Message): void {
   if (message.kind === 'proposal') {
     to.variant(PROPOSAL, 2)
