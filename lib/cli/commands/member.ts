@@ -21,7 +21,7 @@ import type { Output } from '../output.js'
 import { openRemote } from '../source/server.js'
 import { table } from '../table.js'
 import { DIRECTORY_MS, NOTE_AFTER_MS, waitOf } from '../wait.js'
-import { openReader } from '../source/znode-reader.js'
+import { openReader } from '../source/open-reader.js'
 import { isInstance } from '../../app/tools/revive.js'
 
 export async function member(

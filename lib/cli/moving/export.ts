@@ -17,7 +17,7 @@ import { dueOf, inQueueOrder } from './recipe-times.js'
 import { sequenceOf, subtreeOf } from './subtree.js'
 import { sequenceAfter } from './tree-lines.js'
 import type { Numbers, TreeLine } from './tree-lines.js'
-import { openReader } from '../source/znode-reader.js'
+import { openReader } from '../source/open-reader.js'
 import type { ZnodeReader } from '../source/znode-reader.js'
 
 /** The path of ZooKeeper's own znodes. They are not exported, because they cannot be created. */

@@ -5,7 +5,6 @@ import type { Retention } from '../../core/protocol/retention.js'
 import { underChroot } from '../connect-string.js'
 import { EXIT, Failure, failureOf } from '../failure.js'
 import { chunksOf } from '../commands/read.js'
-import type { ImportedDelays } from './import-delays.js'
 import { checkedPath, cut } from './tree-lines.js'
 import type { WantedZnode } from './tree-lines.js'
 import type { ZnodeReader } from '../source/znode-reader.js'
@@ -34,12 +33,18 @@ export interface Survey {
   readonly tops: readonly Placed[]
 }
 
+/** Finds the delayed items of queues, which may have other paths in the target than in the file (import-delays.ts). */
+interface DelayedPaths {
+  find(reader: ZnodeReader, lines: readonly Pick<Placed, 'path' | 'wanted'>[]): Promise<void>
+  pathOf(path: string): string
+}
+
 /** @throws Failure with the place of the first znode that cannot be read, or cannot exist. */
 export async function survey(
   reader: ZnodeReader,
   root: string,
   znodes: readonly WantedZnode[],
-  delays: ImportedDelays,
+  delays: DelayedPaths,
 ): Promise<Survey> {
   const pathOf = ({ place, path }: WantedZnode): string => {
     return checkedPath(place, underChroot(root === '/' ? '' : root, path))

@@ -24,7 +24,7 @@ import { timesLostIn } from './recipe-times.js'
 import { subtreeOf } from './subtree.js'
 import { cut, parseTree } from './tree-lines.js'
 import type { WantedZnode } from './tree-lines.js'
-import { openReader } from '../source/znode-reader.js'
+import { openReader } from '../source/open-reader.js'
 
 const RAISE_MAX_DEFAULT = 10_000_000
 /** A note announces more writes than this that only raise numbers. */

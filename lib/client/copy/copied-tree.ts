@@ -2,10 +2,10 @@
 import { joinPath, parentOf } from '../../core/protocol/path.js'
 import type { AnySessionId, Stat as StatOf } from '../../core/protocol/stat.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import type { WireStat } from '../../shell/jute/records.js'
 import type { Content } from '../../app/api/data.js'
 import { isAny, isLoaded, NEED } from './areas.js'
 import type { Area, Areas } from './areas.js'
-import type { Found } from './round.js'
 
 /** Only the owner of a znode can exceed the safe integers. */
 export type Stat = StatOf<AnySessionId>
@@ -18,6 +18,17 @@ export interface CopiedZnode extends Content {
 }
 
 export type ReadableZnode = CopiedZnode & { readonly stat: Stat }
+
+/** A znode as a server has reported it. */
+export interface FoundZnode {
+  readonly data: Uint8Array | undefined
+  readonly stat: WireStat
+  /** `undefined` if it was not listed. */
+  readonly names: readonly string[] | undefined
+}
+
+/** `hidden`: the znode exists, but its ACL forbids the read. */
+export type Found = FoundZnode | 'missing' | 'hidden'
 
 export class CopiedTree {
   /** Grows with each update that changes a znode. It is at least the zxid of each change that the copy shows. */

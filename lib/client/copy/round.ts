@@ -15,7 +15,7 @@ import type { OperationResult } from '../../shell/jute/results.js'
 import type { Clock, TimerHandle } from '../../app/session/port.js'
 import { isBegun, isReading, NEED } from './areas.js'
 import type { Areas } from './areas.js'
-import type { CopiedTree } from './copied-tree.js'
+import type { CopiedTree, Found, FoundZnode } from './copied-tree.js'
 import { CHILDREN, OWN } from './news.js'
 import type { News } from './news.js'
 
@@ -30,16 +30,6 @@ export type ReadRequest = RequestOf<'multiRead' | 'getData' | 'getChildren2'>
 
 /** The receiver gets `undefined` if the connection ends first. */
 export type Send = (request: ReadRequest, receiver: (reply: Reply | undefined) => void) => void
-
-export interface FoundZnode {
-  readonly data: Uint8Array | undefined
-  readonly stat: WireStat
-  /** `undefined` if it was not listed. */
-  readonly names: readonly string[] | undefined
-}
-
-/** `hidden`: the znode exists, but its ACL forbids the read. */
-export type Found = FoundZnode | 'missing' | 'hidden'
 
 export interface RoundParts {
   readonly send: Send

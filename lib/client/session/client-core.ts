@@ -26,7 +26,7 @@ import type { ClientError } from '../link/client-error.js'
 import { Link } from '../link/link.js'
 import type { Askable } from '../link/link.js'
 import { nextPosition } from './client-host.js'
-import type { ClientHost } from './client-host.js'
+import type { ClientHost, HostedSession } from './client-host.js'
 import type { ReadBody, ReadResult } from './flights.js'
 import { connectionLoss, Pipeline } from './pipeline.js'
 import { isReceipt } from './receipts.js'
@@ -43,7 +43,7 @@ export interface Read<T> {
   readonly convert: (reply: Reply) => T
 }
 
-export class ClientCore extends SessionCore {
+export class ClientCore extends SessionCore implements HostedSession {
   readonly #host: ClientHost
   #link!: Link
   #pipeline!: Pipeline

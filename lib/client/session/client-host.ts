@@ -6,7 +6,6 @@ import type { Clock } from '../../app/session/port.js'
 import type { Caller, SessionHost, ViewSession } from '../../app/session/session-host.js'
 import { Copy } from '../copy/copy.js'
 import type { Credential, LinkOptions } from '../link/link.js'
-import type { ClientCore } from './client-core.js'
 import { ClientWatches } from './client-watches.js'
 import { SeenState } from './seen-state.js'
 
@@ -17,6 +16,13 @@ export interface ClientSettings extends LinkOptions {
   readonly heapBytes?: number | undefined
   readonly measureHeap?: LocalState['measureHeap']
   readonly credentials: readonly Credential[]
+}
+
+/** The part of a client's session (client-core.ts) that its host uses. */
+export interface HostedSession extends ViewSession {
+  readonly link: { readonly isConnected: boolean }
+  open(caller: Caller): void
+  flushLater(): void
 }
 
 /** Orders the openings of sessions and other moments of this thread. */
@@ -45,7 +51,7 @@ export class ClientHost implements SessionHost {
   /** As of the latest connection. */
   isAtGateway = false
   stateLimitBytes: number = Infinity
-  #newest: ClientCore | undefined
+  #newest: HostedSession | undefined
 
   /** @param parent The host of the client from which this one is opened. */
   constructor(settings: ClientSettings, parent?: ClientHost) {
@@ -64,12 +70,12 @@ export class ClientHost implements SessionHost {
   }
 
   request(core: ViewSession, caller: Caller): void {
-    this.#newest = core as ClientCore
+    this.#newest = core as HostedSession
     this.#newest.open(caller)
   }
 
   flushLater(core: ViewSession): void {
-    ;(core as ClientCore).flushLater()
+    ;(core as HostedSession).flushLater()
   }
 
   /** A client's session releases its link by itself. */

@@ -3,8 +3,11 @@ import { assert } from '../base/assert.js'
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
 import { joinPath, nameOf, parentOf, validatePath } from '../protocol/path.js'
+import type { SessionId, SessionOrigin } from '../protocol/request.js'
 import { KEPT } from '../protocol/retention.js'
+import type { Zxid } from '../protocol/zxid.js'
 import { isOpen } from './access.js'
+import type { AclTable } from './acl-table.js'
 import {
   addDigest,
   hashAccess,
@@ -17,13 +20,29 @@ import {
 } from './digest.js'
 import { SYSTEM_RECORDS, isSystemPath } from './system-nodes.js'
 import { countQuotas } from './quotas.js'
+import type { Quotas } from './quotas.js'
+import type { MemberRecord } from './record.js'
 import type { SessionState } from './session-state.js'
-import type { Tree } from './tree.js'
+import type { Store } from './store.js'
 import type { Digest } from './txn.js'
 import type { Znode } from './znode.js'
+import type { Znodes } from './znode-map.js'
+
+/** The parts of a `Tree` that must agree with each other. */
+interface CheckedTree extends Pick<Store, 'digest' | 'rows' | 'get'> {
+  readonly lastZxid: Zxid
+  readonly size: number
+  readonly znodes: Znodes
+  readonly retained: ReadonlySet<string>
+  readonly acls: AclTable
+  readonly quotas: Quotas
+  readonly members: ReadonlyMap<number, MemberRecord>
+  readonly sessions: ReadonlyMap<SessionId, SessionState>
+  sessionByOrigin(origin: SessionOrigin): SessionState | undefined
+}
 
 /** Asserts every invariant of a tree that its public state shows, and recomputes the digest. */
-export function checkTree(tree: Tree): void {
+export function checkTree(tree: CheckedTree): void {
   let digest = 0
   let ephemerals = 0
   let children = 0
@@ -53,7 +72,7 @@ export function checkTree(tree: Tree): void {
   assert(digest === tree.digest, 'the tree’s digest must equal the recomputed digest')
 }
 
-function checkZnode(tree: Tree, path: string, znode: Znode): void {
+function checkZnode(tree: CheckedTree, path: string, znode: Znode): void {
   assert(validatePath(path) === undefined, 'a znode must have a valid path')
   const names = [...znode.children()]
   assert(
@@ -100,7 +119,7 @@ function checkZnode(tree: Tree, path: string, znode: Znode): void {
   )
 }
 
-function checkRetained(tree: Tree): void {
+function checkRetained(tree: CheckedTree): void {
   let retained = 0
   for (const [path, znode] of tree.znodes) {
     if (znode.retention === KEPT) continue
@@ -114,7 +133,7 @@ function checkRetained(tree: Tree): void {
   )
 }
 
-function checkAcls(tree: Tree): void {
+function checkAcls(tree: CheckedTree): void {
   const counts = new Map<readonly Acl[], number>()
   for (const { acl } of tree.znodes.values()) {
     if (acl !== OPEN_ACL) counts.set(acl, (counts.get(acl) ?? 0) + 1)
@@ -131,7 +150,7 @@ function checkAcls(tree: Tree): void {
   }
 }
 
-function checkQuotas(tree: Tree): void {
+function checkQuotas(tree: CheckedTree): void {
   const recount = countQuotas(tree).all
   assert(recount.size === tree.quotas.all.size, 'each zookeeper_limits znode must have one quota')
   for (const [path, { count, bytes, limits }] of tree.quotas.all) {
@@ -149,7 +168,7 @@ function checkQuotas(tree: Tree): void {
   }
 }
 
-function checkSession(tree: Tree, session: SessionState): void {
+function checkSession(tree: CheckedTree, session: SessionState): void {
   assert(session.id <= tree.lastZxid, 'a session id must not exceed the tree’s last zxid')
   assert(
     tree.sessionByOrigin(session.origin) === session,

@@ -13,12 +13,18 @@ import { parentOf } from '../protocol/path.js'
 import { CONFIG_PATH, CONFIG_VERSION } from '../protocol/voter-list.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { addDigest, subtractDigest } from './digest.js'
-import type { Tree } from './tree.js'
+import type { Store } from './store.js'
 import type { CreateTxn, OperationTxn, SetAclTxn, SetDataTxn, Txn } from './txn.js'
 import { createZnode } from './znode.js'
 import type { Znode } from './znode.js'
 
-export function replayTxn(tree: Tree, zxid: Zxid, txn: Txn): void {
+/** A tree that was loaded from a fuzzy snapshot. The parent of a znode may be missing. */
+interface FuzzyTree extends Store {
+  insert(path: string, znode: Znode, parentPath: string, parent: Znode | undefined): void
+  remove(path: string, znode: Znode, parentPath: string, parent: Znode | undefined): void
+}
+
+export function replayTxn(tree: FuzzyTree, zxid: Zxid, txn: Txn): void {
   const { body, time } = txn
   switch (body.kind) {
     case 'create':
@@ -57,7 +63,7 @@ export function replayTxn(tree: Tree, zxid: Zxid, txn: Txn): void {
   }
 }
 
-function replayOperation(tree: Tree, zxid: Zxid, time: number, operation: OperationTxn): void {
+function replayOperation(tree: FuzzyTree, zxid: Zxid, time: number, operation: OperationTxn): void {
   switch (operation.kind) {
     case 'create':
       replayCreate(tree, zxid, time, operation)
@@ -80,7 +86,7 @@ function replayOperation(tree: Tree, zxid: Zxid, time: number, operation: Operat
  * created after this txn, so the log creates them again. The new znode is last in the tree's map, which must keep the
  * order of creation.
  */
-function replayCreate(tree: Tree, zxid: Zxid, time: number, txn: CreateTxn): void {
+function replayCreate(tree: FuzzyTree, zxid: Zxid, time: number, txn: CreateTxn): void {
   const parentPath = parentOf(txn.path)
   const parent = tree.get(parentPath)
   const old = tree.get(txn.path)
@@ -93,7 +99,7 @@ function replayCreate(tree: Tree, zxid: Zxid, time: number, txn: CreateTxn): voi
   if (parent !== undefined) updateParent(tree, parent, txn.parentCreated, zxid)
 }
 
-function replayDelete(tree: Tree, zxid: Zxid, path: string): void {
+function replayDelete(tree: FuzzyTree, zxid: Zxid, path: string): void {
   const parentPath = parentOf(path)
   const parent = tree.get(parentPath)
   const znode = tree.get(path)
@@ -102,7 +108,12 @@ function replayDelete(tree: Tree, zxid: Zxid, path: string): void {
   if (parent !== undefined) updateParent(tree, parent, parent.created, zxid)
 }
 
-function replaySetData(tree: Tree, zxid: Zxid, time: number, txn: Omit<SetDataTxn, 'kind'>): void {
+function replaySetData(
+  tree: FuzzyTree,
+  zxid: Zxid,
+  time: number,
+  txn: Omit<SetDataTxn, 'kind'>,
+): void {
   const znode = tree.get(txn.path)
   if (znode === undefined) return
   const bytes = (txn.data?.length ?? 0) - znode.dataLength
@@ -112,7 +123,7 @@ function replaySetData(tree: Tree, zxid: Zxid, time: number, txn: Omit<SetDataTx
   tree.dataChanged(txn.path, znode, bytes)
 }
 
-function replaySetAcl(tree: Tree, txn: SetAclTxn): void {
+function replaySetAcl(tree: FuzzyTree, txn: SetAclTxn): void {
   const znode = tree.get(txn.path)
   if (znode === undefined) return
   const rest = subtractDigest(tree.digest, znode.hash)
@@ -121,7 +132,7 @@ function replaySetAcl(tree: Tree, txn: SetAclTxn): void {
 }
 
 function removeHashed(
-  tree: Tree,
+  tree: FuzzyTree,
   path: string,
   znode: Znode,
   parentPath: string,
@@ -131,7 +142,7 @@ function removeHashed(
   tree.remove(path, znode, parentPath, parent)
 }
 
-function updateParent(tree: Tree, parent: Znode, created: number, zxid: Zxid): void {
+function updateParent(tree: FuzzyTree, parent: Znode, created: number, zxid: Zxid): void {
   const rest = subtractDigest(tree.digest, parent.hash)
   parent.childrenChanged(created, zxid)
   tree.digest = addDigest(rest, parent.hash)

@@ -6,9 +6,10 @@ import type { Acl } from '../protocol/acl.js'
 import { CONTAINER, SCAFFOLD } from '../protocol/retention.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { heapBytesOfAcl } from './acl-table.js'
-import type { Overlay } from './leader/overlay.js'
+import type { AclTable } from './acl-table.js'
 import { ZNODE_BYTES } from './size.js'
 import type { StateLimit, StateSize } from './size.js'
+import type { Store } from './store.js'
 import type { OperationTxn, SetAclTxn } from './txn.js'
 
 export interface Growth extends StateSize {
@@ -16,6 +17,11 @@ export interface Growth extends StateSize {
   readonly isTemporary?: boolean
   /** True if the write deletes a znode that is no ephemeral. */
   readonly isReplacing?: boolean
+}
+
+/** The part of the leader's overlay (leader/overlay.ts) on which the growth by a write depends. */
+interface ProposedState extends Pick<Store, 'get'> {
+  readonly tree: { readonly acls: AclTable }
 }
 
 export const NO_GROWTH: Growth = Object.freeze({ bytes: 0, dataBytes: 0 })
@@ -30,7 +36,7 @@ export function addSizes(one: Growth, other: Growth): Growth {
 }
 
 /** The change of the size by an operation that the overlay has not applied yet. Negative if the state shrinks. */
-export function growthBy(overlay: Overlay, txn: OperationTxn | SetAclTxn): Growth {
+export function growthBy(overlay: ProposedState, txn: OperationTxn | SetAclTxn): Growth {
   if (txn.kind === 'check') return NO_GROWTH
   if (txn.kind === 'create') {
     const dataBytes = txn.data?.length ?? 0
@@ -57,7 +63,7 @@ export function growthBy(overlay: Overlay, txn: OperationTxn | SetAclTxn): Growt
 }
 
 /** A list that the tree has already costs nothing. */
-function newBytesOf({ tree }: Overlay, acl: readonly Acl[] | undefined): number {
+function newBytesOf({ tree }: ProposedState, acl: readonly Acl[] | undefined): number {
   return acl === undefined || tree.acls.has(acl) ? 0 : heapBytesOfAcl(acl)
 }
 

@@ -22,13 +22,12 @@ import { FRAME_HEADER_BYTES, FrameReader, writeFrameHeader } from '../wire/frame
 import { isSame } from '../tls/proofs.js'
 import { addressIn } from './address.js'
 import { HandshakeError, NONCE_BYTES, SECRET_ADVICE } from './handshake.js'
+import type { ProbeResult } from './transport.js'
 
 const QUESTION = Buffer.from('vivariumP', 'latin1')
 const SEAL_BYTES = 32
 const CARD_BYTES_MAX = 16 * 1024
 const TIMEOUT_MS = 2000
-
-export type ProbeResult = { readonly card: Card } | { readonly failure: string }
 
 export interface ProbeOptions {
   readonly asker: Asker

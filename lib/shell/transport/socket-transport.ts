@@ -23,8 +23,8 @@ import { Inbound, type InboundEvents } from './inbound.js'
 import { listen, type Listener } from './ipc.js'
 import { Pairing, type PairingContext } from './pairing.js'
 import { TransportError, realPathsIn } from './transport-error.js'
-import type { Refusal, Transport, TransportEvents } from './transport.js'
-import { isQuestion, probe, readQuestion, type ProbeResult } from './probe.js'
+import type { ProbeResult, Refusal, Transport, TransportEvents } from './transport.js'
+import { isQuestion, probe, readQuestion } from './probe.js'
 
 const log = createDebug('vivarium:transport')
 

@@ -9,7 +9,6 @@ import type { Member } from '../../core/protocol/member.js'
 import type { TlsRefusal } from '../tls/acceptor.js'
 import type { Card } from '../../core/protocol/card.js'
 import type { Asker } from '../wire/card.js'
-import type { ProbeResult } from './probe.js'
 
 /**
  * A link has four lanes (send queues). A frame may overtake frames of higher-numbered lanes, but never any other
@@ -87,6 +86,8 @@ export interface TransportEvents {
    */
   probed?(asker: Asker): Card | undefined
 }
+
+export type ProbeResult = { readonly card: Card } | { readonly failure: string }
 
 export interface Transport {
   /**
