@@ -20,6 +20,8 @@ import { inSlices } from './slices.js'
 export interface QueueFigures {
   readonly path: string
   readonly counts: QueueCounts
+  /** The number of items that await a retry without a lock. */
+  readonly retrying?: number
   /** The time since the oldest item became due. That item waits, runs or awaits a retry. Missing without such an item. */
   readonly oldestAgeMs?: number | undefined
 }
@@ -35,6 +37,7 @@ type OnItem = (queue: string, item: CountedItem) => void
 
 interface Tally extends QueueFigures {
   readonly counts: Record<keyof QueueCounts, number>
+  retrying: number
   oldestAgeMs: number | undefined
 }
 
@@ -90,6 +93,7 @@ export class QueueTally {
     this.#onItem?.(tally.path, { item, state, czxid: znode.czxid, dueAt: dueAt ?? znode.mtime })
     tally.counts[state] += 1
     if (state === 'delayed' && item.delayMs > 0) return
+    if (state === 'delayed' && lock === undefined) tally.retrying += 1
     tally.oldestAgeMs = Math.max(tally.oldestAgeMs ?? 0, ageMs - item.delayMs)
   }
 
@@ -108,7 +112,7 @@ export class QueueTally {
     let tally = this.#queues.get(path)
     if (tally === undefined) {
       const counts = { waiting: 0, running: 0, delayed: 0, dead: 0 }
-      tally = { path, counts, oldestAgeMs: undefined }
+      tally = { path, counts, retrying: 0, oldestAgeMs: undefined }
       this.#queues.set(path, tally)
     }
     return tally

@@ -9,8 +9,6 @@ import type { ClientCore } from '../client/session/client-core.js'
 const BURST_MIN = 100
 /** The most blocks of the thread that count as an advance while the ensemble gives no answer. */
 const BLOCKS_MAX = 2
-/** With a timeout of the program's own, calls that grow by this factor during a burst are an overload. */
-const OVERLOAD_FACTOR = 1.1
 
 export class Bursts {
   /** The number of open calls. Many of them wait in a recipe, and have no request yet. */
@@ -21,12 +19,8 @@ export class Bursts {
   /** A number that grows while the ensemble answers. */
   #progress = 0
   #blocks = 0
-  readonly #ownTimeoutMs: number | undefined
-  #callsMax = Infinity
-  #answeredAt = -Infinity
 
-  constructor(session: Coordinator, ownTimeoutMs: number | undefined) {
-    this.#ownTimeoutMs = ownTimeoutMs
+  constructor(session: Coordinator) {
     this.#session = session
   }
 
@@ -42,13 +36,8 @@ export class Bursts {
   /** Call it only if something has waited long. Returns true if a burst has got further answers. */
   look(): boolean {
     const isAnswered = this.takeProgress() && this.#isBurst
-    if (!isAnswered) return false
-    const now = this.#session.clock.mono()
-    const isNew = now - this.#answeredAt > (this.#ownTimeoutMs ?? Infinity)
-    if (isNew) this.#callsMax = OVERLOAD_FACTOR * this.calls + BURST_MIN
-    this.#answeredAt = now
-    if (this.calls <= this.#callsMax) this.advancedAt = now
-    return true
+    if (isAnswered) this.advancedAt = this.#session.clock.mono()
+    return isAnswered
   }
 
   /** The calls of a large burst block the thread, and their requests leave only afterwards. */

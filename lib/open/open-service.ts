@@ -36,6 +36,7 @@ interface Settings extends Pick<OpenOptions, 'timeout' | 'onError'> {
 export class OpenService implements Service {
   readonly session: Coordinator
   readonly timeoutMs: number
+  readonly isTimeoutGiven: boolean
   readonly token: string | undefined
   readonly #onError: NonNullable<OpenOptions['onError']>
   readonly #context: ErrorContext
@@ -53,18 +54,19 @@ export class OpenService implements Service {
   constructor(session: Coordinator, { name, timeout, onError, token }: Settings) {
     this.session = session
     this.timeoutMs = timeout ?? TIMEOUT_MS
+    this.isTimeoutGiven = timeout !== undefined
     this.token = token
     this.#onError = onError ?? warnOf
     this.#context = { kind: 'session', name }
-    this.#bursts = new Bursts(session, timeout)
+    this.#bursts = new Bursts(session)
     this.#defaults = { timeout: this.timeoutMs, [EXTENSION]: this.extension }
     session.on('state', this.#onState)
     this.#onState(session.state)
   }
 
-  /** During a burst, the default timeout counts from the latest answer. */
+  /** During a burst, the default timeout counts from the latest answer. One that the program has given never does. */
   readonly extension = (): number =>
-    this.#bursts.advancedAt + this.timeoutMs - this.session.clock.mono()
+    this.isTimeoutGiven ? 0 : this.#bursts.advancedAt + this.timeoutMs - this.session.clock.mono()
 
   checkEnsemble(path: string, timeoutMs: number): void {
     if (this.#awaySince === undefined) return

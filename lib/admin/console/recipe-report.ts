@@ -83,7 +83,7 @@ export interface RecipeReport {
   readonly holders: readonly ContenderReport[]
   /** The first waiters, in the order of their turns. */
   readonly waiters: readonly ContenderReport[]
-  /** For a queue: the result of its `counts()`. `holding` and `waiting` only tell the locked items from the others. */
+  /** For a queue: the result of its `counts()`. `holding` counts the items that run or await a retry, and `waiting` the others. */
   readonly counts?: QueueCounts
   /** For a queue: the time since its oldest item became due. Missing if no item is due. */
   readonly oldestAgeMs?: number | undefined
@@ -140,7 +140,13 @@ export async function recipesReport(
     const data = dataOf(session, group.path)
     if (data === undefined) return
     const round = group.kind === 'doubleBarrier' ? roundOf(session, group.path) : []
-    const contention = group.contention(state.znodes, data, round)
+    const locks = group.contention(state.znodes, data, round)
+    const retrying = group.kind === 'queue' ? (queues.of(group.path).retrying ?? 0) : 0
+    const contention = {
+      ...locks,
+      holding: locks.holding + retrying,
+      waiting: locks.waiting - retrying,
+    }
     const schedule = group.kind === 'schedule' ? await scheduleOf(session, group.path) : undefined
     const one = { group, contention, data, schedule }
     if (!isShown(session, one, withAll)) return

@@ -26,7 +26,8 @@ export function watchForFailure(session: Session): void {
 }
 
 function onIdle(): void {
-  const [first] = failed
+  // A program without background work learns of the failure from its calls.
+  const first = failed.find(({ jobs }) => jobs.all.hasEndedUnheard)
   if (first === undefined || process.exitCode !== undefined || failed.some(isHandled)) return
   process.exitCode = 1
   warn(`this process ends with code 1: ${explain(first.endReason)}`)

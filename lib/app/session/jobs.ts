@@ -10,6 +10,8 @@ export interface Job {
 }
 
 export class Jobs {
+  /** True once work has ended with its session, and no promise could tell the program. */
+  hasEndedUnheard = false
   readonly #parent: Jobs | undefined
   readonly #running = new Set<Job>()
   readonly #onIdle: (() => void)[] = []

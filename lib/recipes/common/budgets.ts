@@ -8,7 +8,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 const STATE_LIMIT_BYTES_MIN = 2 ** 20
 /** The shares of `heapBytes`, which is about four fifths of the heap. The second holds however large the application is. */
 const HEAP_SHARE = 0.9
-const HEAP_SHARE_MIN = 0.5
+const HEAP_SHARE_MIN = 0.6
 /** At this share the heap is about 98 % full. A lower one would refuse stores that 0.2.0 opens. */
 const HEAP_SHARE_MAX = 1.25
 /** Below this share, a measurement of the heap would decide nothing. */

@@ -122,7 +122,10 @@ export function endless<T>(
     untilDrain(session, name, signal, run).then(resolve, (error: unknown) => {
       if (isExpected(session, signal, error)) {
         const isWanted = signal?.aborted === true || codeOf(error) === 'SESSION_CLOSED'
-        if (!isWanted && !result.hasListener) warn(`${name} has ended: ${explain(error)}`)
+        if (!isWanted && !result.hasListener) {
+          session.jobs.all.hasEndedUnheard = true
+          warn(`${name} has ended: ${explain(error)}`)
+        }
         void handled(result)
       }
       reject(error)

@@ -162,7 +162,7 @@ export class RateLimiter {
   #judge(key: string, points: number): Consumption {
     const { copy } = this.#keys()
     const { limit, intervalMs } = this.#rate
-    return judge(copy.read().pointsOf(key), copy.now(), points, limit, intervalMs)
+    return judge(copy.readFor(this.#evicts).pointsOf(key), copy.now(), points, limit, intervalMs)
   }
 
   #keys(): SharedKeys {

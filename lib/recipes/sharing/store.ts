@@ -145,7 +145,7 @@ export class Store<T = unknown> {
   /** The number of keys that have not expired. It includes those whose value `validate` refuses. */
   get size(): number {
     const { copy } = this.#keys()
-    const table = copy.read()
+    const table = copy.readFor(this.#room < 0)
     return table.rows.size - table.expiredAt(copy.now()).length
   }
 
@@ -414,7 +414,7 @@ export class Store<T = unknown> {
 
   #rowOf(key: string): Row | undefined {
     const { copy } = this.#keys()
-    const row = copy.read().rows.get(key)
+    const row = copy.readFor(this.#room < 0).rows.get(key)
     if (row === undefined) {
       if (typeof key !== 'string') checkKey(key)
       return undefined
@@ -424,7 +424,7 @@ export class Store<T = unknown> {
 
   #rows(): Row[] {
     const { copy } = this.#keys()
-    const { rows } = copy.read()
+    const { rows } = copy.readFor(this.#room < 0)
     const now = copy.now()
     return [...rows.values()].filter(({ expiresAt }) => expiresAt > now)
   }

@@ -81,7 +81,7 @@ for (const [path, temporary] of [
     const counts = { waiting: 3, running: 1, delayed: 2, dead: 1 }
     t.deepEqual(await queue.counts(), counts)
     const [report] = await recipes()
-    t.like(report, { path, counts, holding: 1, waiting: 5, dead: 1 })
+    t.like(report, { path, counts, holding: 2, waiting: 4, dead: 1 })
     const ageMs = zk.clock.wall() - (oldest?.ctime ?? NaN)
     t.is(report?.oldestAgeMs, ageMs, 'the item that awaits its retry is the oldest')
     t.deepEqual(figuresIn(await scrape(), path), { counts, seconds: ageMs / 1000 })

@@ -1,11 +1,19 @@
 // A burst of calls is no outage, and an outage during a burst is still one.
 import test from 'ava'
 import { KeyvStore } from '../../../lib/adapters/keyv.js'
+import { serviceOf } from '../../../lib/app/session/service.js'
 import type { Shared } from '../../../lib/index.js'
 import { reasonOf } from '../recipes/support.js'
 import { services } from './support.js'
 
 const TIMEOUT_MS = 100
+
+/** The given timeout stands for the default one, for which a burst would have to be huge. */
+async function withShortDefault(...args: Parameters<typeof services>) {
+  const made = await services(...args)
+  Object.assign(serviceOf(made.one)!, { isTimeoutGiven: false })
+  return made
+}
 
 function many<T>(length: number, call: (at: number) => Promise<T>): Promise<T>[] {
   return Array.from({ length }, (_, at) => call(at))
@@ -16,7 +24,7 @@ function updates(shared: Shared): Promise<unknown>[] {
 }
 
 test('a burst of puts fails only a call with a timeout of its own', async (t) => {
-  const { world, one, errors } = await services(t, 'clients', { timeout: TIMEOUT_MS })
+  const { world, one, errors } = await withShortDefault(t, 'clients', { timeout: TIMEOUT_MS })
   const begunAt = world.now
   const puts = many(4000, (at) => one.queue('q').put(at, { id: `${at}` }))
   await puts[0]
@@ -37,7 +45,7 @@ test('a burst of puts fails only a call with a timeout of its own', async (t) =>
 
 for (const kind of ['replicas', 'clients'] as const) {
   test(`the calls of a burst wait until the ensemble is silent for the timeout (${kind})`, async (t) => {
-    const { world, one } = await services(t, kind, { timeout: TIMEOUT_MS })
+    const { world, one } = await withShortDefault(t, kind, { timeout: TIMEOUT_MS })
     const failedAt: number[] = []
     const calls = updates(one).map((call) => call.catch(() => failedAt.push(world.now)))
     await world.advance(3 * TIMEOUT_MS)
@@ -50,7 +58,7 @@ for (const kind of ['replicas', 'clients'] as const) {
 }
 
 test('a burst that has blocked the thread gets its whole timeout afterwards', async (t) => {
-  const { world, one } = await services(t, 'replicas', { timeout: 1000 })
+  const { world, one } = await withShortDefault(t, 'replicas', { timeout: 1000 })
   const slowly = (): Promise<number> =>
     new Promise((resolve) => one.zk.clock.setTimer(700, () => resolve(1)))
   const calls = Promise.all(many(200, (at) => one.store('s').update(`${at}`, slowly)))
@@ -59,7 +67,7 @@ test('a burst that has blocked the thread gets its whole timeout afterwards', as
 })
 
 test('many quick calls do not extend the timeout of one that hangs', async (t) => {
-  const { world, one } = await services(t, 'replicas', { timeout: 500 })
+  const { world, one } = await withShortDefault(t, 'replicas', { timeout: 500 })
   const endAt = world.now + 1000
   const load = many(150, async (at) => {
     while (world.now < endAt) await one.store('load').set(`${at}`, 1)
@@ -67,4 +75,11 @@ test('many quick calls do not extend the timeout of one that hangs', async (t) =
   await reasonOf(one.store('s').update('k', () => new Promise(() => undefined)))
   t.true(world.now < endAt)
   await Promise.all(load)
+})
+
+test('a timeout that the program gives to open also ends the calls of a burst', async (t) => {
+  const { world, one } = await services(t, 'replicas', { timeout: TIMEOUT_MS })
+  const begunAt = world.now
+  await Promise.allSettled(updates(one))
+  t.is(Math.round(world.now - begunAt), TIMEOUT_MS)
 })

@@ -19,6 +19,7 @@ for (const way of ['open', 'join']) {
 }
 
 for (const way of [
+  'catch',
   'onError',
   'listener',
   'once',

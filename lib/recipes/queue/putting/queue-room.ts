@@ -16,8 +16,8 @@ const LENGTH_BYTES = 4
 /** The folder is measured after one in so many puts. */
 const PUTS_PER_CHECK = 64
 const RECHECK_MS = 1000
-/** Loading an index takes nearly as much again. */
-const HEAP_SHARE = 0.5
+/** With a lower share, a client would refuse items that 0.3.0 takes. */
+const HEAP_SHARE = 0.8
 
 const putCounts = new WeakMap<object, number>()
 const tooLong = new PerPath<true>()

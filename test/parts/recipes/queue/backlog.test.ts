@@ -149,7 +149,7 @@ test('a client refuses puts while the names of its queue fill its heap', async (
   const queue = new Queue(client, '/jobs')
   await putMany(queue, 20)
   await queue.take()
-  Object.assign(client.scope.state, { heapBytes: 10_000 })
+  Object.assign(client.scope.state, { heapBytes: 6250 })
   await t.throwsAsync(queue.put(''), { code: 'QUOTA_EXCEEDED', message: /queue \/jobs is full/ })
   for (let count = 0; count < 10; count++) await queue.take()
   await t.notThrowsAsync(queue.put(''))

@@ -129,6 +129,7 @@ for (const evict of [false, true]) {
     await flood((key) => large.set(key, 1), 12_000)
     const small = new Store(limitHeap(client, MIB), '/store', { evict })
     await small.ready()
+    if (evict) t.deepEqual([small.get('stranger-1'), small.size], [undefined, 0])
     await world.advance(5000)
     t.is(large.size, 12_000)
     await Promise.all([evict || small.clear(), small.set('key', 1)])
@@ -210,7 +211,7 @@ test.serial("the application's own heap leaves less room for keys", async (t) =>
   session.scope.core.localState.measureHeap = (report) => report(heapBudget.usedBytes + MIB)
   const store = new Store(session, '/store')
   const keys = await flood((key) => store.set(key, 1))
-  t.true(keys > 5000 && keys < 7000, `${keys} keys`)
+  t.true(keys > 6000 && keys < 8000, `${keys} keys`)
 })
 
 test.serial('a flood of names keeps few stores open', async (t) => {
