@@ -1,12 +1,12 @@
 /** Warns of a file's path that was written for a shell, but has not passed through one. */
-import { resolve } from 'node:path'
+import { resolve, sep } from 'node:path'
 import { warnOnce } from './warning.js'
 
-/** Matches `~ann` at the start. Matches `~`, `$HOME` and `${HOME}` anywhere, because a program may have made the path absolute. */
-const UNEXPANDED = /(?:^~[\w.-]+|(?<=^|\/)(?:~|\$[A-Z_]+|\$\{\w+\}))(?=\/|$)/
+/** Matches `~ann` at the start. Matches `~`, `$HOME`, `${HOME}` and `%APPDATA%` anywhere, because a program may have made the path absolute. */
+const UNEXPANDED = /(?:^~[\w.-]+|(?<=^|\/)(?:~|\$[A-Z_]+|\$\{\w+\}|%[A-Za-z_]{3,}%))(?=\/|$)/
 
 export function warnIfUnexpanded(path: string): void {
-  const found = UNEXPANDED.exec(path)
+  const found = UNEXPANDED.exec(path.replaceAll(sep, '/'))
   if (found === null) return
   const [name] = found
   warnOnce(

@@ -1,6 +1,5 @@
 /** An archive in a directory. It never creates that directory, because a missing mount would then look like an empty archive. */
 import { randomUUID } from 'node:crypto'
-import { createReadStream } from 'node:fs'
 import { link, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
@@ -34,7 +33,12 @@ export class DirectoryArchive implements Archive {
 
   async get(name: string): Promise<AsyncIterable<Uint8Array>> {
     const path = join(this.#dir, name)
-    return { [Symbol.asyncIterator]: () => createReadStream(path)[Symbol.asyncIterator]() }
+    return {
+      async *[Symbol.asyncIterator]() {
+        const file = await awaitDespiteRefusals(() => open(path))
+        yield* file.createReadStream()
+      },
+    }
   }
 
   async create(name: string, data: Blob, signal: AbortSignal): Promise<boolean> {

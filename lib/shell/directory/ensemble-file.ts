@@ -20,6 +20,7 @@ import { openNewFile } from '../storage/file-access.js'
 import { isLocked } from '../storage/slot-lock.js'
 import { StorageError } from '../storage/storage-error.js'
 import { linkSync, readText, renameSync, rmSync, syncDirectory } from '../platform/files.js'
+import { commandWord } from '../../core/base/command-word.js'
 import { hasRoomForSocket } from './shared-directory.js'
 
 const FILE = 'ensemble.json'
@@ -165,7 +166,7 @@ export function agreeOn(dir: string, size: number): string | undefined {
     throw new StorageError(
       'FOREIGN_REPLICA',
       `${dir} belongs to an ensemble of size ${found.size}, and size ${size} was asked for. ` +
-        `Join with size ${found.size}. To change the size, run \`vivarium member size ${size} --dir ${dir}\` while its processes run`,
+        `Join with size ${found.size}. To change the size, run \`vivarium member size ${size} --dir ${commandWord(dir)}\` while its processes run`,
     )
   }
   if (found.inside && found.sockets === place.sockets) return undefined
@@ -284,7 +285,7 @@ function propose(dir: string, file: EnsembleFile): EnsembleFile {
     throw new StorageError(
       'FOREIGN_REPLICA',
       `${dir} contains ${ids[0]}.db, but neither 1.db nor ${FILE}. If it belongs to a member that was configured with \`peers\`, pass that member's \`id\` and \`peers\` options. ` +
-        `Otherwise files are missing: \`vivarium inspect --dir ${dir}\` shows what is left`,
+        `Otherwise files are missing: \`vivarium inspect --dir ${commandWord(dir)}\` shows what is left`,
     )
   }
   try {

@@ -55,12 +55,12 @@ export function openSync(path: string, flags: string, mode?: number): number {
 }
 
 /**
- * Runs code in which SQLite opens that file. If a scanner has the file at that moment, SQLite silently opens it only for reading.
+ * Runs code in which SQLite opens that file. If a scanner has the file at that moment, SQLite fails, or silently opens it only for reading.
  * A second descriptor keeps scanners out meanwhile. On other systems its close would drop the locks.
  */
-export function whileWritable<T>(path: string, open: () => T): T {
+export function whileOpen<T>(path: string, flags: 'r' | 'r+', open: () => T): T {
   if (!IS_WINDOWS || !fs.existsSync(path)) return open()
-  const file = openSync(path, 'r+')
+  const file = openSync(path, flags)
   try {
     return open()
   } finally {

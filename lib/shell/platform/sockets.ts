@@ -27,13 +27,42 @@ export function newEndpoint(path: string): Endpoint {
 }
 
 /** For a dialler. If the file of a pipe cannot be read, the connection fails. */
-export function endpointAt(path: string): Endpoint {
+function endpointAt(path: string): Endpoint {
   if (HAS_UNIX_SOCKETS) return unixSocket(path)
   try {
     return pipeAt(path)
   } catch {
     return absentPipe()
   }
+}
+
+/** The pipes that have left a link's connection unanswered, until they answer a further one. */
+const silentPipes = new Set<string>()
+
+/**
+ * For a dialler that tries again and again. It would fill the backlog of a suspended process. The wait for a busy pipe cannot
+ * be cancelled, and would keep this thread from ending. So attempts fail at once while that process is silent.
+ */
+export function endpointForLink(path: string): Pick<Endpoint, 'name' | 'onDialled'> {
+  const endpoint = endpointAt(path)
+  if (HAS_UNIX_SOCKETS) return endpoint
+  if (silentPipes.has(endpoint.name)) return absentPipe()
+  return {
+    name: endpoint.name,
+    onDialled(socket, onOpen) {
+      endpoint.onDialled(socket, onOpen)
+      socket.once('close', (hasFailed) => {
+        if (!hasFailed && socket.bytesRead === 0) awaitAnswer(endpoint)
+      })
+    },
+  }
+}
+
+function awaitAnswer(pipe: Endpoint): void {
+  silentPipes.add(pipe.name)
+  const socket = connect(pipe.name).unref()
+  socket.on('error', () => undefined).once('close', () => silentPipes.delete(pipe.name))
+  pipe.onDialled(socket, () => socket.destroy())
 }
 
 /** After a power cut, the file of a pipe can have any content. */

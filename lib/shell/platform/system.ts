@@ -16,3 +16,11 @@ export const HAS_SIGNALS: boolean = !IS_WINDOWS
 
 /** On macOS and the BSDs, a Unix socket with a full backlog refuses a connection as if nobody listened. */
 export const HIDES_FULL_BACKLOGS: boolean = !IS_WINDOWS && !HAS_PROC
+
+/** Hyper-V and WSL reserve blocks of ports. To listen on one fails with EACCES. */
+export const RESERVES_PORTS: boolean = IS_WINDOWS
+
+/** The environment for a thread that listens. By default a pipe is busy after four connections that it has not accepted. */
+export const BACKLOG_ENV: Record<string, string> = IS_WINDOWS
+  ? { NODE_PENDING_PIPE_INSTANCES: '128' }
+  : {}

@@ -13,7 +13,7 @@ import {
   renameSync,
   rmSync,
   syncDirectory,
-  whileWritable,
+  whileOpen,
 } from '../platform/files.js'
 import { createFile } from './file-access.js'
 import { writeMeta } from './meta-row.js'
@@ -150,7 +150,7 @@ export function createDatabase(path: string, meta: MetaRow): void {
 
 function writeEmptyDatabase(path: string, meta: MetaRow): void {
   createFile(path)
-  const database = whileWritable(path, () => connect(path, { timeout: 0 }))
+  const database = whileOpen(path, 'r+', () => connect(path, { timeout: 0 }))
   try {
     database.pragma(`page_size = ${PAGE_BYTES}`)
     database.pragma('locking_mode = EXCLUSIVE')
@@ -229,14 +229,14 @@ export function inspectHeader(path: string): HeaderFinding {
 export function openDatabase(path: string): Database.Database {
   // The WAL is created here because SQLite would give it the database file's permissions, but not that file's group.
   createFile(walPathOf(path))
-  const database = whileWritable(path, () =>
+  const database = whileOpen(path, 'r+', () =>
     connect(path, { timeout: REFUSAL_MS_MAX, fileMustExist: true }),
   )
   try {
     // EXCLUSIVE comes before WAL. Then there is no shared-memory file, and no other process can open the
     // database.
     database.pragma('locking_mode = EXCLUSIVE')
-    whileWritable(walPathOf(path), () => database.pragma('journal_mode = WAL'))
+    whileOpen(walPathOf(path), 'r+', () => database.pragma('journal_mode = WAL'))
     // This setting belongs to the connection, not to the file. The default for WAL is NORMAL, which does not
     // sync commits.
     database.pragma('synchronous = FULL')
@@ -338,7 +338,7 @@ export function withCopy<T>(path: string, look: (database: Database.Database) =>
   removeDatabase(copy)
   try {
     copyDatabase(path, copy)
-    const database = whileWritable(copy, () => connect(copy, { timeout: 0, fileMustExist: true }))
+    const database = whileOpen(copy, 'r+', () => connect(copy, { timeout: 0, fileMustExist: true }))
     try {
       database.pragma('locking_mode = EXCLUSIVE')
       return look(database)

@@ -49,8 +49,9 @@ export function createFile(path: string): void {
   if (existsSync(path)) return
   const own = `${path}.${randomBytes(4).toString('hex')}`
   try {
-    closeSync(openNewFile(own))
-    linkSync(own, path)
+    // Windows needs no link, and could not delete it once another process has opened `path`.
+    closeSync(openNewFile(HAS_FILE_MODES ? own : path))
+    if (HAS_FILE_MODES) linkSync(own, path)
   } catch {
     // Either another process created the file first, or the file system has no modes or hard links. In the second case
     // SQLite creates the file.

@@ -7,6 +7,7 @@
  */
 import { existsSync } from 'node:fs'
 import type Database from 'better-sqlite3'
+import { whileOpen } from '../platform/files.js'
 import { connect } from './sqlite.js'
 import { StorageError, codeOf, storageErrorOf } from './storage-error.js'
 
@@ -33,7 +34,9 @@ export function whileUnowned<T>(lockPath: string, look: () => T): T {
 function acquire(lockPath: string): Database.Database {
   let database: Database.Database | undefined
   try {
-    database = connect(lockPath, { readonly: true, fileMustExist: true, timeout: 0 })
+    database = whileOpen(lockPath, 'r', () =>
+      connect(lockPath, { readonly: true, fileMustExist: true, timeout: 0 }),
+    )
     // The first read takes the lock, and the transaction keeps it.
     database.exec('BEGIN')
     database.prepare('SELECT count(*) FROM sqlite_schema').get()

@@ -8,7 +8,7 @@
 import { randomInt } from 'node:crypto'
 import type Database from 'better-sqlite3'
 import { sleep } from '../time/sleep.js'
-import { whileWritable } from '../platform/files.js'
+import { whileOpen } from '../platform/files.js'
 import { accessErrorOf, createFile } from './file-access.js'
 import { whileUnowned } from './inspect-lock.js'
 import { connect } from './sqlite.js'
@@ -54,7 +54,7 @@ export class SlotLock {
   #acquire(): void {
     try {
       createFile(this.#path)
-      const database = whileWritable(this.#path, () => connect(this.#path, { timeout: 0 }))
+      const database = whileOpen(this.#path, 'r+', () => connect(this.#path, { timeout: 0 }))
       this.#database = database
       // Needs no journal file: the transaction only holds the lock and is never committed.
       database.pragma('journal_mode = MEMORY')

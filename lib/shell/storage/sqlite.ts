@@ -6,6 +6,7 @@
  */
 import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { toNamespacedPath } from 'node:path'
 import type Database from 'better-sqlite3'
 import { codeOf, isError, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -51,7 +52,8 @@ export function sqlite(): Sqlite {
 
 /** Opens a connection to a database file. */
 export function connect(path: string, options?: Database.Options): Database.Database {
-  return new (sqlite())(path, options)
+  // Windows needs a prefix for a path of 260 characters, and SQLite appends suffixes. Elsewhere the path stays.
+  return new (sqlite())(path.length > 240 ? toNamespacedPath(path) : path, options)
 }
 
 export function chooseSqlite(versions: Versions, packages: Packages): Sqlite {

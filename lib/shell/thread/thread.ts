@@ -16,6 +16,7 @@ import { performance } from '../time/real-time.js'
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import { showLife } from '../directory/life-sign.js'
 import { PERMISSIONS_ADVICE } from '../storage/file-access.js'
+import { BACKLOG_ENV } from '../platform/system.js'
 import { openingFailureOf } from './opening-failure.js'
 import { ownFile, ownFileFlags } from './own-file.js'
 import {
@@ -80,7 +81,7 @@ export class ReplicaThread extends ViewChannel {
       workerData: { options, flags: this.gone, taken: this.#taken },
       // Flags of the application, such as a loader or a debugger, do not apply to this thread. A heap limit still applies.
       execArgv: ownFileFlags(),
-      env: { ...env, ...heapFlagsEnv() },
+      env: { ...BACKLOG_ENV, ...env, ...heapFlagsEnv() },
     })
     this.port.on('message', (message: FromThread) => this.#onMessage(message))
     this.port.on('error', (error) => {

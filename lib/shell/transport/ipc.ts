@@ -17,7 +17,8 @@ import type * as NodeIpc from 'node-ipc'
 import { assert } from '../../core/base/assert.js'
 import { lookUp } from '../dns/lookups.js'
 import type { Endpoint } from '../platform/endpoint.js'
-import { endpointAt, newEndpoint } from '../platform/sockets.js'
+import { endpointForLink, newEndpoint } from '../platform/sockets.js'
+import { RESERVES_PORTS } from '../platform/system.js'
 import type { Address } from './address.js'
 import {
   SocketFile,
@@ -56,8 +57,8 @@ export function dial(address: Address, events: DialEvents): Socket {
   ipc.config.interface.lookup = (host, options, done) => {
     lookUp(host, options, { done, isWaiting: () => !socket.destroyed })
   }
-  let endpoint: Endpoint | undefined
-  if (address.kind === 'unix') ipc.connectTo(PEER, (endpoint = endpointAt(address.path)).name)
+  let endpoint: ReturnType<typeof endpointForLink> | undefined
+  if (address.kind === 'unix') ipc.connectTo(PEER, (endpoint = endpointForLink(address.path)).name)
   else ipc.connectToNet(PEER, address.host, address.port)
   const client = ipc.of[PEER]
   assert(client !== undefined, 'node-ipc must create its client synchronously')
@@ -212,6 +213,8 @@ function listenError(address: Address, cause: Error): TransportError {
   if (code === 'EADDRINUSE') {
     return new TransportError('ADDRESS_IN_USE', `${place} is in use`, { cause })
   }
+  if (code === 'EACCES' && RESERVES_PORTS && address.kind === 'tcp')
+    return new TransportError('ADDRESS_IN_USE', `${place} is reserved by Windows`, { cause })
   if (code === 'EADDRNOTAVAIL' || code === 'ENOTFOUND') {
     const message = `${place} is not an address of this machine`
     return new TransportError('BAD_ADDRESS', message, { cause })

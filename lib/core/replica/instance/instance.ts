@@ -19,6 +19,7 @@ import type { LoadedReplica } from '../loaded-replica.js'
 import type { Standing, StandingMessage, Verdict, VerdictMessage } from '../message.js'
 import { leaderOf } from '../status.js'
 import type { ReplicaStatus } from '../view-message.js'
+import { commandWord } from '../../base/command-word.js'
 import { ArchiveGate } from './archive-gate.js'
 import { RESTARTED, TRIAL_MS } from './arrivals.js'
 import type { InstanceInput, InstanceOptions } from './events.js'
@@ -356,7 +357,7 @@ export class Instance {
     const refusal = this.#revival.refusal(now.mono, own, this.#leaderlessSince, leaseMsOf(loaded))
     const advice =
       refusal === undefined
-        ? `If the other voters are gone for good, keep this instance running, and run \`vivarium revive --dir ${this.#options.dir ?? 'DIR'}\` in it. The newest writes may then be lost`
+        ? `If the other voters are gone for good, keep this instance running, and run \`vivarium revive --dir ${commandWord(this.#options.dir ?? 'DIR')}\` in it. The newest writes may then be lost`
         : `This replica cannot revive it: ${refusal}`
     if (advice === this.#advice) return
     this.#advice = advice

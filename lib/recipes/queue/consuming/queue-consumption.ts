@@ -81,8 +81,8 @@ export class ConsumeLoop {
   #isSendDue = false
   #batches = 0
   #spare = 0
-  /** While locks find no room: since when, and when the queue has last had running items. */
-  #full: { readonly since: number; busyAt: number } | undefined
+  /** While locks find no room: the first and the latest refusal, and when the queue has last had running items. */
+  #full: { readonly since: number; lastAt: number; busyAt: number } | undefined
   /** The first error of an item. A consumer can throw `undefined`, so it is wrapped. */
   #failure: { readonly error: unknown } | undefined
 
@@ -261,7 +261,9 @@ export class ConsumeLoop {
   /** Running items make room for further locks. Without any, the refusal soon ends the call. */
   async #awaitRoom(refusal: unknown, wasBusy: boolean): Promise<void> {
     const now = this.#session.clock.mono()
-    const full = (this.#full ??= { since: now, busyAt: now })
+    if (now - (this.#full?.lastAt ?? now) > 10 * FULL_MS_MAX) this.#full = undefined
+    const full = (this.#full ??= { since: now, lastAt: now, busyAt: now })
+    full.lastAt = now
     if (wasBusy || this.#index.hasLocks) full.busyAt = now
     if (now - full.busyAt > 2 * FULL_MS_MAX) return this.#fail(refusal)
     const pauseMs = Math.min(Math.max(now - full.since, FULL_MS_MIN), FULL_MS_MAX)
