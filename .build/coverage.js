@@ -21,25 +21,15 @@ writeFileSync(join(from, THREAD), "import('./replica-thread.js')\n")
 writeFileSync(join(from, 'cluster/worker.bundle.cjs'), "require('./worker.js')\n")
 cpSync(from, copy, { recursive: true })
 for (const entry of [...publicEntries, 'cli/index.js']) {
-  const published = entry.replace('/index.js', '.js')
-  const up = '../'.repeat(published.split('/').length)
+  const published = entry.replace('/index.js', '.js').replaceAll('/', '-')
   writeFileSync(
     join(root, 'dist/module', published),
-    `#!/usr/bin/env node\nexport * from '${up}copy/${entry}'\n`,
+    `#!/usr/bin/env node\nexport * from '../copy/${entry}'\n`,
   )
 }
 // These tests need the published files, which this run has replaced.
 const bundled = '!dist/test/system/install/*'
-process.exitCode = run(
-  NPM,
-  'exec',
-  '--yes',
-  '--',
-  'c8@12.0.0',
-  'node',
-  AVA,
-  bundled,
-  ...process.argv.slice(2),
-)
+const chosen = process.argv.length > 2 ? process.argv.slice(2) : ['dist/test/**/*.test.js', bundled]
+process.exitCode = run(NPM, 'exec', '--yes', '--', 'c8@12.0.0', 'node', AVA, ...chosen)
 rmSync(copy, { recursive: true })
 run(...BUILD)

@@ -39,7 +39,7 @@ function testsAt(typed) {
   const found = ALL.filter((file) => isBelow(file) || isBelow(built(file)))
   if (found.length > 0) return found.map(built)
   console.error(
-    `expected a file that ends with .test.ts, or a folder with such files, found ${path}`,
+    `expected a file that ends with .test.ts, or a folder with such files, found ${typed}`,
   )
   return process.exit(2)
 }

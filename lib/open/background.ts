@@ -23,10 +23,8 @@ type Work = (signal: AbortSignal) => Promise<unknown>
 /** Calls `work` before it returns. */
 export function inBackground(service: OpenService, context: ErrorContext, work: Work): Running {
   const stopping = new AbortController()
-  const { session } = service
-  const running = repeat(service, context, stopping.signal, work).then(() => {
-    if (session.state === 'failed') session.jobs.all.hasEndedUnheard = true
-  })
+  service.session.jobs.all.hasUnawaitedWork = true
+  const running = repeat(service, context, stopping.signal, work)
   const stop = async (): Promise<void> => {
     stopping.abort()
     let off = (): void => undefined

@@ -27,7 +27,7 @@ export function watchForFailure(session: Session): void {
 
 function onIdle(): void {
   // A program without background work learns of the failure from its calls.
-  const first = failed.find(({ jobs }) => jobs.all.hasEndedUnheard)
+  const first = failed.find(({ jobs }) => jobs.all.hasUnawaitedWork)
   if (first === undefined || process.exitCode !== undefined || failed.some(isHandled)) return
   process.exitCode = 1
   warn(`this process ends with code 1: ${explain(first.endReason)}`)

@@ -10,8 +10,8 @@ export interface Job {
 }
 
 export class Jobs {
-  /** True once work has ended with its session, and no promise could tell the program. */
-  hasEndedUnheard = false
+  /** True if the program has had background work whose end no promise tells it. */
+  hasUnawaitedWork = false
   readonly #parent: Jobs | undefined
   readonly #running = new Set<Job>()
   readonly #onIdle: (() => void)[] = []

@@ -3,5 +3,5 @@
 /** Double quotes work in the shells of all systems. Single ones are needed for the characters that a POSIX shell expands. */
 export function commandWord(path: string): string {
   if (/^(?:[\w./:@+-]+|[A-Za-z]:[\w.~\\-]+)$/.test(path)) return path
-  return /["$`!]|\\$/.test(path) ? `'${path.replaceAll("'", "'\\''")}'` : `"${path}"`
+  return /["$`!]|\\$|.\\\\/.test(path) ? `'${path.replaceAll("'", "'\\''")}'` : `"${path}"`
 }

@@ -24,7 +24,7 @@ import { SYNC } from '../sharing/key-writes.js'
 import { PerPath } from '../common/per-path.js'
 import { PermitQueue } from './permit-queue.js'
 import type { Rate } from './permit-znodes.js'
-import { SharedKeys, checkKey } from '../sharing/shared-keys.js'
+import { SharedKeys, checkKey, readKeys } from '../sharing/shared-keys.js'
 
 /** A leap year. */
 const INTERVAL_MS_MAX = 366 * 86_400_000
@@ -162,7 +162,7 @@ export class RateLimiter {
   #judge(key: string, points: number): Consumption {
     const { copy } = this.#keys()
     const { limit, intervalMs } = this.#rate
-    return judge(copy.readFor(this.#evicts).pointsOf(key), copy.now(), points, limit, intervalMs)
+    return judge(readKeys(copy).pointsOf(key), copy.now(), points, limit, intervalMs)
   }
 
   #keys(): SharedKeys {

@@ -122,16 +122,6 @@ export class KeyCopy {
     return this.table
   }
 
-  /** Like `read`. With `evicts`, keys that overflow the heap count as missing, because the next write will evict them all. */
-  readFor(evicts: boolean): KeyTable {
-    try {
-      return this.read()
-    } catch (error) {
-      if (evicts && this.room.hasFilledHeap && this.isOverflowing) return new KeyTable()
-      throw error
-    }
-  }
-
   /**
    * Like `tryRead`, but lets the event loop run between slices. With listeners, or a batch on its way, it reads all keys
    * at once, because they need each batch when it is applied.

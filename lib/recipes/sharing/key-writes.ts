@@ -242,11 +242,12 @@ export class KeyWrites {
       // A cache must not lose its keys because other sets have filled the heap.
       const { hasFilledHeap } = this.#copy.room
       const open = calls.filter(
-        (call) => mayDeleteAll(call) && call.answer.isOpen && (hasFilledHeap || !call.evicts),
+        (call) =>
+          mayDeleteAll(call, this.#copy) && call.answer.isOpen && (hasFilledHeap || isClear(call)),
       )
       // From here on, a timeout or an abort gives OUTCOME_UNKNOWN.
       for (const { answer } of open) answer.request = new SharedRequest([])
-      if (open.some(({ evicts }) => evicts))
+      if (!open.every(isClear))
         warn(
           `the keys of ${this.#place.path} do not fit into this process's heap, and are all evicted`,
         )
@@ -292,7 +293,10 @@ export class KeyWrites {
     let calls = given
     let again: readonly Call[] = []
     try {
-      if (this.#copy.tryRead() === undefined && given.some(mayDeleteAll))
+      if (
+        this.#copy.tryRead() === undefined &&
+        given.some((call) => mayDeleteAll(call, this.#copy))
+      )
         await this.#deleteOverflow(given)
       if (!this.#isKnown) await this.#getToKnow()
       calls = given.filter(({ answer }) => answer.isOpen)
@@ -415,8 +419,12 @@ function settle({ command, convert, answer }: Call, result: Result): void {
 }
 
 /** A process that cannot read the keys cannot find the oldest. */
-function mayDeleteAll({ command: [kind], evicts }: Call): boolean {
-  return kind === 'clear' || evicts
+function mayDeleteAll(call: Call, { room }: KeyCopy): boolean {
+  return isClear(call) || call.evicts || (room.evicts && call.command !== SYNC)
+}
+
+function isClear({ command: [kind] }: Call): boolean {
+  return kind === 'clear'
 }
 
 function isDeletion({ command: [kind] }: Call): boolean {

@@ -18,6 +18,7 @@ import { KeyCopy } from './key-copy.js'
 import { KeyFolder } from './key-folder.js'
 import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import { IDLE_BYTES_PER_MS, KeySweeper, PAUSE_MS_MAX } from './key-sweeper.js'
+import { KeyTable } from './key-table.js'
 import { KeyWrites } from './key-writes.js'
 import { listKeysZnodes, lockPath } from './key-znodes.js'
 import type { KeysKind, KeysPlace } from './key-znodes.js'
@@ -71,6 +72,16 @@ export function checkKey(key: unknown): asserts key is string {
   throw badArguments(
     `the key ${describe(key)}… has ${key.length} characters; the limit is ${KEY_UNITS_MAX}`,
   )
+}
+
+/** If keys that evict have overflowed the heap, they count as missing, because the next write will evict them all. */
+export function readKeys(copy: KeyCopy): KeyTable {
+  try {
+    return copy.read()
+  } catch (error) {
+    if (copy.room.evicts && copy.room.hasFilledHeap && copy.isOverflowing) return new KeyTable()
+    throw error
+  }
 }
 
 /**

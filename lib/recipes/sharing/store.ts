@@ -31,7 +31,7 @@ import type { Command, Condition, OnChange, Result } from './key-table.js'
 import { SYNC } from './key-writes.js'
 import type { Convert } from './key-writes.js'
 import { inTurn } from '../common/per-path.js'
-import { SharedKeys, checkKey } from './shared-keys.js'
+import { SharedKeys, checkKey, readKeys } from './shared-keys.js'
 import { decodeValue, encodeValue, isEncodedBytes } from './store-values.js'
 import { ALL_KEYS, UpdateOrder, updateOrders } from './update-order.js'
 
@@ -145,7 +145,7 @@ export class Store<T = unknown> {
   /** The number of keys that have not expired. It includes those whose value `validate` refuses. */
   get size(): number {
     const { copy } = this.#keys()
-    const table = copy.readFor(this.#room < 0)
+    const table = readKeys(copy)
     return table.rows.size - table.expiredAt(copy.now()).length
   }
 
@@ -414,7 +414,7 @@ export class Store<T = unknown> {
 
   #rowOf(key: string): Row | undefined {
     const { copy } = this.#keys()
-    const row = copy.readFor(this.#room < 0).rows.get(key)
+    const row = readKeys(copy).rows.get(key)
     if (row === undefined) {
       if (typeof key !== 'string') checkKey(key)
       return undefined
@@ -424,7 +424,7 @@ export class Store<T = unknown> {
 
   #rows(): Row[] {
     const { copy } = this.#keys()
-    const { rows } = copy.readFor(this.#room < 0)
+    const { rows } = readKeys(copy)
     const now = copy.now()
     return [...rows.values()].filter(({ expiresAt }) => expiresAt > now)
   }

@@ -360,3 +360,12 @@ test('an iterator of a store goes on after a `break`', async (t) => {
   const [first] = values
   t.deepEqual([first, ...values], [1, 2])
 })
+
+test.serial('a key can be deleted from a cache that overflows the heap', async (t) => {
+  const { other, client } = await simulated(t)
+  t.teardown(() => client.close())
+  const large = new Store(other, '/store')
+  await flood((key) => large.set(key, 1), 12_000)
+  await new Store(limitHeap(client, MIB), '/store', { evict: true }).delete('stranger-1')
+  t.false((await large.ready()).has('stranger-1'))
+})
