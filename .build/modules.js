@@ -115,7 +115,8 @@ function links(files, written) {
     name: 'links',
     setup({ onResolve, onLoad }) {
       onResolve({ filter: /^debug$/ }, () => ({ path: './debug.cjs', external: true }))
-      onResolve({ filter: /^[./]/ }, ({ path, kind, resolveDir, namespace, importer }) => {
+      // On Windows, the path of an entry point begins with a drive.
+      onResolve({ filter: /^([./]|\w:)/ }, ({ path, kind, resolveDir, namespace, importer }) => {
         if (namespace === 'written') return { path, external: true }
         const module = slashed(relative(from, resolve(resolveDir, path)))
         if (kind === 'dynamic-import') return { path: `./${files.get(module)}`, external: true }

@@ -3,7 +3,7 @@
  * each test file (ava.config.js). A program that starts processes without AVA imports it.
  *
  * This process sets an environment variable, which all its descendants inherit. A shell waits until this process ends, which
- * closes a pipe between them. Then it kills every process that has the variable.
+ * closes a pipe between them. Then it kills every process that has the variable. It finds them only on Linux.
  */
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'

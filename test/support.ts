@@ -1,10 +1,10 @@
 /** Directories, waiting and child processes for the tests with real processes, sockets and files. */
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { ExecutionContext } from 'ava'
 
@@ -14,9 +14,9 @@ const GUARD_MS: number = 45_000
 /** Registers teardown functions: a test, or a program that runs the same code without AVA. */
 export type Scope = Pick<ExecutionContext, 'teardown'>
 
-/** A directory of the test's own, removed when it ends. */
-export function temporaryDirectory(scope: Scope): string {
-  const directory = mkdtempSync(join(tmpdir(), 'vivarium-system-'))
+/** A directory of the test's own, removed when it ends. Its path has no links, like the paths in messages. */
+export function temporaryDirectory(scope: Scope, parent: string = tmpdir()): string {
+  const directory = mkdtempSync(join(realpathSync.native(parent), 'vivarium-system-'))
   scope.teardown(() => rmSync(directory, { recursive: true, force: true }))
   return directory
 }
@@ -89,6 +89,11 @@ export function programPath(name: string): string {
 /** The root of the repository, seen from the compiled tests. */
 export function rootPath(name = ''): string {
   return fileURLToPath(new URL(`../../${name}`, import.meta.url))
+}
+
+/** The path as documents and imports write it, also on Windows. */
+export function slashed(path: string): string {
+  return path.replaceAll(sep, '/')
 }
 
 export interface Ended {

@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs'
-import test from 'ava'
 import { isRunning } from '../parts/cluster/support.js'
 import { Child, eventually, rootPath, temporaryDirectory } from '../support.js'
+import { onLinux } from '../systems.js'
 
-test('a killed test leaves no process behind, including processes that its children started', async (t) => {
+onLinux('a killed test leaves no process behind, including processes that its children started', async (t) => {
   const dir = temporaryDirectory(t)
   const path = `${dir}/program.mjs`
   // The first child ends at once, so its own child becomes an orphan.

@@ -2,7 +2,7 @@
 import test from 'ava'
 import { readFileSync, statSync } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'
-import { rootPath } from '../support.js'
+import { rootPath, slashed } from '../support.js'
 
 /** Returns every file that `entry` imports, directly or not. `withDynamic` includes dynamic imports. */
 function loadedWith(entry: string, withDynamic: boolean): string[] {
@@ -21,7 +21,7 @@ function loadedWith(entry: string, withDynamic: boolean): string[] {
       }
     }
   }
-  return [...loaded].map((path) => relative(lib, path)).sort()
+  return [...loaded].map((path) => slashed(relative(lib, path))).sort()
 }
 
 const lib = rootPath('dist/lib')

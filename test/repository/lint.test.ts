@@ -7,6 +7,8 @@ import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { slashed } from '../support.js'
+import { withCompiler } from '../systems.js'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 
@@ -277,7 +279,7 @@ let report: Report = new Map()
 
 test.before(async () => {
   project = mkdtempSync(join(tmpdir(), 'vivarium-lint-'))
-  symlinkSync(join(root, 'node_modules'), join(project, 'node_modules'))
+  symlinkSync(join(root, 'node_modules'), join(project, 'node_modules'), 'junction')
   for (const name of ['.oxlintrc.json', '.build/layers.js', 'tsconfig.json', 'package.json']) {
     mkdirSync(dirname(join(project, name)), { recursive: true })
     copyFileSync(join(root, name), join(project, name))
@@ -289,14 +291,14 @@ test.before(async () => {
 test.after.always(() => rmSync(project, { recursive: true, force: true }))
 
 for (const [from, to, allowed] of ARROWS) {
-  test(`${from} may import ${allowed} of ${to}`, (t) => {
+  withCompiler(`${from} may import ${allowed} of ${to}`, (t) => {
     t.deepEqual(rulesOf(fileOf('value', from, to)), allowed === 'values' ? [] : [IMPORTS])
     t.deepEqual(rulesOf(fileOf('type', from, to)), allowed === 'nothing' ? [IMPORTS] : [])
   })
 }
 
 for (const folder of PURE) {
-  test(`${folder} may not use clocks, randomness, async or Node`, (t) => {
+  withCompiler(`${folder} may not use clocks, randomness, async or Node`, (t) => {
     for (const { name, rule } of IMPURITIES) {
       t.true(rulesOf(`lib/${folder}/impure-${name}.ts`).includes(rule), `${name}: ${rule}`)
     }
@@ -304,12 +306,12 @@ for (const folder of PURE) {
 }
 
 for (const { name, file, rule } of OTHERS) {
-  test(`refused: ${name}`, (t) => {
+  withCompiler(`refused: ${name}`, (t) => {
     t.true(rulesOf(file).includes(rule), `${file} is reported by ${rule}`)
   })
 }
 
-test('the linter does not report allowed code', (t) => {
+withCompiler('the linter does not report allowed code', (t) => {
   for (const file of Object.keys(ALLOWED)) t.deepEqual(rulesOf(file), [], file)
 })
 
@@ -336,7 +338,7 @@ function fileOf(kind: 'value' | 'type', from: string, to: string): string {
 }
 
 function plantImports(from: string, to: string): void {
-  const sample = `${relative(from, to)}/sample.js`
+  const sample = `${slashed(relative(from, to))}/sample.js`
   plant(
     fileOf('value', from, to),
     `import { sample } from '${sample}'\nexport const isOpen: boolean = sample.open`,
@@ -377,7 +379,8 @@ async function lint(): Promise<Report> {
   const { diagnostics } = JSON.parse(output) as { diagnostics: Diagnostic[] }
   const rules = new Map<string, Set<string>>()
   for (const { filename, code } of diagnostics) {
-    rules.set(filename, (rules.get(filename) ?? new Set()).add(code))
+    const file = slashed(filename)
+rules.set(file, (rules.get(file) ?? new Set()).add(code))
   }
   return rules
 }

@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { root } from './named-tests.js'
+import { slashed } from '../support.js'
 
 const FOLDERS = ['docs', 'examples', 'benchmarks', 'lib', 'test']
 const CODE_BLOCK = /^ *```[^]*?^ *```/gm
@@ -12,7 +13,7 @@ const TARGET = /\]\(([^)\s]+)[^)]*\)|^\[[^\]]+\]: +(\S+)|\b(?:href|src)="([^"]+)
 export function pages(): string[] {
   const below = FOLDERS.flatMap((folder) =>
     readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map((name) =>
-      join(folder, name),
+      slashed(join(folder, name)),
     ),
   )
   return [...readdirSync(root), ...below].filter((name) => name.endsWith('.md'))
@@ -51,7 +52,7 @@ export function linksOf(page: string, text: string): Link[] {
     .filter((target) => !/^[a-z]+:/.test(target))
     .map((target) => {
       const [path = '', anchor] = target.split('#')
-      return { file: path === '' ? page : join(dirname(page), path), anchor }
+      return { file: path === '' ? page : slashed(join(dirname(page), path)), anchor }
     })
 }
 

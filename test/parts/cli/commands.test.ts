@@ -8,6 +8,8 @@ import { Child, eventually, freePorts, rootPath, temporaryDirectory } from '../.
 import { COMMAND, PATIENT, jsonOf, serve, vivarium } from './support.js'
 import type { Result } from './command-process.js'
 import type { Server } from './support.js'
+import { onUnix } from '../../systems.js'
+import { HAS_SIGNALS } from '../../../lib/shell/platform/system.js'
 
 /** The tests are serial, because all use the same server. */
 const test = ava.serial
@@ -123,7 +125,7 @@ test('sequential, container and TTL znodes can be created', async (t) => {
   t.is((await run('create', '-c', '-s', '/kinds/no')).code, 2)
 })
 
-test('an ephemeral created with --hold exists until the command ends', async (t) => {
+onUnix('an ephemeral created with --hold exists until the command ends', async (t) => {
   const refused = await run('create', '-e', '/ephemeral')
   t.is(refused.code, 2)
   t.regex(refused.stderr, /--hold/)
@@ -155,7 +157,7 @@ test('`watch` prints events until --count is reached', async (t) => {
   t.is(stdout, `${events.join('\n')}\n`)
 })
 
-test('`watch` ends with a success code when it is interrupted', async (t) => {
+onUnix('`watch` ends with a success code when it is interrupted', async (t) => {
   await said('create', '/quiet')
   const child = Child.start(t, COMMAND, ['watch', '--json', '--connect', server.address, '/quiet'])
   await eventually('the watch is set', () => child.stderr.includes('watches /quiet'))
@@ -178,7 +180,8 @@ test('every command reads a connect string as `connect` does', async (t) => {
   t.is((await vivarium(['get', ...at, '/own'])).stdout, 'x\n')
   t.regex((await vivarium(['export', ...at, '/own'])).stdout, /^\{"path":"\/","data":"x"\}$/m)
   const repeated = ['--connect', `${server.address}/typed,${server.address}/typed`]
-  for (const words of [['ls'], ['status'], ['export', '/'], ['lock', '/a', '--', 'true']]) {
+  const lock = HAS_SIGNALS ? [['lock', '/a', '--', 'true']] : []
+  for (const words of [['ls'], ['status'], ['export', '/'], ...lock]) {
     const [command = '', ...rest] = words
     const { code, stderr } = await vivarium([command, '--timeout', '45000', ...repeated, ...rest])
     t.is(code, 2, command)
@@ -324,7 +327,7 @@ test('help and version need no server', async (t) => {
   }
 })
 
-test('the command works through a link, as npm installs it', async (t) => {
+onUnix('the command works through a link, as npm installs it', async (t) => {
   const text = readFileSync(rootPath('package.json'), 'utf8')
   const { bin, version } = JSON.parse(text) as { bin: { vivarium: string }; version: string }
   const target = rootPath(bin.vivarium)

@@ -1,6 +1,5 @@
 // `vivarium lock`, with real processes. Its command must never run while another process has the lock.
 import { execFileSync } from 'node:child_process'
-import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { LockContender } from '../../../lib/cli/lock/lock-contender.js'
 import type { ServerSession } from '../../../lib/cli/source/server-session.js'
@@ -12,7 +11,9 @@ import type { Session } from '../../../lib/index.js'
 import { Lock } from '../../../lib/recipes/index.js'
 import { Child, eventually, temporaryDirectory } from '../../support.js'
 import { COMMAND, PATIENT, vivarium } from './support.js'
-import { sample } from '../../sample.js'
+import { onUnix } from '../../systems.js'
+
+const test = onUnix
 
 interface Service {
   readonly dir: string
@@ -54,7 +55,7 @@ function living(pids: readonly number[]): readonly string[] {
   return rows.filter((row) => pids.includes(Number.parseInt(row)) && !row.includes('Z'))
 }
 
-sample(
+test.sample(
   'the command waits for the recipe Lock, gets a greater token, and gives its exit code',
   async (t) => {
     const { dir, zk } = await service(t)

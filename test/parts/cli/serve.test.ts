@@ -11,6 +11,7 @@ import { planFromZooCfg } from '../../../lib/cli/serve/serve-plan.js'
 import { COMMAND, PATIENT, ask, jsonOf, serve, serving, startServer, vivarium } from './support.js'
 import type { Server } from './support.js'
 import { serialSample } from '../../sample.js'
+import { HAS_SIGNALS } from '../../../lib/shell/platform/system.js'
 
 /** The tests are serial, because one measures the time of a start. */
 const test = ava.serial
@@ -58,7 +59,7 @@ serialSample('with --admin-port, health and metrics are served on that port', as
   const ready = await fetch(`${/http:\/\/\S+/.exec(child.stderr)?.[0]}/readyz`)
   t.is(await ready.text(), 'ok\n')
   child.process.kill('SIGTERM')
-  t.is((await child.end()).code, 0)
+  t.is((await child.end()).code, HAS_SIGNALS ? 0 : null)
 })
 
 test('the console can require a token from a file, and can be allowed to write', async (t) => {

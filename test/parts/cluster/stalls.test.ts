@@ -6,6 +6,8 @@ import { STALL_CHECK_MS, Stalls } from '../../../lib/cluster/stalls.js'
 import type { Running } from '../../../lib/cluster/stalls.js'
 import { stoppedAmong } from '../../../lib/cluster/stopped-processes.js'
 import { eventually } from '../../support.js'
+import { IS_PROC_HIDDEN, where } from '../../systems.js'
+import { HAS_SIGNALS } from '../../../lib/shell/platform/system.js'
 
 const worker = (pid: number, inSync: boolean, ...votes: number[]): Running => {
   return { pid, report: { inSync, votes } }
@@ -44,7 +46,9 @@ test('the option stallTimeout is a time or Infinity', (t) => {
     t.throws(() => check(wrong), { message: /stallTimeout/ })
 })
 
-test('a stopped process is told from a running one, with /proc and with ps', async (t) => {
+const withPs = where(HAS_SIGNALS && !IS_PROC_HIDDEN)
+
+withPs('a stopped process is told from a running one, with /proc and with ps', async (t) => {
   const child = spawn('sleep', ['600'])
   t.teardown(() => child.kill('SIGKILL'))
   child.kill('SIGSTOP')

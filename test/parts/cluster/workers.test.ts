@@ -12,6 +12,7 @@ import { startWorkers } from '../../../lib/cluster/index.js'
 import type { Workers, WorkersOptions, WorkerState } from '../../../lib/cluster/index.js'
 import type { Report } from '../../../lib/cluster/report.js'
 import { codeOf, eventually, freePorts, pause, temporaryDirectory } from '../../support.js'
+import { onUnix } from '../../systems.js'
 
 /** A limit only for tests that hang. The machine may be busy with other tests. */
 const HANG_MS = 240_000
@@ -256,7 +257,7 @@ test('close restarts no worker', async (t) => {
   await closed
 })
 
-test.serial('a connection that a killed worker has not taken yet is closed', async (t) => {
+onUnix.serial('a connection that a killed worker has not taken yet is closed', async (t) => {
   const port = await freePorts(1)
   const listen = `require('node:net').createServer().listen(${port}, '127.0.0.1', () => { ${SAYS_IN_SYNC} })`
   const { workers } = await start(t, 1, listen, { stallTimeout: Infinity })

@@ -3,14 +3,12 @@ import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { ProcessIdentity } from '../../../lib/core/protocol/member.js'
 import { isGone, ownProcess } from '../../../lib/shell/directory/process-identity.js'
+import { onLinux } from '../../systems.js'
 
 const own = ownProcess()
-/** On other systems than Linux, no death is ever known. */
-const onLinux = own === undefined ? test.skip : test
 
 function identityOf(pid: number): ProcessIdentity {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')

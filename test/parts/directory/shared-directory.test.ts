@@ -2,10 +2,10 @@
 import { closeSync, mkdirSync, mkdtempSync, openSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { claimDirectory } from '../../../lib/shell/directory/claim.js'
 import { SharedSlots } from '../../../lib/shell/directory/slots.js'
+import { onLinux } from '../../systems.js'
 
 function directory(t: ExecutionContext): string {
   const base = mkdtempSync(join(tmpdir(), 'vivarium-directory-'))
@@ -14,8 +14,6 @@ function directory(t: ExecutionContext): string {
   return join(base, 'data')
 }
 
-/** Other systems than Linux have no second name for an open directory. */
-const onLinux = process.platform === 'linux' ? test : test.skip
 
 onLinux('a directory is claimed once in a process, by any of its paths', (t) => {
   const dir = directory(t)

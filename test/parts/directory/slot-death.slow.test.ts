@@ -13,6 +13,7 @@ import { SlotLock } from '../../../lib/shell/storage/slot-lock.js'
 import { HIDE_PROC, afterMounts, testWithMounts } from '../../mounts.js'
 import { Remote } from '../../system/remote.js'
 import { eventually, pause, temporaryDirectory } from '../../support.js'
+import { onLinux } from '../../systems.js'
 
 const KEY = 77
 const { pid: ENDED_PID } = spawnSync('true')
@@ -75,7 +76,6 @@ test('among members with Unix sockets, a change of the host name does not hide a
   t.false(await hasDied(leftBehind(t, { host: 'former-name', pid: process.pid }), 2, KEY, true))
 })
 
-const onLinux = process.platform === 'linux' ? test : test.skip
 
 onLinux('a process of another pid namespace may outlive the thread of its replica', async (t) => {
   const dir = leftBehind(t)
@@ -92,9 +92,8 @@ test('a new holder deletes the sign of life of the one before', (t) => {
   t.false(existsSync(join(dir, '2.life')))
 })
 
-const withProc = ownProcess() === undefined ? test.skip : test
 
-withProc(
+onLinux(
   'a process that /proc shows in another pid namespace is not judged by its pid',
   async (t) => {
     const identity = { ...ownProcess(), pid: ENDED_PID, pidNamespace: 'other' }

@@ -14,6 +14,7 @@ import { freePorts, temporaryDirectory } from '../../support.js'
 import type { RawClient } from './raw-client.js'
 import { client, served } from './support.js'
 import { sample } from '../../sample.js'
+import { addressIn } from '../../system/listed.js'
 
 interface Listed {
   readonly members: readonly Session[]
@@ -24,7 +25,7 @@ interface Listed {
 /** One voter with a gateway, and observers. Each has its own directory. */
 async function listed(t: ExecutionContext, observers: number): Promise<Listed> {
   const dir = mkdtempSync(joinPath(tmpdir(), 'vivarium-'))
-  const addressOf = (id: number): string => `unix:${dir}/${id}.sock`
+  const addressOf = (id: number): string => addressIn(dir, id)
   const peers = { 1: addressOf(1) }
   const members: Session[] = []
   t.teardown(async () => {
@@ -38,7 +39,9 @@ async function listed(t: ExecutionContext, observers: number): Promise<Listed> {
   const superDigest = digestIdentity('super', 'admin').id
   const gateway = await serve(members[0]!.replica, { port: 0, superDigest })
   t.teardown(() => gateway.close())
-  return { members, addressOf, port: gateway.port }
+  // The list of voters writes a TCP address with a second port.
+  const inList = (id: number): string => addressOf(id).replace(/^tcp:..(.*:(\d+))$/, (_, own, port) => `${own}:${Number(port) + 1000}`)
+  return { members, addressOf: inList, port: gateway.port }
 }
 
 interface Change {

@@ -12,6 +12,7 @@ import { join } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { Tree } from '../../../lib/core/tree/tree.js'
 import { temporaryDirectory } from '../../support.js'
+import { onLinux } from '../../systems.js'
 
 const MIB = 1024 * 1024
 const DATA = { bytes: 1000, dataBytes: 950 }
@@ -37,9 +38,8 @@ test('a heap limits the number of znodes, but not their data', (t) => {
   t.true(fittingBytes(machine, DATA) > 19 * machine.heapBytes)
 })
 
-const linuxTest = process.platform === 'linux' ? test : test.skip
 
-linuxTest('another member on this machine lowers the default limit while it runs', async (t) => {
+onLinux('another member on this machine lowers the default limit while it runs', async (t) => {
   const child = spawn('cat')
   t.teardown(() => child.kill())
   const { pid = 0 } = child

@@ -1,12 +1,12 @@
 // `ProcessWatch`: the death of a process is reported once, and only when it is certain.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import test from 'ava'
 import { ownProcess } from '../../../lib/shell/directory/process-identity.js'
 import { ProcessWatch } from '../../../lib/shell/host/process-watch.js'
 import type { ProcessIdentity } from '../../../lib/core/protocol/member.js'
+import { onLinux } from '../../systems.js'
 
-test('the death of a process is reported, and a living process is not', async (t) => {
+onLinux('the death of a process is reported, and a living process is not', async (t) => {
   // A program that prints its identity and waits until it is killed.
   const program = `
     import { ownProcess } from ${JSON.stringify(new URL('../../../lib/shell/directory/process-identity.js', import.meta.url).href)}

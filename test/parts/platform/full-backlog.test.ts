@@ -6,7 +6,7 @@ import { Socket } from 'node:net'
 import { join } from 'node:path'
 import { Child, pause, programPath, temporaryDirectory } from '../../support.js'
 
-const test = spawnSync('lsof', ['-v']).error === undefined ? ava : ava.skip
+const test = spawnSync('lsof', ['-p', String(process.pid)]).stdout?.length > 0 ? ava : ava.skip
 
 test('a full backlog is not taken for a dead process, and a reused pid not for a living one', async (t) => {
   const dir = temporaryDirectory(t)

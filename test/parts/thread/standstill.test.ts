@@ -7,8 +7,8 @@ import { PulseWatch } from '../../../lib/shell/thread/pulse.js'
 import { eraseHolder, holderOf, recordHolder } from '../../../lib/shell/directory/slot-holder.js'
 import { FLAG_PULSE, FLAGS } from '../../../lib/shell/thread/thread-options.js'
 import { temporaryDirectory } from '../../support.js'
+import { IS_PROC_HIDDEN, onLinux, where } from '../../systems.js'
 
-const onLinux = ownProcess() === undefined ? test.skip : test
 
 test('a thread is silent after five checks without a beat, however much time has passed', (t) => {
   const flags = new Int32Array(FLAGS)
@@ -31,7 +31,7 @@ test('a thread is silent after five checks without a beat, however much time has
   t.deepEqual(changes, [true, false])
 })
 
-test('the holder of a slot is known until it leaves', (t) => {
+where(!IS_PROC_HIDDEN)('the holder of a slot is known until it leaves', (t) => {
   const dir = temporaryDirectory(t)
   const slot = { lockPath: join(dir, '1.lock') }
   recordHolder(slot)

@@ -2,15 +2,15 @@
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
-import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { isAnswered } from '../../../lib/shell/directory/probe.js'
 import { listen } from '../../../lib/shell/transport/ipc.js'
 import type { Listener } from '../../../lib/shell/transport/ipc.js'
 import { temporaryDirectory } from '../../support.js'
+import { onUnix } from '../../systems.js'
 
 /** The tests replace functions of `node:fs`, and the umask. */
-const test = ava.serial
+const test = onUnix.serial
 
 function refuse(
   t: ExecutionContext,

@@ -12,6 +12,7 @@ import {
 } from '../../../lib/shell/transport/socket-transport.js'
 import { TransportError } from '../../../lib/shell/transport/transport-error.js'
 import { Recorder, freePort, memberOf, temporaryDirectory } from './support.js'
+import { onUnix } from '../../systems.js'
 
 function create(listen: string, changes: Partial<SocketTransportOptions> = {}): SocketTransport {
   return new SocketTransport({
@@ -27,7 +28,7 @@ function inDirectory(
   title: string,
   body: (t: ExecutionContext, directory: string) => Promise<void>,
 ): void {
-  test(title, async (t) => {
+  onUnix(title, async (t) => {
     const directory = temporaryDirectory()
     try {
       await body(t, directory.path)
@@ -80,7 +81,7 @@ test('addresses are parsed exactly, and invalid ones are refused', (t) => {
   }
 })
 
-test('a socket path of more than 100 bytes is refused at once', (t) => {
+onUnix('a socket path of more than 100 bytes is refused at once', (t) => {
   const fits = `/${'x'.repeat(99)}`
   t.deepEqual(parseAddress(`unix:${fits}`), { kind: 'unix', path: fits })
   const error = t.throws(() => create(`unix:${fits}x`), { instanceOf: TransportError })

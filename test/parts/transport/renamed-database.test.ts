@@ -15,8 +15,9 @@ import { encodeFrames } from '../../../lib/shell/wire/message.js'
 import { DEFAULT_TIMING } from '../../../lib/core/zab/options.js'
 import { FakePeer } from './fake-peer.js'
 import { Recorder, memberOf, temporaryDirectory } from './support.js'
+import { onUnix } from '../../systems.js'
 
-test('a handshake with a former database id makes no link, and is repeated with the new id', async (t) => {
+onUnix('a handshake with a former database id makes no link, and is repeated with the new id', async (t) => {
   const directory = temporaryDirectory()
   const path = (id: number): string => join(directory.path, `${id}.sock`)
   let databaseId = 'former'

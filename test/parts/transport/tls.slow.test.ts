@@ -12,9 +12,10 @@ import { eventually } from '../../support.js'
 import { Authority, HAS_OPENSSL, type Issued } from '../tls/authority.js'
 import { GUEST, LISTED, conformance } from './conformance.js'
 import { Recorder, freePort, memberOf } from './support.js'
+import { IS_LINUX } from '../../systems.js'
 
 // Only on Linux, every address of 127.0.0.0/8 belongs to this machine.
-const canRun = HAS_OPENSSL && process.platform === 'linux'
+const canRun = HAS_OPENSSL && IS_LINUX
 const test = (canRun ? anyTest : anyTest.skip) as TestFn
 
 const authority = canRun ? new Authority() : (undefined as unknown as Authority)

@@ -13,6 +13,7 @@ import { recover } from '../../../lib/app/tools/recover.js'
 import { Remote } from '../remote.js'
 import { codeOf, temporaryDirectory } from '../../support.js'
 import { sample } from '../../sample.js'
+import { addressIn } from '../listed.js'
 
 interface Place {
   readonly dir: string
@@ -21,7 +22,7 @@ interface Place {
 
 function place(t: ExecutionContext): Place {
   const dir = temporaryDirectory(t)
-  const addressOf = (id: number): string => `unix:${dir}/${id}.sock`
+  const addressOf = (id: number): string => addressIn(dir, id)
   return {
     dir,
     optionsOf: (id, voters) => ({
@@ -40,7 +41,7 @@ async function grown(t: ExecutionContext, { dir, optionsOf }: Place): Promise<Se
   t.teardown(() => Promise.all(members.map((member) => member.close())))
   for (const id of [1, 2, 3]) members.push(await join(optionsOf(id, [1])))
   const [first] = members
-  const add = { 2: `unix:${dir}/2.sock`, 3: `unix:${dir}/3.sock` }
+  const add = { 2: addressIn(dir, 2), 3: addressIn(dir, 3) }
   await first!.replica.reconfigure({ add })
   await first!.create('/kept', 'it is')
   return members

@@ -3,7 +3,7 @@ import { join as joinPath } from 'node:path'
 import test from 'ava'
 import { join } from '../../../lib/index.js'
 import type { JoinOptions, Session } from '../../../lib/index.js'
-import { listed } from '../listed.js'
+import { addressIn, listed } from '../listed.js'
 import { Remote, agreed } from '../remote.js'
 import { codeOf, eventually, freePorts, temporaryDirectory } from '../../support.js'
 import { sample } from '../../sample.js'
@@ -16,7 +16,7 @@ sample(
   'the ensemble of one directory becomes one of three members, and back, with its data',
   async (t) => {
     const root = temporaryDirectory(t)
-    const addressOf = (id: number): string => `unix:${root}/${id}.sock`
+    const addressOf = (id: number): string => addressIn(root, id)
     const own = (id: number): JoinOptions => ({
       dir: joinPath(root, String(id)),
       id,
@@ -66,7 +66,7 @@ sample(
 
 test('a member that was away during a change can start with the new list, and a wrong list changes nothing', async (t) => {
   const root = temporaryDirectory(t)
-  const addressOf = (id: number): string => `unix:${root}/${id}.sock`
+  const addressOf = (id: number): string => addressIn(root, id)
   const own = (id: number, voters: readonly number[]): JoinOptions => ({
     dir: joinPath(root, String(id)),
     id,
@@ -97,7 +97,7 @@ test('a member that was away during a change can start with the new list, and a 
 test('a new database takes the list of voters from the ensemble, not from its options', async (t) => {
   const root = temporaryDirectory(t)
   const [first] = await Promise.all([1, 2, 3].map((id) => Remote.join(t, listed(root, id))))
-  const peers = Object.fromEntries([1, 2, 3, 4].map((id) => [id, `unix:${root}/${id}.sock`]))
+  const peers = Object.fromEntries([1, 2, 3, 4].map((id) => [id, addressIn(root, id)]))
   const options = { dir: joinPath(root, '4'), id: 4, listen: peers[4]!, peers }
   const fourth = await Remote.join(t, options)
   t.deepEqual((await fourth.call('status')).voters, [1, 2, 3])

@@ -23,6 +23,7 @@ import { HIDE_PROC, afterMounts, testWithMounts } from '../../mounts.js'
 import { Remote, agreed } from '../remote.js'
 import type { RemoteOptions } from '../remote.js'
 import { temporaryDirectory } from '../../support.js'
+import { IS_LINUX, onLinux, onUnix } from '../../systems.js'
 
 /** The tests run serially, because each starts several processes. */
 const test = ava.serial
@@ -49,25 +50,27 @@ async function expectOne(t: ExecutionContext, remotes: readonly Remote[]): Promi
   )
 }
 
-test('processes find each other despite a path of 300 characters, a link to it and separate temporary directories', async (t) => {
+onUnix.serial('processes find each other despite a path of 300 characters, a link to it and separate temporary directories', async (t) => {
   const base = temporaryDirectory(t)
   const dir = made(base, 'd'.repeat(140), 'e'.repeat(160))
   symlinkSync(dir, join(base, 'link'))
+  // Without /proc, each process needs a link with a short path.
+  const short = temporaryDirectory(t, '/tmp')
   const remotes = await Promise.all(
     [dir, join(base, 'link'), dir].map((path, index) => {
-      const TMPDIR = made(base, `tmp-${index}`)
+      const TMPDIR = made(short, `tmp-${index}`)
       const env = { TMPDIR, DEBUG: 'vivarium:*', DEBUG_COLORS: 'no' }
       return Remote.join(t, { dir: path, size: 3 }, { env })
     }),
   )
   await expectOne(t, remotes)
-  for (const index of [0, 1, 2]) t.deepEqual(readdirSync(join(base, `tmp-${index}`)), [])
+  for (const index of [0, 1, 2]) t.is(readdirSync(join(short, `tmp-${index}`)).length, IS_LINUX ? 0 : 1)
   // Messages contain the path, and not the name by which a process reaches the directory.
   for (const { output } of remotes) t.notRegex(output, /\/proc\/self\/fd/)
   t.true(remotes[0]!.output.includes(`listens on unix:${dir}/`))
 })
 
-test('a directory that is moved while its processes run is found at its new path, and leaves nothing at the old one', async (t) => {
+onLinux.serial('a directory that is moved while its processes run is found at its new path, and leaves nothing at the old one', async (t) => {
   const base = temporaryDirectory(t)
   const [old, dir] = [join(base, 'old'), join(base, 'new')]
   const first = await Remote.join(t, { dir: old })

@@ -10,9 +10,10 @@ import { Remote } from '../remote.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
 import { sample } from '../../sample.js'
 import { IS_SHORT } from '../../thorough.js'
+import { IS_LINUX } from '../../systems.js'
 
 // Every address of 127.0.0.0/8 is this machine's on Linux only.
-const canRun = HAS_OPENSSL && process.platform === 'linux'
+const canRun = HAS_OPENSSL && IS_LINUX
 const test = (canRun ? anyTest : anyTest.skip) as TestFn
 const tlsSample = canRun ? sample : anyTest.skip
 const builds = IS_SHORT ? [] : (await releasedBuilds()).builds

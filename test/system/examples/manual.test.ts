@@ -7,6 +7,7 @@ import * as recipes from '../../../lib/recipes/index.js'
 import { linksOf, pages, readPage } from '../../repository/pages.js'
 import { rootPath } from '../../support.js'
 import { PROGRAMS, project } from './manual.js'
+import { withCompiler } from '../../systems.js'
 
 const USERS_PAGES = pages().filter((page) => /^(README|CHANGELOG|docs\/(?!internals\/))/.test(page))
 
@@ -19,7 +20,7 @@ test('every recipe has a program in the manual', (t) => {
   )
 })
 
-test('the programs of the manual fit the types', (t) => {
+withCompiler('the programs of the manual fit the types', (t) => {
   t.timeout(120_000)
   const cwd = project(t)
   const files = PROGRAMS.map(({ title, code }) => {

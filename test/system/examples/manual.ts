@@ -29,7 +29,7 @@ export const PROGRAMS: readonly ShownProgram[] = pages().flatMap((page) =>
 export function project(scope: Scope): string {
   const dir = temporaryDirectory(scope)
   mkdirSync(join(dir, 'node_modules'))
-  symlinkSync(rootPath(), join(dir, 'node_modules/vivarium'))
-  symlinkSync(rootPath('node_modules/@types'), join(dir, 'node_modules/@types'))
+  symlinkSync(rootPath(), join(dir, 'node_modules/vivarium'), 'junction')
+  symlinkSync(rootPath('node_modules/@types'), join(dir, 'node_modules/@types'), 'junction')
   return dir
 }

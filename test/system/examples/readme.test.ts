@@ -1,13 +1,14 @@
 // The programs of the README work when pasted: they compile under strict settings, run, and run again.
-import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { execFile } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync,  readFileSync,  writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import * as vivarium from '../../../lib/index.js'
-import { Child, eventually, rootPath, temporaryDirectory } from '../../support.js'
+import { Child, eventually, rootPath,  } from '../../support.js'
 import { sample } from '../../sample.js'
+import { project } from './manual.js'
+import { withCompiler, withLinks } from '../../systems.js'
 
 const run = promisify(execFile)
 
@@ -18,10 +19,7 @@ const PROGRAMS = [
 
 /** An application that depends on this package. Has the README's programs as 0.ts and 0.js, 1.ts and 1.js … */
 function application(t: ExecutionContext): string {
-  const dir = temporaryDirectory(t)
-  mkdirSync(join(dir, 'node_modules'))
-  symlinkSync(rootPath(), join(dir, 'node_modules', 'vivarium'))
-  symlinkSync(rootPath('node_modules/@types'), join(dir, 'node_modules', '@types'))
+  const dir = project(t)
   writeFileSync(join(dir, 'package.json'), '{ "type": "module" }')
   for (const [index, code] of PROGRAMS.entries()) {
     for (const kind of ['ts', 'js']) writeFileSync(join(dir, `${index}.${kind}`), code)
@@ -29,7 +27,7 @@ function application(t: ExecutionContext): string {
   return dir
 }
 
-test('the programs of the README compile in strict TypeScript', async (t) => {
+withCompiler('the programs of the README compile in strict TypeScript', async (t) => {
   t.timeout(120_000)
   const dir = application(t)
   t.is(PROGRAMS.length, 2)
@@ -42,7 +40,7 @@ test('the programs of the README compile in strict TypeScript', async (t) => {
   t.is(stdout, '')
 })
 
-sample(
+withLinks.sample(
   'the job of the README runs in one process, and in the other one when that is killed',
   async (t) => {
     t.timeout(120_000)
@@ -60,7 +58,7 @@ sample(
   },
 )
 
-sample('the other program of the README runs, ends by itself, and runs again', async (t) => {
+withLinks.sample('the other program of the README runs, ends by itself, and runs again', async (t) => {
   t.timeout(120_000)
   const dir = application(t)
   for (let round = 1; round <= 2; round += 1) {

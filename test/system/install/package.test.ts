@@ -14,7 +14,7 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import test from 'ava'
+import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { build } from 'esbuild'
 import { rootPath, temporaryDirectory } from '../../support.js'
@@ -23,8 +23,10 @@ import { COMPILER_OPTIONS, EXTREMES, NEW_SETTINGS, SETTINGS } from './programs.j
 import { MISUSED, TYPED, WHOLE_API } from './programs.js'
 import { RELEASED_TYPES } from './released-types.js'
 import { SQLITE_PACKAGE } from './sqlite-package.js'
-import { sample } from '../../sample.js'
+import { withLinks } from '../../systems.js'
+import { IS_WINDOWS } from '../../../lib/shell/platform/system.js'
 
+const test = withLinks
 const run = promisify(execFile)
 
 const project = mkdtempSync(join(tmpdir(), 'vivarium-package-'))
@@ -36,13 +38,15 @@ const LENT = [...Object.keys(manifest.dependencies), SQLITE_PACKAGE].filter((nam
 })
 let tarballBytes = 0
 
-test.before(async () => {
+ava.before(async () => {
   const args = ['pack', '--ignore-scripts', '--json', '--pack-destination', project]
-  const { stdout } = await run('npm', args, { cwd: rootPath(), maxBuffer: 1e8 })
+  // On Windows, the command `npm` would need a shell.
+  if (IS_WINDOWS) args.unshift(join(process.execPath, '../node_modules/npm/bin/npm-cli.js'))
+  const { stdout } = await run(IS_WINDOWS ? process.execPath : 'npm', args, { cwd: rootPath(), maxBuffer: 1e8 })
   const [{ filename, size }] = JSON.parse(stdout)
   tarballBytes = size
   mkdirSync(own, { recursive: true })
-  await run('tar', ['-xzf', join(project, filename), '--strip-components=1', '-C', own])
+  await run('tar', ['-xzf', `../../${filename}`, '--strip-components=1'], { cwd: own })
   for (const name of LENT) lend(name, project)
   for (const name of ['typed.ts', 'typed.mts', 'typed.cts']) write(name, TYPED)
   write('whole-api.mts', WHOLE_API)
@@ -53,7 +57,7 @@ test.before(async () => {
   write('parts.cjs', COMMONJS_PARTS)
 })
 
-test.after.always(() => rmSync(project, { recursive: true, force: true, maxRetries: 9 }))
+ava.after.always(() => rmSync(project, { recursive: true, force: true, maxRetries: 9 }))
 
 function write(name: string, text: string): void {
   writeFileSync(join(project, name), text)
@@ -62,7 +66,7 @@ function write(name: string, text: string): void {
 function lend(name: string, to: string): void {
   const path = join(to, 'node_modules', name)
   mkdirSync(dirname(path), { recursive: true })
-  symlinkSync(rootPath(`node_modules/${name}`), path)
+  symlinkSync(rootPath(`node_modules/${name}`), path, 'junction')
 }
 
 /** A project in which the package is installed, perhaps without one of its dependencies. */
@@ -105,11 +109,11 @@ test('the package bundles node-ipc and its dependencies in locked versions, with
   t.true(tarballBytes < 3_000_000, `${tarballBytes} bytes`)
 })
 
-sample('an ES module imports it and joins', async (t) => {
+test.sample('an ES module imports it and joins', async (t) => {
   t.is(await said('module.mjs'), 'joined')
 })
 
-sample(
+test.sample(
   'a CommonJS file requires it and joins, also where Node cannot require ES modules',
   async (t) => {
     t.is(await said('commonjs.cjs'), 'joined')

@@ -8,6 +8,7 @@ import { Remote, agreed, ensemble, sorted } from '../remote.js'
 import { Child, eventually, programPath, temporaryDirectory } from '../../support.js'
 import type { Ended, StartOptions } from '../../support.js'
 import { serialSample } from '../../sample.js'
+import { onUnix } from '../../systems.js'
 
 const ROUNDS = Number(process.env['VIVARIUM_EXIT_ROUNDS'] ?? (IS_THOROUGH ? 6 : 3))
 
@@ -28,7 +29,7 @@ function linesOf({ stdout }: Ended): string[] {
   return stdout.split('\n').slice(0, -1)
 }
 
-test.serial('a process that closed its replica ends by itself', async (t) => {
+serialSample('a process that closed its replica ends by itself', async (t) => {
   const ended = await start(t, 'close').end()
   t.deepEqual(linesOf(ended), ['true', 'resources: ', 'closed', 'closed'])
   t.is(ended.code, 0)
@@ -98,7 +99,8 @@ test.serial(
   },
 )
 
-serialSample('a process that closes its replica on SIGTERM ends by itself, with 0', async (t) => {
+
+onUnix.sample('a process that closes its replica on SIGTERM ends by itself, with 0', async (t) => {
   const child = start(t, 'stay-graceful')
   await child.said('open')
   child.process.kill('SIGTERM')

@@ -8,6 +8,7 @@ import { promisify } from 'node:util'
 import { build } from 'esbuild'
 import { SQLITE_PACKAGE } from '../install/sqlite-package.js'
 import { rootPath } from '../../support.js'
+import { IS_WINDOWS } from '../../../lib/shell/platform/system.js'
 
 /**
  * Released commits, oldest first. After a release its commit is added here, and nowhere else. Files of every release must
@@ -41,6 +42,7 @@ export async function releasedBuilds(): Promise<{
   readonly builds: readonly Build[]
   readonly missing?: string
 }> {
+  if (IS_WINDOWS) return { builds: [], missing: 'the releases up to 0.3.0 refuse Windows' }
   try {
     return { builds: await Promise.all(RELEASED.map(releasedBuild)) }
   } catch (error) {

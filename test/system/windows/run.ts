@@ -27,6 +27,9 @@ const cwd = join(scratch, 'checkout')
 const log = join(scratch, 'log')
 // Under wine, Node cannot write to a pipe of Linux.
 const output = openSync(log, 'a')
+// Wine 8 fails a connection that asks for keep-alive beforehand, as `fetch` does.
+const preload = join(scratch, 'no-keep-alive.cjs')
+writeFileSync(preload, "require('node:net').Socket.prototype.setKeepAlive = function () { return this }")
 const env = {
   ...process.env,
   ...(chosen.length === 0 && { VIVARIUM_THOROUGH: '1' }),
@@ -61,6 +64,7 @@ try {
   for (const name of ['package.json', 'package-lock.json']) cpSync(rootPath(name), join(cwd, name))
   run('wine', 'winecfg', '-v', 'win10')
   const tests = chosen.length > 0 ? chosen : ['test/system/windows']
+  Object.assign(env, { NODE_OPTIONS: `--require "Z:${preload}"` })
   run('wine', resolve(node), '.build/test.js', ...tests)
 } finally {
   spawnSync('wineserver', ['-k'], { env })

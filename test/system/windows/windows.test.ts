@@ -1,5 +1,4 @@
 // Real processes on Windows, with the faults that it has. `npm run long -- wine` runs these tests on Linux.
-import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { once } from 'node:events'
 import { existsSync, readFileSync, readdirSync } from 'node:fs'
@@ -13,7 +12,6 @@ import { startWorkers } from 'vivarium/cluster'
 import { serve } from 'vivarium/gateway'
 import { isLifeShown } from '../../../lib/shell/directory/life-sign.js'
 import { pipeAt } from '../../../lib/shell/platform/pipes.js'
-import { IS_WINDOWS } from '../../../lib/shell/platform/system.js'
 import {
   Child,
   eventually,
@@ -24,8 +22,9 @@ import {
   temporaryDirectory,
 } from '../../support.js'
 import { IS_THOROUGH } from '../../thorough.js'
+import { onWindows } from '../../systems.js'
 
-const test = IS_WINDOWS ? ava.serial : ava.serial.skip
+const test = onWindows.serial
 const KILLS = IS_THOROUGH ? 50 : 4
 const PROGRAM = programPath('system/windows/program.js')
 

@@ -3,11 +3,11 @@ import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Member } from '../../../../lib/core/protocol/member.js'
 import { SocketTransport } from '../../../../lib/shell/transport/socket-transport.js'
 import { Recorder, memberOf, temporaryDirectory } from '../support.js'
+import { onUnix } from '../../../systems.js'
 
 /** Longer than the silence that ends a link. */
 const LONG_MS = 15_000
@@ -56,7 +56,7 @@ async function linked(t: ExecutionContext, second: Partial<Member> = {}): Promis
   return pair
 }
 
-test('a link whose peer is silent ends, and is made again when the peer is back', async (t) => {
+onUnix('a link whose peer is silent ends, and is made again when the peer is back', async (t) => {
   const pair = await linked(t)
   const host = pair.hosts[0]!
   pair.isCut = true
@@ -66,14 +66,14 @@ test('a link whose peer is silent ends, and is made again when the peer is back'
   await host.linkTo(2)
 })
 
-test('an idle link stays, and carries only a few signs of life', async (t) => {
+onUnix('an idle link stays, and carries only a few signs of life', async (t) => {
   const pair = await linked(t)
   await delay(LONG_MS)
   for (const host of pair.hosts) t.deepEqual([host.of('down'), host.frames], [[], []])
   t.true(pair.chunks > 0 && pair.chunks < 10, `${pair.chunks} chunks`)
 })
 
-test('an idle link to an older release stays, and carries nothing that it cannot read', async (t) => {
+onUnix('an idle link to an older release stays, and carries nothing that it cannot read', async (t) => {
   const pair = await linked(t, { protocol: 8 })
   await delay(LONG_MS)
   for (const host of pair.hosts) t.deepEqual(host.of('down'), [])

@@ -2,11 +2,11 @@
 import { createHash } from 'node:crypto'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { join } from 'node:path'
-import test from 'ava'
 import { Random } from '../../../../lib/core/base/random.js'
 import { SocketTransport } from '../../../../lib/shell/transport/socket-transport.js'
 import type { Lane } from '../../../../lib/shell/transport/transport.js'
 import { Recorder, memberOf, temporaryDirectory } from '../support.js'
+import { onUnix } from '../../../systems.js'
 
 const ROUNDS = 25
 const HASH_BYTES = 20
@@ -60,7 +60,7 @@ function isWhole(frame: Uint8Array): boolean {
   return frameOf(Buffer.from(frame.subarray(HASH_BYTES))).equals(frame)
 }
 
-test('a flip of any bit in transit ends the link, and the next one continues', async (t) => {
+onUnix('a flip of any bit in transit ends the link, and the next one continues', async (t) => {
   const random = new Random(5)
   const directory = temporaryDirectory()
   const path = (name: string): string => join(directory.path, name)
