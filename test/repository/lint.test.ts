@@ -380,7 +380,7 @@ async function lint(): Promise<Report> {
   const rules = new Map<string, Set<string>>()
   for (const { filename, code } of diagnostics) {
     const file = slashed(filename)
-rules.set(file, (rules.get(file) ?? new Set()).add(code))
+    rules.set(file, (rules.get(file) ?? new Set()).add(code))
   }
   return rules
 }

@@ -4,6 +4,9 @@ import type { JoinOptions } from '../../lib/app/join/join-options.js'
 import { HAS_UNIX_SOCKETS } from '../../lib/shell/platform/system.js'
 import { freePorts } from '../support.js'
 
+/** Over TCP, a member that `peers` does not list needs a secret. */
+export const SECRET: string | undefined = HAS_UNIX_SOCKETS ? undefined : 'a secret of the test'
+
 const FIRST_PORT = HAS_UNIX_SOCKETS ? 0 : await freePorts(100)
 const ports = new Map<string, number>()
 

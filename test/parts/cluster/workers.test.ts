@@ -84,7 +84,7 @@ function endings(workers: Workers): number[] {
   return numbers
 }
 
-test.serial('a worker that cannot be started for a while is tried again', async (t) => {
+onUnix.serial('a worker that cannot be started for a while is tried again', async (t) => {
   const { workers } = await start(t, 1)
   const kill = (): boolean => process.kill(pidOf(workers, 1) ?? 0, 'SIGKILL')
 

@@ -22,6 +22,7 @@ import {
 } from '../../../lib/shell/directory/ensemble-file.js'
 import { SharedSlots } from '../../../lib/shell/directory/slots.js'
 import { SlotLock } from '../../../lib/shell/storage/slot-lock.js'
+import { onUnix } from '../../systems.js'
 
 function directory(t: ExecutionContext, name = 'data'): string {
   const base = mkdtempSync(join(tmpdir(), 'vivarium-agree-'))
@@ -58,23 +59,26 @@ test('if the path is short, a process of an earlier release finds the sockets in
   t.is(agreeOn(dir, 3), undefined)
 })
 
-test('the sockets move out of the temporary directory once no process of an earlier release uses it', (t) => {
-  const dir = directory(t, 'l'.repeat(150))
-  t.is(agreeOn(dir, 3), undefined)
-  const { sockets } = written(dir) as { readonly sockets: string }
-  t.regex(sockets, /\/vivarium-[0-9a-f]{24}$/)
-  t.teardown(() => rmSync(sockets, { recursive: true, force: true }))
-  const lock = inhabit(t, dir)
-  write(dir, sockets)
-  t.is(agreeOn(dir, 3), undefined, 'it is in the temporary directory of another container')
-  mkdirSync(sockets)
-  t.is(agreeOn(dir, 3), sockets)
-  t.is(outsidePlaceOf(dir), sockets)
-  lock.release()
-  t.is(agreeOn(dir, 3), undefined)
-  t.is(outsidePlaceOf(dir), undefined)
-  t.like(written(dir), { inside: true })
-})
+onUnix(
+  'the sockets move out of the temporary directory once no process of an earlier release uses it',
+  (t) => {
+    const dir = directory(t, 'l'.repeat(150))
+    t.is(agreeOn(dir, 3), undefined)
+    const { sockets } = written(dir) as { readonly sockets: string }
+    t.regex(sockets, /\/vivarium-[0-9a-f]{24}$/)
+    t.teardown(() => rmSync(sockets, { recursive: true, force: true }))
+    const lock = inhabit(t, dir)
+    write(dir, sockets)
+    t.is(agreeOn(dir, 3), undefined, 'it is in the temporary directory of another container')
+    mkdirSync(sockets)
+    t.is(agreeOn(dir, 3), sockets)
+    t.is(outsidePlaceOf(dir), sockets)
+    lock.release()
+    t.is(agreeOn(dir, 3), undefined)
+    t.is(outsidePlaceOf(dir), undefined)
+    t.like(written(dir), { inside: true })
+  },
+)
 
 test('a copied or moved directory ignores the socket path in its file', (t) => {
   for (const name of ['short', 'l'.repeat(150)]) {

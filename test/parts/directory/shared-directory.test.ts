@@ -14,7 +14,6 @@ function directory(t: ExecutionContext): string {
   return join(base, 'data')
 }
 
-
 onLinux('a directory is claimed once in a process, by any of its paths', (t) => {
   const dir = directory(t)
   const descriptor = openSync(dir, 'r')

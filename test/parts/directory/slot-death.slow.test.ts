@@ -76,7 +76,6 @@ test('among members with Unix sockets, a change of the host name does not hide a
   t.false(await hasDied(leftBehind(t, { host: 'former-name', pid: process.pid }), 2, KEY, true))
 })
 
-
 onLinux('a process of another pid namespace may outlive the thread of its replica', async (t) => {
   const dir = leftBehind(t)
   rmSync(join(dir, '2.life'))
@@ -91,7 +90,6 @@ test('a new holder deletes the sign of life of the one before', (t) => {
   recordHolder({ lockPath: join(dir, '2.lock') }, KEY + 1)
   t.false(existsSync(join(dir, '2.life')))
 })
-
 
 onLinux(
   'a process that /proc shows in another pid namespace is not judged by its pid',

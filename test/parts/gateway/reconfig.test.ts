@@ -10,11 +10,11 @@ import { join } from '../../../lib/app/join/join.js'
 import type { Session } from '../../../lib/app/session/session.js'
 import { digestIdentity } from '../../../lib/app/api/auth.js'
 import { Tree } from '../../../lib/core/tree/tree.js'
-import { freePorts, temporaryDirectory } from '../../support.js'
+import { eventually, freePorts, temporaryDirectory } from '../../support.js'
 import type { RawClient } from './raw-client.js'
 import { client, served } from './support.js'
 import { sample } from '../../sample.js'
-import { addressIn } from '../../system/listed.js'
+import { SECRET, addressIn } from '../../system/listed.js'
 
 interface Listed {
   readonly members: readonly Session[]
@@ -33,14 +33,15 @@ async function listed(t: ExecutionContext, observers: number): Promise<Listed> {
     rmSync(dir, { recursive: true })
   })
   for (let id = 1; id <= observers + 1; id += 1) {
-    const own = { dir: joinPath(dir, String(id)), id, listen: addressOf(id) }
+    const own = { dir: joinPath(dir, String(id)), id, listen: addressOf(id), secret: SECRET }
     members.push(await join({ ...own, peers, observer: id > 1 }))
   }
   const superDigest = digestIdentity('super', 'admin').id
   const gateway = await serve(members[0]!.replica, { port: 0, superDigest })
   t.teardown(() => gateway.close())
   // The list of voters writes a TCP address with a second port.
-  const inList = (id: number): string => addressOf(id).replace(/^tcp:..(.*:(\d+))$/, (_, own, port) => `${own}:${Number(port) + 1000}`)
+  const inList = (id: number): string =>
+    addressOf(id).replace(/^tcp:..(.*:(\d+))$/, (_, own, port) => `${own}:${Number(port) + 1000}`)
   return { members, addressOf: inList, port: gateway.port }
 }
 
@@ -87,6 +88,7 @@ sample(
     ])
     t.is(body.stat.version, -1)
     t.is(await watcher.line(), `NodeDataChanged ${path}`)
+    await eventually('member 3 knows it', () => members[2]?.replica.status().voters.length === 3)
     t.deepEqual(members[2]?.replica.status().voters, [1, 2, 3])
     // If a request contains the version that the client has seen, it must be the present one.
     const mzxid = Number(body.stat.mzxid)

@@ -38,7 +38,6 @@ test('a heap limits the number of znodes, but not their data', (t) => {
   t.true(fittingBytes(machine, DATA) > 19 * machine.heapBytes)
 })
 
-
 onLinux('another member on this machine lowers the default limit while it runs', async (t) => {
   const child = spawn('cat')
   t.teardown(() => child.kill())

@@ -6,7 +6,7 @@ import { checkJoinOptions } from '../../../lib/app/join/join-options.js'
 import { planFromFlags, planFromZooCfg } from '../../../lib/cli/serve/serve-plan.js'
 import { deploymentOf } from '../../../lib/open/open-options.js'
 import { Variables } from '../../../lib/open/variables.js'
-import { temporaryDirectory } from '../../support.js'
+import { slashed, temporaryDirectory } from '../../support.js'
 
 test('the variable of the second secret keeps its quotes, and may be empty', (t) => {
   const read = (value: string, secret?: string): object =>
@@ -31,7 +31,7 @@ test('serve reads a second secret, with and without a zoo.cfg', (t) => {
     return join(dir, name)
   }
   const flags = { dir, 'accept-secret-file': file('old') }
-  const config = file('zoo.cfg', `clientPort=1\nvivarium.secretFile=${file('new')}`)
+  const config = file('zoo.cfg', `clientPort=1\nvivarium.secretFile=${slashed(file('new'))}`)
   for (const plan of [
     planFromFlags({ ...flags, 'secret-file': file('new') }),
     planFromZooCfg(config, flags),

@@ -9,7 +9,6 @@ import { FLAG_PULSE, FLAGS } from '../../../lib/shell/thread/thread-options.js'
 import { temporaryDirectory } from '../../support.js'
 import { IS_PROC_HIDDEN, onLinux, where } from '../../systems.js'
 
-
 test('a thread is silent after five checks without a beat, however much time has passed', (t) => {
   const flags = new Int32Array(FLAGS)
   const changes: boolean[] = []

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, lstatSync, readdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { join } from 'node:path'
+import { join, resolve as resolvePath } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { parseAddress } from '../../../lib/shell/transport/address.js'
 import {
@@ -54,7 +54,7 @@ async function leaveStaleSocket(path: string): Promise<void> {
 }
 
 test('addresses are parsed exactly, and invalid ones are refused', (t) => {
-  t.deepEqual(parseAddress('unix:/a/b.sock'), { kind: 'unix', path: '/a/b.sock' })
+  t.deepEqual(parseAddress('unix:/a/b.sock'), { kind: 'unix', path: resolvePath('/a/b.sock') })
   t.deepEqual(parseAddress('tcp://h:1'), { kind: 'tcp', host: 'h', port: 1 })
   t.deepEqual(parseAddress('tcp://[::1]:65535'), { kind: 'tcp', host: '::1', port: 65_535 })
   const wrong = [

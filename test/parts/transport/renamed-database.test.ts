@@ -17,47 +17,50 @@ import { FakePeer } from './fake-peer.js'
 import { Recorder, memberOf, temporaryDirectory } from './support.js'
 import { onUnix } from '../../systems.js'
 
-onUnix('a handshake with a former database id makes no link, and is repeated with the new id', async (t) => {
-  const directory = temporaryDirectory()
-  const path = (id: number): string => join(directory.path, `${id}.sock`)
-  let databaseId = 'former'
-  const peer = FakePeer.create({ path: path(2), targetPath: path(1) })
-  const host = new Recorder()
-  const transport = new SocketTransport({
-    identity: () => memberOf(1, { databaseId }),
-    accept: () => undefined,
-    listen: `unix:${path(1)}`,
-    peers: new Map([[2, `unix:${path(2)}`]]),
-    handshakeTimeoutMs: 60_000,
-  })
-  t.teardown(async () => {
-    await transport.close()
-    await peer.close()
-    directory.remove()
-  })
-  await transport.start(host)
+onUnix(
+  'a handshake with a former database id makes no link, and is repeated with the new id',
+  async (t) => {
+    const directory = temporaryDirectory()
+    const path = (id: number): string => join(directory.path, `${id}.sock`)
+    let databaseId = 'former'
+    const peer = FakePeer.create({ path: path(2), targetPath: path(1) })
+    const host = new Recorder()
+    const transport = new SocketTransport({
+      identity: () => memberOf(1, { databaseId }),
+      accept: () => undefined,
+      listen: `unix:${path(1)}`,
+      peers: new Map([[2, `unix:${path(2)}`]]),
+      handshakeTimeoutMs: 60_000,
+    })
+    t.teardown(async () => {
+      await transport.close()
+      await peer.close()
+      directory.remove()
+    })
+    await transport.start(host)
 
-  // Only the peer's last message is missing. With it, the link would be up.
-  const own = peer.open()
-  const hello = peer.hello()
-  own.write(hello)
-  const theirs = await peer.accept()
-  const told = await theirs.message('hello')
-  own.write(peer.answerTo(told, hello))
-  await theirs.message('welcome')
-  t.is(told.member.databaseId, 'former')
-  databaseId = 'new'
-  own.write(encodeWelcome())
+    // Only the peer's last message is missing. With it, the link would be up.
+    const own = peer.open()
+    const hello = peer.hello()
+    own.write(hello)
+    const theirs = await peer.accept()
+    const told = await theirs.message('hello')
+    own.write(peer.answerTo(told, hello))
+    await theirs.message('welcome')
+    t.is(told.member.databaseId, 'former')
+    databaseId = 'new'
+    own.write(encodeWelcome())
 
-  await host.until(() => host.of('up').length > 0 || (own.isEnded && theirs.isEnded))
-  t.deepEqual(host.of('up'), [])
-  const next = await peer.pair()
-  t.is((await next.theirs.message('hello')).member.databaseId, 'new')
-  await host.linkTo(2)
-  t.is(host.of('up').length, 1)
-  t.deepEqual(host.refusals, [], 'the peer has done nothing wrong')
-  t.deepEqual(host.violations, [])
-})
+    await host.until(() => host.of('up').length > 0 || (own.isEnded && theirs.isEnded))
+    t.deepEqual(host.of('up'), [])
+    const next = await peer.pair()
+    t.is((await next.theirs.message('hello')).member.databaseId, 'new')
+    await host.linkTo(2)
+    t.is(host.of('up').length, 1)
+    t.deepEqual(host.refusals, [], 'the peer has done nothing wrong')
+    t.deepEqual(host.violations, [])
+  },
+)
 
 /** A link without another side. */
 class Thread implements Link {

@@ -3,7 +3,7 @@
  * refer to. It reads the `.d.ts` files of the build as text, because the compiler writes them in one fixed layout.
  */
 import { readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname, join, posix } from 'node:path'
 import { rootPath } from '../../support.js'
 
 export const REPORT: string = rootPath('test/repository/declarations/report.txt')
@@ -114,7 +114,7 @@ export function reportOf(root: string): string {
         const origin = name === declaration.name ? '' : `${declaration.name} as `
         return `    ${link.isType ? 'type ' : ''}${origin}${name}\n`
       })
-    parts.push(`module '${join('vivarium', entry)}' {\n${lines.join('')}}\n`)
+    parts.push(`module '${posix.join('vivarium', entry)}' {\n${lines.join('')}}\n`)
   }
   const texts: (readonly [name: string, text: string])[] = []
   // The loop also visits the declarations that it adds.

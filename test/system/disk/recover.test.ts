@@ -13,7 +13,7 @@ import { recover } from '../../../lib/app/tools/recover.js'
 import { Remote } from '../remote.js'
 import { codeOf, temporaryDirectory } from '../../support.js'
 import { sample } from '../../sample.js'
-import { addressIn } from '../listed.js'
+import { SECRET, addressIn } from '../listed.js'
 
 interface Place {
   readonly dir: string
@@ -29,6 +29,7 @@ function place(t: ExecutionContext): Place {
       dir: joinPath(dir, String(id)),
       id,
       listen: addressOf(id),
+      secret: SECRET,
       peers: Object.fromEntries(voters.map((voter) => [voter, addressOf(voter)])),
       observer: !voters.includes(id),
     }),

@@ -3,7 +3,7 @@ import { join as joinPath } from 'node:path'
 import test from 'ava'
 import { join } from '../../../lib/index.js'
 import type { JoinOptions, Session } from '../../../lib/index.js'
-import { addressIn, listed } from '../listed.js'
+import { SECRET, addressIn, listed } from '../listed.js'
 import { Remote, agreed } from '../remote.js'
 import { codeOf, eventually, freePorts, temporaryDirectory } from '../../support.js'
 import { sample } from '../../sample.js'
@@ -21,6 +21,7 @@ sample(
       dir: joinPath(root, String(id)),
       id,
       listen: addressOf(id),
+      secret: SECRET,
       peers: { 1: addressOf(1) },
       observer: id > 1,
     })

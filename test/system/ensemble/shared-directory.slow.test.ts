@@ -50,40 +50,47 @@ async function expectOne(t: ExecutionContext, remotes: readonly Remote[]): Promi
   )
 }
 
-onUnix.serial('processes find each other despite a path of 300 characters, a link to it and separate temporary directories', async (t) => {
-  const base = temporaryDirectory(t)
-  const dir = made(base, 'd'.repeat(140), 'e'.repeat(160))
-  symlinkSync(dir, join(base, 'link'))
-  // Without /proc, each process needs a link with a short path.
-  const short = temporaryDirectory(t, '/tmp')
-  const remotes = await Promise.all(
-    [dir, join(base, 'link'), dir].map((path, index) => {
-      const TMPDIR = made(short, `tmp-${index}`)
-      const env = { TMPDIR, DEBUG: 'vivarium:*', DEBUG_COLORS: 'no' }
-      return Remote.join(t, { dir: path, size: 3 }, { env })
-    }),
-  )
-  await expectOne(t, remotes)
-  for (const index of [0, 1, 2]) t.is(readdirSync(join(short, `tmp-${index}`)).length, IS_LINUX ? 0 : 1)
-  // Messages contain the path, and not the name by which a process reaches the directory.
-  for (const { output } of remotes) t.notRegex(output, /\/proc\/self\/fd/)
-  t.true(remotes[0]!.output.includes(`listens on unix:${dir}/`))
-})
+onUnix.serial(
+  'processes find each other despite a path of 300 characters, a link to it and separate temporary directories',
+  async (t) => {
+    const base = temporaryDirectory(t)
+    const dir = made(base, 'd'.repeat(140), 'e'.repeat(160))
+    symlinkSync(dir, join(base, 'link'))
+    // Without /proc, each process needs a link with a short path.
+    const short = temporaryDirectory(t, '/tmp')
+    const remotes = await Promise.all(
+      [dir, join(base, 'link'), dir].map((path, index) => {
+        const TMPDIR = made(short, `tmp-${index}`)
+        const env = { TMPDIR, DEBUG: 'vivarium:*', DEBUG_COLORS: 'no' }
+        return Remote.join(t, { dir: path, size: 3 }, { env })
+      }),
+    )
+    await expectOne(t, remotes)
+    for (const index of [0, 1, 2])
+      t.is(readdirSync(join(short, `tmp-${index}`)).length, IS_LINUX ? 0 : 1)
+    // Messages contain the path, and not the name by which a process reaches the directory.
+    for (const { output } of remotes) t.notRegex(output, /\/proc\/self\/fd/)
+    t.true(remotes[0]!.output.includes(`listens on unix:${IS_LINUX ? dir : short}/`))
+  },
+)
 
-onLinux.serial('a directory that is moved while its processes run is found at its new path, and leaves nothing at the old one', async (t) => {
-  const base = temporaryDirectory(t)
-  const [old, dir] = [join(base, 'old'), join(base, 'new')]
-  const first = await Remote.join(t, { dir: old })
-  await first.call('create', '/before', '')
-  renameSync(old, dir)
-  await expectOne(t, [first, await Remote.join(t, { dir })])
-  t.false(existsSync(old))
-  renameSync(dir, old)
-  const zk = await joinWith({ dir: old }, {})
-  t.deepEqual(zk.getChildrenSync('/').children.sort(), ['before', 'shared', 'zookeeper'])
-  await zk.close()
-  t.false(existsSync(dir))
-})
+onLinux.serial(
+  'a directory that is moved while its processes run is found at its new path, and leaves nothing at the old one',
+  async (t) => {
+    const base = temporaryDirectory(t)
+    const [old, dir] = [join(base, 'old'), join(base, 'new')]
+    const first = await Remote.join(t, { dir: old })
+    await first.call('create', '/before', '')
+    renameSync(old, dir)
+    await expectOne(t, [first, await Remote.join(t, { dir })])
+    t.false(existsSync(old))
+    renameSync(dir, old)
+    const zk = await joinWith({ dir: old }, {})
+    t.deepEqual(zk.getChildrenSync('/').children.sort(), ['before', 'shared', 'zookeeper'])
+    await zk.close()
+    t.false(existsSync(dir))
+  },
+)
 
 test('a copy is a separate ensemble, also if the original runs', async (t) => {
   const base = temporaryDirectory(t)
@@ -133,24 +140,27 @@ testWithMounts('processes with and without /proc find each other', async (t) => 
   t.is(readdirSync(env.TMPDIR).length, 1)
 })
 
-test('new processes join those of an earlier release in the temporary directory', async (t) => {
-  const base = temporaryDirectory(t)
-  const dir = made(base, 'l'.repeat(150))
-  const sockets = join(
-    base,
-    `vivarium-${createHash('sha256').update(dir).digest('hex').slice(0, 24)}`,
-  )
-  mkdirSync(sockets)
-  writeFileSync(join(dir, 'ensemble.json'), JSON.stringify({ version: 1, size: 1, sockets }))
-  // This lock simulates a running process of the earlier release.
-  const lock = new SlotLock(join(dir, '9.lock'))
-  lock.acquire()
-  t.teardown(() => lock.release())
-  const remotes = [await Remote.join(t, { dir }), await Remote.join(t, { dir })]
-  t.deepEqual(readdirSync(sockets).sort(), ['1.sock', '2.sock'])
-  await expectOne(t, remotes)
-  lock.release()
-  const zk = await joinWith({ dir }, {})
-  t.deepEqual([readdirSync(sockets), existsSync(join(dir, '1.sock'))], [[], true])
-  await zk.close()
-})
+onUnix.serial(
+  'new processes join those of an earlier release in the temporary directory',
+  async (t) => {
+    const base = temporaryDirectory(t, '/tmp')
+    const dir = made(base, 'l'.repeat(150))
+    const sockets = join(
+      base,
+      `vivarium-${createHash('sha256').update(dir).digest('hex').slice(0, 24)}`,
+    )
+    mkdirSync(sockets)
+    writeFileSync(join(dir, 'ensemble.json'), JSON.stringify({ version: 1, size: 1, sockets }))
+    // This lock simulates a running process of the earlier release.
+    const lock = new SlotLock(join(dir, '9.lock'))
+    lock.acquire()
+    t.teardown(() => lock.release())
+    const remotes = [await Remote.join(t, { dir }), await Remote.join(t, { dir })]
+    t.deepEqual(readdirSync(sockets).sort(), ['1.sock', '2.sock'])
+    await expectOne(t, remotes)
+    lock.release()
+    const zk = await joinWith({ dir }, {})
+    t.deepEqual([readdirSync(sockets), existsSync(join(dir, '1.sock'))], [[], true])
+    await zk.close()
+  },
+)

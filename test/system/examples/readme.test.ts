@@ -1,11 +1,11 @@
 // The programs of the README work when pasted: they compile under strict settings, run, and run again.
 import type { ExecutionContext } from 'ava'
 import { execFile } from 'node:child_process'
-import { existsSync,  readFileSync,  writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import * as vivarium from '../../../lib/index.js'
-import { Child, eventually, rootPath,  } from '../../support.js'
+import { Child, eventually, rootPath } from '../../support.js'
 import { sample } from '../../sample.js'
 import { project } from './manual.js'
 import { withCompiler, withLinks } from '../../systems.js'
@@ -58,15 +58,20 @@ withLinks.sample(
   },
 )
 
-withLinks.sample('the other program of the README runs, ends by itself, and runs again', async (t) => {
-  t.timeout(120_000)
-  const dir = application(t)
-  for (let round = 1; round <= 2; round += 1) {
-    const { code, stdout, stderr } = await Child.start(t, join(dir, '1.js'), [], { cwd: dir }).end()
-    t.is(code, 0, stderr)
-    t.regex(stdout, /\/member-\d+ is one of \[[^]*fencing token \d+/)
-  }
-})
+withLinks.sample(
+  'the other program of the README runs, ends by itself, and runs again',
+  async (t) => {
+    t.timeout(120_000)
+    const dir = application(t)
+    for (let round = 1; round <= 2; round += 1) {
+      const { code, stdout, stderr } = await Child.start(t, join(dir, '1.js'), [], {
+        cwd: dir,
+      }).end()
+      t.is(code, 0, stderr)
+      t.regex(stdout, /\/member-\d+ is one of \[[^]*fencing token \d+/)
+    }
+  },
+)
 
 sample('docs/reference/api.md names every value that the package exports', (t) => {
   const text = readFileSync(rootPath('docs/reference/api.md'), 'utf8')

@@ -42,7 +42,10 @@ ava.before(async () => {
   const args = ['pack', '--ignore-scripts', '--json', '--pack-destination', project]
   // On Windows, the command `npm` would need a shell.
   if (IS_WINDOWS) args.unshift(join(process.execPath, '../node_modules/npm/bin/npm-cli.js'))
-  const { stdout } = await run(IS_WINDOWS ? process.execPath : 'npm', args, { cwd: rootPath(), maxBuffer: 1e8 })
+  const { stdout } = await run(IS_WINDOWS ? process.execPath : 'npm', args, {
+    cwd: rootPath(),
+    maxBuffer: 1e8,
+  })
   const [{ filename, size }] = JSON.parse(stdout)
   tarballBytes = size
   mkdirSync(own, { recursive: true })

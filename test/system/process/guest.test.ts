@@ -99,7 +99,6 @@ test.serial(
   },
 )
 
-
 onUnix.sample('a process that closes its replica on SIGTERM ends by itself, with 0', async (t) => {
   const child = start(t, 'stay-graceful')
   await child.said('open')

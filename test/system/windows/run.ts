@@ -17,6 +17,15 @@ import { basename, join, resolve } from 'node:path'
 import '../../guard.js'
 import { rootPath } from '../../support.js'
 
+/** Wine 8 fails a connection that asks for keep-alive beforehand, as `fetch` does, and a write of over 1,024 buffers. */
+const PRELOAD = `const { prototype } = require('node:net').Socket
+const { _writev } = prototype
+prototype.setKeepAlive = function () { return this }
+prototype._writev = function (all, done) {
+  if (all.length <= 1024) return _writev.call(this, all, done)
+  this._write(Buffer.concat(all.map(({ chunk, encoding }) => Buffer.from(chunk, encoding))), 'buffer', done)
+}`
+
 const [node = '', ...chosen] = process.argv.slice(2)
 if (!existsSync(node)) {
   console.error(`expected the path of a Windows node.exe, 22.14 or later, found '${node}'`)
@@ -27,9 +36,6 @@ const cwd = join(scratch, 'checkout')
 const log = join(scratch, 'log')
 // Under wine, Node cannot write to a pipe of Linux.
 const output = openSync(log, 'a')
-// Wine 8 fails a connection that asks for keep-alive beforehand, as `fetch` does.
-const preload = join(scratch, 'no-keep-alive.cjs')
-writeFileSync(preload, "require('node:net').Socket.prototype.setKeepAlive = function () { return this }")
 const env = {
   ...process.env,
   ...(chosen.length === 0 && { VIVARIUM_THOROUGH: '1' }),
@@ -64,6 +70,8 @@ try {
   for (const name of ['package.json', 'package-lock.json']) cpSync(rootPath(name), join(cwd, name))
   run('wine', 'winecfg', '-v', 'win10')
   const tests = chosen.length > 0 ? chosen : ['test/system/windows']
+  const preload = join(scratch, 'preload.cjs')
+  writeFileSync(preload, PRELOAD)
   Object.assign(env, { NODE_OPTIONS: `--require "Z:${preload}"` })
   run('wine', resolve(node), '.build/test.js', ...tests)
 } finally {
