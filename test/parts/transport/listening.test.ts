@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, lstatSync, readdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { join } from 'node:path'
+import { join, resolve as resolvePath } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { parseAddress } from '../../../lib/shell/transport/address.js'
 import {
@@ -12,6 +12,7 @@ import {
 } from '../../../lib/shell/transport/socket-transport.js'
 import { TransportError } from '../../../lib/shell/transport/transport-error.js'
 import { Recorder, freePort, memberOf, temporaryDirectory } from './support.js'
+import { onUnix } from '../../systems.js'
 
 function create(listen: string, changes: Partial<SocketTransportOptions> = {}): SocketTransport {
   return new SocketTransport({
@@ -27,7 +28,7 @@ function inDirectory(
   title: string,
   body: (t: ExecutionContext, directory: string) => Promise<void>,
 ): void {
-  test(title, async (t) => {
+  onUnix(title, async (t) => {
     const directory = temporaryDirectory()
     try {
       await body(t, directory.path)
@@ -53,7 +54,7 @@ async function leaveStaleSocket(path: string): Promise<void> {
 }
 
 test('addresses are parsed exactly, and invalid ones are refused', (t) => {
-  t.deepEqual(parseAddress('unix:/a/b.sock'), { kind: 'unix', path: '/a/b.sock' })
+  t.deepEqual(parseAddress('unix:/a/b.sock'), { kind: 'unix', path: resolvePath('/a/b.sock') })
   t.deepEqual(parseAddress('tcp://h:1'), { kind: 'tcp', host: 'h', port: 1 })
   t.deepEqual(parseAddress('tcp://[::1]:65535'), { kind: 'tcp', host: '::1', port: 65_535 })
   const wrong = [
@@ -80,7 +81,7 @@ test('addresses are parsed exactly, and invalid ones are refused', (t) => {
   }
 })
 
-test('a socket path of more than 100 bytes is refused at once', (t) => {
+onUnix('a socket path of more than 100 bytes is refused at once', (t) => {
   const fits = `/${'x'.repeat(99)}`
   t.deepEqual(parseAddress(`unix:${fits}`), { kind: 'unix', path: fits })
   const error = t.throws(() => create(`unix:${fits}x`), { instanceOf: TransportError })
