@@ -29,6 +29,9 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
       - run: .ci/run
+        if: runner.os == 'Linux'
+      - run: npm ci --ignore-scripts && npm test
+        if: runner.os != 'Linux'
 
   windows:
     runs-on: windows-latest

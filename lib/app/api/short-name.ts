@@ -22,6 +22,6 @@ export function shortName(text: string, bytesMax: number): string {
   const name = encodeName(text)
   if (Buffer.byteLength(name) <= bytesMax) return name
   // Few programs need this module, and it loads slowly.
-  crypto ??= createRequire(process.execPath)('node:crypto') as typeof Crypto
+  crypto ??= createRequire('/any.js')('node:crypto') as typeof Crypto
   return `%h${crypto.createHash('sha256').update(name).digest('base64url')}`
 }
