@@ -23,9 +23,7 @@ export async function findItem(
 ): Promise<ItemName | undefined> {
   if ((await fetchStat(session, pathIn(queue, TEMPORARY_ITEMS, idTag))) === null) return undefined
   session.scope.checkOpen()
-  const make = (forget: () => void): ItemsById => new ItemsById(session, queue, forget)
-  const index = knownIndex(session.current, queue)
-  const name = await (index ?? all.ensure(session, queue, make)).nameOfId(idTag)
+  const name = await nameOfId(session, queue, idTag)
   let item = name === undefined ? undefined : parseItemName(name)
   // A client's copy can lack an item that is changing its name.
   if (item === undefined)
@@ -33,7 +31,23 @@ export async function findItem(
   return item
 }
 
-/** For a session that takes no items: the names of those that have an id. Many calls share one listing. */
+async function nameOfId(
+  session: Coordinator,
+  queue: string,
+  idTag: string,
+): Promise<string | undefined> {
+  const index = knownIndex(session.current, queue)
+  if (index?.hasLoaded === true) return index.nameOfId(idTag)
+  // The index of a long queue takes seconds to load. On a replica, the part that it has is up to date.
+  const early = session.hasWholeTree ? index?.tags.byName.get(idTag)?.entry : undefined
+  if (early !== undefined) return early.name
+  const ids = all.ensure(session, queue, (forget) => new ItemsById(session, queue, forget))
+  const name = await ids.nameOfId(idTag)
+  if (index !== undefined) ids.release()
+  return name
+}
+
+/** For a session without an index: the names of the items that have an id. Many calls share one listing. */
 class ItemsById {
   readonly #names = new Map<string, string>()
   readonly #users: Users

@@ -81,6 +81,8 @@ export class QueueIndex {
   heapBytes = 0
   /** True if a quota covers the queue. Notes and stacks would take the room that its owner has meant for items. */
   hasQuota = false
+  /** False until the index has had all names for the first time. */
+  hasLoaded = false
   readonly #entries = new Map<string, Entry>()
   readonly #locked = new Set<string>()
   readonly #free = new SlotHeap<Entry>(compareEntries)
@@ -358,6 +360,7 @@ export class QueueIndex {
   }
 
   #onUpdate(): void {
+    this.hasLoaded = true
     for (const entry of this.#suspects) void this.reread(entry)
     if (this.#suspects.size > 0) this.#suspects.clear()
     this.attachments.onUpdate()

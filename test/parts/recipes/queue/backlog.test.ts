@@ -3,6 +3,7 @@ import test from 'ava'
 import type { Coordinator } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { ConsumeOptions, Consumer } from '../../../../lib/recipes/index.js'
+import { indexOf } from '../../../../lib/recipes/queue/index/queue-index.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf, namesIn, scene, stepClock } from '../support.js'
 
@@ -66,6 +67,18 @@ for (const kind of ['replica', 'client']) {
     await world.until(() => tokens.flat().length === 180)
     t.is(new Set(tokens.flat()).size, 180)
     t.true(tokens.every(([first, second, third]) => first! < second! && second! < third!))
+  })
+
+  test(`cancel on a ${kind} does not wait for an index that is still loading`, async (t) => {
+    const { world, client, other } = await simulated(t)
+    const session: Coordinator = kind === 'client' ? client : other
+    const queue = new Queue(session, '/jobs')
+    await putMany(queue, 3, (at) => ({ id: `${at}` }))
+    const index = indexOf(session, '/jobs')
+    index.use()
+    Object.defineProperty(index, 'hasLoaded', { get: () => false, set() {} })
+    index.nameOfId = () => new Promise(() => undefined)
+    t.true(await Promise.race([queue.cancel('1'), world.advance(1000)]))
   })
 
   test(`a ${kind} that loads a long queue in slices keeps priorities and keys`, async (t) => {
