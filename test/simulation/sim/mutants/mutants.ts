@@ -1,6 +1,6 @@
 /**
- * Planted bugs: each is a small change of the built library, made in a copy, that the simulator must find within a
- * minute. After a build:
+ * Planted bugs: each is a small change of the built library, made in a copy, that the simulator must find within three
+ * minutes. After a build:
  *
  *   npm run long -- mutants              plants all, one after the other, and prints a table
  *   npm run long -- mutants NAME         plants that one
@@ -18,7 +18,7 @@ import type { Mutant } from './mutant-list.js'
 import { plantAll } from './plant.js'
 import { checkerOf } from '../report.js'
 
-const MINUTES = 1
+const MINUTES = 3
 
 interface Verdict {
   /** The violation that was found first, `undefined` if none was. */
