@@ -18,7 +18,7 @@ const root = fileURLToPath(new URL('../../../../', import.meta.url))
 function run({ mutant, script }: Planted): string[] {
   const folder = mkdtempSync(join(tmpdir(), 'vivarium-planted-'))
   try {
-    for (const part of ['lib', 'test/simulation'])
+    for (const part of ['lib', 'test'])
       cpSync(join(built, part), join(folder, 'dist', part), { recursive: true })
     cpSync(SCRIPTS_FOLDER, join(folder, relative(root, SCRIPTS_FOLDER)), { recursive: true })
     writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
@@ -26,7 +26,11 @@ function run({ mutant, script }: Planted): string[] {
     for (const { file, edits } of [mutant, ...(mutant.also === undefined ? [] : [mutant.also])])
       plant(edits, join(folder, 'dist/lib', file))
     const args = [join(folder, 'dist/test/simulation/golden/rewrite.js'), script]
-    const { stdout } = spawnSync(process.execPath, args, { encoding: 'utf8', timeout: 60_000 })
+    const { stdout, stderr, status } = spawnSync(process.execPath, args, {
+      encoding: 'utf8',
+      timeout: 60_000,
+    })
+    if (stdout === '' && status !== 0) throw new Error(`${script} did not run: ${stderr}`)
     return stdout.split('\n').filter((line) => line !== '' && !line.endsWith('has another trace'))
   } finally {
     rmSync(folder, { recursive: true })
