@@ -26,9 +26,11 @@ export function watchForFailure(session: Session): void {
 }
 
 function onIdle(): void {
-  // A program without background work learns of the failure from its calls.
-  const first = failed.find(({ jobs }) => jobs.all.hasUnawaitedWork)
+  const [first] = failed
   if (first === undefined || process.exitCode !== undefined || failed.some(isHandled)) return
+  // A program without background work may have caught the failure in a call, so its code stays.
+  if (!failed.some(({ jobs }) => jobs.all.hasUnawaitedWork))
+    return warn(`this process ends after a failure: ${explain(first.endReason)}`)
   process.exitCode = 1
   warn(`this process ends with code 1: ${explain(first.endReason)}`)
 }

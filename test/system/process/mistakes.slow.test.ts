@@ -32,6 +32,7 @@ for (const way of [
   test.serial(`a worker that handles the failure keeps its exit code (${way})`, async (t) => {
     const { code, stderr } = await Child.start(t, PROGRAM, [temporaryDirectory(t), way]).end()
     t.is(code, 0, stderr)
+    t.is(stderr.includes('this process ends after a failure'), way === 'catch')
   })
 }
 
