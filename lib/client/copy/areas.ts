@@ -101,6 +101,11 @@ export class Areas {
     return folder !== undefined && filter(folder) ? NEED.name : NEED.nothing
   }
 
+  /** True if no area needs more of the folder's children than their names. A long listing then needs no work for each path. */
+  needsOnlyNames(folder: string): boolean {
+    return !this.#below.has(folder) && !this.isInSubtree(folder, isAny)
+  }
+
   isInSubtree(path: string, filter: Filter): boolean {
     for (let at = path; ; at = parentOf(at)) {
       for (const area of this.at(at)) if (area.isSubtree && filter(area)) return true

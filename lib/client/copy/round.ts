@@ -220,6 +220,7 @@ export class Round {
     const isKnown = tree.get(path)?.stat.czxid === stat.czxid
     if (names !== undefined) {
       this.#store(path, found, OWN | CHILDREN)
+      if (areas.needsOnlyNames(path)) return
       for (const name of names) this.#onChild(joinPath(path, name), isKnown)
     } else if (
       isKnown &&

@@ -109,6 +109,11 @@ export class Update {
   #putListing(folder: string, znode: CopiedZnode, names: readonly string[]): void {
     if (!this.#isFolder(folder)) return
     const listed = new Set(names)
+    const isFirst = this.#areas.needOf(folder, isLoaded) < NEED.folder
+    if (isFirst && this.#areas.needsOnlyNames(folder)) {
+      znode.names = listed.size === 0 ? undefined : listed
+      return
+    }
     for (const name of znode.names ?? []) {
       const path = joinPath(folder, name)
       if (!listed.has(name) && !this.#found.has(path)) this.#remove(path)

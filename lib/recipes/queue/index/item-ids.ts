@@ -42,9 +42,7 @@ async function nameOfId(
   const early = session.hasWholeTree ? index?.tags.byName.get(idTag)?.entry : undefined
   if (early !== undefined) return early.name
   const ids = all.ensure(session, queue, (forget) => new ItemsById(session, queue, forget))
-  const name = await ids.nameOfId(idTag)
-  if (index !== undefined) ids.release()
-  return name
+  return ids.nameOfId(idTag, index !== undefined)
 }
 
 /** For a session without an index: the names of the items that have an id. Many calls share one listing. */
@@ -70,11 +68,12 @@ class ItemsById {
     })
   }
 
-  async nameOfId(idTag: string): Promise<string | undefined> {
+  /** @param isStopgap True if an index is loading, and will soon answer the calls. */
+  async nameOfId(idTag: string, isStopgap: boolean): Promise<string | undefined> {
     const endUse = this.#users.add()
     this.#users.lingerMs = idleMsOf(0)
     await this.#following.caughtUp()
-    this.#users.lingerMs &&= idleMsOf(this.#names.size)
+    this.#users.lingerMs &&= idleMsOf(isStopgap ? 0 : this.#names.size)
     endUse()
     return this.#names.get(idTag)
   }

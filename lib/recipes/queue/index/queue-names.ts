@@ -11,7 +11,8 @@ import type { WatchEvent } from '../../common/persistent-watch.js'
 import { childrenOf } from '../../common/reads.js'
 import { inSlices } from '../../common/slices.js'
 import { sleep } from '../../common/wait-for.js'
-import { listingOf, peekFacts, withFacts } from '../znodes/queue-folders.js'
+import { FactsReader } from '../znodes/facts-reader.js'
+import { listingOf, peekFacts } from '../znodes/queue-folders.js'
 import {
   ITEMS,
   TEMPORARY_ITEMS,
@@ -184,11 +185,12 @@ class CopyFollowing extends Following {
   #isListed = false
   #reading: Arrivals | undefined
   #next: Arrivals | undefined
-  /** While the first listing is worked off: the paths that events have deleted since. */
-  #deleted: Set<string> | undefined = new Set()
+  /** While the first listing is worked off: the names that events have deleted since, by their folders. */
+  #deleted: Map<string, Set<string>> | undefined
 
   constructor(session: Coordinator, queue: string, listener: NamesListener) {
     super(session, queue, listener)
+    this.#deleted = new Map(listener.folders.map((folder) => [folder, new Set()]))
     const callbacks = { onEvent: this.onEvent, onState: () => this.#list(), onEnd: listener.onEnd }
     for (const folder of listener.folders)
       this.stops.push(observe(session, joinPath(queue, folder), 'children', callbacks))
@@ -201,11 +203,11 @@ class CopyFollowing extends Following {
     return !this.isLoading && rank <= unknown
   }
 
-  protected onChange(folder: string, name: string, { type, path }: WatchEvent): void {
+  protected onChange(folder: string, name: string, { type }: WatchEvent): void {
     if (!this.#isListed) return
     if (type === 'NodeCreated') this.#add(folder, name)
     if (type !== 'NodeDeleted') return
-    this.#deleted?.add(path)
+    this.#deleted?.get(folder)?.add(name)
     if (hasItems(folder)) for (const some of [this.#reading, this.#next]) some?.names.delete(name)
     this.report(folder, name, false)
   }
@@ -228,8 +230,9 @@ class CopyFollowing extends Following {
 
   async #load(listings: readonly (readonly string[])[]): Promise<void> {
     for (const [at, folder] of this.listener.folders.entries()) {
+      const deleted = this.#deleted!.get(folder)!
       await inSlices(this.session, listings[at]!, (name) => {
-        if (!this.#deleted!.has(pathIn(this.queue, folder, name))) this.#add(folder, name)
+        if (!deleted.has(name)) this.#add(folder, name)
       })
     }
     this.#deleted = undefined
@@ -239,6 +242,7 @@ class CopyFollowing extends Following {
     if (!hasItems(folder)) return this.report(folder, name, true)
     const item = parseItemName(name)
     if (folder !== (item ? folderOf(item) : TEMPORARY_ITEMS)) return
+    if (item === undefined && this.listener.onName === undefined) return
     const arrivals = this.#arrivals()
     arrivals.names.set(name, undefined)
     if (item?.delayMs === 0) arrivals.rank = Math.min(arrivals.rank, rankOf(item))
@@ -254,7 +258,8 @@ class CopyFollowing extends Following {
     this.#reading = this.#next!
     this.#next = undefined
     const { names } = this.#reading
-    await inSlices(session, names.keys(), (name) => this.#ask(names, name))
+    const reader = new FactsReader(session)
+    await inSlices(session, names.keys(), (name) => this.#ask(reader, names, name))
     this.isLoading = true
     await inSlices(session, names, ([name, facts]) =>
       this.report(folderOfName(name), name, true, facts),
@@ -264,12 +269,12 @@ class CopyFollowing extends Following {
     this.update()
   }
 
-  #ask(names: Arrivals['names'], name: string): Promise<void> | void {
+  #ask(reader: FactsReader, names: Arrivals['names'], name: string): Promise<void> | void {
     const { session, listener } = this
     const item = parseItemName(name)
-    const isNeeded = item ? listener.needsFacts?.(item) : listener.onName && isKeyTag(name)
+    const isNeeded = item ? listener.needsFacts?.(item) : isKeyTag(name)
     if (isNeeded !== true || !this.isOpen) return
-    const reading = withFacts(session, pathIn(this.queue, folderOfName(name), name), (stat) => {
+    const reading = reader.read(pathIn(this.queue, folderOfName(name), name), (stat) => {
       if (stat === undefined || !names.has(name)) return void names.delete(name)
       const { czxid, ctime, mtime, version } = stat
       names.set(name, { czxid, ctime, mtime, version })
@@ -278,7 +283,7 @@ class CopyFollowing extends Following {
       // The attempt to take a hidden item reports that error.
       if (codeOf(error) === 'NO_AUTH') return
       await sleep(session, RETRY_MS, undefined).catch(() => undefined)
-      if (session.endReason === undefined) await this.#ask(names, name)
+      if (session.endReason === undefined) await this.#ask(reader, names, name)
     })
   }
 }

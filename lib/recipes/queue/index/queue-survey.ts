@@ -3,7 +3,8 @@ import { joinPath } from '../../../core/protocol/path.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { fetchChildren, fetchStat } from '../../common/reads.js'
 import { inSlices } from '../../common/slices.js'
-import { fetchFolders, forEachItem, forEachItemIn, withFacts } from '../znodes/queue-folders.js'
+import { FactsReader } from '../znodes/facts-reader.js'
+import { fetchFolders, forEachItem, forEachItemIn } from '../znodes/queue-folders.js'
 import {
   DEAD_LETTERS,
   ITEMS,
@@ -74,12 +75,13 @@ async function survey(
     if (!session.hasWholeTree) failed.add(itemOf(name))
   })
   const readsAll = session.hasWholeTree || listings.every(({ length }) => length <= READS_MAX)
+  const reader = new FactsReader(session)
   await forEachItemIn(session, listings, (item) => {
     const lock = locks.get(item.name)
     const mayWait = item.delayMs > 0 || (!times.isEmpty && (readsAll || failed.has(item.name)))
     const state = stateOf(lock, undefined, now)
     if (!mayWait && state !== detailed) return visit(item, state)
-    return withFacts(session, itemPath(queue, item), (facts) => {
+    return reader.read(itemPath(queue, item), (facts) => {
       const dueAt = facts && times.dueAtOf(item, facts)
       visit(item, stateOf(lock, dueAt, now), facts, dueAt)
     })
@@ -94,9 +96,9 @@ async function fetchLocks(
   names: Iterable<string>,
 ): Promise<Map<string, { version: number }>> {
   const locks = new Map<string, { version: number }>()
+  const reader = new FactsReader(session)
   await inSlices(session, names, (name) =>
-    withFacts(
-      session,
+    reader.read(
       pathIn(queue, LOCKS, name),
       (lock) => void locks.set(name, { version: lock?.version ?? 0 }),
     ),
@@ -145,11 +147,12 @@ export async function fetchLetters(
   idTag?: string,
 ): Promise<Found[]> {
   const all: Found[] = []
+  const reader = new FactsReader(session)
   await inSlices(session, await fetchChildren(session, joinPath(queue, DEAD_LETTERS)), (name) => {
     const path = pathIn(queue, DEAD_LETTERS, name)
     const item = name.includes(idTag ?? '') ? parseDeadLetter(path)?.item : undefined
     if (item === undefined || item.idTag !== (idTag ?? item.idTag)) return undefined
-    return withFacts(session, path, (facts) => {
+    return reader.read(path, (facts) => {
       if (facts === undefined) return
       const { version, ctime: order, czxid } = facts
       all.push({ item, path, state: 'dead', version, dueAt: undefined, order, czxid })
@@ -201,8 +204,9 @@ export async function fetchOldestAgeMs(
   })
   const now = session.clock.wall()
   let ageMs = -Infinity
+  const reader = new FactsReader(session)
   await inSlices(session, oldest.values(), ({ item }) =>
-    withFacts(session, itemPath(queue, item), (facts) => {
+    reader.read(itemPath(queue, item), (facts) => {
       if (facts) ageMs = Math.max(ageMs, Math.max(now - facts.ctime, 0) - item.delayMs)
     }),
   )
