@@ -10,6 +10,7 @@ import {
   folderOf,
   parseDeadLetter,
   parseItemName,
+  pathIn,
   stateOf,
 } from '../recipes/queue/znodes/queue-format.js'
 import type { ItemName, ItemState } from '../recipes/queue/znodes/queue-format.js'
@@ -20,8 +21,6 @@ import { inSlices } from './slices.js'
 export interface QueueFigures {
   readonly path: string
   readonly counts: QueueCounts
-  /** The number of items that await a retry without a lock. */
-  readonly retrying?: number
   /** The time since the oldest item became due. That item waits, runs or awaits a retry. Missing without such an item. */
   readonly oldestAgeMs?: number | undefined
 }
@@ -37,7 +36,6 @@ type OnItem = (queue: string, item: CountedItem) => void
 
 interface Tally extends QueueFigures {
   readonly counts: Record<keyof QueueCounts, number>
-  retrying: number
   oldestAgeMs: number | undefined
 }
 
@@ -93,8 +91,15 @@ export class QueueTally {
     this.#onItem?.(tally.path, { item, state, czxid: znode.czxid, dueAt: dueAt ?? znode.mtime })
     tally.counts[state] += 1
     if (state === 'delayed' && item.delayMs > 0) return
-    if (state === 'delayed' && lock === undefined) tally.retrying += 1
     tally.oldestAgeMs = Math.max(tally.oldestAgeMs ?? 0, ageMs - item.delayMs)
+  }
+
+  /** True if the item awaits a retry, and has no lock. */
+  isRetrying(queue: string, name: string, znode: ZnodeEntry): boolean {
+    const item = znode.version === 0 ? undefined : parseItemName(name)
+    if (item?.delayMs !== 0 || this.#znodes.get(pathIn(queue, LOCKS, name))) return false
+    const dueAt = this.retryTimesOf(queue).dueAtOf(item, znode)
+    return stateOf(undefined, dueAt, this.#now) === 'delayed'
   }
 
   retryTimesOf(queue: string): RetryTimes {
@@ -112,7 +117,7 @@ export class QueueTally {
     let tally = this.#queues.get(path)
     if (tally === undefined) {
       const counts = { waiting: 0, running: 0, delayed: 0, dead: 0 }
-      tally = { path, counts, retrying: 0, oldestAgeMs: undefined }
+      tally = { path, counts, oldestAgeMs: undefined }
       this.#queues.set(path, tally)
     }
     return tally

@@ -22,7 +22,7 @@ export class RecipeGroup {
   readonly path: string
   readonly #shown: number
   readonly #first: Smallest<Contender>
-  /** The locks of a queue's items. Other recipes have none. */
+  /** The locks of a queue's items, and the items that await a retry. Other recipes have none. */
   readonly #locks: Smallest<Contender>
   readonly #dead: Smallest<Contender>
   #deadCount = 0
@@ -47,13 +47,15 @@ export class RecipeGroup {
     return { count: this.#deadCount, newest: this.#dead.all() }
   }
 
-  add(contender: Contender): void {
+  /** @param isRetrying True for an unlocked item that awaits a retry. It is its own holder. */
+  add(contender: Contender, isRetrying: boolean): void {
     if (contender.role === 'dead') {
       this.#deadCount += 1
       this.#dead.add(contender)
       return
     }
-    if (this.kind === 'queue' && contender.role !== 'item') {
+    if (this.kind === 'queue' && (contender.role !== 'item' || isRetrying)) {
+      if (isRetrying) this.#count += 1
       this.#lockCount += 1
       this.#locks.add(contender)
       return

@@ -140,13 +140,7 @@ export async function recipesReport(
     const data = dataOf(session, group.path)
     if (data === undefined) return
     const round = group.kind === 'doubleBarrier' ? roundOf(session, group.path) : []
-    const locks = group.contention(state.znodes, data, round)
-    const retrying = group.kind === 'queue' ? (queues.of(group.path).retrying ?? 0) : 0
-    const contention = {
-      ...locks,
-      holding: locks.holding + retrying,
-      waiting: locks.waiting - retrying,
-    }
+    const contention = group.contention(state.znodes, data, round)
     const schedule = group.kind === 'schedule' ? await scheduleOf(session, group.path) : undefined
     const one = { group, contention, data, schedule }
     if (!isShown(session, one, withAll)) return
@@ -181,11 +175,11 @@ async function groupsOf(
   wanted: { readonly isWanted: (path: string) => boolean; readonly kind: string | undefined },
 ): Promise<Iterable<RecipeGroup>> {
   const groups = new Map<string, RecipeGroup>()
-  const add = (place: RecipeZnode): void => {
+  const add = (place: RecipeZnode, isRetrying = false): void => {
     const key = `${place.kind} ${place.path}`
     const group = groups.get(key) ?? new RecipeGroup(place, shown)
     groups.set(key, group)
-    if (place.contender !== undefined) group.add(place.contender)
+    if (place.contender !== undefined) group.add(place.contender, isRetrying)
   }
   const kazooLocks: RecipeZnode[] = []
   await inSlices(znodes, ([path, znode]) => {
@@ -193,7 +187,12 @@ async function groupsOf(
     if (place === undefined || !wanted.isWanted(place.path)) return
     if (place.kind === 'queue') queues.add(path, znode)
     if (place.isKazooLock === true) kazooLocks.push(place)
-    else add(place)
+    else
+      add(
+        place,
+        place.contender?.role === 'item' &&
+          queues.isRetrying(place.path, place.contender.name, znode),
+      )
   })
   await inSlices(kazooLocks, (lock) => {
     const isThere = (kind: RecipeKind): boolean => groups.has(`${kind} ${lock.path}`)
@@ -241,7 +240,7 @@ function reportOf(
           session,
           path,
           contender,
-          isHolder ? new RetryTimes() : queues.retryTimesOf(path),
+          contender.role === 'item' ? queues.retryTimesOf(path) : new RetryTimes(),
         )
       : isHolder && payloadOf(session, contender.znode)),
   })

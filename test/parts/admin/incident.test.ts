@@ -129,7 +129,7 @@ test('an item without an id shows its error and no id, and can be run and remove
   queue.consume(fail, PATIENT).catch(ignore)
   await advance(1000)
   t.like(await call('GET', 'recipes'), {
-    recipes: [{ waiters: [{ id: undefined, error: 'down' }] }],
+    recipes: [{ holders: [{ id: undefined, error: 'down' }] }],
   })
   t.deepEqual(await problems(), ['a/b retrying'])
   t.like(await call('POST', 'item', item), { isChanged: true })

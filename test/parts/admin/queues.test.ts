@@ -82,6 +82,8 @@ for (const [path, temporary] of [
     t.deepEqual(await queue.counts(), counts)
     const [report] = await recipes()
     t.like(report, { path, counts, holding: 2, waiting: 4, dead: 1 })
+    t.like(report?.holders, [{ data: 'fails', failures: 1 }, { failures: 0 }])
+    t.is(report?.waiters.length, 4)
     const ageMs = zk.clock.wall() - (oldest?.ctime ?? NaN)
     t.is(report?.oldestAgeMs, ageMs, 'the item that awaits its retry is the oldest')
     t.deepEqual(figuresIn(await scrape(), path), { counts, seconds: ageMs / 1000 })
