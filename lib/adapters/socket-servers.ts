@@ -8,12 +8,11 @@ import { argumentError } from '../app/api/arguments.js'
 import { refusalError } from '../app/api/refusal.js'
 import { isExpected } from '../recipes/common/endings.js'
 import { roomBytesOf } from '../recipes/common/multis.js'
-import { fetchStat } from '../recipes/common/reads.js'
-import { MESSAGES } from '../recipes/common/znode-names.js'
 import { GroupMembership } from '../recipes/groups/group-membership.js'
 import type { Member } from '../recipes/groups/group-membership.js'
 import { Topic } from '../recipes/sharing/topic.js'
-import { IDLE_MS, MESSAGE_BYTES_MAX } from '../recipes/sharing/topic-messages.js'
+import { MESSAGE_BYTES_MAX } from '../recipes/sharing/topic-messages.js'
+import { fetchSilenceMs } from '../recipes/sharing/topic-silence.js'
 import type { Subscription } from '../recipes/sharing/topic-subscription.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import { fromText, toText, TYPE } from './packet-text.js'
@@ -198,12 +197,10 @@ export class SocketServers {
     for (const step of steps) step()
   }
 
-  /** Clients have connected before the subscription began. They stay only if the topic shows that it has had no message. */
+  /** Clients have connected before the subscription began. They stay only if the topic has had no message since the start. */
   async #checkStart(session: Coordinator, topic: string, begunAt: number): Promise<void> {
-    const stat = await fetchStat(session, joinPath(topic, MESSAGES)).catch(() => undefined)
-    // A message sets the data or adds a child. The first child is the folder of the subscribers.
-    const isUnused = stat === null || (stat?.version === 0 && stat.cversion <= 1)
-    if (isUnused && libraryNow() - begunAt < IDLE_MS) return
+    const silentMs = await fetchSilenceMs(session, topic).catch(() => 0)
+    if (libraryNow() - begunAt < silentMs) return
     const message = `clients may have missed messages of ${topic}, because they connected before this server was ready`
     this.#onMissed(refusalError({ code: 'MESSAGES_MISSED', message }))
   }

@@ -268,6 +268,20 @@ for (const kind of ['replica', 'client'])
       t.deepEqual(early.errors.map(codeOf), isMissed ? ['MESSAGES_MISSED'] : [])
     })
 
+test('a starting server keeps its connections if the last broadcast came before its start', async (t) => {
+  const [a, b, world] = await start(t)
+  await a.io.timeout(PATIENCE_MS).emitWithAck('old')
+  await world.advance(20_000)
+  const session = new Deferred<Coordinator>()
+  const early = await serve(t, session.promise)
+  const client = await early.client()
+  const outcome = Promise.race([next(client, 'disconnect'), next(client, 'text')])
+  session.resolve(b.zk)
+  await counts(early.io, 3)
+  a.io.emit('text', 'later')
+  t.is(await outcome, 'later')
+})
+
 test('the call of a listener comes after the call that caused it, at all servers', async (t) => {
   const [a, b] = await start(t)
   const [, far] = [await a.client(), await b.client()]

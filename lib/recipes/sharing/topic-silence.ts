@@ -1,0 +1,23 @@
+/** Tells a new subscriber whether it can have missed messages. */
+import { joinPath } from '../../core/protocol/path.js'
+import { op } from '../../app/api/op.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { fetchStat } from '../common/reads.js'
+import { MESSAGES } from '../common/znode-names.js'
+import { IDLE_MS } from './topic-messages.js'
+
+/** A former leader's clock may have differed by this much. */
+const SKEW_MS = 500
+
+/** Resolves with a time for which the topic is sure to have had no message. */
+export async function fetchSilenceMs(session: Coordinator, topic: string): Promise<number> {
+  const stat = await fetchStat(session, joinPath(topic, MESSAGES))
+  // A message for clients adds a child, and leaves no time behind. The first child is the folder of the subscribers.
+  if (stat !== null && stat.cversion > 1) return 0
+  if (stat === null || stat.version === 0) return IDLE_MS
+  // This write leaves nothing, and its answer has the leader's time.
+  const path = joinPath(topic, 'vivarium-time')
+  const ops = [op.create(path, '', { ephemeral: true }), op.delete(path)]
+  const [made] = await session.patient.multi(ops)
+  return made?.kind === 'create' ? made.stat.ctime - stat.mtime - SKEW_MS : 0
+}
