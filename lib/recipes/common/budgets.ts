@@ -26,11 +26,20 @@ export class HeapBudget {
   #otherBytes: readonly number[] = []
   #isMeasuring = false
 
-  bytesFor({ scope: { state } }: Coordinator): number {
+  bytesFor(session: Coordinator): number {
+    return Math.max(this.spareBytesFor(session), this.leastBytesFor(session), 1)
+  }
+
+  /** The budget that the application leaves. It can be negative. */
+  spareBytesFor({ scope: { state } }: Coordinator): number {
     const { heapBytes, heapRoomBytes } = state
     if (heapBytes === Infinity) return Infinity
-    const otherBytes = this.#measured(state) ?? heapBytes - heapRoomBytes
-    return Math.max(HEAP_SHARE * heapBytes - otherBytes, HEAP_SHARE_MIN * heapRoomBytes, 1)
+    return HEAP_SHARE * heapBytes - (this.#measured(state) ?? heapBytes - heapRoomBytes)
+  }
+
+  /** The budget beside an application of any size. */
+  leastBytesFor({ scope }: Coordinator): number {
+    return HEAP_SHARE_MIN * scope.state.heapRoomBytes
   }
 
   /** True if the process would end soon, with these further bytes. */

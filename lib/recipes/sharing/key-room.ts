@@ -4,11 +4,13 @@
  *
  * All sets share a budget in the heap, and one in the state (budgets.ts). A set is full when the free part of a budget is
  * less than a quarter of its own size; a large set that evicts also leaves the last eighth free. A reserve of a further eighth
- * serves present keys, tiny stores and small rate limits.
+ * serves present keys, tiny stores and small rate limits. No set is full below its assured size (key-shares.ts).
  */
 import { refusalError } from '../../app/api/refusal.js'
 import { warn } from '../../app/api/warning.js'
 import { StateBudget, heapBudget } from '../common/budgets.js'
+import { KeyShare } from './key-shares.js'
+import type { Pool } from './key-shares.js'
 import { growthOf, heapBytesOf } from './key-table.js'
 import type { Command, KeyTable, Size } from './key-table.js'
 import type { KeysPlace } from './key-znodes.js'
@@ -17,6 +19,10 @@ import type { KeysPlace } from './key-znodes.js'
 const SPARE_SHARE = 1 / 4
 const EVICTING_SHARE = 7 / 8
 const WITH_RESERVE = 9 / 8
+/** Assured sizes may fill this share of a budget: four fifths for the first set, and a third for all later ones. */
+const WITH_ASSURED = 4 / 5 + 1 / 3
+/** The share of the state's limit from which sets get their assured sizes. */
+const STATE_POOL_SHARE = 1 / 3
 /** A store may use the reserve up to this size, and a rate limit up to this share of the budget. */
 const TINY_BYTES = 64 * 1024
 const SMALL_LIMIT_SHARE = 1 / 16
@@ -56,6 +62,16 @@ interface Measure {
   readonly describe: () => string
 }
 
+/** The heap or the state, as one set sees it. */
+interface Memory {
+  readonly totalBytes: number
+  readonly budget: number
+  /** The part of the budget that the sets may fill beyond their assured sizes. */
+  readonly spareBytes: number
+  readonly poolBytes: number
+  readonly othersBytes: number
+}
+
 /** What some commands add to a set at most. */
 interface Growth extends Size {
   keys: number
@@ -63,6 +79,8 @@ interface Growth extends Size {
 
 /** The sets of this thread whose heap has a limit. */
 const thread = { rooms: new Set<KeyRoom>(), decodedBytes: 0, usedBytesAtMove: 0 }
+const heapPool: Pool = { takenBytes: 0, keptBytes: 0 }
+const statePools = new WeakMap<StateBudget, Pool>()
 /** The heap of the sets that each session is compacting. */
 const compactingBytes = new Map<KeysPlace['session'], number>()
 
@@ -77,6 +95,8 @@ export class KeyRoom {
   warned = { ofLimit: false, ofRefusal: false }
   readonly #place: KeysPlace
   readonly #state: StateBudget
+  readonly #stateShare: KeyShare
+  readonly #heapShare = new KeyShare(heapPool)
   #table: KeyTable | undefined
   /** What this set has added to the budgets. */
   #counted: Size = { bytes: 0, heapBytes: 0 }
@@ -89,6 +109,9 @@ export class KeyRoom {
   constructor(place: KeysPlace) {
     this.#place = place
     this.#state = StateBudget.of(place.session)
+    const pool = statePools.get(this.#state) ?? { takenBytes: 0, keptBytes: 0 }
+    statePools.set(this.#state, pool)
+    this.#stateShare = new KeyShare(pool)
     this.isLimit = place.kind === 'limits'
   }
 
@@ -125,6 +148,8 @@ export class KeyRoom {
     const grownBytes = heapBytes - this.#counted.heapBytes
     heapBudget.usedBytes += grownBytes
     this.#state.count(path, this.#counted.bytes, bytes)
+    this.#stateShare.count(bytes, STATE_POOL_SHARE * this.#state.stateLimitBytes, this.evicts)
+    this.#heapShare.count(heapBytes, heapBudget.leastBytesFor(session), this.evicts)
     this.#counted = { bytes, heapBytes }
     this.#table = table
     if (heapBytes > 0) thread.rooms.add(this)
@@ -280,17 +305,22 @@ export class KeyRoom {
   }
 
   /** Returns the size at which this set is full, by the rule at the head of this file. */
-  #limitIn(budget: number, othersBytes: number, memoryBytes: number): number {
+  #limitIn(memory: Memory, own: KeyShare): number {
+    const { totalBytes, budget, spareBytes, poolBytes, othersBytes } = memory
     if (budget === Infinity) return Infinity
     const freeOf = (share: number): number => share * budget - othersBytes
-    const limit = Math.max(freeOf(this.evicts ? EVICTING_SHARE : 1) / (1 + SPARE_SHARE), 1)
+    const limit = Math.max(
+      ((this.evicts ? EVICTING_SHARE : 1) * spareBytes - othersBytes) / (1 + SPARE_SHARE),
+      own.assuredBytes(poolBytes, this.evicts, freeOf(WITH_ASSURED)),
+      1,
+    )
     if (this.isLimit)
       return Math.max(limit, Math.min(SMALL_LIMIT_SHARE * budget, freeOf(WITH_RESERVE)), TINY_BYTES)
     if (this.evicts) {
       const small = Math.min(SMALL_CACHE_SHARE * budget, freeOf(1 - SMALL_CACHE_SHARE))
       return Math.max(limit, small, Math.min(CACHE_BYTES_MIN, freeOf(WITH_RESERVE)))
     }
-    const least = Math.min(BYTES_MIN, freeOf(FALLEN_FACTOR), memoryBytes - othersBytes)
+    const least = Math.min(BYTES_MIN, freeOf(FALLEN_FACTOR), totalBytes - othersBytes)
     return Math.max(limit, Math.min(TINY_BYTES, freeOf(WITH_RESERVE)), least)
   }
 
@@ -303,20 +333,23 @@ export class KeyRoom {
     }
     const budget = { bytes: state.bytes, heapBytes: heapBudget.bytesFor(session) }
     const ownBytesMax = OWN_STATE_SHARE * state.stateLimitBytes
+    const ofState: Memory = {
+      totalBytes: state.stateLimitBytes - ownBytesMax,
+      budget: budget.bytes,
+      spareBytes: budget.bytes,
+      poolBytes: STATE_POOL_SHARE * state.stateLimitBytes,
+      othersBytes: state.usedBytes - counted.bytes,
+    }
+    const ofHeap: Memory = {
+      totalBytes: session.scope.state.heapBytes,
+      budget: budget.heapBytes,
+      spareBytes: heapBudget.spareBytesFor(session),
+      poolBytes: heapBudget.leastBytesFor(session),
+      othersBytes: heapBudget.usedBytes - counted.heapBytes,
+    }
     const limit = {
-      bytes: Math.min(
-        this.#limitIn(
-          budget.bytes,
-          state.usedBytes - counted.bytes,
-          state.stateLimitBytes - ownBytesMax,
-        ),
-        ownBytesMax,
-      ),
-      heapBytes: this.#limitIn(
-        budget.heapBytes,
-        heapBudget.usedBytes - counted.heapBytes,
-        session.scope.state.heapBytes,
-      ),
+      bytes: Math.min(this.#limitIn(ofState, this.#stateShare), ownBytesMax),
+      heapBytes: this.#limitIn(ofHeap, this.#heapShare),
     }
     // The limits fall while other sets grow, so the room of the present keys does not depend on them.
     const grown = Math.max(

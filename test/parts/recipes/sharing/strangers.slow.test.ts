@@ -211,7 +211,7 @@ test.serial("the application's own heap leaves less room for keys", async (t) =>
   session.scope.core.localState.measureHeap = (report) => report(heapBudget.usedBytes + MIB)
   const store = new Store(session, '/store')
   const keys = await flood((key) => store.set(key, 1))
-  t.true(keys > 6000 && keys < 8000, `${keys} keys`)
+  t.true(keys > 5000 && keys < 7000, `${keys} keys`)
 })
 
 test.serial('a flood of names keeps few stores open', async (t) => {
@@ -369,3 +369,21 @@ test.serial('a key can be deleted from a cache that overflows the heap', async (
   await new Store(limitHeap(client, MIB), '/store', { evict: true }).delete('stranger-1')
   t.false((await large.ready()).has('stranger-1'))
 })
+
+for (const appMib of [0.2, 2.4, 4]) {
+  test.serial(
+    `beside an application of ${appMib} MiB, each flooded store leaves the next its assured size`,
+    async (t) => {
+      const { session } = await start(t, 'replica')
+      const state = limitHeap(session, 8 * MIB).scope.core.localState
+      state.measureHeap = (report) => report(heapBudget.usedBytes + appMib * MIB)
+      const before = heapBudget.usedBytes
+      for (const share of [2 / 3, 2 / 9, 2 / 27]) {
+        const [store, usedBytes] = [new Store(session, `/${share}`), heapBudget.usedBytes]
+        await flood((key) => store.set(key, 'x'.repeat(100)), 50_000)
+        t.true(heapBudget.usedBytes - usedBytes > 0.85 * share * 0.6 * state.heapRoomBytes)
+      }
+      t.true(heapBudget.usedBytes - before < Math.max(8 - appMib, 0.6 * 8) * MIB)
+    },
+  )
+}

@@ -1,0 +1,48 @@
+/**
+ * The room that a set of keys keeps although its application or an earlier set is large. Programs of 0.3.0 rely on it.
+ *
+ * The sets divide a fixed *pool* of each memory. A set is assured of two thirds of what the others have left of that pool. The bytes
+ * that a set has beyond its assured size take nothing from the pool.
+ */
+
+const OWN_SHARE = 2 / 3
+/** A set that evicts also leaves this share of the size of those that do not. So those can still grow. */
+const YIELDED_SHARE = 3 / 4
+/** A set that evicts gets this share of the pool, as long as that is free. */
+const EVICTING_SHARE_MIN = 1 / 16
+
+/** The bytes that all sets take from one pool, and those that the sets without `evict` take. */
+export interface Pool {
+  takenBytes: number
+  keptBytes: number
+}
+
+export class KeyShare {
+  readonly #pool: Pool
+  #takenBytes = 0
+  #keptBytes = 0
+
+  constructor(pool: Pool) {
+    this.#pool = pool
+  }
+
+  /** @param freeBytes The room that the other sets really leave. They can be above all limits, if a larger process has written them. */
+  assuredBytes(poolBytes: number, evicts: boolean, freeBytes: number = Infinity): number {
+    const leftBytes = Math.min(poolBytes - this.#pool.takenBytes + this.#takenBytes, freeBytes)
+    if (!evicts) return OWN_SHARE * leftBytes
+    const yieldedBytes = YIELDED_SHARE * (this.#pool.keptBytes - this.#keptBytes)
+    const leastBytes = Math.min(EVICTING_SHARE_MIN * poolBytes, leftBytes)
+    return Math.max(OWN_SHARE * (leftBytes - yieldedBytes), leastBytes)
+  }
+
+  /** Call it with each new size of the set. */
+  count(bytes: number, poolBytes: number, evicts: boolean): void {
+    const assuredBytes = Math.max(this.assuredBytes(poolBytes, evicts), this.#takenBytes)
+    const takenBytes = Math.floor(Math.min(bytes, assuredBytes))
+    const keptBytes = evicts ? 0 : takenBytes
+    this.#pool.takenBytes += takenBytes - this.#takenBytes
+    this.#pool.keptBytes += keptBytes - this.#keptBytes
+    this.#takenBytes = takenBytes
+    this.#keptBytes = keptBytes
+  }
+}
