@@ -1,10 +1,11 @@
 /** Tells the states of a queue's items, for counts and lists. */
 import { joinPath } from '../../../core/protocol/path.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import { fetchChildren, fetchStat } from '../../common/reads.js'
+import { childrenOf, fetchChildren, fetchStat, peekStat } from '../../common/reads.js'
 import { inSlices } from '../../common/slices.js'
 import { FactsReader } from '../znodes/facts-reader.js'
 import { fetchFolders, forEachItem, forEachItemIn } from '../znodes/queue-folders.js'
+import type { Listing } from '../znodes/queue-folders.js'
 import {
   DEAD_LETTERS,
   ITEMS,
@@ -63,10 +64,7 @@ async function survey(
   visit: Visit,
   detailed?: ItemState,
 ): Promise<number> {
-  const [[lockNames = [], dead = [], ...listings], [retries = []]] = await Promise.all([
-    fetchFolders(session, queue, FOLDERS),
-    fetchFolders(session, queue, [RETRIES]),
-  ])
+  const [retries = [], lockNames = [], dead = [], ...listings] = await fetchNames(session, queue)
   const now = session.clock.wall()
   const locks = await fetchLocks(session, queue, lockNames)
   const [failed, times] = [new Set<string>(), new RetryTimes()]
@@ -87,6 +85,26 @@ async function survey(
     })
   })
   return dead.length
+}
+
+/** Lists `RETRIES` and then `FOLDERS`. A client that takes from a long queue has most names in its copy, long before its index has them. */
+async function fetchNames(session: Coordinator, queue: string): Promise<Listing[]> {
+  const copied = (folder: string): Listing => childrenOf(session, joinPath(queue, folder))
+  if (hasLongCopy(session, queue)) {
+    const dead = await fetchChildren(session, joinPath(queue, DEAD_LETTERS))
+    if (hasLongCopy(session, queue))
+      return [RETRIES, ...FOLDERS].map((one) => (one === DEAD_LETTERS ? dead : copied(one)))
+  }
+  const requests = [[RETRIES], FOLDERS].map((some) => fetchFolders(session, queue, some))
+  return (await Promise.all(requests)).flat()
+}
+
+function hasLongCopy(session: Coordinator, queue: string): boolean {
+  if (session.hasWholeTree || knownIndex(session.current, queue)?.hasLoaded !== false) return false
+  const stats = [RETRIES, LOCKS, ITEMS, TEMPORARY_ITEMS].map((folder) =>
+    peekStat(session, joinPath(queue, folder)),
+  )
+  return !stats.includes(undefined) && stats.some((stat) => stat && stat.numChildren > READS_MAX)
 }
 
 /** If a lock has gone since its listing, its item was running. */

@@ -2,6 +2,8 @@
 import test from 'ava'
 import type { Client } from '../../../../lib/client/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
+import { indexOf } from '../../../../lib/recipes/queue/index/queue-index.js'
+import { FactsReader } from '../../../../lib/recipes/queue/znodes/facts-reader.js'
 import { ClientMachine } from '../../../simulation/clients/client-machine.js'
 import { connectFrom, simulated } from '../../client/simulated.js'
 import type { Scene } from '../../client/simulated.js'
@@ -34,6 +36,49 @@ test('a producer watches nothing, and a consumer downloads only the items that i
   await queue.take()
   await (await queue.takeLocked()).done()
   t.true(received() > 2 * ITEM_BYTES && received() < 3 * ITEM_BYTES)
+})
+
+for (const bytes of [10, 3000]) {
+  test(`a client reads the stats of many items of ${bytes} bytes ${bytes > 10 ? 'without their data' : 'in shared requests'}`, async (t) => {
+    const { client, other } = await simulated(t)
+    const paths = Array.from({ length: 540 }, (_, at) => `/item-${at}`)
+    await Promise.all(paths.map((path) => other.create(path, Buffer.alloc(bytes))))
+    await other.delete(paths[510]!)
+    await client.sync()
+    const { patient } = client
+    const multiRead = patient.multiRead.bind(patient)
+    let requests = 0
+    patient.multiRead = ((reads: []) =>
+      ++requests === 2
+        ? Promise.reject(new Error('refused'))
+        : multiRead(reads)) as typeof multiRead
+    const reader = new FactsReader(client)
+    const czxids = new Map<string, number | undefined>()
+    const read = async (path: string) =>
+      reader.read(path, (facts) => void czxids.set(path, facts?.czxid))
+    for (const slice of [paths.slice(0, 500), paths.slice(500)]) await Promise.all(slice.map(read))
+    t.is(czxids.size, paths.length)
+    t.true(paths.every((path) => czxids.get(path) === other.existsSync(path)?.czxid))
+    t.is(requests, bytes > 10 ? 0 : 3)
+  })
+}
+
+test('a client that is loading a long queue counts it without a second listing', async (t) => {
+  const { client, other, machine } = await simulated(t)
+  const producer = new Queue(other, '/jobs')
+  await Promise.all(Array.from({ length: 3100 }, () => producer.put('')))
+  await producer.put('', { delay: 60_000 })
+  await (await producer.takeLocked()).bury('bad')
+  await producer.takeLocked()
+  const index = indexOf(client, '/jobs')
+  index.use()
+  Object.defineProperty(index, 'hasLoaded', { get: () => false, set() {} })
+  await client.patient.sync()
+  Object.defineProperty(index, 'size', { value: 0 })
+  const received = downloads(machine)
+  const counts = await new Queue(client, '/jobs').counts({ timeout: 5000 })
+  t.deepEqual(counts, { waiting: 3098, running: 1, delayed: 1, dead: 1 })
+  t.true(received() < 5000)
 })
 
 test('puts keep their order if another process creates the folder between them', async (t) => {
