@@ -11,7 +11,9 @@ const shared =
   way === 'open' || way === 'onError'
     ? await open({ dir, onError: way === 'onError' ? idle : undefined })
     : undefined
-const zk = shared?.zk ?? (await join({ dir }))
+const listening = way === 'onChange' ? await open({ dir }) : undefined
+listening?.store('carts').onChange(idle)
+const zk = (shared ?? listening)?.zk ?? (await join({ dir }))
 shared?.queue('mails').work(idle)
 shared?.singleton('poller', idle)
 shared?.shards('orders', 2, idle)
@@ -22,7 +24,7 @@ await shared?.store('carts').set('a', 1, { ttl: 60_000 })
 await shared?.queue('mails').put('later', { delay: 60_000 })
 new Cache(zk, '/app').on('change', idle)
 const scheduling = schedule(zk, 'report', '* * * * *', idle)
-if (way === 'catch' || shared !== undefined) scheduling.catch(idle)
+if (way === 'catch' || (shared ?? listening) !== undefined) scheduling.catch(idle)
 if (way === 'listener') zk.on('state', idle)
 if (way === 'once') zk.once('state', idle)
 await zk.sync()

@@ -7,7 +7,7 @@ import { Child, programPath, temporaryDirectory } from '../../support.js'
 
 const PROGRAM = programPath('system/process/mistakes-program.js')
 
-for (const way of ['open', 'join']) {
+for (const way of ['open', 'join', 'onChange']) {
   test.serial(
     `a worker that ignores the failure of its replica ends with 1 (${way})`,
     async (t) => {
