@@ -82,7 +82,7 @@ const PAGE_SIZE = 50
  * two items are taken at the same time, either may be finished first.
  *
  * While a session takes items, one watch keeps their list up to date. Every replica has all items in memory: use the
- * queue for a hundred thousand items, not for millions. A client knows the names of the items, and reads the data only of those
+ * queue for a hundred thousand items, not for millions. A client knows the names of the items, and keeps the data only of those
  * that it takes.
  */
 export class Queue<S extends AnySession<S> = DefaultSession> {

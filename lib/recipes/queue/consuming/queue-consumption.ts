@@ -340,6 +340,7 @@ export class ConsumeLoop {
     const { late, rules, resumes } = this.#plan
     try {
       await callJob(this.#plan, item)
+      this.#index.retries.onOwnSuccess()
       const lapse = item.lapse()
       if (lapse === 'unnoticed') await this.#unlessEnding(late.onSuccess(item.place))
       // A consumer that stops at a loss may just return.

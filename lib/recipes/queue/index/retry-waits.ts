@@ -24,7 +24,13 @@ import {
 } from '../znodes/queue-format.js'
 import type { Facts } from '../znodes/queue-format.js'
 
-/** A session that has failed with an item leaves it to the others for one more delay, within these bounds. */
+/** A session that has failed with an item gives idle consumers this share of the delay as a head start, within these bounds. */
+const HEAD_START_SHARE = 0.1
+const HEAD_START_MS_MIN = 10
+const HEAD_START_MS_MAX = 250
+/** A session seems broken after it has failed with so many items, and has had no success since. */
+const BROKEN_ITEMS = 3
+/** Such a session leaves an item to the others for one more delay, within these bounds. */
 const YIELD_MS_MIN = 250
 const YIELD_MS_MAX = 5000
 /** The interval at which a session looks whether it still needs its notice, or lacks it. */
@@ -50,9 +56,11 @@ export class RetryWaits {
   readonly #ownMs: number[] = []
   #delayMs = 0
   #failed = 0
-  /** When this session has last finished an item, and when another has last finished a failed one. */
+  /** When this session has last had a success, and when another has last finished a failed one. */
   #ownEndAt = -Infinity
   #otherEndAt = -Infinity
+  /** The names of the first items that this session has failed with since that success. */
+  readonly #failedInRow = new Set<string>()
   #notice: string | undefined
   #noticeTimer: TimerHandle
 
@@ -90,10 +98,15 @@ export class RetryWaits {
     const retry = this.#retryOf(entry, write)
     retry.ownVersion = version
     retry.ownDelayMs = delayMs
+    if (this.#failedInRow.size < BROKEN_ITEMS) this.#failedInRow.add(entry.name)
+  }
+
+  onOwnSuccess(): void {
+    if (this.#failedInRow.size > 0) this.#failedInRow.clear()
+    if (this.#failed > 0) this.#ownEndAt = this.#timer.now
   }
 
   forget(entry: Entry, wasLocked: boolean): void {
-    if (this.#failed > 0 && entry.claims > 0) this.#ownEndAt = this.#timer.now
     if (entry.retry === undefined) return
     if (entry.claims === 0 && wasLocked) this.#otherEndAt = this.#timer.now
     this.#waiting.delete(entry.retry)
@@ -105,8 +118,9 @@ export class RetryWaits {
   holdsBack({ retry }: Entry): boolean {
     if (retry === undefined) return false
     this.#waiting.delete(retry)
-    retry.waitMs = Math.ceil(this.#waitMsOf(retry))
-    if (retry.waitMs === 0 || takenAtOf(retry) <= this.#timer.now) return false
+    const { now } = this.#timer
+    retry.waitMs = Math.ceil(this.#waitMsOf(retry, now))
+    if (retry.waitMs === 0 || takenAtOf(retry) <= now) return false
     this.#waiting.add(retry)
     this.#schedule()
     return true
@@ -147,16 +161,19 @@ export class RetryWaits {
   }
 
   /** The attempts go round, so that a broken process does not use them all up. */
-  #waitMsOf(retry: Retry): number {
+  #waitMsOf(retry: Retry, now: number): number {
     const { version, failedAt, ownVersion } = retry
     const waitMs = this.#backoffMsOf(retry)
     const rivals = this.notices.size - Number(this.notices.has(this.#notice ?? ''))
     if (this.#ownMs.length === 0 || ownVersion === 0 || version - ownVersion >= rivals)
       return waitMs
-    const yieldMs = Math.min(Math.max(waitMs, YIELD_MS_MIN), YIELD_MS_MAX)
+    const usualMs = waitMs + within(HEAD_START_SHARE * waitMs, HEAD_START_MS_MIN, HEAD_START_MS_MAX)
+    const seemsBroken = this.#failedInRow.size === BROKEN_ITEMS && this.#ownEndAt <= failedAt
+    // A success may still come before the usual time.
+    if (!seemsBroken || now < failedAt + usualMs) return usualMs
     // While only the others get items done, they may need long to reach this one.
-    const seemsBroken = this.#ownEndAt < failedAt && this.#otherEndAt > failedAt
-    return Math.max(waitMs + yieldMs, seemsBroken ? this.#otherEndAt + YIELD_MS_MAX - failedAt : 0)
+    const othersMs = this.#otherEndAt > failedAt ? this.#otherEndAt + YIELD_MS_MAX - failedAt : 0
+    return Math.max(waitMs + within(waitMs, YIELD_MS_MIN, YIELD_MS_MAX), othersMs)
   }
 
   #retryOf(entry: Entry, write?: Write): Retry {
@@ -244,4 +261,8 @@ export class RetryWaits {
 
 function takenAtOf({ failedAt, waitMs }: Retry): number {
   return failedAt + waitMs
+}
+
+function within(value: number, least: number, most: number): number {
+  return Math.min(Math.max(value, least), most)
 }

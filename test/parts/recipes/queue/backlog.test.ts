@@ -117,6 +117,24 @@ test('a broken consumer leaves a long backlog to a slow, healthy one', async (t)
   t.deepEqual(await queue.counts(), NONE)
 })
 
+for (const poisons of [1, 5]) {
+  test(`a healthy consumer retries ${poisons} failing items on time beside a busy one`, async (t) => {
+    const { world, sessions } = await scene(t)
+    const queue = new Queue(sessions[0], '/jobs')
+    await queue.put('long')
+    consume(sessions[1], () => new Promise(() => undefined), { attempts: 4 })
+    await world.advance(100)
+    consume(sessions[0], (data) => (data.length > 0 ? fail() : undefined), { attempts: 4 })
+    await putMany(queue, poisons)
+    // The delays are 1, 2 and 4 s.
+    for (const end = sessions[0].clock.mono() + 8000; sessions[0].clock.mono() < end;) {
+      if (poisons > 1) await queue.put('')
+      await world.advance(250)
+    }
+    t.like(await queue.counts(), { dead: poisons })
+  })
+}
+
 test('rival consumers all get items, and need about one txn for each', async (t) => {
   const { world, sessions } = await scene(t)
   await putMany(new Queue(sessions[0], '/jobs'), 300)
