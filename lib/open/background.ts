@@ -23,8 +23,12 @@ type Work = (signal: AbortSignal) => Promise<unknown>
 /** Calls `work` before it returns. */
 export function inBackground(service: OpenService, context: ErrorContext, work: Work): Running {
   const stopping = new AbortController()
-  service.session.jobs.all.hasUnawaitedWork = true
+  const jobs = service.session.jobs.all
+  jobs.unawaitedWork += 1
   const running = repeat(service, context, stopping.signal, work)
+  void running.then(() => {
+    if (stopping.signal.aborted || service.session.state !== 'failed') jobs.unawaitedWork -= 1
+  })
   const stop = async (): Promise<void> => {
     stopping.abort()
     let off = (): void => undefined

@@ -29,7 +29,7 @@ function onIdle(): void {
   const [first] = failed
   if (first === undefined || process.exitCode !== undefined || failed.some(isHandled)) return
   // A program without background work may have caught the failure in a call, so its code stays.
-  if (!failed.some(({ jobs }) => jobs.all.hasUnawaitedWork))
+  if (!failed.some(({ jobs }) => jobs.all.unawaitedWork > 0))
     return warn(`this process ends after a failure: ${explain(first.endReason)}`)
   process.exitCode = 1
   warn(`this process ends with code 1: ${explain(first.endReason)}`)

@@ -10,8 +10,8 @@ export interface Job {
 }
 
 export class Jobs {
-  /** True if the program has had background work whose end no promise tells it. */
-  hasUnawaitedWork = false
+  /** Counts the background work that the program has not stopped, and whose end no promise tells it. */
+  unawaitedWork = 0
   readonly #parent: Jobs | undefined
   readonly #running = new Set<Job>()
   readonly #onIdle: (() => void)[] = []

@@ -123,7 +123,7 @@ export function endless<T>(
       if (isExpected(session, signal, error)) {
         const isWanted = signal?.aborted === true || codeOf(error) === 'SESSION_CLOSED'
         if (!isWanted && !result.hasListener) {
-          session.jobs.all.hasUnawaitedWork = true
+          if (session.state === 'failed') session.jobs.all.unawaitedWork += 1
           warn(`${name} has ended: ${explain(error)}`)
         }
         void handled(result)

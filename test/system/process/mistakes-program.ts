@@ -11,8 +11,9 @@ const shared =
   way === 'open' || way === 'onError'
     ? await open({ dir, onError: way === 'onError' ? idle : undefined })
     : undefined
-const listening = way === 'onChange' ? await open({ dir }) : undefined
-listening?.store('carts').onChange(idle)
+const listening = way === 'onChange' || way === 'stopped' ? await open({ dir }) : undefined
+const running = listening?.store('carts').onChange(idle)
+if (way === 'stopped') await running?.stop()
 const zk = (shared ?? listening)?.zk ?? (await join({ dir }))
 shared?.queue('mails').work(idle)
 shared?.singleton('poller', idle)

@@ -20,6 +20,7 @@ for (const way of ['open', 'join', 'onChange']) {
 
 for (const way of [
   'catch',
+  'stopped',
   'onError',
   'listener',
   'once',
@@ -32,7 +33,7 @@ for (const way of [
   test.serial(`a worker that handles the failure keeps its exit code (${way})`, async (t) => {
     const { code, stderr } = await Child.start(t, PROGRAM, [temporaryDirectory(t), way]).end()
     t.is(code, 0, stderr)
-    t.is(stderr.includes('this process ends after a failure'), way === 'catch')
+    t.is(stderr.includes('this process ends after a failure'), way === 'catch' || way === 'stopped')
   })
 }
 
