@@ -155,14 +155,17 @@ export class RateLimiter {
   #release(command: Command, points: number, options: TimeoutOptions | undefined): Promise<void> {
     return attempt(() => {
       checkCall(command[1], points, options)
-      return this.#keys().writes.submit(command, () => undefined, options)
+      return this.#keys().writes.submit(command, () => undefined, {
+        ...options,
+        isOfCache: this.#evicts,
+      })
     })
   }
 
   #judge(key: string, points: number): Consumption {
     const { copy } = this.#keys()
     const { limit, intervalMs } = this.#rate
-    return judge(readKeys(copy).pointsOf(key), copy.now(), points, limit, intervalMs)
+    return judge(readKeys(copy, this.#evicts).pointsOf(key), copy.now(), points, limit, intervalMs)
   }
 
   #keys(): SharedKeys {

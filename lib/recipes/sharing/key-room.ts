@@ -19,7 +19,7 @@ import type { KeysPlace } from './key-znodes.js'
 const SPARE_SHARE = 1 / 4
 const EVICTING_SHARE = 7 / 8
 const WITH_RESERVE = 9 / 8
-/** Assured sizes may fill this share of a budget: four fifths for the first set, and a third for all later ones. */
+/** Assured sizes may exceed a budget by this factor: the first set can take four fifths, and the later ones are still assured of a third. */
 const WITH_ASSURED = 4 / 5 + 1 / 3
 /** The share of the state's limit from which sets get their assured sizes. */
 const STATE_POOL_SHARE = 1 / 3

@@ -6,7 +6,7 @@
  */
 
 const OWN_SHARE = 2 / 3
-/** A set that evicts also leaves this share of the size of those that do not. So those can still grow. */
+/** A set that evicts leaves the sets without `evict` room to grow by this share of their size. */
 const YIELDED_SHARE = 3 / 4
 /** A set that evicts gets this share of the pool, as long as that is free. */
 const EVICTING_SHARE_MIN = 1 / 16

@@ -41,6 +41,8 @@ export type Convert<T> = (result: Result, key: string) => T
 export interface CallOptions extends TimeoutOptions {
   /** For a `take`: in a full set, the oldest keys are deleted. Other commands have a negative field `room` for that. */
   readonly evicts?: boolean | undefined
+  /** True if the calling object has the option `evict`. Its deletions may then empty a set that overflows the heap. */
+  readonly isOfCache?: boolean | undefined
 }
 
 interface Call {
@@ -49,6 +51,7 @@ interface Call {
   readonly convert: Convert<unknown>
   readonly answer: SharingCall<unknown>
   readonly evicts: boolean
+  readonly isOfCache: boolean
 }
 
 /** Each function may return a promise to wait for, and must not fail. */
@@ -108,7 +111,7 @@ export class KeyWrites {
     const loading = this.#place.folder === undefined ? this.#copy.loadInSlices() : undefined
     const answer = new SharingCall<unknown>(this.#place, options, this.#onDrop, loading)
     const evicts = options.evicts === true || roomOf(command) < 0
-    const call: Call = { command, convert, answer, evicts }
+    const call: Call = { command, convert, answer, evicts, isOfCache: options.isOfCache === true }
     this.#waiting.push(call)
     this.#countRefund(command, 1)
     this.flush()
@@ -242,8 +245,7 @@ export class KeyWrites {
       // A cache must not lose its keys because other sets have filled the heap.
       const { hasFilledHeap } = this.#copy.room
       const open = calls.filter(
-        (call) =>
-          mayDeleteAll(call, this.#copy) && call.answer.isOpen && (hasFilledHeap || isClear(call)),
+        (call) => mayDeleteAll(call) && call.answer.isOpen && (hasFilledHeap || isClear(call)),
       )
       // From here on, a timeout or an abort gives OUTCOME_UNKNOWN.
       for (const { answer } of open) answer.request = new SharedRequest([])
@@ -293,10 +295,7 @@ export class KeyWrites {
     let calls = given
     let again: readonly Call[] = []
     try {
-      if (
-        this.#copy.tryRead() === undefined &&
-        given.some((call) => mayDeleteAll(call, this.#copy))
-      )
+      if (this.#copy.tryRead() === undefined && given.some(mayDeleteAll))
         await this.#deleteOverflow(given)
       if (!this.#isKnown) await this.#getToKnow()
       calls = given.filter(({ answer }) => answer.isOpen)
@@ -419,8 +418,8 @@ function settle({ command, convert, answer }: Call, result: Result): void {
 }
 
 /** A process that cannot read the keys cannot find the oldest. */
-function mayDeleteAll(call: Call, { room }: KeyCopy): boolean {
-  return isClear(call) || call.evicts || (room.evicts && call.command !== SYNC)
+function mayDeleteAll(call: Call): boolean {
+  return isClear(call) || call.evicts || (call.isOfCache && call.command !== SYNC)
 }
 
 function isClear({ command: [kind] }: Call): boolean {

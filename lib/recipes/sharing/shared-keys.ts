@@ -75,11 +75,11 @@ export function checkKey(key: unknown): asserts key is string {
 }
 
 /** If keys that evict have overflowed the heap, they count as missing, because the next write will evict them all. */
-export function readKeys(copy: KeyCopy): KeyTable {
+export function readKeys(copy: KeyCopy, evicts: boolean): KeyTable {
   try {
     return copy.read()
   } catch (error) {
-    if (copy.room.evicts && copy.room.hasFilledHeap && copy.isOverflowing) return new KeyTable()
+    if (evicts && copy.room.hasFilledHeap && copy.isOverflowing) return new KeyTable()
     throw error
   }
 }

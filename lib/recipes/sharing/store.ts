@@ -29,7 +29,7 @@ import type { ReaderCount } from './shared-keys.js'
 import { Row } from './key-table.js'
 import type { Command, Condition, OnChange, Result } from './key-table.js'
 import { SYNC } from './key-writes.js'
-import type { Convert } from './key-writes.js'
+import type { CallOptions, Convert } from './key-writes.js'
 import { inTurn } from '../common/per-path.js'
 import { SharedKeys, checkKey, readKeys } from './shared-keys.js'
 import { decodeValue, encodeValue, isEncodedBytes } from './store-values.js'
@@ -145,7 +145,7 @@ export class Store<T = unknown> {
   /** The number of keys that have not expired. It includes those whose value `validate` refuses. */
   get size(): number {
     const { copy } = this.#keys()
-    const table = readKeys(copy)
+    const table = readKeys(copy, this.#room < 0)
     return table.rows.size - table.expiredAt(copy.now()).length
   }
 
@@ -406,15 +406,15 @@ export class Store<T = unknown> {
     )
   }
 
-  #limitsOf(options: Limits | undefined): Limits {
+  #limitsOf(options: Limits | undefined): Limits & CallOptions {
     const { timeout, [EXTENSION]: extension } =
       options?.timeout === undefined ? this.#defaults : options
-    return { signal: options?.signal, timeout, [EXTENSION]: extension }
+    return { signal: options?.signal, timeout, [EXTENSION]: extension, isOfCache: this.#room < 0 }
   }
 
   #rowOf(key: string): Row | undefined {
     const { copy } = this.#keys()
-    const row = readKeys(copy).rows.get(key)
+    const row = readKeys(copy, this.#room < 0).rows.get(key)
     if (row === undefined) {
       if (typeof key !== 'string') checkKey(key)
       return undefined
@@ -424,7 +424,7 @@ export class Store<T = unknown> {
 
   #rows(): Row[] {
     const { copy } = this.#keys()
-    const { rows } = readKeys(copy)
+    const { rows } = readKeys(copy, this.#room < 0)
     const now = copy.now()
     return [...rows.values()].filter(({ expiresAt }) => expiresAt > now)
   }

@@ -12,7 +12,7 @@ const SKEW_MS = 500
 /** Resolves with a time for which the topic is sure to have had no message. */
 export async function fetchSilenceMs(session: Coordinator, topic: string): Promise<number> {
   const stat = await fetchStat(session, joinPath(topic, MESSAGES))
-  // A message for clients adds a child, and leaves no time behind. The first child is the folder of the subscribers.
+  // A message for clients adds a child, and does not change `mtime`. The first child is the folder of the subscribers.
   if (stat !== null && stat.cversion > 1) return 0
   if (stat === null || stat.version === 0) return IDLE_MS
   // This write leaves nothing, and its answer has the leader's time.

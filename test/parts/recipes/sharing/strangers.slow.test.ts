@@ -366,7 +366,10 @@ test.serial('a key can be deleted from a cache that overflows the heap', async (
   t.teardown(() => client.close())
   const large = new Store(other, '/store')
   await flood((key) => large.set(key, 1), 12_000)
-  await new Store(limitHeap(client, MIB), '/store', { evict: true }).delete('stranger-1')
+  const cache = new Store(limitHeap(client, MIB), '/store', { evict: true })
+  t.is(await codeOf(new Store(client, '/store').set('new', 1)), 'QUOTA_EXCEEDED')
+  t.is((await large.ready()).size, 12_000, 'an object without `evict` deletes no other keys')
+  await cache.delete('stranger-1')
   t.false((await large.ready()).has('stranger-1'))
 })
 
