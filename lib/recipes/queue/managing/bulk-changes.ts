@@ -4,6 +4,7 @@ import { joinPath } from '../../../core/protocol/path.js'
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
+import { outcomeUnknown } from '../../../app/api/refusal.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { sendBatch } from '../../common/batches.js'
 import type { Part } from '../../common/batches.js'
@@ -49,7 +50,21 @@ export interface Bulk extends BulkOptions {
   readonly session: Coordinator
   readonly queue: string
   /** Gives one step the caller's timeout and signal. */
-  readonly step: <T>(run: () => Promise<T>) => Promise<T>
+  readonly step: <T>(run: (signal?: AbortSignal) => Promise<T>) => Promise<T>
+}
+
+/** Runs a step that writes, or that follows a write. A `TimeoutError` would say that the call has written nothing. */
+async function writingStep<T>(
+  { step }: Bulk,
+  run: (signal?: AbortSignal) => Promise<T>,
+): Promise<T> {
+  let given: AbortSignal | undefined
+  try {
+    return await step((signal) => run((given = signal)))
+  } catch (error) {
+    if (given?.aborted !== true) throw error
+    throw outcomeUnknown('it was aborted, and may have changed some of the items', given.reason)
+  }
 }
 
 /** @param change Resolves with the number of changed items. */
@@ -65,9 +80,9 @@ async function inBatches(
   for (let at = 0; at < all.length; at += BATCH_MAX) {
     let batch = all.slice(at, at + BATCH_MAX)
     if (filter !== undefined) {
-      const items = await step(() =>
-        Promise.all(batch.map((one) => fetchDetails(session, queue, one))),
-      )
+      const read = (): Promise<(ListedItem | undefined)[]> =>
+        Promise.all(batch.map((one) => fetchDetails(session, queue, one)))
+      const items = await (count === 0 ? step(read) : writingStep(bulk, read))
       const verdicts = await Promise.all(
         items.map(async (item) => item !== undefined && filter(item)),
       )
@@ -82,7 +97,7 @@ async function inBatches(
 
 export function clearItems(bulk: Bulk, state: QueueState): Promise<number> {
   return inBatches(bulk, state, (batch) =>
-    bulk.step(() => removeFound(bulk.session.current, bulk.queue, batch)),
+    writingStep(bulk, (signal) => removeFound(bulk.session.current, bulk.queue, batch, signal)),
   )
 }
 
@@ -91,6 +106,7 @@ export async function removeFound(
   session: Coordinator,
   queue: string,
   batch: readonly Found[],
+  signal?: AbortSignal,
 ): Promise<number> {
   const removed: Found[] = []
   const errors: unknown[] = []
@@ -101,10 +117,12 @@ export async function removeFound(
     const onError = (error: unknown): void =>
       void (RACES.includes(codeOf(error)) || errors.push(error))
     const sendAlone = (): Promise<void> =>
-      multiInFolders(session, ops, found.item.isTemporary).then(onApplied, onError)
+      multiInFolders(session, ops, found.item.isTemporary, signal).then(onApplied, onError)
     return [{ ops, onApplied, sendAlone }]
   }
-  await sendBatch(session, (await Promise.all(batch.map(partOf))).flat())
+  const parts = await Promise.all(batch.map(partOf))
+  signal?.throwIfAborted()
+  await sendBatch(session, parts.flat())
   await forgetRemoved(
     session,
     queue,
@@ -129,7 +147,7 @@ async function deletionOf(
 
 /** Each item needs a txn of its own. Those of a batch are sent together, and keep their order. */
 export function retryLetters(bulk: Bulk): Promise<number> {
-  const { session, queue, step } = bulk
+  const { session, queue } = bulk
   let [total, isFull] = [0, false]
   return inBatches(bulk, 'dead', async (batch) => {
     const before = total
@@ -138,11 +156,11 @@ export function retryLetters(bulk: Bulk): Promise<number> {
         isFull || session.scope.state.bytes > TIGHT_SHARE * session.origin.stateLimitBytes()
       // The first letter creates the folders. A refused one must not be overtaken by a later one of its key.
       const some = batch.splice(0, total === 0 ? 1 : isTight ? untilRepeatedKey(batch) : BATCH_MAX)
-      const results = await step(async () => {
+      const results = await writingStep(bulk, async (signal) => {
         const folder = isFull ? await fetchStat(session, joinPath(queue, TEMPORARY_ITEMS)) : null
         const reserved = isFull ? (RESERVED_ZNODES - (folder?.numChildren ?? 0)) / 3 : 0
         return Promise.all(
-          some.map(({ path }, at) => tryToRevive(session, queue, path, at < reserved)),
+          some.map(({ path }, at) => tryToRevive(session, queue, path, at < reserved, signal)),
         )
       })
       total += results.filter((result) => result === 'revived').length

@@ -94,6 +94,7 @@ export async function reviveLetter(
   queue: string,
   path: string,
   usesReserve: boolean,
+  signal?: AbortSignal,
 ): Promise<void> {
   const item = parseDeadLetter(path)?.item
   assert(item !== undefined, 'the name of a dead letter must begin with that of an item')
@@ -107,7 +108,7 @@ export async function reviveLetter(
       itemCreation(queue, anew, found.data, unique),
     ]
     const send = (reserving: readonly Op[]): Promise<unknown> =>
-      multiInFolders(session, [...ops, ...reserving], item.isTemporary)
+      multiInFolders(session, [...ops, ...reserving], item.isTemporary, signal)
     return usesReserve ? withReserve(queue, send) : send([])
   }
   await withZnode(session, failurePath(path), undefined, (child) =>
