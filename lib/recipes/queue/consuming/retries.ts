@@ -4,14 +4,12 @@
  * A death leaves a mark on every item that was running. So an item has its last chance alone, and only a death alone makes
  * it a dead letter.
  */
-import { joinPath } from '../../../core/protocol/path.js'
-import { SCAFFOLD } from '../../../core/protocol/retention.js'
 import { badArguments, checkDuration, describe } from '../../../app/api/arguments.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { Write } from '../../common/batches.js'
-import { fetchZnode, peekStat, textOf } from '../../common/reads.js'
+import { fetchZnode, textOf } from '../../common/reads.js'
 import type { Claim } from '../index/queue-index.js'
 import {
   ALONE,
@@ -77,13 +75,11 @@ export function storeFailure(
 ): Promise<void> {
   const { place } = item
   const { claim, lock, lockZxid, rider, stat, failures } = place
-  const { session, queue, index, entry } = claim
+  const { queue, index, entry } = claim
   const checks = [checkSameZnode(lock, lockZxid), ...unreplacedCheck(place)]
   // A full state refuses these writes. The failure counts without them.
   const tryTo = (...ops: Op[]): void => void write(ops).catch(() => undefined)
   return item.settle(async () => {
-    const folder = joinPath(queue, RETRIES)
-    if (peekStat(session, folder) === null) tryTo(op.create(folder, '', { ttl: SCAFFOLD }))
     if (index.has(entry))
       index.retries.onOwnFailure(entry, stat.version + 1, rules?.delayMs ?? 0, write)
     const note = noteWrite(place, error)

@@ -105,6 +105,7 @@ export class QueueIndex {
     this.attachments = new Attachments(session, queue, this.#entries)
     this.retries = new RetryWaits(session, queue, {
       waits: this.attachments.waits,
+      showsFailure: (name) => this.attachments.showsFailure(name),
       onDue: this.place,
       onShorter: () => void inSlices(session, this.#entries.values(), this.place),
     })

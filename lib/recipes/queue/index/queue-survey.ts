@@ -4,11 +4,12 @@ import type { Coordinator } from '../../../app/session/coordinator.js'
 import { childrenOf, fetchChildren, fetchStat, peekStat } from '../../common/reads.js'
 import { inSlices } from '../../common/slices.js'
 import { FactsReader } from '../znodes/facts-reader.js'
-import { fetchFolders, forEachItem, forEachItemIn } from '../znodes/queue-folders.js'
+import { fetchFolders, forEachItem, forEachItemIn, withFacts } from '../znodes/queue-folders.js'
 import type { Listing } from '../znodes/queue-folders.js'
 import {
   DEAD_LETTERS,
   ITEMS,
+  ITEM_START,
   LOCKS,
   RETRIES,
   TEMPORARY_ITEMS,
@@ -50,7 +51,7 @@ export interface Found {
 type Visit = (item: ItemName, state: ItemState, facts?: Facts, dueAt?: number) => void
 
 const FOLDERS = [LOCKS, DEAD_LETTERS, ITEMS, TEMPORARY_ITEMS]
-/** In a longer folder, a client takes only the items with a note or a wait for failed ones. */
+/** In a longer folder, a client takes only the items with a note or a wait for failed ones, unless a notice tells of others. */
 const READS_MAX = 3000
 
 /**
@@ -68,11 +69,14 @@ async function survey(
   const now = session.clock.wall()
   const locks = await fetchLocks(session, queue, lockNames)
   const [failed, times] = [new Set<string>(), new RetryTimes()]
+  let readsAll = session.hasWholeTree || listings.every(({ length }) => length <= READS_MAX)
   await inSlices(session, retries, (name) => {
     times.add(name)
-    if (!session.hasWholeTree) failed.add(itemOf(name))
+    if (readsAll) return undefined
+    if (name.startsWith(ITEM_START)) return void failed.add(itemOf(name))
+    const notice = pathIn(queue, RETRIES, name)
+    return withFacts(session, notice, (facts) => void (readsAll ||= (facts?.version ?? 0) > 0))
   })
-  const readsAll = session.hasWholeTree || listings.every(({ length }) => length <= READS_MAX)
   const reader = new FactsReader(session)
   await forEachItemIn(session, listings, (item) => {
     const lock = locks.get(item.name)

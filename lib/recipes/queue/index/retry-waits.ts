@@ -1,14 +1,19 @@
 /**
  * Holds an index's failed items back until their retries are due. The delay is the greatest that a consumer of the queue has,
  * except after a failure in this session.
- * While items have failed, each consuming session tells its delay by one ephemeral, its *notice*.
+ * While items have failed, each consuming session tells its delay by one ephemeral, its *notice*. A version above 0
+ * says that some failed items have no note, so that their names do not show their failures.
  */
 import { SlotHeap } from '../../../core/base/slot-heap.js'
+import { joinPath } from '../../../core/protocol/path.js'
+import { SCAFFOLD } from '../../../core/protocol/retention.js'
+import { microtask } from '../../../app/api/microtask.js'
 import { op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { TimerHandle } from '../../../app/session/port.js'
 import type { Write } from '../../common/batches.js'
 import { leave } from '../../common/entry.js'
+import { peekStat } from '../../common/reads.js'
 import { SLICE_SIZE } from '../../common/slices.js'
 import { DueTimer } from './due-timer.js'
 import type { Entry, Retry } from './index-entry.js'
@@ -30,7 +35,7 @@ const HEAD_START_MS_MIN = 10
 const HEAD_START_MS_MAX = 250
 /** A session seems broken after it has failed with so many items, and has had no success since. */
 const BROKEN_ITEMS = 3
-/** Such a session leaves an item to the others for one more delay, within these bounds. */
+/** A session that seems broken leaves an item to the others for one more delay, within these bounds. */
 const YIELD_MS_MIN = 250
 const YIELD_MS_MAX = 5000
 /** The interval at which a session looks whether it still needs its notice, or lacks it. */
@@ -39,6 +44,8 @@ const NOTICE_MS = 5000
 export interface RetryListener {
   /** The names of the items' waits. */
   readonly waits: ReadonlyMap<string, readonly string[]>
+  /** True if the item has a note or a wait. */
+  readonly showsFailure: (name: string) => boolean
   readonly onDue: (entry: Entry) => void
   /** The delay has become shorter, so any item may be due. */
   readonly onShorter: () => void
@@ -56,13 +63,15 @@ export class RetryWaits {
   readonly #ownMs: number[] = []
   #delayMs = 0
   #failed = 0
-  /** When this session has last had a success, and when another has last finished a failed one. */
+  /** When this session has last had a success, and when another has last finished a failed item. */
   #ownEndAt = -Infinity
   #otherEndAt = -Infinity
-  /** The names of the first items that this session has failed with since that success. */
+  /** The names of the first items that this session has failed with since its last success. */
   readonly #failedInRow = new Set<string>()
   #notice: string | undefined
   #noticeTimer: TimerHandle
+  #lacksNotes = false
+  #isMakingFolder = false
 
   constructor(session: Coordinator, queue: string, listener: RetryListener) {
     this.#session = session
@@ -91,10 +100,15 @@ export class RetryWaits {
     retry.version = version
     retry.failedAt = mtime
     this.#timer.advance(mtime)
+    const isNew = (): boolean =>
+      !this.#lacksNotes && entry.retry !== undefined && !this.#listener.showsFailure(entry.name)
+    // The event of a note or a wait can come later in the same txn.
+    if (isNew()) microtask(() => void (isNew() && this.#tellOfMissingNotes()))
   }
 
   /** @param write Adds the notice to the batch of the failure, which must not overtake it. */
   onOwnFailure(entry: Entry, version: number, delayMs: number, write: Write): void {
+    this.#makeFolder(write)
     const retry = this.#retryOf(entry, write)
     retry.ownVersion = version
     retry.ownDelayMs = delayMs
@@ -112,6 +126,7 @@ export class RetryWaits {
     this.#waiting.delete(entry.retry)
     entry.retry = undefined
     this.#failed -= 1
+    this.#lacksNotes &&= this.#failed > 0
   }
 
   /** True if this session must not take the item yet. `onDue` follows then. */
@@ -235,12 +250,29 @@ export class RetryWaits {
       .then(([made]) => {
         if (this.#notice !== name) return leave(session, path)
         if (made?.kind === 'create') this.#timer.advance(made.stat.ctime)
+        if (this.#lacksNotes) this.#tellOfMissingNotes()
         return this.#schedule()
       })
       .catch(() => undefined)
       .then(() => {
         if (this.#notice === name) this.#review(name)
       })
+  }
+
+  /** A second creation would fail a client's whole batch, and each part would then cost round trips. */
+  #makeFolder(write: Write): void {
+    const folder = joinPath(this.#queue, RETRIES)
+    if (this.#isMakingFolder || peekStat(this.#session, folder) !== null) return
+    this.#isMakingFolder = true
+    const end = (): void => void (this.#isMakingFolder = false)
+    write([op.create(folder, '', { ttl: SCAFFOLD })]).then(end, end)
+  }
+
+  #tellOfMissingNotes(): void {
+    this.#lacksNotes = true
+    if (this.#notice === undefined) return
+    const path = pathIn(this.#queue, RETRIES, this.#notice)
+    this.#session.patient.setData(path, '').catch(() => undefined)
   }
 
   #review(name: string): void {

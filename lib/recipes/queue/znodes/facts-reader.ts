@@ -1,6 +1,6 @@
 /**
  * Reads the facts of many znodes in one loop. A server answers one `multiRead` much faster than as many `exists` requests, but
- * that answer also has the data. So a client uses it only while the znodes have little data.
+ * that answer also has the data. So a client uses it only if all znodes so far, and samples of the next ones, have little data.
  */
 import { Deferred } from '../../../app/api/deferred.js'
 import { microtask } from '../../../app/api/microtask.js'
@@ -13,51 +13,64 @@ import type { Facts } from './queue-format.js'
 /** This many znodes of 1 MiB fit into one answer. */
 const READS_PER_REQUEST = 15
 const SMALL_BYTES = 2048
-/** Reads share requests after so many small znodes in a row. */
-const SMALL_IN_ROW_MIN = 500
+/** A shorter loop shares no request. */
+const SMALL_ZNODES_MIN = 500
+
+interface Read {
+  readonly path: string
+  readonly answer: Deferred<Stat | null>
+}
 
 export class FactsReader {
   readonly #session: Coordinator
-  readonly #unsent: { readonly path: string; readonly answer: Deferred<Stat | null> }[] = []
-  #smallInRow = 0
+  readonly #unsent: Read[] = []
+  #answers = 0
+  #hasMetLarge = false
 
   constructor(session: Coordinator) {
     this.#session = session
   }
 
-  /** Like `withFacts`. */
+  /** Calls `use` with the znode's facts, or with `undefined` if it is gone. A replica does so at once. */
   read(path: string, use: (facts: Facts | undefined) => void): Promise<void> | void {
     if (this.#session.hasWholeTree) return use(peekFacts(this.#session, path))
-    return this.#fetchStat(path).then((stat) => {
-      if (stat !== null) this.#smallInRow = stat.dataLength > SMALL_BYTES ? 0 : this.#smallInRow + 1
-      return use(stat ?? undefined)
-    })
+    const read: Read = { path, answer: new Deferred() }
+    if (this.#hasMetLarge || this.#answers < SMALL_ZNODES_MIN) void this.#sendAlone(read)
+    else if (this.#unsent.push(read) === 1) microtask(() => void this.#sendAll())
+    return read.answer.promise.then((stat) => use(stat ?? undefined))
   }
 
-  #fetchStat(path: string): Promise<Stat | null> {
-    if (this.#smallInRow < SMALL_IN_ROW_MIN) return this.#session.patient.exists(path)
-    const answer = new Deferred<Stat | null>()
-    if (this.#unsent.push({ path, answer }) === 1)
-      microtask(() => {
-        while (this.#unsent.length > 0) void this.#sendSome()
-      })
-    return answer.promise
+  async #sendAll(): Promise<void> {
+    const groups: Read[][] = []
+    while (this.#unsent.length > 0) groups.push(this.#unsent.splice(0, READS_PER_REQUEST + 1))
+    await Promise.all(groups.map((reads) => this.#sendAlone(reads.pop()!)))
+    for (const reads of groups) {
+      if (this.#hasMetLarge) for (const read of reads) void this.#sendAlone(read)
+      else if (reads.length > 0) void this.#sendTogether(reads)
+    }
   }
 
   /** A read that fails is sent again alone, which gives its own result or error. */
-  async #sendSome(): Promise<void> {
-    const { patient } = this.#session
-    const reads = this.#unsent.splice(0, READS_PER_REQUEST)
+  async #sendTogether(reads: readonly Read[]): Promise<void> {
     const ops = reads.map(({ path }) => op.getData(path))
-    const results = await patient.multiRead(ops).catch(() => undefined)
-    for (const [at, { path, answer }] of reads.entries()) {
+    const results = await this.#session.patient.multiRead(ops).catch(() => undefined)
+    for (const [at, read] of reads.entries()) {
       const result = results?.[at]
-      if (result?.kind === 'getData') answer.resolve(result.stat)
-      else
-        patient.exists(path).then(
-          (stat) => answer.resolve(stat),
-          (error: unknown) => answer.reject(error),
-        )
+      if (result?.kind === 'getData') this.#answer(read, result.stat)
+      else void this.#sendAlone(read)
     }
+  }
+
+  #sendAlone(read: Read): Promise<void> {
+    return this.#session.patient.exists(read.path).then(
+      (stat) => this.#answer(read, stat),
+      (error: unknown) => read.answer.reject(error),
+    )
+  }
+
+  #answer({ answer }: Read, stat: Stat | null): void {
+    this.#answers += 1
+    this.#hasMetLarge ||= stat !== null && stat.dataLength > SMALL_BYTES
+    answer.resolve(stat)
   }
 }

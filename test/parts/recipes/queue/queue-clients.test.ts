@@ -39,10 +39,12 @@ test('a producer watches nothing, and a consumer downloads only the items that i
 })
 
 for (const bytes of [10, 3000]) {
-  test(`a client reads the stats of many items of ${bytes} bytes ${bytes > 10 ? 'without their data' : 'in shared requests'}`, async (t) => {
+  test(`a client reads the stats of many items of up to ${bytes} bytes ${bytes > 10 ? 'without their data' : 'in shared requests'}`, async (t) => {
     const { client, other } = await simulated(t)
     const paths = Array.from({ length: 540 }, (_, at) => `/item-${at}`)
-    await Promise.all(paths.map((path) => other.create(path, Buffer.alloc(bytes))))
+    await Promise.all(
+      paths.map((path, at) => other.create(path, Buffer.alloc(at < 520 ? 0 : bytes))),
+    )
     await other.delete(paths[510]!)
     await client.sync()
     const { patient } = client
@@ -80,6 +82,48 @@ test('a client that is loading a long queue counts it without a second listing',
   t.deepEqual(counts, { waiting: 3098, running: 1, delayed: 1, dead: 1 })
   t.true(received() < 5000)
 })
+
+test('a client counts the failed items of a long queue also if a quota leaves them no notes', async (t) => {
+  const { world, client, other } = await simulated(t)
+  const queue = new Queue(other, '/jobs', { temporary: true })
+  await Promise.all(
+    Array.from({ length: 1010 }, (_, at) => queue.put('', { id: `${at}`, key: `${at % 7}` })),
+  )
+  await other.setQuota('/jobs', { hardCount: 100_000 })
+  const fail = () => world.advance(10).then(() => Promise.reject(new Error('down')))
+  queue.consume(fail, { attempts: 2, retryDelay: 60_000 }).catch(() => undefined)
+  await world.advance(1000)
+  t.like(await new Queue(client, '/jobs').counts(), { waiting: 1003, delayed: 7 })
+})
+
+test('the first failures of many jobs at once need no request for each', async (t) => {
+  const { world, client, other } = await simulated(t)
+  const queue = new Queue(client, '/jobs')
+  await Promise.all(Array.from({ length: 40 }, () => queue.put('')))
+  const failing = world.advance(2000).then(() => other.scope.state.lastZxid)
+  const fail = () => failing.then(() => Promise.reject(new Error('down')))
+  queue.consume(fail, { attempts: 2, retryDelay: 60_000, concurrency: 40 }).catch(() => undefined)
+  const before = await failing
+  await world.advance(2000)
+  t.like(await queue.counts(), { delayed: 40 })
+  t.true(other.scope.state.lastZxid - before < 20)
+})
+
+for (const call of ['clear', 'retryAll']) {
+  test(`${call} begins no write after its timeout, and does not claim to have written nothing`, async (t) => {
+    const { world, client, other, machine } = await simulated(t)
+    const [queue, far] = [new Queue(other, '/jobs'), new Queue(client, '/jobs')]
+    await Promise.all(Array.from({ length: 210 }, () => queue.put('')))
+    for (let count = 0; count < 210; count++) await (await queue.takeLocked()).bury('bad')
+    const options = { timeout: 1000, onProgress: () => machine.isolate() }
+    const changing = call === 'clear' ? far.clear('dead', options) : far.retryAll(options)
+    await t.throwsAsync(changing, { code: 'OUTCOME_UNKNOWN' })
+    machine.heal()
+    machine.cut()
+    await world.advance(5000)
+    t.like(await far.counts(), { dead: 10 })
+  })
+}
 
 test('puts keep their order if another process creates the folder between them', async (t) => {
   const { world, client, other } = await simulated(t)
