@@ -1,4 +1,5 @@
 /** Keeps a recipe's long loops from blocking the thread. */
+import { handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 
 /** The clock is read after so many values. */
@@ -10,14 +11,17 @@ const SLICE_MS = 10
  * Visits the first slice before it returns. The event loop runs between two slices.
  *
  * @param visit The next slice waits for the promises that it returns.
+ * @param slicesAhead After the first slice, so many more may be open meanwhile. That hides the round trips of a client's reads.
  */
 export async function inSlices<T>(
   { clock }: Coordinator,
   values: Iterable<T>,
   visit: (value: T) => Promise<unknown> | void,
+  slicesAhead: number = 0,
 ): Promise<void> {
   const pending: Promise<unknown>[] = []
-  let [count, begunAt] = [0, clock.mono()]
+  const open: Promise<unknown>[] = []
+  let [count, ahead, begunAt] = [0, 0, clock.mono()]
   for (const value of values) {
     const visiting = visit(value)
     if (visiting !== undefined) pending.push(visiting)
@@ -26,9 +30,12 @@ export async function inSlices<T>(
     const tookMs = clock.mono() - begunAt
     // A virtual clock stands still. Simulations must meet slices too.
     if (pending.length < SLICE_SIZE / 2 && tookMs > 0 && tookMs < SLICE_MS) continue
-    await Promise.all(pending.splice(0))
+    if (pending.length > 0 && open.push(handled(Promise.all(pending.splice(0)))) > ahead) {
+      await open.shift()
+      ahead = slicesAhead
+    }
     await new Promise<void>((resolve) => clock.afterTurn(resolve))
     begunAt = clock.mono()
   }
-  if (pending.length > 0) await Promise.all(pending)
+  if (open.length + pending.length > 0) await Promise.all([...open, ...pending])
 }

@@ -26,6 +26,8 @@ import type { Facts, ItemName } from '../znodes/queue-format.js'
 
 /** The time before a client repeats reads that have failed. */
 const RETRY_MS = 100
+/** A client sends the next reads while it waits for the answers. */
+const SLICES_AHEAD = 1
 
 export interface NamesListener {
   /** The folders of the items come last. */
@@ -34,7 +36,7 @@ export interface NamesListener {
   readonly onItem: (item: ItemName, isThere: boolean, facts?: Facts) => void
   /** The same for all other names. The tag of a key has its facts. */
   readonly onName?: (folder: string, name: string, isThere: boolean, facts?: Facts) => void
-  /** Tells whether a client must read the item's facts. A replica always has them. */
+  /** Tells whether a client must read the item's facts. A replica always has them. Without this function, a client reads no facts at all. */
   readonly needsFacts?: (item: ItemName) => boolean
   /** Returns the names that the listener has from that folder. For the folders of the items, it may return those of both. */
   readonly known: (folder: string) => Iterable<string>
@@ -239,10 +241,9 @@ class CopyFollowing extends Following {
   }
 
   #add(folder: string, name: string): void {
-    if (!hasItems(folder)) return this.report(folder, name, true)
+    if (!hasItems(folder) || !this.listener.needsFacts) return this.report(folder, name, true)
     const item = parseItemName(name)
     if (folder !== (item ? folderOf(item) : TEMPORARY_ITEMS)) return
-    if (item === undefined && this.listener.onName === undefined) return
     const arrivals = this.#arrivals()
     arrivals.names.set(name, undefined)
     if (item?.delayMs === 0) arrivals.rank = Math.min(arrivals.rank, rankOf(item))
@@ -259,7 +260,7 @@ class CopyFollowing extends Following {
     this.#next = undefined
     const { names } = this.#reading
     const reader = new FactsReader(session)
-    await inSlices(session, names.keys(), (name) => this.#ask(reader, names, name))
+    await inSlices(session, names.keys(), (name) => this.#ask(reader, names, name), SLICES_AHEAD)
     this.isLoading = true
     await inSlices(session, names, ([name, facts]) =>
       this.report(folderOfName(name), name, true, facts),

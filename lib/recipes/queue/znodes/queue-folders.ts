@@ -20,6 +20,9 @@ import {
 } from './queue-format.js'
 import type { Facts, ItemName, Rider, Tags } from './queue-format.js'
 
+/** A caller waits for the visit of all items, so it reads further ahead than an index that loads. */
+const SLICES_AHEAD = 7
+
 /**
  * Looks into a replica's tree. `existsSync` would leave a stat of 200 bytes at each znode.
  *
@@ -109,10 +112,15 @@ export async function forEachItemIn(
   visit: (item: ItemName) => Promise<void> | void,
 ): Promise<void> {
   for (const names of listings) {
-    await inSlices(session, names, (name) => {
-      const item = parseItemName(name)
-      return item && visit(item)
-    })
+    await inSlices(
+      session,
+      names,
+      (name) => {
+        const item = parseItemName(name)
+        return item && visit(item)
+      },
+      SLICES_AHEAD,
+    )
   }
 }
 
