@@ -7,17 +7,23 @@ export const SLICE_SIZE = 1000
 /** Each slice waits for a whole turn of a busy event loop. So shorter ones would make a loop take seconds. */
 const SLICE_MS = 10
 
+export interface Pacing {
+  /** After the first slice, so many more may wait for their promises at once. That hides the round trips of a client's reads. */
+  readonly slicesAhead?: number
+  /** Called between two slices. The next one waits for its promise. */
+  readonly pause?: (() => Promise<unknown> | undefined) | undefined
+}
+
 /**
  * Visits the first slice before it returns. The event loop runs between two slices.
  *
  * @param visit The next slice waits for the promises that it returns.
- * @param slicesAhead After the first slice, so many more may be open meanwhile. That hides the round trips of a client's reads.
  */
 export async function inSlices<T>(
   { clock }: Coordinator,
   values: Iterable<T>,
   visit: (value: T) => Promise<unknown> | void,
-  slicesAhead: number = 0,
+  { slicesAhead = 0, pause }: Pacing = {},
 ): Promise<void> {
   const pending: Promise<unknown>[] = []
   const open: Promise<unknown>[] = []
@@ -34,7 +40,7 @@ export async function inSlices<T>(
       await open.shift()
       ahead = slicesAhead
     }
-    await new Promise<void>((resolve) => clock.afterTurn(resolve))
+    await (pause?.() ?? new Promise<void>((resolve) => clock.afterTurn(resolve)))
     begunAt = clock.mono()
   }
   if (open.length + pending.length > 0) await Promise.all([...open, ...pending])

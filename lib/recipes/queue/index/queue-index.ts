@@ -291,6 +291,13 @@ export class QueueIndex {
     return locked.map(({ name }) => name)
   }
 
+  /** Lets a call go before the first load of this index. Both would compete for the thread and the connection. */
+  giveWayTo<T>(call: Promise<T>): Promise<T> {
+    if (this.hasLoaded) return call
+    this.#following.urgentCalls += 1
+    return call.finally(() => (this.#following.urgentCalls -= 1))
+  }
+
   async nameOfId(idTag: string): Promise<string | undefined> {
     await this.#following.caughtUp()
     return this.tags.byName.get(idTag)?.entry?.name

@@ -10,6 +10,7 @@ import { observe } from '../../common/persistent-watch.js'
 import type { WatchEvent } from '../../common/persistent-watch.js'
 import { childrenOf } from '../../common/reads.js'
 import { inSlices } from '../../common/slices.js'
+import type { Pacing } from '../../common/slices.js'
 import { sleep } from '../../common/wait-for.js'
 import { FactsReader } from '../znodes/facts-reader.js'
 import { listingOf, peekFacts } from '../znodes/queue-folders.js'
@@ -26,8 +27,9 @@ import type { Facts, ItemName } from '../znodes/queue-format.js'
 
 /** The time before a client repeats reads that have failed. */
 const RETRY_MS = 100
-/** A client sends the next reads while it waits for the answers. */
-const SLICES_AHEAD = 1
+/** A client's load pauses between two slices while a call goes first. The count is limited, so that polling cannot stall it. */
+const PAUSE_MS = 100
+const PAUSES_MAX = 100
 
 export interface NamesListener {
   /** The folders of the items come last. */
@@ -61,6 +63,8 @@ export function followNames(
 }
 
 export abstract class Following {
+  /** The calls that go through the queue by themselves, because the listener still lacks names. They have a timeout. */
+  urgentCalls = 0
   protected readonly session: Coordinator
   protected readonly queue: string
   protected readonly listener: NamesListener
@@ -185,6 +189,14 @@ interface Arrivals {
 
 class CopyFollowing extends Following {
   #isListed = false
+  #pauses = 0
+  readonly #pacing: Pacing = {
+    slicesAhead: 1,
+    pause: () => {
+      if (this.urgentCalls === 0 || ++this.#pauses > PAUSES_MAX) return undefined
+      return sleep(this.session, PAUSE_MS, undefined).catch(() => undefined)
+    },
+  }
   #reading: Arrivals | undefined
   #next: Arrivals | undefined
   /** While the first listing is worked off: the names that events have deleted since, by their folders. */
@@ -233,9 +245,8 @@ class CopyFollowing extends Following {
   async #load(listings: readonly (readonly string[])[]): Promise<void> {
     for (const [at, folder] of this.listener.folders.entries()) {
       const deleted = this.#deleted!.get(folder)!
-      await inSlices(this.session, listings[at]!, (name) => {
-        if (!deleted.has(name)) this.#add(folder, name)
-      })
+      const add = (name: string): void => (deleted.has(name) ? undefined : this.#add(folder, name))
+      await inSlices(this.session, listings[at]!, add, this.#pacing)
     }
     this.#deleted = undefined
   }
@@ -260,10 +271,13 @@ class CopyFollowing extends Following {
     this.#next = undefined
     const { names } = this.#reading
     const reader = new FactsReader(session)
-    await inSlices(session, names.keys(), (name) => this.#ask(reader, names, name), SLICES_AHEAD)
+    await inSlices(session, names.keys(), (name) => this.#ask(reader, names, name), this.#pacing)
     this.isLoading = true
-    await inSlices(session, names, ([name, facts]) =>
-      this.report(folderOfName(name), name, true, facts),
+    await inSlices(
+      session,
+      names,
+      ([name, facts]) => this.report(folderOfName(name), name, true, facts),
+      this.#pacing,
     )
     this.isLoading = false
     this.#reading = undefined

@@ -54,12 +54,18 @@ const FOLDERS = [LOCKS, DEAD_LETTERS, ITEMS, TEMPORARY_ITEMS]
 /** In a longer folder, a client takes only the items with a note or a wait for failed ones, unless a notice tells of others. */
 const READS_MAX = 3000
 
+function survey(...args: Parameters<typeof visitAll>): Promise<number> {
+  const [session, queue] = args
+  const visiting = visitAll(...args)
+  return knownIndex(session.current, queue)?.giveWayTo(visiting) ?? visiting
+}
+
 /**
  * Visits all items, and resolves with the number of dead letters. A client lists the names, and reads the stats that matter.
  *
  * @param detailed The items in this state get their facts.
  */
-async function survey(
+async function visitAll(
   session: Coordinator,
   queue: string,
   visit: Visit,
@@ -132,8 +138,8 @@ async function fetchLocks(
 export async function fetchCounts(session: Coordinator, queue: string): Promise<QueueCounts> {
   const counts = { waiting: 0, running: 0, delayed: 0, dead: 0 }
   const index = knownIndex(session.current, queue)
-  const locked =
-    index !== undefined && index.size > READS_MAX ? await index.tally(counts) : undefined
+  const isUsable = index !== undefined && (index.hasLoaded || session.hasWholeTree)
+  const locked = isUsable && index.size > READS_MAX ? await index.tally(counts) : undefined
   if (locked === undefined)
     counts.dead = await survey(session, queue, (_, state) => (counts[state] += 1))
   else {

@@ -111,17 +111,12 @@ export async function forEachItemIn(
   listings: readonly Listing[],
   visit: (item: ItemName) => Promise<void> | void,
 ): Promise<void> {
-  for (const names of listings) {
-    await inSlices(
-      session,
-      names,
-      (name) => {
-        const item = parseItemName(name)
-        return item && visit(item)
-      },
-      SLICES_AHEAD,
-    )
+  const onName = (name: string): Promise<void> | void => {
+    const item = parseItemName(name)
+    return item && visit(item)
   }
+  for (const names of listings)
+    await inSlices(session, names, onName, { slicesAhead: SLICES_AHEAD })
 }
 
 /** Sends a multi, and creates the folders that it needs. */

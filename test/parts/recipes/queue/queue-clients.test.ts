@@ -76,7 +76,6 @@ test('a client that is loading a long queue counts it without a second listing',
   index.use()
   Object.defineProperty(index, 'hasLoaded', { get: () => false, set() {} })
   await client.patient.sync()
-  Object.defineProperty(index, 'size', { value: 0 })
   const received = downloads(machine)
   const counts = await new Queue(client, '/jobs').counts({ timeout: 5000 })
   t.deepEqual(counts, { waiting: 3098, running: 1, delayed: 1, dead: 1 })
