@@ -55,15 +55,15 @@ export interface Bulk extends BulkOptions {
 
 /** Runs a step that writes, or that follows a write. A `TimeoutError` would say that the call has written nothing. */
 async function writingStep<T>(
-  { step }: Bulk,
+  { step, signal: given }: Bulk,
   run: (signal?: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  let given: AbortSignal | undefined
+  let signal = given
   try {
-    return await step((signal) => run((given = signal)))
+    return await step((own) => run((signal = own)))
   } catch (error) {
-    if (given?.aborted !== true) throw error
-    throw outcomeUnknown('it was aborted, and may have changed some of the items', given.reason)
+    if (signal?.aborted !== true) throw error
+    throw outcomeUnknown('it was aborted, and may have changed some of the items', signal.reason)
   }
 }
 
@@ -169,7 +169,8 @@ export function retryLetters(bulk: Bulk): Promise<number> {
       waits = isFull && refused.length === some.length ? waits + 1 : 0
       isFull ||= refused.length > 0
       if (waits > ROOM_WAITS) throw noRoom(queue, total)
-      if (waits > 0) await sleep(session, ROOM_WAIT_MS, bulk.signal)
+      // The next step reports an abort, or the end of the session.
+      if (waits > 0) await sleep(session, ROOM_WAIT_MS, bulk.signal).catch(() => undefined)
     }
     return total - before
   })

@@ -124,6 +124,15 @@ for (const call of ['clear', 'retryAll']) {
   })
 }
 
+test('an abort between two batches of clear says that the call has written', async (t) => {
+  const queue = new Queue((await simulated(t)).other, '/jobs')
+  await Promise.all(Array.from({ length: 210 }, () => queue.put('')))
+  const stop = new AbortController()
+  const clearing = queue.clear('waiting', { signal: stop.signal, onProgress: () => stop.abort() })
+  await t.throwsAsync(clearing, { code: 'OUTCOME_UNKNOWN' })
+  t.like(await queue.counts(), { waiting: 10 })
+})
+
 test('puts keep their order if another process creates the folder between them', async (t) => {
   const { world, client, other } = await simulated(t)
   await client.patient.create('/jobs')
