@@ -19,8 +19,8 @@ import type { KeysPlace } from './key-znodes.js'
 const SPARE_SHARE = 1 / 4
 const EVICTING_SHARE = 7 / 8
 const WITH_RESERVE = 9 / 8
-/** Assured sizes may exceed a budget by this factor: the first set can take four fifths, and the later ones are still assured of a third. */
-const WITH_ASSURED = 4 / 5 + 1 / 3
+/** Assured sizes may exceed a budget by this share of their pool. The later sets have that share, however large the first is. */
+const ASSURED_EXCESS_SHARE = 1 / 3
 /** The share of the state's limit from which sets get their assured sizes. */
 const STATE_POOL_SHARE = 1 / 3
 /** A store may use the reserve up to this size, and a rate limit up to this share of the budget. */
@@ -177,6 +177,8 @@ export class KeyRoom {
     // Small sets go on, because giving them up would free too little.
     if (heapBytes < SPARED_BYTES) return
     this.#moveValues()
+    // No set overflows within its assured size.
+    if (heapBudget.usedBytes <= WITH_RESERVE * heapBudget.leastBytesFor(session)) return
     const marginBytes = MARGIN_SHARE * (heapBudget.usedBytes - heapBytes)
     if (!heapBudget.isOverflowing(session, moreBytes + marginBytes)) return
     this.hasFilledHeap = 2 * heapBytes > heapBudget.usedBytes
@@ -309,19 +311,21 @@ export class KeyRoom {
     const { totalBytes, budget, spareBytes, poolBytes, othersBytes } = memory
     if (budget === Infinity) return Infinity
     const freeOf = (share: number): number => share * budget - othersBytes
+    const assuredEnd = spareBytes + ASSURED_EXCESS_SHARE * poolBytes
+    const lastBytes = Math.max(freeOf(WITH_RESERVE), assuredEnd - othersBytes)
     const limit = Math.max(
       ((this.evicts ? EVICTING_SHARE : 1) * spareBytes - othersBytes) / (1 + SPARE_SHARE),
-      own.assuredBytes(poolBytes, this.evicts, freeOf(WITH_ASSURED)),
+      own.assuredBytes(poolBytes, this.evicts, lastBytes),
       1,
     )
     if (this.isLimit)
-      return Math.max(limit, Math.min(SMALL_LIMIT_SHARE * budget, freeOf(WITH_RESERVE)), TINY_BYTES)
+      return Math.max(limit, Math.min(SMALL_LIMIT_SHARE * budget, lastBytes), TINY_BYTES)
     if (this.evicts) {
       const small = Math.min(SMALL_CACHE_SHARE * budget, freeOf(1 - SMALL_CACHE_SHARE))
       return Math.max(limit, small, Math.min(CACHE_BYTES_MIN, freeOf(WITH_RESERVE)))
     }
     const least = Math.min(BYTES_MIN, freeOf(FALLEN_FACTOR), totalBytes - othersBytes)
-    return Math.max(limit, Math.min(TINY_BYTES, freeOf(WITH_RESERVE)), least)
+    return Math.max(limit, Math.min(TINY_BYTES, lastBytes), least)
   }
 
   #measure(): Measure {
@@ -362,7 +366,9 @@ export class KeyRoom {
       inState >= inHeap
         ? `the keys of ${path} take ${sizeText(own.bytes)} of the state; ${limitText(limit.bytes)}. A store gets at most a fifth of 'maxStateBytes'`
         : `the keys of ${path} take ${sizeText(own.heapBytes)} of the heap; ${limitText(limit.heapBytes)} (flag --max-old-space-size)`
-    return { limit, fullness: Math.max(inState, inHeap), mayGrow: grown < WITH_RESERVE, describe }
+    const fullness = Math.max(inState, inHeap)
+    const mayGrow = grown < WITH_RESERVE || fullness < WITH_RESERVE
+    return { limit, fullness, mayGrow, describe }
   }
 }
 

@@ -8,8 +8,9 @@
 const OWN_SHARE = 2 / 3
 /** A set that evicts leaves the sets without `evict` room to grow by this share of their size. */
 const YIELDED_SHARE = 3 / 4
-/** A set that evicts gets this share of the pool, as long as that is free. */
+/** A set that evicts gets this share of the pool, until the pool is overdrawn by three such shares. */
 const EVICTING_SHARE_MIN = 1 / 16
+const OVERDRAWN_SHARES = 3
 
 /** The bytes that all sets take from one pool, and those that the sets without `evict` take. */
 export interface Pool {
@@ -28,10 +29,17 @@ export class KeyShare {
 
   /** @param freeBytes The room that the other sets really leave. They can be above all limits, if a larger process has written them. */
   assuredBytes(poolBytes: number, evicts: boolean, freeBytes: number = Infinity): number {
+    if (poolBytes === Infinity) return Infinity
     const leftBytes = Math.min(poolBytes - this.#pool.takenBytes + this.#takenBytes, freeBytes)
     if (!evicts) return OWN_SHARE * leftBytes
     const yieldedBytes = YIELDED_SHARE * (this.#pool.keptBytes - this.#keptBytes)
-    const leastBytes = Math.min(EVICTING_SHARE_MIN * poolBytes, leftBytes)
+    const shareBytes = EVICTING_SHARE_MIN * poolBytes
+    // One share stays free for rate limits and tiny stores.
+    const leastBytes = Math.min(
+      shareBytes,
+      leftBytes + OVERDRAWN_SHARES * shareBytes,
+      freeBytes - shareBytes,
+    )
     return Math.max(OWN_SHARE * (leftBytes - yieldedBytes), leastBytes)
   }
 

@@ -373,7 +373,7 @@ test.serial('a key can be deleted from a cache that overflows the heap', async (
   t.false((await large.ready()).has('stranger-1'))
 })
 
-for (const appMib of [0.2, 2.4, 4]) {
+for (const appMib of [0.2, 2.4, 4, 6]) {
   test.serial(
     `beside an application of ${appMib} MiB, each flooded store leaves the next its assured size`,
     async (t) => {
@@ -387,6 +387,13 @@ for (const appMib of [0.2, 2.4, 4]) {
         t.true(heapBudget.usedBytes - usedBytes > 0.85 * share * 0.6 * state.heapRoomBytes)
       }
       t.true(heapBudget.usedBytes - before < Math.max(8 - appMib, 0.6 * 8) * MIB)
+      const [cache, usedBytes] = [
+        new Store(session, '/cache', { evict: true }),
+        heapBudget.usedBytes,
+      ]
+      await flood((key) => cache.set(key, 'x'.repeat(100)), 2000)
+
+      t.true(heapBudget.usedBytes - usedBytes > (0.8 * 0.6 * state.heapRoomBytes) / 16)
     },
   )
 }
