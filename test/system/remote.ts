@@ -197,10 +197,11 @@ export async function agreed(
     const [first] = statuses
     if (first === undefined) return false
     found = first
-    return statuses.every(({ lastZxid }) => lastZxid === first.lastZxid)
+    if (statuses.some(({ lastZxid }) => lastZxid !== first.lastZxid)) return false
+    // A second reading could differ by a late txn, such as the end of the session of a `reconfigure`.
+    const digests = new Set(statuses.map(({ digest }) => digest))
+    if (digests.size === 1) return true
+    throw new Error(`digests differ at zxid ${first.lastZxid}: ${[...digests].join(', ')}`)
   })
-  const statuses = await Promise.all(remotes.map((remote) => remote.call('status')))
-  const digests = new Set(statuses.map(({ digest }) => digest))
-  if (digests.size !== 1) throw new Error(`digests differ: ${[...digests].join(', ')}`)
   return found
 }
