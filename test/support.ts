@@ -1,8 +1,10 @@
 /** Directories, waiting and child processes for the tests with real processes, sockets and files. */
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
+import type { Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -45,16 +47,19 @@ export async function eventually(
  * of those before it is used. Also, repeated connection attempts to such a port may at last connect to themselves.
  */
 const PORT_MIN = 20_000
-const PORTS = 10_000
-/** Distance between processes with consecutive ids. */
-const PORTS_PER_PROCESS = 101
+const BLOCKS = 96
+const PORTS_PER_BLOCK = 104
 
-let nextPort = process.pid * PORTS_PER_PROCESS
+let nextBlock = process.pid
+let claiming: Promise<void> | undefined
+let [nextPort, endPort] = [0, 0]
 
-/** The first of several consecutive ports that are free now and that this process has not returned before. */
+/** The first of several consecutive ports that are free now, and that no running test process has got before. */
 export async function freePorts(count: number): Promise<number> {
   for (;;) {
-    const first = PORT_MIN + (nextPort % PORTS)
+    while (nextPort + count > endPort)
+      await (claiming ??= claimBlock().finally(() => (claiming = undefined)))
+    const first = nextPort
     nextPort += count
     const ports = Array.from({ length: count }, (_, index) => first + index)
     const isFree = await Promise.all(ports.map(canListen))
@@ -62,11 +67,31 @@ export async function freePorts(count: number): Promise<number> {
   }
 }
 
-function canListen(port: number): Promise<boolean> {
+/** A port stays free until a child listens on it. So a process owns a block of ports by listening on its first one. */
+async function claimBlock(): Promise<void> {
+  for (let tries = 0; tries < BLOCKS; tries += 1) {
+    const port = PORT_MIN + (nextBlock++ % BLOCKS) * PORTS_PER_BLOCK
+    const claim = await listenOn(port)
+    if (claim === undefined) continue
+    claim.unref()
+    nextPort = port + 1
+    endPort = port + PORTS_PER_BLOCK
+    return
+  }
+  throw new Error(`all ${BLOCKS} blocks of ${PORTS_PER_BLOCK} ports are taken`)
+}
+
+async function canListen(port: number): Promise<boolean> {
+  const server = await listenOn(port)
+  if (server !== undefined) await once(server.close(), 'close')
+  return server !== undefined
+}
+
+function listenOn(port: number): Promise<Server | undefined> {
   return new Promise((resolve) => {
-    const server = createServer()
-    server.once('error', () => resolve(false))
-    server.listen({ port, exclusive: true }, () => server.close(() => resolve(true)))
+    const server = createServer((socket) => socket.destroy())
+    server.once('error', () => resolve(undefined))
+    server.listen({ port, exclusive: true }, () => resolve(server))
   })
 }
 

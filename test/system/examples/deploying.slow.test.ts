@@ -76,6 +76,7 @@ for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     const cwd = application(t, port + 1)
     appendFileSync(join(cwd, 'service.mjs'), "shared.zk.on('state', (state) => console.log(state))")
     const service = Child.start(t, 'service.mjs', [], { cwd, env: { PORT: String(port) } })
+    t.teardown(() => void (t.passed || t.log(service.lines, service.stderr)))
     await areReady([port + 1])
     const socket = connect(port, '127.0.0.1').on('error', () => undefined)
     t.teardown(() => socket.destroy())
