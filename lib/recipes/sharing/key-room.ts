@@ -23,6 +23,8 @@ const WITH_RESERVE = 9 / 8
 const ASSURED_EXCESS_SHARE = 1 / 3
 /** The share of the state's limit from which sets get their assured sizes. */
 const STATE_POOL_SHARE = 1 / 3
+/** In 0.3.0, each key counted with at least so many more bytes of heap. */
+const SAVED_BYTES_PER_KEY = 72
 /** A store may use the reserve up to this size, and a rate limit up to this share of the budget. */
 const TINY_BYTES = 64 * 1024
 const SMALL_LIMIT_SHARE = 1 / 16
@@ -149,7 +151,8 @@ export class KeyRoom {
     heapBudget.usedBytes += grownBytes
     this.#state.count(path, this.#counted.bytes, bytes)
     this.#stateShare.count(bytes, STATE_POOL_SHARE * this.#state.stateLimitBytes, this.evicts)
-    this.#heapShare.count(heapBytes, heapBudget.leastBytesFor(session), this.evicts)
+    const savedBytes = SAVED_BYTES_PER_KEY * (table?.rows.size ?? 0)
+    this.#heapShare.count(heapBytes, heapBudget.leastBytesFor(session), this.evicts, savedBytes)
     this.#counted = { bytes, heapBytes }
     this.#table = table
     if (heapBytes > 0) thread.rooms.add(this)
@@ -311,13 +314,13 @@ export class KeyRoom {
     const { totalBytes, budget, spareBytes, poolBytes, othersBytes } = memory
     if (budget === Infinity) return Infinity
     const freeOf = (share: number): number => share * budget - othersBytes
-    const assuredEnd = spareBytes + ASSURED_EXCESS_SHARE * poolBytes
-    const lastBytes = Math.max(freeOf(WITH_RESERVE), assuredEnd - othersBytes)
-    const limit = Math.max(
+    const lastBytes = lastBytesOf(memory)
+    // The later sets' assured sizes must fit too, because V8 can end a busy process whose heap is 80 % full.
+    const unassured = Math.min(
       ((this.evicts ? EVICTING_SHARE : 1) * spareBytes - othersBytes) / (1 + SPARE_SHARE),
-      own.assuredBytes(poolBytes, this.evicts, lastBytes),
-      1,
+      WITH_RESERVE * spareBytes - othersBytes - own.owedBytes(poolBytes, this.evicts),
     )
+    const limit = Math.max(unassured, own.assuredBytes(poolBytes, this.evicts, lastBytes), 1)
     if (this.isLimit)
       return Math.max(limit, Math.min(SMALL_LIMIT_SHARE * budget, lastBytes), TINY_BYTES)
     if (this.evicts) {
@@ -356,20 +359,26 @@ export class KeyRoom {
       heapBytes: this.#limitIn(ofHeap, this.#heapShare),
     }
     // The limits fall while other sets grow, so the room of the present keys does not depend on them.
-    const grown = Math.max(
-      own.bytes / ownBytesMax,
-      (state.usedBytes + coming.bytes) / budget.bytes,
-      (heapBudget.usedBytes + coming.heapBytes) / budget.heapBytes,
-    )
+    const hasReserve =
+      own.bytes < Math.min(WITH_RESERVE * ownBytesMax, lastBytesOf(ofState)) &&
+      own.heapBytes < lastBytesOf(ofHeap)
     const [inState, inHeap] = [(own.bytes + 1) / limit.bytes, (own.heapBytes + 1) / limit.heapBytes]
     const describe = (): string =>
       inState >= inHeap
         ? `the keys of ${path} take ${sizeText(own.bytes)} of the state; ${limitText(limit.bytes)}. A store gets at most a fifth of 'maxStateBytes'`
         : `the keys of ${path} take ${sizeText(own.heapBytes)} of the heap; ${limitText(limit.heapBytes)} (flag --max-old-space-size)`
     const fullness = Math.max(inState, inHeap)
-    const mayGrow = grown < WITH_RESERVE || fullness < WITH_RESERVE
+    const mayGrow = hasReserve || fullness < WITH_RESERVE
     return { limit, fullness, mayGrow, describe }
   }
+}
+
+/** The bytes that the other sets leave of the budget with its reserve, or of the room for assured sizes if that is greater. */
+function lastBytesOf({ budget, spareBytes, poolBytes, othersBytes }: Memory): number {
+  if (budget === Infinity) return Infinity
+  return (
+    Math.max(WITH_RESERVE * budget, spareBytes + ASSURED_EXCESS_SHARE * poolBytes) - othersBytes
+  )
 }
 
 function limitText(bytes: number): string {

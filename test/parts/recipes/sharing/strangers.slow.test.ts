@@ -211,7 +211,7 @@ test.serial("the application's own heap leaves less room for keys", async (t) =>
   session.scope.core.localState.measureHeap = (report) => report(heapBudget.usedBytes + MIB)
   const store = new Store(session, '/store')
   const keys = await flood((key) => store.set(key, 1))
-  t.true(keys > 5000 && keys < 7000, `${keys} keys`)
+  t.true(keys > 3600 && keys < 5000, `${keys} keys`)
 })
 
 test.serial('a flood of names keeps few stores open', async (t) => {
@@ -381,19 +381,19 @@ for (const appMib of [0.2, 2.4, 4, 6]) {
       const state = limitHeap(session, 8 * MIB).scope.core.localState
       state.measureHeap = (report) => report(heapBudget.usedBytes + appMib * MIB)
       const before = heapBudget.usedBytes
-      for (const share of [2 / 3, 2 / 9, 2 / 27]) {
-        const [store, usedBytes] = [new Store(session, `/${share}`), heapBudget.usedBytes]
-        await flood((key) => store.set(key, 'x'.repeat(100)), 50_000)
-        t.true(heapBudget.usedBytes - usedBytes > 0.85 * share * 0.6 * state.heapRoomBytes)
+      // In 0.3.0, the stores divided room for so many of these keys.
+      const keysInPool = (0.6 * state.heapRoomBytes) / 334
+      const stores: Store[] = []
+      for (const [at, share] of [2 / 3, 2 / 9, 2 / 27, 1 / 16, 1 / 16, 0].entries()) {
+        const evict = at >= 3
+        const store = new Store(session, `/${at}`, { evict })
+        await flood((key) => store.set(key, 'x'.repeat(100)), evict ? 2000 : 50_000)
+        t.true(store.size > 0.85 * share * keysInPool, `${store.size} keys in store ${at}`)
+        stores.push(store)
       }
-      t.true(heapBudget.usedBytes - before < Math.max(8 - appMib, 0.6 * 8) * MIB)
-      const [cache, usedBytes] = [
-        new Store(session, '/cache', { evict: true }),
-        heapBudget.usedBytes,
-      ]
-      await flood((key) => cache.set(key, 'x'.repeat(100)), 2000)
-
-      t.true(heapBudget.usedBytes - usedBytes > (0.8 * 0.6 * state.heapRoomBytes) / 16)
+      const usedMib = (heapBudget.usedBytes - before) / MIB
+      t.true(usedMib < Math.max(8 - appMib, 0.6 * 8), `${usedMib} MiB`)
+      for (const store of stores) await store.set('stranger-1', 'x'.repeat(110))
     },
   )
 }
