@@ -18,6 +18,7 @@ import {
 import type { Limits, TimeoutOptions } from '../recipes/common/timeouts.js'
 import { Bursts } from './bursts.js'
 import type { OpenOptions } from './open-options.js'
+import { isPromise } from './validation.js'
 
 const TIMEOUT_MS = 5000
 /** A call that has waited for this share of its timeout sends a probe. */
@@ -160,6 +161,24 @@ export class OpenService implements Service {
       checkTimeoutOptions(limits)
       return withTimeout({ session: this.session, path }, limits, run)
     })
+  }
+
+  /** Returns the arguments for an `update` whose `change` gets no more than the default timeout, also during a burst. */
+  limitChange<Options extends Limits, T, Next>(
+    change: (value: T) => Next,
+    options: Options,
+  ): [change: (value: T) => Next, options: Options] {
+    if (options?.[EXTENSION] === undefined) return [change, options]
+    const { clock } = this.session
+    let endAt = Infinity
+    const timed = (value: T): Next => {
+      const next = change(value)
+      if (!isPromise(next)) return next
+      endAt = clock.mono() + this.timeoutMs
+      return Promise.resolve(next).finally(() => (endAt = Infinity)) as Next
+    }
+    const extension = (): number => Math.min(this.extension(), endAt - clock.mono())
+    return [timed, { ...options, [EXTENSION]: extension }]
   }
 
   #withDefaults(options: TimeoutOptions | undefined): Limits {

@@ -8,6 +8,7 @@ import type { ErrorContext } from '../app/session/service.js'
 import { namedPath } from '../recipes/common/named-paths.js'
 import { peekStat } from '../recipes/common/reads.js'
 import { abortable, toJson } from '../recipes/common/requests.js'
+import { checkTimeoutOptions, withTimeout } from '../recipes/common/timeouts.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import { Config } from '../recipes/state/config.js'
 import { preserving } from '../recipes/state/hidden-data.js'
@@ -138,9 +139,11 @@ export class SharedSettings<T = unknown, Input = T> {
   update(change: (value: T) => Input | Promise<Input>, options?: TimeoutOptions): Promise<T> {
     const { service, config, initial, check, preserve } = this.#parts
     const place = { session: service.session, path: this.path, validate: check, preserve }
-    return service.callWithSignal(this.path, options, async (signal) => {
+    return service.call(this.path, options, async (given) => {
+      checkTimeoutOptions(given)
       checkFunction('the first argument of update', change)
-      const limited = (old: Checked<T>): Checked<T> | Promise<Checked<T>> => {
+      const [timed, limits] = service.limitChange(change, given)
+      const limited = (old: Checked<T>, signal?: AbortSignal): Checked<T> | Promise<Checked<T>> => {
         const { value } = old
         checkSecondPass(check, value)
         const complete = preserving(place, old === initial ? undefined : old.toJSON(), value)
@@ -149,10 +152,13 @@ export class SharedSettings<T = unknown, Input = T> {
           checkSecondPass(check, checked.value)
           return checked
         }
-        const next = change(value)
+        const next = timed(value)
         return isPromise(next) ? abortable(next, signal).then(toChecked) : toChecked(next)
       }
-      return (await config.update(limited, { signal })).value
+      const updated = await withTimeout(place, limits, (signal) =>
+        config.update((old) => limited(old, signal), { signal }),
+      )
+      return updated.value
     })
   }
 

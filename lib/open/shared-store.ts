@@ -88,14 +88,15 @@ export class SharedStore<T = unknown, Input = T> {
     return this.#service.call(this.path, options, (given) => {
       checkFunction('the second argument of update', change)
       const check = this.#check
-      if (check === undefined) return this.#store.update<never>(key, change as never, given)
+      const [timed, limits] = this.#service.limitChange(change, given)
+      if (check === undefined) return this.#store.update<never>(key, timed as never, limits)
       const checked = async (value: T | undefined): Promise<never> => {
         if (value !== undefined) checkSecondPass(check, value)
-        const next = await change(value)
+        const next = await timed(value)
         if (next !== undefined) checkSecondPass(check, check(asStored(next)))
         return next as never
       }
-      return this.#store.update(key, checked, given)
+      return this.#store.update(key, checked, limits)
     })
   }
 

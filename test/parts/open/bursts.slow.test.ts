@@ -77,6 +77,18 @@ test('many quick calls do not extend the timeout of one that hangs', async (t) =
   await Promise.all(load)
 })
 
+test('a burst does not extend the time of a change that hangs', async (t) => {
+  const { world, one } = await withShortDefault(t, 'replicas', { timeout: TIMEOUT_MS })
+  const settings = await one.settings('s', { initial: 0 })
+  const hang = (): Promise<number> => new Promise(() => undefined)
+  const [burst, begunAt] = [updates(one), world.now]
+  await Promise.all([reasonOf(one.store('t').update('k', hang)), reasonOf(settings.update(hang))])
+  t.true(world.now - begunAt < 2 * TIMEOUT_MS)
+  await burst[250]
+  t.true(world.now - begunAt > 3 * TIMEOUT_MS)
+  await Promise.allSettled(burst)
+})
+
 test('a timeout that the program gives to open also ends the calls of a burst', async (t) => {
   const { world, one } = await services(t, 'replicas', { timeout: TIMEOUT_MS })
   const begunAt = world.now
