@@ -123,6 +123,10 @@ export class Link {
     this.#seek()
   }
 
+  get options(): LinkOptions {
+    return this.#options
+  }
+
   /** All 64 bits of the id; 0 until a server has opened the session. */
   get sessionId(): Long {
     return this.#sessionId

@@ -39,6 +39,24 @@ withApache('ZooKeeper starts again after a session that took all the locks it co
   await (await startZooKeeper([`dataDir=${dir}`])).stop()
 })
 
+withApache('a client finds a greater jute.maxbuffer by itself, and stays within it', async (t) => {
+  const buffer = 'jute.maxbuffer=1500000'
+  const server = await startZooKeeper([buffer])
+  t.teardown(() => server.stop())
+  const client = await connect(`127.0.0.1:${server.port}`, { sessionTimeout: 60_000 })
+  t.teardown(() => client.close())
+  const states: string[] = []
+  client.on('state', (state) => void states.push(state))
+  t.is((await lockMany(client)).size, 0)
+  const more = Array.from({ length: 300 }, (_, at) => client.create(`/${NAME}${at}`, '', EPHEMERAL))
+  await t.throwsAsync(Promise.all(more), { code: 'QUOTA_EXCEEDED' })
+  t.deepEqual(states, [])
+  await client.close({ timeout: 60_000 })
+  const dir = temporaryDirectory(t)
+  cpSync(server.dataDir, dir, { recursive: true })
+  await (await startZooKeeper([buffer, `dataDir=${dir}`])).stop()
+})
+
 withApache('deletions and a greater `maxRequestBytes` make room for ephemerals', async (t) => {
   const server = await startZooKeeper()
   t.teardown(() => server.stop())
