@@ -18,7 +18,7 @@ import type { Receiver, Sendable, Silence } from './connection.js'
 import { Credentials } from './credentials.js'
 import type { Credential } from './credentials.js'
 import { Ephemerals, Renewal, ZOOKEEPER } from './renewal.js'
-import type { Target } from './network.js'
+import type { Network, Target } from './network.js'
 import type { ServerKind } from './renewal.js'
 import { ServerRotation } from './server-rotation.js'
 import type { RotationOptions } from './server-rotation.js'
@@ -92,6 +92,7 @@ export class Link {
   /** `undefined` after the end, and from the call of `close` on. */
   #listener: LinkListener | undefined
   #connection: Connection | undefined
+  #target: Target | undefined
   #renewal: Renewal | undefined
   #sessionId: Long = 0
   #password: Uint8Array = NO_PASSWORD
@@ -121,10 +122,6 @@ export class Link {
       onUnresolved: (server, error) => this.#onFailedAttempt(server, error),
     })
     this.#seek()
-  }
-
-  get options(): LinkOptions {
-    return this.#options
   }
 
   /** All 64 bits of the id; 0 until a server has opened the session. */
@@ -189,6 +186,17 @@ export class Link {
       credential,
       this.#phase === 'seeking' ? undefined : this.#connection,
     )
+  }
+
+  /** The options for a further link to the address of this one's connection. Call it only while `isConnected`. */
+  optionsForSameServer(): LinkOptions {
+    const [target, { network }] = [this.#target, this.#options]
+    assert(target !== undefined, 'a link must have dialled to name its server')
+    const fixed: Network = {
+      resolve: (_host, done) => done([target.address]),
+      dial: (...args) => network.dial(...args),
+    }
+    return { ...this.#options, servers: [target], network: fixed }
   }
 
   /** Leaves the present server, and continues at the next one. */
@@ -260,6 +268,7 @@ export class Link {
       },
     )
     this.#connection = connection
+    this.#target = target
   }
 
   #onOpen(connection: Connection, session: ConnectResponse, greeted: Moment): void {

@@ -9,8 +9,8 @@ import type { Operation } from '../../core/protocol/request.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Clock } from '../../app/session/port.js'
 import type { Reply } from '../../shell/jute/replies.js'
-import { probeBuffer } from '../link/buffer-probe.js'
 import type { Link } from '../link/link.js'
+import { ServerBuffer } from '../link/server-buffer.js'
 import { isReceipt, RECEIPTS_MAX } from './receipts.js'
 import { failureOf, resultsOf } from './wire.js'
 
@@ -21,24 +21,18 @@ const SEQUENCE_BYTES = 10
 const RECEIPT_BYTES = 256
 /** The server's list is large, so it counts as current for this long. */
 const LISTED_MS = 1000
-/** A probe tries a buffer that is greater than the known one by this factor. */
-const PROBE_FACTOR = 9 / 8
-/** A failed probe leaves a warning in the server's log, so the next one waits for this long. */
-const PROBE_PAUSE_MS = 60_000
 
 export class Ephemerals {
   readonly #link: Link
   readonly #clock: Clock
   readonly #onChange: () => void
+  readonly #buffer: ServerBuffer
   readonly #receiptsBytes: number
   readonly #paths = new Set<string>()
   /** The bytes of `#paths`, and of the creates whose answers are open or lost. */
   #bytes = 0
   #unanswered = 0
   #listedMono = -Infinity
-  /** The servers' jute.maxbuffer is at least this. */
-  #bufferBytes: number
-  #nextProbeMono: number
 
   /** @param onChange Called when the server has listed the paths, or a probe has ended. */
   constructor(link: Link, clock: Clock, chroot: string, onChange: () => void) {
@@ -46,12 +40,11 @@ export class Ephemerals {
     this.#clock = clock
     this.#onChange = onChange
     this.#receiptsBytes = RECEIPTS_MAX * (RECEIPT_BYTES + bytesOf(chroot))
-    this.#bufferBytes = link.requestBytesMax
-    this.#nextProbeMono = link.options.requestBytesMax === undefined ? -Infinity : Infinity
+    this.#buffer = new ServerBuffer(link)
   }
 
   get #bytesMax(): number {
-    return 2 * this.#bufferBytes - this.#receiptsBytes
+    return 2 * this.#buffer.bytes - this.#receiptsBytes
   }
 
   /** Tells whether a write may be sent. `later`: an answer that is on its way will decide that. */
@@ -59,7 +52,7 @@ export class Ephemerals {
     const growth = this.#link.server.isGateway ? 0 : this.#growthBy(operations)
     if (growth === 0 || this.#bytes + growth <= this.#bytesMax) return 'now'
     if (this.#unanswered === 0 && this.#clock.mono() - this.#listedMono > LISTED_MS) this.#list()
-    if (this.#unanswered === 0 && this.#clock.mono() >= this.#nextProbeMono) void this.#probe()
+    if (this.#unanswered === 0) this.#probe(this.#bytes + growth)
     if (this.#unanswered > 0) return 'later'
     const message = `this session has ${this.#paths.size} ephemerals, such as locks, and with this write their paths would take ${this.#bytes + growth} bytes. The limit is ${this.#bytesMax}, because Apache ZooKeeper cannot start again after the end of a larger session. Hold fewer at once, or use shorter names. If all servers have a greater jute.maxbuffer, give it as 'maxRequestBytes'`
     return new ZooKeeperError('QUOTA_EXCEEDED', message)
@@ -109,13 +102,14 @@ export class Ephemerals {
     this.#paths.add(path)
   }
 
-  async #probe(): Promise<void> {
-    const bytes = Math.ceil(PROBE_FACTOR * this.#bufferBytes)
+  #probe(pathsBytes: number): void {
+    const probing = this.#buffer.probe(Math.ceil((pathsBytes + this.#receiptsBytes) / 2))
+    if (probing === undefined) return
     this.#unanswered += 1
-    if (await probeBuffer(this.#link.options, bytes)) this.#bufferBytes = bytes
-    else this.#nextProbeMono = this.#clock.mono() + PROBE_PAUSE_MS
-    this.#unanswered -= 1
-    this.#onChange()
+    void probing.then(() => {
+      this.#unanswered -= 1
+      this.#onChange()
+    })
   }
 
   #list(): void {

@@ -51,6 +51,7 @@ withApache('a client finds a greater jute.maxbuffer by itself, and stays within 
   const more = Array.from({ length: 300 }, (_, at) => client.create(`/${NAME}${at}`, '', EPHEMERAL))
   await t.throwsAsync(Promise.all(more), { code: 'QUOTA_EXCEEDED' })
   t.deepEqual(states, [])
+  t.true(Buffer.byteLength((await client.getEphemerals()).join('')) > 0.99 * 3_000_000)
   await client.close({ timeout: 60_000 })
   const dir = temporaryDirectory(t)
   cpSync(server.dataDir, dir, { recursive: true })
