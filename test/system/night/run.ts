@@ -21,7 +21,8 @@ import type { Message, Order } from './worker.js'
 import { startDefaultZooKeeper } from './zookeeper.js'
 
 const PROCESSES = 3
-const PHASE_MS_MAX = 300_000
+/** Only guards against a hang. On a slow machine, the retries of older jobs keep the newest ones waiting for minutes. */
+const PHASE_MS_MAX = 1_200_000
 const FAULTS_PRINTED = 10
 const CALLS = ['healthy', 'put', 'lock', 'limit', 'counts', 'cancel']
 const FIGURES = ['s', 'failures', 'live', 'heap', 'RSS', 'block', 'no GC', 'on core', ...CALLS]
