@@ -68,6 +68,8 @@ export interface Actions {
   readFile(path: string): number
   closeSession(number: SessionNumber): void
   close(timeout?: number): { readonly ms: number }
+  drain(): boolean
+  exit(): void
   memory(): { readonly heapUsed: number; readonly rss: number }
 }
 

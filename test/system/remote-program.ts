@@ -153,6 +153,8 @@ const handlers: Handlers = {
     await sessionOf().close({ timeout })
     return { ms: performance.now() - before }
   },
+  drain: () => sessionOf().drain(),
+  exit: () => void setImmediate(() => process.exit()),
   memory: () => {
     const collect: unknown = Reflect.get(globalThis, 'gc')
     if (typeof collect === 'function') collect()

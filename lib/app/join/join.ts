@@ -208,6 +208,7 @@ async function start(
         { ...threadOptions, ensemble, archive: checked.archive, signal: checked.signal },
         { readOnly, superDigest },
         onEnd,
+        (restored) => shared.alsoIn(restored),
       ),
     )
     .catch((error: unknown) => {
@@ -338,10 +339,15 @@ async function openSession(
 ): Promise<Session> {
   const { replica } = share
   const stopWarning = warnWhileWaiting(replica, name, waiting)
+  const onLeave = (): boolean => {
+    const isLast = share.leave()
+    if (isLast) replica.beginDrain()
+    return isLast
+  }
   try {
     const session = await replica.openJoinedSession(
       { timeout: sessionTimeoutMs, resume, signal },
-      { onLeave: () => share.leave(), onClose: (timeoutMs) => share.close(timeoutMs) },
+      { onLeave, onClose: (timeoutMs) => share.close(timeoutMs) },
     )
     joined.publish({ replica, session } satisfies ReplicaMessage)
     return session

@@ -172,6 +172,11 @@ export class OpenReplica implements ReplicaHandle {
     return reconfigure(this, this.#thread.dir, systemClock, change)
   }
 
+  /** Tells the replica that a session drains, so that it rescues deleted files at once. */
+  beginDrain(): void {
+    this.#thread.beginDrain()
+  }
+
   /** Begins to hand over the vote of an instance. A drain waits for that like for a job. */
   leave(): void {
     const left = this.#thread.leave()

@@ -29,7 +29,6 @@ export interface Share {
 export class SharedReplica {
   /** The newest session for each value of the option `replace`; `undefined` if no `join` has resolved with it. */
   readonly named: Map<string, Promise<Session | undefined>> = new Map()
-  readonly #key: string
   readonly #dir: string
   readonly #settings: Settings
   readonly #releaseClaim: () => void
@@ -48,12 +47,12 @@ export class SharedReplica {
 
   /** @throws ZooKeeperError SLOT_TAKEN if other code of this process has the directory open. */
   constructor(dir: string, settings: Settings, signal: AbortSignal | undefined) {
-    this.#key = keyOf(dir)
+    const key = keyOf(dir)
     this.#dir = dir
     this.#settings = settings
     this.#signal = signal
     this.#releaseClaim = claimDirectory(dir)
-    replicas().set(this.#key, this)
+    replicas().set(key, this)
   }
 
   /** Resolves when the replica has started or ended. */
@@ -73,10 +72,19 @@ export class SharedReplica {
     this.#announce()
   }
 
+  /** The replica has created its directory again after a deletion. Further calls for the new directory share it too. */
+  alsoIn(dir: string): void {
+    try {
+      replicas().set(keyOf(dir), this)
+    } catch {
+      // The directory was deleted again. The replica will report the next one.
+    }
+  }
+
   /** The replica has released its files, or has never started. Idempotent. */
   ended(): void {
     this.#releaseClaim()
-    if (replicas().get(this.#key) === this) replicas().delete(this.#key)
+    for (const [key, replica] of replicas()) if (replica === this) replicas().delete(key)
     this.#announce()
   }
 

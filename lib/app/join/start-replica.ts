@@ -18,12 +18,14 @@ type StartOptions = Omit<ThreadOptions, 'ensemble'> & {
  * Starts the replica's thread. While that thread loads, this thread loads the code of the View.
  *
  * @param onEnd  Called when the replica has released its files and its thread, for any reason. May be called twice.
+ * @param onFilesRestored  Called when deleted files were put back into `dir`, which may be a new directory.
  * @throws ZooKeeperError when the replica cannot start. Its files and its thread are released then.
  */
 export async function startReplica(
   { ensemble: given, archive: place, signal, ...others }: StartOptions,
   viewOptions: ReplicaViewOptions,
   onEnd: () => void,
+  onFilesRestored?: (dir: string) => void,
 ): Promise<OpenReplica> {
   const { ensemble, lookUp } =
     given.kind === 'discover'
@@ -40,6 +42,7 @@ export async function startReplica(
         )
   const options = { ...others, ensemble, hasArchive: archive !== undefined }
   const port = new ThreadPort(lookUp, archive?.ask)
+  port.filesRestored = onFilesRestored
   // The first election may be over before the View exists.
   const traced = subscribedKinds()
   const starting = ReplicaThread.start({ ...options, traced, heapBytes: heapRoomBytes() }, port)

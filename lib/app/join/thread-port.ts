@@ -10,6 +10,8 @@ export class ThreadPort implements ThreadEvents {
    */
   failure: Error | undefined
   onFailure: ((error: Error) => void) | undefined
+  /** Set by the code that starts the replica. */
+  filesRestored: ThreadEvents['filesRestored']
   onClosing: ((timeoutMs: number) => void) | undefined
   #onBatch: ((batch: ArrayBuffer) => void) | undefined
   #early: ArrayBuffer[] = []

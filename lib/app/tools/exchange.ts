@@ -26,7 +26,7 @@ import {
 } from '../../shell/directory/ensemble-file.js'
 import type { Exchange } from '../../shell/directory/ensemble-file.js'
 import { renameSync, syncDirectory } from '../../shell/platform/files.js'
-import { RESTORE_RECORD } from './restore-record.js'
+import { RESTORE_RECORD } from '../../shell/directory/settings-files.js'
 
 /** Matches a database file and its lock, write-ahead log and other side files: all begin with the replica's id. */
 const DATABASE = /^\d+\./

@@ -8,10 +8,10 @@ import { createHash, randomBytes } from 'node:crypto'
 import { closeSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Epoch } from '../../core/protocol/zxid.js'
+import { RESTORE_RECORD } from '../../shell/directory/settings-files.js'
 import { openNewFile } from '../../shell/storage/file-access.js'
 import { readText, rmSync } from '../../shell/platform/files.js'
 
-export const RESTORE_RECORD = 'restored.json'
 const RECORD_BYTES_MAX = 1000
 const ID_DIGITS = 32
 const FAMILY_DIGITS = 8

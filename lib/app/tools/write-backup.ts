@@ -6,9 +6,7 @@ import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import { BackupWriter, writeBackupSync } from '../../shell/storage/backup-file.js'
 import type { WrittenBackup } from '../../shell/storage/backup-file.js'
-import type { BackupPart } from '../../shell/storage/backup-format.js'
-import { votersIn } from '../../shell/storage/recovery.js'
-import type { Contents } from '../../shell/storage/recovery.js'
+import { backupPartsOf } from '../../shell/storage/backup-format.js'
 import { StorageError } from '../../shell/storage/storage-error.js'
 import { performance, setTimeout, wallMs } from '../../shell/time/real-time.js'
 import { decidedIn, readNewest, realDirectory } from './inspect.js'
@@ -60,7 +58,7 @@ export async function backupDirectory(
     live.close()
   }
   return readNewest(real, options.id, ({ id }, contents) => {
-    const written = withCodes(() => writeBackupSync(file, partsOf(contents)))
+    const written = withCodes(() => writeBackupSync(file, backupPartsOf(contents, wallMs())))
     return { ...written, id, isStopped: true, decided: decidedIn(contents) }
   })
 }
@@ -146,18 +144,6 @@ async function backupLive(
     writer.discard()
     throw coded(error)
   }
-}
-
-function* partsOf(contents: Contents): Generator<BackupPart> {
-  const { meta, snapshot, entries, position } = contents
-  const { clusterId } = meta.meta
-  yield { kind: 'about', origin: { clusterId, voterIds: votersIn(contents), time: wallMs() } }
-  for (const nodes of snapshot?.nodes ?? []) yield { kind: 'znodes', nodes }
-  if (snapshot !== undefined) yield { kind: 'tail', tail: snapshot.tail }
-  const start = snapshot?.tail.start ?? 0
-  for (const entry of entries) if (entry.zxid > start) yield { kind: 'log', entries: [entry] }
-  const digest = entries.at(-1)?.txn.digest ?? snapshot?.tail.digest ?? 0
-  yield { kind: 'end', end: { zxid: position.last, digest } }
 }
 
 /** Converts an error of the storage to a `ZooKeeperError`. */

@@ -1,5 +1,14 @@
 /** Creates the directory of `join` if it is missing, and checks which other users may write to it. */
-import { existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs'
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  realpathSync,
+  statSync,
+} from 'node:fs'
+import type { Stats } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -29,6 +38,18 @@ export function makeDirectory(dir: string): string {
   } catch (error) {
     const reason = reasonOf(error)
     throw unusable(dir, accessErrorOf(resolve(dir), error)?.message ?? reason, error)
+  }
+}
+
+/** Creates a deleted directory again, with its former group and mode, so that the same users can share it. */
+export function recreateDirectory(dir: string, { gid, mode }: Pick<Stats, 'gid' | 'mode'>): void {
+  if (existsSync(dir)) return
+  makeWithParents(dir, PRIVATE)
+  try {
+    chownSync(dir, -1, gid)
+    chmodSync(dir, mode & 0o7777)
+  } catch {
+    // This user is not in that group, or another user's process has just created the directory.
   }
 }
 
@@ -70,7 +91,7 @@ export function exposureOf(dir: string, isShared: boolean): string | undefined {
   if ((mode & EVERYBODY_WRITES) === 0) return undefined
   const bits = (mode & 0o7777).toString(8).padStart(4, '0')
   if (isShared && (mode & STICKY) !== 0 && !hasOwnDatabase(dir, process.geteuid())) {
-    const reason = `it is common to all users (mode ${bits}); use a directory of its own below it`
+    const reason = `it is common to all users (mode ${bits}); use a directory of its own, in a place where nothing deletes old files`
     throw unusable(dir, reason, undefined)
   }
   return (

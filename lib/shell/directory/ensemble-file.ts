@@ -23,7 +23,7 @@ import { linkSync, readText, renameSync, rmSync, syncDirectory } from '../platfo
 import { commandWord } from '../../core/base/command-word.js'
 import { hasRoomForSocket } from './shared-directory.js'
 
-const FILE = 'ensemble.json'
+export const ENSEMBLE_FILE = 'ensemble.json'
 const VERSION = 1
 /** The format version while the databases of the directory are incomplete. */
 const INCOMPLETE_VERSION = 2
@@ -64,7 +64,7 @@ export interface Exchange {
  */
 export function markIncomplete(dir: string, ids: readonly number[], exchange?: Exchange): void {
   write(dir, { version: INCOMPLETE_VERSION, ids, ...exchange }, renameSync)
-  syncDirectory(join(dir, FILE))
+  syncDirectory(join(dir, ENSEMBLE_FILE))
 }
 
 /**
@@ -78,13 +78,13 @@ export function markComplete(
   size?: number,
   formerSizes: readonly number[] = [],
 ): void {
-  if (size === undefined) rmSync(join(dir, FILE), { force: true })
+  if (size === undefined) rmSync(join(dir, ENSEMBLE_FILE), { force: true })
   else {
     const place = { sockets: earlierPlaceOf(dir), inside: true }
     const resizedAt = formerSizes.length > 0 ? 1 : 0
     write(dir, formatted({ size, formerSizes, resizedAt, ...place }), renameSync)
   }
-  syncDirectory(join(dir, FILE))
+  syncDirectory(join(dir, ENSEMBLE_FILE))
 }
 
 /** Copies `ensemble.json` into another folder, if it exists. */
@@ -95,9 +95,9 @@ export function copyEnsembleFile(dir: string, to: string): void {
 
 /** Undoes `copyEnsembleFile`, and so removes the mark of `markIncomplete`. */
 export function putEnsembleFileBack(dir: string, from: string): void {
-  if (isShared(from)) renameSync(join(from, FILE), join(dir, FILE))
+  if (isShared(from)) renameSync(join(from, ENSEMBLE_FILE), join(dir, ENSEMBLE_FILE))
   else unshare(dir)
-  syncDirectory(join(dir, FILE))
+  syncDirectory(join(dir, ENSEMBLE_FILE))
 }
 
 /** Returns the ids of the replicas whose databases may be incomplete. */
@@ -115,7 +115,7 @@ export function exchangeIn(dir: string): Exchange | undefined {
 
 function markIn(dir: string): Record<string, unknown> {
   try {
-    const value = parse(FILE, readText(join(dir, FILE)))
+    const value = parse(ENSEMBLE_FILE, readText(join(dir, ENSEMBLE_FILE)))
     return value['version'] === INCOMPLETE_VERSION ? value : {}
   } catch {
     // There is no such file, or it is damaged. `read` reports the damage.
@@ -179,12 +179,12 @@ export function agreeOn(dir: string, size: number): string | undefined {
 }
 
 export function isShared(dir: string): boolean {
-  return existsSync(join(dir, FILE))
+  return existsSync(join(dir, ENSEMBLE_FILE))
 }
 
 /** Deletes `ensemble.json`. No process may be sharing the directory. */
 export function unshare(dir: string): void {
-  rmSync(join(dir, FILE), { force: true })
+  rmSync(join(dir, ENSEMBLE_FILE), { force: true })
 }
 
 /**
@@ -284,7 +284,7 @@ function propose(dir: string, file: EnsembleFile): EnsembleFile {
   if (ids[0] !== undefined && !ids.includes('1')) {
     throw new StorageError(
       'FOREIGN_REPLICA',
-      `${dir} contains ${ids[0]}.db, but neither 1.db nor ${FILE}. If it belongs to a member that was configured with \`peers\`, pass that member's \`id\` and \`peers\` options. ` +
+      `${dir} contains ${ids[0]}.db, but neither 1.db nor ${ENSEMBLE_FILE}. If it belongs to a member that was configured with \`peers\`, pass that member's \`id\` and \`peers\` options. ` +
         `Otherwise files are missing: \`vivarium inspect --dir ${commandWord(dir)}\` shows what is left`,
     )
   }
@@ -298,20 +298,28 @@ function propose(dir: string, file: EnsembleFile): EnsembleFile {
 }
 
 function write(dir: string, file: object, put: (from: string, to: string) => void): void {
-  writeJson(join(dir, FILE), file, put)
+  writeJson(join(dir, ENSEMBLE_FILE), file, put)
 }
 
-/** Writes the file under a temporary name and then renames or links it, so that it is never incomplete. */
 export function writeJson(
   path: string,
   file: object,
+  put: (from: string, to: string) => void,
+): void {
+  writeText(path, `${JSON.stringify(file)}\n`, put)
+}
+
+/** Writes the file under a temporary name and then renames or links it, so that it is never incomplete. */
+export function writeText(
+  path: string,
+  text: string,
   put: (from: string, to: string) => void,
 ): void {
   const own = `${path}.${randomBytes(8).toString('hex')}`
   const opened = openNewFile(own)
   try {
     try {
-      writeFileSync(opened, `${JSON.stringify(file)}\n`, { flush: true })
+      writeFileSync(opened, text, { flush: true })
     } finally {
       // On Windows, no other process can replace an open file.
       closeSync(opened)
@@ -323,7 +331,7 @@ export function writeJson(
 }
 
 function read(dir: string): EnsembleFile | undefined {
-  const path = join(dir, FILE)
+  const path = join(dir, ENSEMBLE_FILE)
   let text: string
   try {
     text = readText(path)

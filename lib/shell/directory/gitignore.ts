@@ -2,16 +2,29 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
+export const GITIGNORE = '.gitignore'
+const HEADING = '# Keeps the files of Vivarium out of git.\n'
+
 /** Git ignores sockets by itself. */
 const NAMES = [
-  '.gitignore',
+  GITIGNORE,
   'ensemble.json',
   'restored.json',
   'vivarium-instance.json',
   'archiving-*',
+  'rescued-*.backup',
   'before-recovery-??????/',
   'recovering-??????/',
-  ...['db.witness', 'db.damaged*', 'zxid', 'wanted', 'lent', 'stays'].map((end) => `[0-9]*.${end}`),
+  ...[
+    'db.witness',
+    'db.damaged*',
+    'db.replaced-*',
+    'db.rescued',
+    'zxid',
+    'wanted',
+    'lent',
+    'stays',
+  ].map((end) => `[0-9]*.${end}`),
 ]
 /** Other programs use these endings too, so the rest of the name must be the id of a slot. */
 const ENDINGS = ['db', 'db-wal', 'db-shm', 'lock', 'pid']
@@ -20,10 +33,15 @@ const IDS = Array.from({ length: 10 }, (_, index) => '[0-9]'.repeat(index + 1))
 
 export function keepOutOfGit(dir: string): void {
   const names = [...NAMES, ...IDS.flatMap((id) => ENDINGS.map((ending) => `${id}.${ending}`))]
-  const text = `# Keeps the files of Vivarium out of git.\n${names.map((name) => `/${name}\n`).join('')}`
+  const text = HEADING + names.map((name) => `/${name}\n`).join('')
   try {
-    writeFileSync(join(dir, '.gitignore'), text, { flag: 'wx', mode: 0o600 })
+    writeFileSync(join(dir, GITIGNORE), text, { flag: 'wx', mode: 0o600 })
   } catch {
     // Another process has written it, or the disk is full. A replica works without it.
   }
+}
+
+/** False for a `.gitignore` that the user has written. */
+export function isOwnGitignore(text: string): boolean {
+  return text.startsWith(HEADING)
 }

@@ -8,7 +8,7 @@ import { StorageError } from '../storage/storage-error.js'
 import { linkSync, readText, rmSync, syncDirectory } from '../platform/files.js'
 import { isInhabited, sizeOf, writeJson } from './ensemble-file.js'
 
-const FILE = 'vivarium-instance.json'
+export const INSTANCE_FILE = 'vivarium-instance.json'
 const VERSION = 1
 
 export interface InstanceIds {
@@ -19,7 +19,7 @@ export interface InstanceIds {
 }
 
 export function isInstance(dir: string): boolean {
-  return existsSync(join(dir, FILE))
+  return existsSync(join(dir, INSTANCE_FILE))
 }
 
 /**
@@ -29,14 +29,14 @@ export function isInstance(dir: string): boolean {
  * @throws StorageError DAMAGED or NEWER_FORMAT if the file cannot be read.
  */
 export function instanceIdsOf(dir: string): InstanceIds {
-  const path = join(dir, FILE)
+  const path = join(dir, INSTANCE_FILE)
   if (!isInstance(dir)) create(dir, path)
   return read(path)
 }
 
 /** Gives a shared directory back after a first start as an instance has failed. */
 export function removeInstanceFile(dir: string): void {
-  rmSync(join(dir, FILE), { force: true })
+  rmSync(join(dir, INSTANCE_FILE), { force: true })
 }
 
 function create(dir: string, path: string): void {

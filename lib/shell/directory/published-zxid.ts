@@ -52,6 +52,7 @@ export class ZxidWriter {
   readonly #checked = this.#bytes.subarray(0, CHECKSUM)
   /** `undefined` before the first zxid, and `null` once this writer has given up. */
   #file: number | undefined | null
+  #zxid: Zxid | undefined
 
   constructor(slot: Pick<Slot, 'id' | 'lockPath' | 'listen'>, incarnationKey: number) {
     this.#slot = slot
@@ -64,6 +65,7 @@ export class ZxidWriter {
    * @throws The error of the file system if an outdated zxid stays in the file. The replica must stop then.
    */
   write(zxid: Zxid | undefined): void {
+    this.#zxid = zxid
     if (zxid !== undefined && this.#file === undefined) this.#file = this.#open()
     const file = this.#file
     if (file === undefined || file === null) return
@@ -76,6 +78,15 @@ export class ZxidWriter {
     }
     fs.ftruncateSync(file)
     this.close()
+  }
+
+  /** Publishes the last zxid again, after the file or the socket that it names was deleted. Throws like `write`. */
+  reopen(): void {
+    // A reader may still have the deleted file open. An empty file makes it open the new one.
+    if (typeof this.#file === 'number') fs.ftruncateSync(this.#file)
+    this.close()
+    this.#file = undefined
+    this.write(this.#zxid)
   }
 
   close(): void {

@@ -15,24 +15,26 @@ import { HAS_PROC, HAS_UNIX_SOCKETS } from '../platform/system.js'
 
 const SOCKET_SUFFIX_BYTES = '/99999.sock'.length
 
+/** Linux appends this to the path of a deleted directory. */
+const DELETED = ' (deleted)'
+
 export class SharedDirectory {
-  /** The short name of the directory. It is valid in this process until `close`. */
-  readonly shortName: string
-  readonly #path: string
+  #path: string
   #descriptor: number | undefined
+  /** The descriptors of deleted directories. They stay open, so that an old short name never leads to another directory. */
+  readonly #former: number[] = []
+  #link: string | undefined
 
   /** @param path An absolute path without symbolic links. */
   constructor(path: string) {
     this.#path = path
-    const descriptor = HAS_PROC ? openSync(path, 'r') : undefined
-    const name = `/proc/self/fd/${descriptor}`
-    if (descriptor !== undefined && isSameDirectory(name, path)) {
-      this.#descriptor = descriptor
-      this.shortName = name
-    } else {
-      if (descriptor !== undefined) closeSync(descriptor)
-      this.shortName = hasRoomForSocket(path) ? path : linkTo(path)
-    }
+    this.#descriptor = descriptorOf(path)
+  }
+
+  /** The short name of the directory. It is valid in this process until `close` or `reopen`. */
+  get shortName(): string {
+    if (this.#descriptor !== undefined) return nameOf(this.#descriptor)
+    return hasRoomForSocket(this.#path) ? this.#path : (this.#link ??= linkTo(this.#path))
   }
 
   /** The current path of the directory. Where /proc is available, the path is correct even after a move. */
@@ -40,11 +42,51 @@ export class SharedDirectory {
     return this.#descriptor === undefined ? this.#path : readlinkSync(this.shortName)
   }
 
+  /** True if `path` follows the directory when it is moved. */
+  get followsMoves(): boolean {
+    return this.#descriptor !== undefined
+  }
+
+  /** A name of the directory that stays valid during a move, if `followsMoves` is true. */
+  get stableName(): string {
+    return this.followsMoves ? this.shortName : this.#path
+  }
+
+  /** True if the directory itself was deleted. Without /proc that is unknown, and `path` is all that identifies it. */
+  get isDeleted(): boolean {
+    const { path } = this
+    return this.followsMoves && path.endsWith(DELETED) && !isSameDirectory(this.shortName, path)
+  }
+
+  /** Continues with the directory at `path` if this one was deleted. Without /proc, checks the short name again. */
+  reopen(path: string): void {
+    this.#link = undefined
+    if (this.#descriptor === undefined || !this.isDeleted) return
+    const descriptor = descriptorOf(path)
+    this.#former.push(this.#descriptor)
+    this.#descriptor = descriptor
+    this.#path = path
+  }
+
   /** Closes the descriptor. Call it after all sockets in the directory are closed. */
   close(): void {
-    if (this.#descriptor !== undefined) closeSync(this.#descriptor)
+    if (this.#descriptor !== undefined) this.#former.push(this.#descriptor)
     this.#descriptor = undefined
+    for (const descriptor of this.#former.splice(0)) closeSync(descriptor)
   }
+}
+
+/** Opens the directory. Returns `undefined` if /proc does not show the descriptor. */
+function descriptorOf(path: string): number | undefined {
+  if (!HAS_PROC) return undefined
+  const descriptor = openSync(path, 'r')
+  if (isSameDirectory(nameOf(descriptor), path)) return descriptor
+  closeSync(descriptor)
+  return undefined
+}
+
+function nameOf(descriptor: number): string {
+  return `/proc/self/fd/${descriptor}`
 }
 
 /** True if a socket in that directory fits into the length limit of socket paths. */

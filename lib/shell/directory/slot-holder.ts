@@ -63,6 +63,12 @@ export function recordHolder(slot: HeldSlot, incarnationKey?: number): void {
   }
 }
 
+/** True if the file names this process. */
+export function isRecordedHolder(slot: HeldSlot): boolean {
+  const file = read(pathOf(slot))
+  return file?.pid === process.pid && file.identity?.pidNamespace === ownProcess()?.pidNamespace
+}
+
 /** Call it before this process releases the lock, unless the process exits. */
 export function eraseHolder(slot: HeldSlot): void {
   try {

@@ -72,9 +72,10 @@ const PORT_MAX = 65_535
 export interface Slot {
   readonly id: number
   readonly voterIds: readonly number[]
-  /** Paths of the database and its lock. Both change when a shared directory is moved. */
+  /** Paths of the database and its lock. Both change when the directory is moved. */
   readonly path: string
   readonly lockPath: string
+  /** In a shared directory, this address and those in `peers` change when the directory is created again after a deletion. */
   readonly listen: string
   /**
    * True if the address comes from the options. A process that listens there without the slot's lock is then another
@@ -104,6 +105,8 @@ export interface Slot {
 }
 
 export interface Slots {
+  readonly directory: SharedDirectory
+  /** The current path of `directory`. */
   readonly dir: string
   /** The ids of all voters of the ensemble, by the newest decided list. */
   readonly voterIds: readonly number[]
@@ -121,9 +124,9 @@ export interface Slots {
 }
 
 export class SharedSlots implements Slots {
-  readonly #directory: SharedDirectory
-  /** The name of the directory that contains the sockets. */
-  readonly #sockets: string
+  readonly directory: SharedDirectory
+  /** The directory of the sockets, while processes of an earlier release keep them outside. */
+  readonly #outside: string | undefined
   #size: number
   /** zxid of the newest decided change of the number of voters that this replica has seen; 0 before the first. */
   #resizedAt: Zxid = 0
@@ -135,9 +138,9 @@ export class SharedSlots implements Slots {
    * @throws StorageError FOREIGN_REPLICA if the ensemble of the directory has never had that size.
    */
   constructor(dir: string, size: number) {
-    this.#directory = new SharedDirectory(dir)
+    this.directory = new SharedDirectory(dir)
     try {
-      this.#sockets = agreeOn(dir, size) ?? this.#directory.shortName
+      this.#outside = agreeOn(dir, size)
       this.#size = sizeOf(dir) ?? size
     } catch (error) {
       this.close()
@@ -146,7 +149,7 @@ export class SharedSlots implements Slots {
   }
 
   get dir(): string {
-    return this.#directory.path
+    return this.directory.path
   }
 
   get voterIds(): number[] {
@@ -167,20 +170,25 @@ export class SharedSlots implements Slots {
   }
 
   slot(id: number): Slot {
-    const directory = this.#directory
+    const { directory, voterIds } = this
+    const addressOf = (slot: number): string => this.#addressOf(slot)
     return {
       id,
-      voterIds: this.voterIds,
+      voterIds,
       get path() {
         return databasePathOf(directory.path, id)
       },
       get lockPath() {
         return lockPathOf(directory.path, id)
       },
-      listen: this.#addressOf(id),
+      get listen() {
+        return addressOf(id)
+      },
       isListenGiven: false,
       announced: undefined,
-      peers: new Map(this.voterIds.map((voter) => [voter, this.#addressOf(voter)])),
+      get peers() {
+        return new Map(voterIds.map((voter) => [voter, addressOf(voter)]))
+      },
       haveVotersChanged: isResized(directory.path),
       onVoters: (voters, decidedAt) => {
         this.#resizedAt = decidedAt
@@ -200,7 +208,7 @@ export class SharedSlots implements Slots {
   }
 
   close(): void {
-    this.#directory.close()
+    this.directory.close()
   }
 
   #listed(): ListedVoter[] {
@@ -222,7 +230,7 @@ export class SharedSlots implements Slots {
   }
 
   #addressOf(id: number): string {
-    return `unix:${join(this.#sockets, `${id}.sock`)}`
+    return `unix:${join(this.#outside ?? this.directory.shortName, `${id}.sock`)}`
   }
 }
 
@@ -231,18 +239,22 @@ export class SharedSlots implements Slots {
  * one for each additional process that opens the same directory.
  */
 export class ListedSlots implements Slots {
-  readonly dir: string
+  readonly directory: SharedDirectory
   voterIds: readonly number[]
   readonly #id: number
   readonly #listen: string
   readonly #peers: ReadonlyMap<number, string>
 
   constructor(dir: string, { id, listen, peers }: Extract<Ensemble, { kind: 'listed' }>) {
-    this.dir = dir
+    this.directory = new SharedDirectory(dir)
     this.#id = id
     this.#listen = listen
     this.#peers = new Map(peers)
     this.voterIds = [...this.#peers.keys()].sort((a, b) => a - b)
+  }
+
+  get dir(): string {
+    return this.directory.path
   }
 
   get localVoterIds(): number[] {
@@ -266,6 +278,7 @@ export class ListedSlots implements Slots {
   }
 
   slot(id: number): Slot {
+    const { directory } = this
     const isBeside = id > LISTED_IDS
     const port = randomInt(PORT_MIN, PORT_MAX + 1)
     const place = (address: string): string =>
@@ -275,8 +288,12 @@ export class ListedSlots implements Slots {
     return {
       id,
       voterIds: this.voterIds,
-      path: databasePathOf(this.dir, id),
-      lockPath: lockPathOf(this.dir, id),
+      get path() {
+        return databasePathOf(directory.path, id)
+      },
+      get lockPath() {
+        return lockPathOf(directory.path, id)
+      },
       listen: place(this.#listen),
       isListenGiven: !isBeside,
       // The address is announced because others may have an earlier list, which does not contain this member.
@@ -293,39 +310,50 @@ export class ListedSlots implements Slots {
   }
 
   close(): void {
-    // `ListedSlots` keeps no files open.
+    this.directory.close()
   }
 }
 
 /** The slots of an instance: the main one, and one for each additional process. The core chooses the voters and the peers. */
 export class InstanceSlots implements Slots {
-  readonly dir: string
+  readonly directory: SharedDirectory
   /** Only the main slot may vote. It is kept running also without a vote, because it answers on the known port. */
   readonly voterIds: readonly number[]
   readonly localVoterIds: readonly number[]
   readonly observerIds: readonly number[]
-  readonly wantedPath: string
   readonly #ensemble: InstanceEnsemble
 
   constructor(dir: string, ensemble: InstanceEnsemble) {
     const { id, block } = instanceIdsOf(dir)
-    this.dir = dir
+    this.directory = new SharedDirectory(dir)
     this.voterIds = [id]
     this.localVoterIds = [id]
     this.observerIds = Array.from({ length: SLOTS_MAX }, (_, index) => block + index + 1)
-    this.wantedPath = join(dir, 'wanted.lock')
     this.#ensemble = ensemble
   }
 
+  get dir(): string {
+    return this.directory.path
+  }
+
+  get wantedPath(): string {
+    return join(this.dir, 'wanted.lock')
+  }
+
   slot(id: number): Slot {
+    const { directory } = this
     const isMain = this.voterIds.includes(id)
     const port = randomInt(PORT_MIN, PORT_MAX + 1)
     const place = (address: string): string => (isMain ? address : addressBeside(address, id, port))
     return {
       id,
       voterIds: [],
-      path: databasePathOf(this.dir, id),
-      lockPath: lockPathOf(this.dir, id),
+      get path() {
+        return databasePathOf(directory.path, id)
+      },
+      get lockPath() {
+        return lockPathOf(directory.path, id)
+      },
       listen: place(this.#ensemble.listen),
       isListenGiven: isMain,
       announced: place(this.#ensemble.address),
@@ -339,7 +367,7 @@ export class InstanceSlots implements Slots {
   }
 
   close(): void {
-    // `InstanceSlots` keeps no files open.
+    this.directory.close()
   }
 }
 
@@ -349,7 +377,7 @@ function addressBeside(address: string, id: number, port: number): string {
   return address.replace(/:\d+$/, `:${port}`)
 }
 
-function databasePathOf(dir: string, id: number): string {
+export function databasePathOf(dir: string, id: number): string {
   return join(dir, `${id}.db`)
 }
 

@@ -48,6 +48,8 @@ export interface HostOptions {
   readonly lookUp?: (() => Promise<readonly string[]>) | undefined
   /** Only for an instance with the option `archive`: asks what a founding must do. Never rejects. */
   readonly askArchive?: ((isFirst: boolean) => Promise<ArchiveAnswer>) | undefined
+  /** Called before `failed`, while the database is still there. Returns the reason to report. */
+  readonly beforeFailure?: ((reason: string) => string) | undefined
   /** The replica has stopped for good. Its database is released right after this call. */
   readonly failed: (code: ErrorCode, reason: string) => void
 }

@@ -60,7 +60,7 @@ export class Host {
   readonly #views = new ViewBatches()
   readonly #admission: Admission
   readonly #twins = new Twins((text) => this.#options.warn?.(text))
-  readonly #voters: KnownVoters
+  #voters: KnownVoters
   readonly #processes = new ProcessWatch(
     (replica, incarnationKey) => this.#enqueue({ kind: 'processGone', replica, incarnationKey }),
     async (replica, key) => (await this.#options.hasDied?.(replica, key)) === true,
@@ -182,6 +182,36 @@ export class Host {
       this.#disk.listener = this.#views.fsyncListener
     }
     this.#enqueue({ kind: 'view', view, output })
+  }
+
+  /** Closes the database and opens it again, as after a disk error. Does nothing while the next attempt after such an error is pending. */
+  reopenDisk(reason: string): void {
+    if (this.#isOver || !this.#disk.isOpen) return
+    try {
+      this.#unload(reason)
+      this.#flush()
+      this.#load()
+    } catch (error) {
+      this.#onError(error)
+    }
+  }
+
+  /**
+   * Listens at a new Unix socket, because the file of the old one was deleted.
+   *
+   * @param peers  The voters' addresses, if they have changed too.
+   */
+  async listenAgain(address: string, peers?: ReadonlyMap<number, string>): Promise<void> {
+    await this.#transport.listenAgain?.(address)
+    if (peers === undefined || this.#isOver) return
+    this.#voters = new KnownVoters(peers, this.#options.replica.areVotersSlots)
+    this.#transport.setPeers(this.#voters.decided([]))
+  }
+
+  /** Ends the replica with an error. It first stores the txns that it has only in memory. */
+  abort(code: ErrorCode, reason: string): void {
+    this.#storeLastWrites()
+    this.#fail(code, reason)
   }
 
   /** Releases the database synchronously. Used when the process is about to exit. */
@@ -472,11 +502,15 @@ export class Host {
    */
   #onDiskError(reason: string, retry: Retry): void {
     log('loading from the disk again in %d ms: %s', retry.delayMs, reason)
-    // Drops a pending `start` input, because its data comes from the storage that was just closed.
-    this.#inbox = this.#inbox.filter(({ kind }) => kind !== 'start')
-    this.#take([{ kind: 'diskFailed', reason }])
+    this.#unload(reason)
     for (const view of this.#views.ids) this.#views.push(view, { kind: 'retry', ...retry, reason })
     this.#scheduleTurn()
+  }
+
+  #unload(reason: string): void {
+    // Drops a pending `start` input, because its data comes from the storage that is being closed.
+    this.#inbox = this.#inbox.filter(({ kind }) => kind !== 'start')
+    this.#take([{ kind: 'diskFailed', reason }])
   }
 
   #onError(error: unknown): void {
@@ -488,9 +522,10 @@ export class Host {
     this.#fail(error instanceof StorageError ? error.code : 'REPLICA_FAILED', reason)
   }
 
-  #fail(code: ErrorCode, reason: string): void {
+  #fail(code: ErrorCode, cause: string): void {
     if (this.#isOver) return
     this.#stop()
+    const reason = this.#options.beforeFailure?.(cause) ?? cause
     // Reports the failure before unlocking, so that `session.alive` is false before another process takes the slot.
     this.#options.failed(code, reason)
     this.#closeDiskAndReleaseSlot()

@@ -8,6 +8,9 @@ export const HAS_PROC: boolean = process.platform === 'linux' || process.platfor
 /** Windows has access lists instead, which a new file inherits from its directory. */
 export const HAS_FILE_MODES: boolean = !IS_WINDOWS
 
+/** Windows refuses to delete a database or a lock file that SQLite has open. */
+export const CAN_DELETE_OPEN_FILES: boolean = !IS_WINDOWS
+
 /** On Windows, Node has named pipes instead (pipes.ts). */
 export const HAS_UNIX_SOCKETS: boolean = !IS_WINDOWS
 

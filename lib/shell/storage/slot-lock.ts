@@ -6,10 +6,13 @@
  * to open this lock file, and Vivarium opens it only through SQLite. The kernel releases the lock at process exit.
  */
 import { randomInt } from 'node:crypto'
+import { basename, join } from 'node:path'
 import type Database from 'better-sqlite3'
 import { sleep } from '../time/sleep.js'
 import { whileOpen } from '../platform/files.js'
 import { accessErrorOf, createFile } from './file-access.js'
+import { fileIdentityOf, isAt } from './file-identity.js'
+import type { FileIdentity } from './file-identity.js'
 import { whileUnowned } from './inspect-lock.js'
 import { connect } from './sqlite.js'
 import { StorageError, codeOf, storageErrorOf } from './storage-error.js'
@@ -18,8 +21,9 @@ const ATTEMPTS = 6
 const PAUSE_MS_MAX = 8
 
 export class SlotLock {
-  readonly #path: string
+  #path: string
   #database: Database.Database | undefined
+  #identity: FileIdentity | undefined
 
   constructor(path: string) {
     this.#path = path
@@ -62,6 +66,7 @@ export class SlotLock {
       // If this process may only read the file, SQLite takes no lock and reports that at the first write. This write
       // reveals that case, and is never committed.
       database.pragma('user_version = 1')
+      this.#identity = fileIdentityOf(this.#path)
     } catch (error) {
       this.release()
       if (codeOf(error).startsWith('SQLITE_BUSY')) {
@@ -69,6 +74,30 @@ export class SlotLock {
       }
       throw accessErrorOf(this.#path, error) ?? storageErrorOf(this.#path, error)
     }
+  }
+
+  get name(): string {
+    return basename(this.#path)
+  }
+
+  /** True if the lock is held, but its file in `dir` was deleted or replaced. It then keeps no other process out. */
+  isMissingIn(dir: string): boolean {
+    return this.#database !== undefined && !isAt(join(dir, this.name), this.#identity)
+  }
+
+  /**
+   * Takes the lock again if its file is missing.
+   *
+   * @throws StorageError SLOT_TAKEN if another process has been faster. The lock still counts as missing then.
+   */
+  renewIn(dir: string): void {
+    if (!this.isMissingIn(dir)) return
+    const next = new SlotLock(join(dir, this.name))
+    next.acquire()
+    this.release()
+    this.#path = next.#path
+    this.#database = next.#database
+    this.#identity = next.#identity
   }
 
   /**

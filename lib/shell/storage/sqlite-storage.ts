@@ -18,7 +18,8 @@ import { packSnapshotTail, packZnodes } from '../wire/snapshot.js'
 import { encodeTxn } from '../wire/txn.js'
 import type { Entry, Meta } from '../../core/zab/entry.js'
 import { checksumOf } from './checksum.js'
-import { checkpoint } from './database-file.js'
+import type { DatabaseDescriptors } from './database-descriptors.js'
+import { checkpoint, isThere } from './database-file.js'
 import type { AckedGeneration } from './generation.js'
 import { Housekeeping } from './housekeeping.js'
 import { haveOtherVoters, writeMeta } from './meta-row.js'
@@ -40,6 +41,8 @@ export interface SqliteStorageOptions {
   readonly lockPath: string
   /** The lock on `lockPath`, if the caller holds it. Then the database can be closed and reopened without unlocking. */
   readonly lock?: SlotLock | undefined
+  /** Gets descriptors of the files, so that the caller can rescue the database if they are deleted. */
+  readonly descriptors?: DatabaseDescriptors | undefined
   readonly identity: StorageIdentity
   /** Source of random uint32s for database ids and incarnation keys. Default: the system's. */
   readonly random?: (() => number) | undefined
@@ -75,6 +78,7 @@ export class SqliteStorage implements Storage {
   readonly #random: () => number
   readonly #lock: SlotLock
   readonly #ownsLock: boolean
+  readonly #descriptors: DatabaseDescriptors | undefined
   readonly #openSnapshots = new Map<number, OpenSnapshot>()
   #database: Database.Database | undefined
   #ackedGeneration: AckedGeneration | undefined
@@ -87,7 +91,8 @@ export class SqliteStorage implements Storage {
   #committedPosition: Position = FRESH
   #failed: StorageError | undefined
 
-  constructor({ path, lockPath, lock, identity, random }: SqliteStorageOptions) {
+  constructor({ path, lockPath, lock, descriptors, identity, random }: SqliteStorageOptions) {
+    this.#descriptors = descriptors
     this.#path = path
     this.#identity = identity
     this.#random = random ?? systemRandom
@@ -109,10 +114,15 @@ export class SqliteStorage implements Storage {
       'open() must be called only once',
     )
     try {
+      // A replica that has run on this database must never continue with an empty one.
+      if (this.#descriptors?.isOpen === true && !isThere(this.#path))
+        throw new Error('it was deleted')
       mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 })
       if (this.#ownsLock) this.#lock.acquire()
       const [path, identity, random] = [this.#path, this.#identity, this.#random]
-      return this.#begin(openIncarnation({ path, identity, random }))
+      const recovered = this.#begin(openIncarnation({ path, identity, random }))
+      this.#descriptors?.open(path)
+      return recovered
     } catch (error) {
       this.#failed = storageErrorOf(this.#path, error)
       this.close()
@@ -186,7 +196,11 @@ export class SqliteStorage implements Storage {
         writeMeta(database, { ...this.#committedMeta, clean: true })
       }
     } finally {
-      database.close()
+      try {
+        this.#descriptors?.whileClosing(this.#path, () => database.close())
+      } finally {
+        if (database.open) database.close()
+      }
     }
   }
 

@@ -15,7 +15,7 @@ export class AdoptedSlot {
    * The lock file `N.lent`. It is held while the slot is being opened, so that only one process opens it. After that,
    * holding the lock signals that a new process may ask for the slot.
    */
-  readonly #lent: SlotLock
+  readonly lent: SlotLock
   readonly #thread: ReplicaThread
   readonly #log: { voterIds: readonly number[] }
   #isOffered = true
@@ -27,7 +27,7 @@ export class AdoptedSlot {
     log: { voterIds: readonly number[] },
   ) {
     this.id = id
-    this.#lent = lent
+    this.lent = lent
     this.#thread = thread
     this.#log = log
   }
@@ -81,11 +81,16 @@ export class AdoptedSlot {
   /** Sets whether a new process may take the slot. */
   offer(isOffered: boolean): void {
     if (isOffered === this.#isOffered) return
-    if (isOffered) this.#isOffered = this.#lent.tryAcquire()
+    if (isOffered) this.#isOffered = this.lent.tryAcquire()
     else {
-      this.#lent.release()
+      this.lent.release()
       this.#isOffered = false
     }
+  }
+
+  /** Tells the replica that this process drains or fails, so that it rescues a deleted database before it closes. */
+  beginDrain(): void {
+    this.#thread.beginDrain()
   }
 
   /** Hands over the vote of an instance. */
@@ -96,6 +101,6 @@ export class AdoptedSlot {
   /** Closes the replica. Resolves when another process can open the slot. */
   async close(): Promise<void> {
     await this.#thread.close(0)
-    this.#lent.release()
+    this.lent.release()
   }
 }

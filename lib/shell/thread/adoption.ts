@@ -39,6 +39,8 @@ const KEEP_MS = 60_000
 const RANDOM_STEPS = 1000
 
 export class Adoption {
+  /** Asked before each adoption. After a deletion of files, a slot can look free although it is not (file-watch.ts). */
+  mayAdopt: (id: number) => boolean = () => true
   readonly #options: ThreadOptions
   readonly #slots: Slots
   readonly #ownId: number
@@ -160,6 +162,10 @@ export class Adoption {
     this.#changed()
   }
 
+  get hostedSlots(): AdoptedSlot[] {
+    return [...this.#adopted.values()]
+  }
+
   hosted(id: number): AdoptedSlot | undefined {
     return this.#adopted.get(id)
   }
@@ -225,7 +231,7 @@ export class Adoption {
     const wanted = this.#adopted.size > 0 ? this.#toHandBack() : undefined
     if (wanted !== undefined) return this.#handBack(wanted)
     const orphan = this.#toResize() ?? this.#toAdopt()
-    if (orphan === undefined) return undefined
+    if (orphan === undefined || !this.mayAdopt(orphan)) return undefined
     if (this.#isShared || this.#hasServed) return this.#adopt(orphan)
     this.#hasServed = true
     this.#notBefore.set(orphan, performance.now() + RETRY_MS)

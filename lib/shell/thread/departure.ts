@@ -23,23 +23,24 @@ const CHECK_MS = 20
 export class Departure {
   /** False while this process has a part in a hand-over that has not ended. */
   isFree = true
-  readonly #dir: string
+  /** The lock `N.stays`. */
+  readonly stays: SlotLock
+  readonly #slots: Slots
   readonly #mainId: number
   readonly #ownId: number
   readonly #host: Host
   readonly #adoption: Adoption | undefined
-  readonly #stays: SlotLock
   #isServed = false
   #isLeaving = false
   #isOver = false
 
   constructor(slots: Slots, ownId: number, host: Host, adoption: Adoption | undefined) {
-    this.#dir = slots.dir
+    this.#slots = slots
     this.#mainId = slots.voterIds[0] ?? ownId
     this.#ownId = ownId
     this.#host = host
     this.#adoption = adoption
-    this.#stays = new SlotLock(join(slots.dir, `${ownId}.stays`))
+    this.stays = new SlotLock(join(slots.dir, `${ownId}.stays`))
     if (host.status?.established === true) this.onServed()
   }
 
@@ -48,7 +49,7 @@ export class Departure {
     if (this.#isServed || this.#isLeaving) return
     this.#isServed = true
     try {
-      this.#stays.acquire()
+      this.stays.acquire()
       rmSync(this.#leftPath, { force: true })
     } catch (error) {
       log('the others will take this process for one that leaves: %o', error)
@@ -58,7 +59,7 @@ export class Departure {
   /** Resolves when this process may end. It goes on watching, because the others may leave before it has ended. */
   leave(): Promise<void> {
     this.#isLeaving = true
-    this.#stays.release()
+    this.stays.release()
     this.isFree = false
     return new Promise((resolve) => {
       const free = (): void => {
@@ -74,14 +75,14 @@ export class Departure {
   close(): void {
     this.#isOver = true
     this.#isLeaving = true
-    this.#stays.release()
+    this.stays.release()
   }
 
   async #watch(free: () => void): Promise<void> {
     for (; !this.#isOver; await delay(CHECK_MS)) {
       const main =
         this.#ownId === this.#mainId ? this.#host.instance : this.#adoption?.hosted(this.#mainId)
-      const isLast = !doesAnyStay(this.#dir)
+      const isLast = !doesAnyStay(this.#slots.dir)
       // While the main slot votes, the last jobs of this process may need it. A process that was never served has no jobs.
       const isVoter = this.#host.status?.voters.includes(this.#mainId) === true
       const isNeeded = isLast && isVoter && this.#isServed
@@ -94,13 +95,13 @@ export class Departure {
       if (this.#isOver) return
       createFile(this.#leftPath)
       // A process that has arrived during the hand-over will need its own.
-      if (doesAnyStay(this.#dir)) rmSync(this.#leftPath, { force: true })
+      if (doesAnyStay(this.#slots.dir)) rmSync(this.#leftPath, { force: true })
       return
     }
   }
 
   get #leftPath(): string {
-    return join(this.#dir, 'left')
+    return join(this.#slots.dir, 'left')
   }
 }
 

@@ -57,7 +57,7 @@ export async function openReplica(
     const opened =
       hosted === undefined
         ? await openAnySlot(options, slots, events)
-        : await openSlot(options, slots.slot(hosted.id), events)
+        : await openSlot(options, slots, slots.slot(hosted.id), events)
     if (wasShared && ensemble.kind === 'instance') unshare(dir)
     return { ...opened, slots }
   } catch (error) {
@@ -110,7 +110,7 @@ async function openAnySlot(
   const { ensemble } = options
   const open = async (ids: readonly number[]): Promise<OpenedSlot | undefined> => {
     for (const id of ids) {
-      const opened = await openIfFree(options, slots.slot(id), events)
+      const opened = await openIfFree(options, slots, slots.slot(id), events)
       if (opened !== undefined) return opened
     }
     return undefined
@@ -134,13 +134,14 @@ async function openAnySlot(
  */
 async function openIfFree(
   options: ThreadOptions,
+  slots: Slots,
   slot: Slot,
   events: HostEvents,
 ): Promise<OpenedSlot | undefined> {
   const end = performance.now() + LEAVING_MS
   for (;;) {
     try {
-      return await openSlot(options, slot, events)
+      return await openSlot(options, slots, slot, events)
     } catch (error) {
       if (!isTaken(error)) throw error
       if (!slot.isListenGiven || isLocked(slot.lockPath)) return undefined

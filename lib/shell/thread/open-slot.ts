@@ -11,8 +11,6 @@ import { DEFAULT_BOUNDS, DEFAULT_REPLICA_TIMING } from '../../core/replica/optio
 import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
 import { walPathOf } from '../storage/database-file.js'
 import { checkWritable, groupOf } from '../storage/file-access.js'
-import { SlotLock } from '../storage/slot-lock.js'
-import { SqliteStorage } from '../storage/sqlite-storage.js'
 import { StorageError } from '../storage/storage-error.js'
 import type { Storage } from '../storage/storage.js'
 import { absolute } from '../transport/address.js'
@@ -25,17 +23,18 @@ import { MemoryLimit } from '../host/memory-limit.js'
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import { ownProcess } from '../directory/process-identity.js'
 import { hasDied } from '../directory/slot-death.js'
-import { eraseHolder, holderOf, recordHolder } from '../directory/slot-holder.js'
-import type { Slot } from '../directory/slots.js'
+import type { Slot, Slots } from '../directory/slots.js'
 import type { ThreadOptions } from './thread-options.js'
 import { ZxidWriter } from '../directory/published-zxid.js'
-import { despiteRefusals } from '../platform/files.js'
+import { SlotFiles } from './slot-files.js'
 
 export interface HostEvents {
   readonly toView: (view: number, inputs: readonly ViewInput[], isPreload?: boolean) => void
   /** Called with each status of the replica, before any View gets it. */
   readonly status: (status: ReplicaStatus) => void
   readonly failed: (code: ErrorCode, reason: string) => void
+  /** Called before `failed` if the failure takes time to report. This process must stop trusting its leases at once. */
+  readonly giveUpLocks?: () => void
   readonly warn?: (text: string) => void
   readonly lookUp?: () => Promise<readonly string[]>
   readonly askArchive?: (isFirst: boolean) => Promise<ArchiveAnswer>
@@ -44,6 +43,9 @@ export interface HostEvents {
 export interface OpenedSlot {
   readonly id: number
   readonly host: Host
+  readonly slot: Slot
+  readonly files: SlotFiles
+  readonly writer: ZxidWriter
 }
 
 /**
@@ -56,24 +58,21 @@ export interface OpenedSlot {
  */
 export async function openSlot(
   options: ThreadOptions,
+  slots: Slots,
   slot: Slot,
   events: HostEvents,
 ): Promise<OpenedSlot> {
   const { id, voterIds, haveVotersChanged } = slot
   let identity = { replicaId: id, voterIds, haveVotersChanged }
-  // The lock is held for the whole life of the replica, also while it opens its database again.
-  const lock = new SlotLock(slot.lockPath)
-  // The paths are computed each time, because the directory may have been moved.
-  const create = (): Storage => {
-    return new SqliteStorage({ path: slot.path, lockPath: slot.lockPath, lock, identity })
-  }
+  const files = new SlotFiles(slots, slot, options.ensemble.kind, (text) => events.warn?.(text))
+  const create = (): Storage => files.storage(identity)
   await checkUnanswered(slot)
-  const releaseSlot = hold(slot, lock)
+  files.hold()
   const storage = create()
   try {
     for (const path of [slot.path, walPathOf(slot.path)]) checkWritable(path)
     const opened = { storage, recovered: storage.open() }
-    recordHolder(slot, opened.recovered.incarnationKey)
+    files.recordIncarnation(opened.recovered.incarnationKey)
     if (options.ensemble.kind === 'shared') checkSharedVoters(slot, opened.recovered)
     // A replica that was down during a voter change may be restarted with a `peers` list that its log does not have
     // yet. So quorums are counted with the voters stored in the database, except in a resized shared directory.
@@ -89,8 +88,9 @@ export async function openSlot(
       storage: create,
       releaseSlot: (isExit) => {
         writer.close()
-        releaseSlot(isExit)
+        files.release(isExit)
       },
+      beforeFailure: (reason) => files.rescueBeforeFailure(reason, () => events.giveUpLocks?.()),
       publish: (zxid) => writer.write(zxid),
       hasDied: (replica, key) =>
         hasDied(dirname(slot.lockPath), replica, key, slot.listen.startsWith('unix:')),
@@ -114,12 +114,16 @@ export async function openSlot(
       onVoters: slot.onVoters,
       newerVoters: slot.newerVoters,
       ...events,
+      status: (status) => {
+        files.status = status
+        events.status(status)
+      },
     })
     await host.start()
-    return { id, host }
+    return { id, host, slot, files, writer }
   } catch (error) {
     storage.close()
-    releaseSlot()
+    files.release()
     throw error
   }
 }
@@ -130,23 +134,6 @@ async function checkUnanswered({ id, listen, lockPath }: Slot): Promise<void> {
   if (await isAnswered(listen)) throw taken(`another process listens on ${realPathsIn(listen)}`)
   if (await isLifeShown(dirname(lockPath), id))
     throw taken('another process still has the sessions of its slot')
-}
-
-/** Takes the lock, and names this process as its holder. Returns an idempotent function that undoes both. */
-function hold(slot: Slot, lock: SlotLock): (isExit?: boolean) => void {
-  // The lock of a dead holder can outlast it.
-  despiteRefusals(
-    () => lock.acquire(),
-    (error) => isTaken(error) && holderOf(slot).pid === undefined,
-  )
-  recordHolder(slot)
-  let isHeld = true
-  return (isExit = false) => {
-    // After the first call, the file may belong to the next holder. After an exit, it helps to prove the death.
-    if (isHeld && !isExit) eraseHolder(slot)
-    isHeld = false
-    lock.release()
-  }
 }
 
 /** Refuses a database whose voters do not fit the shared directory, because it could elect a second leader there. */

@@ -39,6 +39,7 @@ export class QueryServer {
   #next = FIRST_BACKUP_VIEW
   #opening: Promise<void> | undefined
   #listener: Listener | undefined
+  #formerListeners: Promise<void> | undefined
   #notes: NoteReader | undefined
   #isClosed = false
 
@@ -50,9 +51,21 @@ export class QueryServer {
 
   start(dir: string, id: number): void {
     this.#notes = new NoteReader(this.#options.dir, id)
+    void this.listen(dir, id)
+  }
+
+  /** Creates the socket. A further call replaces a socket whose file was deleted. Never rejects. */
+  listen(dir: string, id: number): Promise<void> {
+    const former = this.#listener
+    this.#listener = undefined
+    // The former listener is closed when its last connection has ended.
+    this.#formerListeners = Promise.all([this.#formerListeners, former?.close()]).then(
+      () => undefined,
+    )
     this.#opening = this.#open(dir, id).catch((error: unknown) => {
       log('replica %d cannot be queried: %o', id, error)
     })
+    return this.#opening
   }
 
   toView(view: number, inputs: readonly ViewInput[]): void {
@@ -66,7 +79,7 @@ export class QueryServer {
     for (const socket of this.#sockets) socket.destroy()
     const listener = this.#listener
     this.#listener = undefined
-    await Promise.all([listener?.close(), this.#opening])
+    await Promise.all([listener?.close(), this.#opening, this.#formerListeners])
   }
 
   async #open(dir: string, id: number): Promise<void> {

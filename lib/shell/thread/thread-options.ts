@@ -104,6 +104,8 @@ export type ToThread =
   | FromView
   | CloseMessage
   | { readonly kind: 'exit' }
+  /** The process has begun a graceful shutdown. */
+  | { readonly kind: 'drain' }
   /** An instance begins to hand over its vote. `left` answers. */
   | { readonly kind: 'leave' }
   /** Answers the oldest open `askArchive`. */
@@ -128,6 +130,8 @@ export type FromThread =
   | { readonly kind: 'vacant' }
   /** The voters in the log of a hosted replica, including changes that are not decided yet. */
   | { readonly kind: 'voters'; readonly voterIds: readonly number[] }
+  /** Deleted files were put back into `dir`, which may be a new directory. */
+  | { readonly kind: 'filesRestored'; readonly id: number; readonly dir: string }
   | { readonly kind: 'warn'; readonly text: string }
   /** An instance asks for the addresses of the option `discover`, whose function runs in the application's thread. */
   | { readonly kind: 'lookUp'; readonly number: number }

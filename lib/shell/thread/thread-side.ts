@@ -10,6 +10,7 @@ import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.j
 import { Adoption } from './adoption.js'
 import { AttachedViews } from './attached-views.js'
 import type { Host } from '../host/host.js'
+import { FileWatch } from './file-watch.js'
 import { QueryServer } from './query-server.js'
 import { openReplica } from './open-replica.js'
 import type { OpenedReplica } from './open-replica.js'
@@ -21,6 +22,7 @@ import { FLAG_GONE, FLAG_RELEASED, isBatch } from './thread-options.js'
 import type { FromThread, ThreadOptions, ToThread } from './thread-options.js'
 import { FIRST_BACKUP_VIEW } from '../host/view-batches.js'
 import { ParentCalls } from './parent-calls.js'
+import { CAN_DELETE_OPEN_FILES } from '../platform/system.js'
 import { Departure } from './departure.js'
 import { setTimeout as delay } from 'node:timers/promises'
 
@@ -53,6 +55,7 @@ export class ThreadSide {
   #host: Host | undefined
   #adoption: Adoption | undefined
   #stallWatch: StallWatch | undefined
+  #fileWatch: FileWatch | undefined
   #queryServer: QueryServer | undefined
   /** For an adopted slot: the voter ids that were last sent to the adopter's thread, joined by commas. */
   #voterIds = ''
@@ -67,6 +70,10 @@ export class ThreadSide {
       toView: (view, inputs, isPreload) => this.#toView(view, inputs, isPreload),
       status: (status) => this.#onStatus(status),
       failed: (code, reason) => this.failed(code, reason),
+      giveUpLocks: () => {
+        Atomics.store(this.#flags, FLAG_GONE, 1)
+        this.#drainHostedSlots()
+      },
       warn: this.#parent.warn,
       lookUp: this.#parent.lookUp,
       askArchive: this.#parent.askArchive,
@@ -76,7 +83,8 @@ export class ThreadSide {
   /** Waits until the replica is open, then posts `ready` to the application's thread; on failure, `refused`. */
   async open(): Promise<void> {
     try {
-      const { id, host, slots } = await this.#opening
+      const opened = await this.#opening
+      const { id, host, slots } = opened
       if (this.#isEnding) return
       this.#host = host
       this.#queryServer = new QueryServer(host, this.#options)
@@ -98,6 +106,7 @@ export class ThreadSide {
       const { hosted, isVisitor } = this.#options
       if (host.instance !== undefined && hosted === undefined && isVisitor !== true)
         this.#departure = new Departure(slots, id, host, this.#adoption)
+      if (CAN_DELETE_OPEN_FILES) this.#watchFiles(opened, this.#queryServer)
       this.#post({ kind: 'ready', id })
     } catch (error) {
       await Promise.all([this.#host?.close(), this.#adoption?.close(), this.#queryServer?.close()])
@@ -105,6 +114,28 @@ export class ThreadSide {
       this.#post({ kind: 'refused', ...openingFailureOf(error) })
       this.#closePort()
     }
+  }
+
+  #watchFiles(opened: OpenedReplica, queryServer: QueryServer): void {
+    const watch = new FileWatch(opened, queryServer, {
+      locks: () => {
+        const lent = this.#adoption?.hostedSlots.map((slot) => slot.lent) ?? []
+        return this.#departure === undefined ? lent : [...lent, this.#departure.stays]
+      },
+      warn: this.#parent.warn,
+      restored: (dir) => this.#post({ kind: 'filesRestored', id: opened.id, dir }),
+    })
+    this.#fileWatch = watch
+    if (this.#adoption !== undefined) this.#adoption.mayAdopt = (id) => watch.mayAdopt(id)
+  }
+
+  #drainHostedSlots(): void {
+    for (const slot of this.#adoption?.hostedSlots ?? []) slot.beginDrain()
+  }
+
+  #beginDrain(): void {
+    this.#drainHostedSlots()
+    this.#fileWatch?.beginDrain()
   }
 
   onMessage(message: ToThread): void {
@@ -115,6 +146,7 @@ export class ThreadSide {
     else if (message.kind === 'listed') this.#parent.onListed(message)
     else if (message.kind === 'archive') this.#parent.onArchive(message.answer)
     else if (message.kind === 'leave') void this.#leave()
+    else if (message.kind === 'drain') this.#beginDrain()
     else this.#exit()
   }
 
@@ -141,12 +173,14 @@ export class ThreadSide {
   /** Reports that the replica has failed. The application's thread responds with a `close` message. */
   failed(code: ErrorCode, reason: string): void {
     Atomics.store(this.#flags, FLAG_GONE, 1)
+    this.#fileWatch?.close()
     this.#post({ kind: 'failed', code, reason })
   }
 
   /** Sets `FLAG_GONE`, which makes `session.alive` false in all threads. Then releases the database at once. */
   release(): void {
     Atomics.store(this.#flags, FLAG_GONE, 1)
+    this.#fileWatch?.close()
     this.#departure?.close()
     this.#host?.release()
     this.#stallWatch?.close()
@@ -173,6 +207,7 @@ export class ThreadSide {
   async #end(timeoutMs: number): Promise<void> {
     if (this.#isEnding) return
     this.#isEnding = true
+    this.#fileWatch?.close()
     // Asks the Views to end their sessions, unless `FLAG_GONE` has already told them that the replica failed.
     if (Atomics.load(this.#flags, FLAG_GONE) === 0)
       await Promise.all([this.#attached.close(timeoutMs), this.#awaitDeparture(timeoutMs)])

@@ -40,6 +40,8 @@ export interface ThreadEvents {
   failed(error: ZooKeeperError): void
   /** Called if the slot that this process first asked for becomes free while its replica still waits for a leader. */
   vacant?(): void
+  /** Called when deleted files were put back into `dir`, which may be a new directory. */
+  readonly filesRestored?: ((dir: string) => void) | undefined
   /** Only for the replica of an adopted slot: called with the voters in its log, including undecided changes. */
   voters?(voterIds: readonly number[]): void
   /** Called with a warning for the application. It may contain text from other members. */
@@ -144,6 +146,10 @@ export class ReplicaThread extends ViewChannel {
     return this.#left
   }
 
+  override beginDrain(): void {
+    this.#post({ kind: 'drain' })
+  }
+
   #post(message: ToThread): void {
     this.port.postMessage(message)
   }
@@ -155,6 +161,7 @@ export class ReplicaThread extends ViewChannel {
     }
     if (message.kind === 'ready') return this.#onReady(message.id)
     if (message.kind === 'vacant') return this.#events.vacant?.()
+    if (message.kind === 'filesRestored') return this.#onFilesRestored(message.dir, message.id)
     if (message.kind === 'voters') return this.#events.voters?.(message.voterIds)
     if (message.kind === 'warn') return this.#events.warn?.(message.text)
     if (message.kind === 'lookUp') return this.#lookUp(message.number)
@@ -178,6 +185,13 @@ export class ReplicaThread extends ViewChannel {
   #onReady(id: number): void {
     if (this.#hasViews) this.#endLifeSign = showLife(this.dir, id)
     this.#settled(undefined)
+  }
+
+  #onFilesRestored(dir: string, id: number): void {
+    if (!this.#hasViews || this.#isClosing) return
+    this.#endLifeSign?.()
+    this.#endLifeSign = showLife(dir, id)
+    this.#events.filesRestored?.(dir)
   }
 
   #settled(error: ZooKeeperError | undefined): void {

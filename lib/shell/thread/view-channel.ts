@@ -32,6 +32,11 @@ export abstract class ViewChannel {
     return undefined
   }
 
+  /** Tells the replica that a session drains. Only the thread that has started the replica does so. */
+  beginDrain(): void {
+    // An attached View can end while the process goes on.
+  }
+
   /** @param batch The encoded outputs of the View. The caller must not use the buffer again. */
   send(batch: ArrayBuffer): void {
     postBatch(this.port, batch)

@@ -94,6 +94,8 @@ export class SocketTransport implements Transport {
   readonly #sockets = new Set<Socket>()
   #events: TransportEvents | undefined
   #listening: Promise<Listener> | undefined
+  /** Resolves when the listeners that `listenAgain` has replaced are closed. Each waits for the sockets that it has accepted. */
+  #formerListeners: Promise<unknown> | undefined
   #closing: Promise<void> | undefined
   #linkNumber = 0
   #refusals = 0
@@ -223,6 +225,18 @@ export class SocketTransport implements Transport {
     for (const pairing of this.#pairings.values()) pairing.start()
   }
 
+  async listenAgain(address: string): Promise<void> {
+    if (this.#closing !== undefined) return
+    const former = this.#listening?.catch(() => undefined)
+    const replace = async (): Promise<Listener> => {
+      const closing = (await former)?.close()
+      this.#formerListeners = Promise.all([this.#formerListeners, closing]).then(() => undefined)
+      return listen(parseAddress(address), (socket) => this.#onSocket(socket), this.#options.group)
+    }
+    this.#listening = replace()
+    await this.#listening
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -239,7 +253,8 @@ export class SocketTransport implements Transport {
     const listener = await this.#listening?.catch(() => undefined)
     // The sockets of links are not closed here. They close after their last frames.
     this.#acceptor?.close()
-    await Promise.all([listener?.close(), ...[...this.#sockets].map((socket) => closed(socket))])
+    const sockets = [...this.#sockets].map((socket) => closed(socket))
+    await Promise.all([listener?.close(), this.#formerListeners, ...sockets])
   }
 
   #contextFor(events: TransportEvents): PairingContext {

@@ -101,6 +101,12 @@ export interface Transport {
    * are not in `peers` stay up, but these members become guests: they are dialled only if they dial first.
    */
   setPeers(peers: ReadonlyMap<number, readonly string[]>): void
+  /**
+   * Listens at a new Unix socket, because the file of the old one was deleted. Links stay up.
+   *
+   * @throws TransportError if it cannot listen.
+   */
+  listenAgain?(address: string): Promise<void>
   /** Asks the member at `address` for its card (its description of itself). Never rejects. */
   probe?(address: string): Promise<ProbeResult>
   /** How many connections were refused or ended for invalid input (the count of `refused` events). */

@@ -1,0 +1,227 @@
+/**
+ * Notices when files of a running replica are deleted or replaced, as by `git clean`, `rsync --delete` or a cleaner of
+ * temporary files. It puts them back, or ends the replica if another ensemble has taken the directory.
+ *
+ * A timer checks the files, so writes pay nothing for it. Writes that reach a deleted database before the check are not
+ * lost, because the database is copied back from its open descriptors (slot-files.ts).
+ */
+import { statSync } from 'node:fs'
+import type { Stats } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import createDebug from 'debug'
+import { recreateDirectory } from '../directory/data-directory.js'
+import { querySocketNameOf } from '../directory/query-message.js'
+import { lockPathOf } from '../directory/slots.js'
+import { isThere } from '../storage/database-file.js'
+import { isLocked } from '../storage/slot-lock.js'
+import type { SlotLock } from '../storage/slot-lock.js'
+import { absolute, addressIn } from '../transport/address.js'
+import type { OpenedReplica } from './open-replica.js'
+import type { QueryServer } from './query-server.js'
+import { DELETION_ADVICE } from './slot-files.js'
+import type { Ownership } from './slot-files.js'
+
+const log = createDebug('vivarium:slots')
+
+const CHECK_MS = 200
+/** While files are missing, the checks must see a new process in the directory before it can take a lock. */
+const ALERT_CHECK_MS = 20
+/**
+ * How long files stay missing before they are put back. A running `rm -r` would fail if files appeared meanwhile, and a
+ * test that deletes its directory needs time to close.
+ */
+const SETTLE_MS = 500
+/** How long the other processes of the directory get to put their own files back. */
+const OTHERS_MS = 3000
+
+export interface FileWatchEvents {
+  /** Returns the further locks that this thread may hold in the directory. */
+  readonly locks: () => readonly SlotLock[]
+  readonly warn: (text: string) => void
+  /** Called when all files are back in `dir`. */
+  readonly restored: (dir: string) => void
+}
+
+export class FileWatch {
+  readonly #replica: OpenedReplica
+  readonly #queryServer: QueryServer
+  readonly #events: FileWatchEvents
+  /** The names of the pid file, the sockets and the published zxid, once they have existed. A replica works without them. */
+  readonly #optional = new Set<string>()
+  /** The address at which the replica listens. */
+  #address: string
+  /** The folder of the socket for links, if it is not the directory of a shared ensemble. */
+  readonly #socketFolder: { readonly path: string; readonly stats: Stats } | undefined
+  readonly #firstDir: string
+  #timer: NodeJS.Timeout | undefined
+  /** When the present loss of files was first seen. */
+  #lostAt: number | undefined
+  /** When files were last put back. */
+  #restoredAt: number | undefined
+  #isRestoring = false
+  /** True if the database was put back, so that its warning covers the other files too. */
+  #hasWarned = false
+  #isClosed = false
+
+  constructor(replica: OpenedReplica, queryServer: QueryServer, events: FileWatchEvents) {
+    this.#replica = replica
+    this.#queryServer = queryServer
+    this.#events = events
+    this.#address = absolute(replica.slot.listen)
+    this.#firstDir = replica.slots.dir
+    const path = socketPathOf(this.#address)
+    const folder = path && dirname(path)
+    const isOwnFolder = folder && folder !== replica.slots.directory.stableName
+    this.#socketFolder = isOwnFolder ? { path: folder, stats: statSync(folder) } : undefined
+    this.#check()
+  }
+
+  /** A process that drains will soon be gone. So from now on, missing files are put back without delay. */
+  beginDrain(): void {
+    this.#replica.files.isDraining = true
+    this.#check()
+  }
+
+  /**
+   * False if the slot may only look free because its files were deleted. An adoption would then take it from its process,
+   * or found an empty ensemble.
+   */
+  mayAdopt(id: number): boolean {
+    const { files, slots } = this.#replica
+    if (files.isOutOfSight) return true
+    if (this.#missing().length > 0 || files.ownership() !== 'own') return false
+    if (this.#restoredAt === undefined || isThere(slots.slot(id).path)) return true
+    // The slot's process may still put its database back. An empty one is useful only if a leader can fill it.
+    return files.status?.established === true && performance.now() - this.#restoredAt >= OTHERS_MS
+  }
+
+  close(): void {
+    this.#isClosed = true
+    clearTimeout(this.#timer)
+  }
+
+  #check(): void {
+    clearTimeout(this.#timer)
+    if (this.#isClosed) return
+    try {
+      if (!this.#isRestoring && !this.#replica.files.isOutOfSight) this.#examine()
+    } catch (error) {
+      // The directory cannot be read. If that lasts, the next write to the disk reports it.
+      log('the files cannot be checked: %o', error)
+    }
+    if (this.#isClosed) return
+    const isAlert = performance.now() - (this.#lostAt ?? -Infinity) < OTHERS_MS
+    this.#timer = setTimeout(() => this.#check(), isAlert ? ALERT_CHECK_MS : CHECK_MS).unref()
+  }
+
+  #examine(): void {
+    const { files, host, slots } = this.#replica
+    const missing = this.#missing()
+    const ownership = this.#ownership()
+    if (missing.length === 0 && ownership === 'own') return this.#remember()
+    this.#lostAt ??= performance.now()
+    const lostMs = performance.now() - this.#lostAt
+    if (ownership === 'own') {
+      if (lostMs >= SETTLE_MS || files.isDraining) void this.#restore(missing)
+    } else if (ownership === 'foreign') {
+      host.abort('FOREIGN_CLUSTER', files.describe(ownership))
+    } else if (lostMs >= OTHERS_MS) {
+      // A voter that holds its lock may still be copying a large database.
+      const isCopying = slots.localVoterIds.some((id) => isLocked(lockPathOf(files.dir, id)))
+      if (!isCopying) host.abort('STORAGE', files.describe(ownership))
+    }
+  }
+
+  #ownership(): Ownership {
+    try {
+      return this.#replica.files.ownership()
+    } catch (error) {
+      // The former place cannot be read. The attempt to put a missing database back then fails, and ends the replica.
+      log('the directory cannot be examined: %o', error)
+      return 'own'
+    }
+  }
+
+  #remember(): void {
+    const { id, files, slots } = this.#replica
+    this.#lostAt = undefined
+    this.#hasWarned = false
+    files.remember()
+    for (const name of [`${id}.pid`, `${id}.life`, `${id}.zxid`, querySocketNameOf(id)]) {
+      if (this.#optional.has(name) || !isThere(join(slots.directory.stableName, name))) continue
+      this.#optional.add(name)
+    }
+  }
+
+  /** Returns the names of all files that were deleted or replaced. */
+  #missing(): string[] {
+    const { files, slots } = this.#replica
+    const dir = slots.directory.stableName
+    const locks = this.#events.locks().filter((lock) => lock.isMissingIn(dir))
+    const socket = this.#missingSocket()
+    return [
+      ...files.missingDatabaseFiles(),
+      ...files.missingOtherFiles(),
+      ...locks.map(({ name }) => name),
+      ...[...this.#optional].filter((name) => !isThere(join(dir, name))),
+      ...(socket === undefined ? [] : [socket]),
+    ]
+  }
+
+  /** Returns the name of the socket for links, if the replica listens on a Unix socket whose file is gone. */
+  #missingSocket(): string | undefined {
+    const path = socketPathOf(this.#address)
+    if (path === undefined || isThere(path)) return undefined
+    // The socket of a listed member may have been moved together with its directory.
+    const isMoved = this.#socketFolder !== undefined && this.#replica.files.dir !== this.#firstDir
+    return isMoved && !isThere(dirname(path)) ? undefined : basename(path)
+  }
+
+  async #listenAgain(): Promise<void> {
+    const { host, slot } = this.#replica
+    if (this.#socketFolder !== undefined) {
+      recreateDirectory(this.#socketFolder.path, this.#socketFolder.stats)
+      return host.listenAgain(this.#address)
+    }
+    const { listen, peers } = slot
+    await host.listenAgain(listen, peers)
+    this.#address = listen
+  }
+
+  /** Never rejects. After an error, the next check tries again. */
+  async #restore(missing: readonly string[]): Promise<void> {
+    const { id, files, host, slots, writer } = this.#replica
+    this.#isRestoring = true
+    try {
+      if (files.missingDatabaseFiles().length > 0) {
+        this.#hasWarned = true
+        // The host opens no deleted database again, so it acknowledges no write until the files are back.
+        host.reopenDisk('its database was deleted or replaced')
+        if (this.#isClosed || files.missingDatabaseFiles().length > 0) return
+      }
+      files.reclaim()
+      this.#restoredAt = performance.now()
+      for (const lock of this.#events.locks()) lock.renewIn(slots.dir)
+      if (this.#missingSocket() !== undefined) await this.#listenAgain()
+      if (this.#isClosed) return
+      if (missing.includes(querySocketNameOf(id))) await this.#queryServer.listen(slots.dir, id)
+      if (this.#isClosed) return
+      writer.reopen()
+      this.#optional.clear()
+      this.#events.restored(slots.dir)
+      if (this.#hasWarned) return
+      this.#events.warn(
+        `files of ${slots.dir} were deleted while they were in use, and were created again (${missing.join(', ')}). ${DELETION_ADVICE}`,
+      )
+    } catch (error) {
+      log('the files cannot be put back: %o', error)
+    } finally {
+      this.#isRestoring = false
+    }
+  }
+}
+
+function socketPathOf(text: string): string | undefined {
+  const address = addressIn(text)
+  return address?.kind === 'unix' ? address.path : undefined
+}
