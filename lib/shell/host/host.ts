@@ -24,8 +24,7 @@ import type {
   ViewOutput,
 } from '../../core/replica/view-message.js'
 import { StorageError } from '../storage/storage-error.js'
-import type { Link, Transport } from '../transport/transport.js'
-import { decodeMessages } from '../wire/message.js'
+import type { Transport } from '../transport/transport.js'
 import { noteTreeData, storeTxn } from '../wire/txn.js'
 import { Admission } from './admission.js'
 import { instant, mono } from './clock.js'
@@ -35,6 +34,7 @@ import type { HostOptions } from './host-options.js'
 import { databaseIdentityOf, identityOf } from './identity.js'
 import type { DatabaseIdentity } from './identity.js'
 import { KnownVoters, misaddressOf, voterAddressesOf } from './known-voters.js'
+import { linkEventsOf } from './link-events.js'
 import { Peers } from './peers.js'
 import { ProcessWatch } from './process-watch.js'
 import type { Retry } from './retries.js'
@@ -120,26 +120,16 @@ export class Host {
 
   /** Rejects if the host cannot listen on its address. The caller must then close the storage. */
   async start(): Promise<void> {
-    await this.#transport.start({
-      up: (link) => this.#onUp(link),
-      frame: (link, frame) => this.#onFrame(link, frame),
-      down: (link) => this.#onDown(link),
-      refused: (refusal, detail) => {
-        log('refused: %s: %s', refusal, detail)
-        this.#traffic.refused(refusal)
-        this.#admission.refused(refusal, detail)
-        if (refusal !== 'ID_IN_USE') return
-        this.#twins.refused(mono(), detail)
-        // Alerts that were written for 0.2.0 watch this counter for an id that is taken.
-        this.#traffic.refused('NOT_ACCEPTED')
-      },
-      heard: (link) => this.#enqueue({ kind: 'heard', link: link.number }),
-      probed: (asker) => {
-        const card = this.#isOver ? undefined : this.#replica.card
-        if (card !== undefined) this.#enqueue({ kind: 'probed', ...asker })
-        return card
-      },
-    })
+    await this.#transport.start(
+      linkEventsOf({
+        admission: this.#admission,
+        peers: this.#peers,
+        traffic: this.#traffic,
+        twins: this.#twins,
+        enqueue: (input) => this.#enqueue(input),
+        card: () => (this.#isOver ? undefined : this.#replica.card),
+      }),
+    )
     assert(this.#recovered !== undefined, 'a host must be started only once')
     // A link may be up already, but `start` must be the first input.
     this.#inbox.unshift({ kind: 'start', recovered: this.#recovered })
@@ -461,29 +451,6 @@ export class Host {
     }
     this.#transport.setPeers(this.#voters.decided(voters))
     this.#checkLinks()
-  }
-
-  #onUp(link: Link): void {
-    this.#admission.linked(link.peer)
-    this.#peers.up(link)
-    this.#enqueue({ kind: 'linkUp', link: link.number, member: link.peer })
-  }
-
-  #onFrame(link: Link, frame: Uint8Array): void {
-    this.#traffic.received(frame)
-    try {
-      for (const message of decodeMessages(frame))
-        this.#enqueue({ kind: 'message', link: link.number, message })
-    } catch (error) {
-      log('replica %d sent a frame that cannot be decoded: %o', link.peer.replicaId, error)
-      this.#traffic.refused('BAD_MESSAGE')
-      link.close('it sent a frame that cannot be decoded')
-    }
-  }
-
-  #onDown(link: Link): void {
-    this.#peers.down(link)
-    this.#enqueue({ kind: 'linkDown', link: link.number })
   }
 
   /**

@@ -17,6 +17,7 @@ import { absolute } from '../transport/address.js'
 import { SocketTransport } from '../transport/socket-transport.js'
 import { TransportError, realPathsIn } from '../transport/transport-error.js'
 import { Host } from '../host/host.js'
+import type { HostOptions } from '../host/host-options.js'
 import { isLifeShown } from '../directory/life-sign.js'
 import { isAnswered } from '../directory/probe.js'
 import { MemoryLimit } from '../host/memory-limit.js'
@@ -96,21 +97,7 @@ export async function openSlot(
         hasDied(dirname(slot.lockPath), replica, key, slot.listen.startsWith('unix:')),
       memory: new MemoryLimit(options),
       opened,
-      transport: ({ identity: member, accept }) => {
-        const { listen, peers, guests } = slot
-        return new SocketTransport({
-          identity: member,
-          accept,
-          listen,
-          // The group that may write to the slot's files.
-          group: groupOf(slot.lockPath),
-          peers,
-          guests,
-          commonHost:
-            options.ensemble.kind === 'instance' ? options.ensemble.commonHost : undefined,
-          ...securityOf(options),
-        })
-      },
+      transport: (context) => transportOf(options, slot, context),
       onVoters: slot.onVoters,
       newerVoters: slot.newerVoters,
       ...events,
@@ -188,9 +175,22 @@ function replicaOptions(options: ThreadOptions, slot: Slot): ReplicaOptions {
   }
 }
 
-function securityOf(
-  options: ThreadOptions,
-): Pick<ThreadOptions, 'secret' | 'otherSecrets' | 'insecure' | 'tls'> {
-  const { secret, otherSecrets, insecure, tls } = options
-  return { secret, otherSecrets, insecure, tls }
+function transportOf(
+  { ensemble, secret, otherSecrets, insecure, tls }: ThreadOptions,
+  { listen, peers, guests, lockPath }: Slot,
+  context: Parameters<HostOptions['transport']>[0],
+): SocketTransport {
+  return new SocketTransport({
+    ...context,
+    listen,
+    // The group that may write to the slot's files.
+    group: groupOf(lockPath),
+    peers,
+    guests,
+    commonHost: ensemble.kind === 'instance' ? ensemble.commonHost : undefined,
+    secret,
+    otherSecrets,
+    insecure,
+    tls,
+  })
 }

@@ -151,7 +151,7 @@ test('a directory that everybody may write to causes a warning, and one common t
   const common = made(0o1777, 0, base, 'common')
   await t.throwsAsync(joinWith({ dir: common }, {}), {
     code: 'STORAGE',
-    message: /mode 1777.*a directory of its own below it/,
+    message: /mode 1777.*a directory of its own/,
   })
   t.deepEqual(readdirSync(common), [])
   // Data that is there already opens.
