@@ -104,6 +104,8 @@ export class WorkerReporter {
   async #leave(): Promise<void> {
     const disconnected = once(this.#worker, 'disconnect')
     this.#worker.disconnect()
+    // The program may have loaded an older version of this package, which lacks the method.
+    for (const { replica } of this.#sessions) (replica as Partial<OpenReplica>).beginDrain?.()
     const sessions = [...this.#sessions, ...this.#clients]
     const drained = sessions.filter(({ resumes }) => resumes).map(({ jobs }) => jobs.all)
     // This drain is never over, so that no call of the program rejects.

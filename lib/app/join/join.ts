@@ -6,6 +6,7 @@
  * Each call holds a *share* of the replica. The replica closes when its last share ends (shared-replica.ts).
  */
 import { channel } from 'node:diagnostics_channel'
+import { resolve } from 'node:path'
 import { reasonOf } from '../../core/base/kind.js'
 import type { ThreadOptions } from '../../shell/thread/thread-options.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -191,6 +192,7 @@ async function start(
   const threadOptions = {
     ...others,
     dir,
+    givenDir: resolve(checked.dir) === dir ? undefined : resolve(checked.dir),
     ...formsOfSecret(secret, isSecretFromFile, checked.acceptSecret),
     insecure,
     tls,

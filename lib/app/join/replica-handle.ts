@@ -172,9 +172,9 @@ export class OpenReplica implements ReplicaHandle {
     return reconfigure(this, this.#thread.dir, systemClock, change)
   }
 
-  /** Tells the replica that a session drains, so that it rescues deleted files at once. */
+  /** Tells the replica that a service shuts down. It then rescues deleted files at once, and also when it closes. */
   beginDrain(): void {
-    this.#thread.beginDrain()
+    this.#thread.beginShutdown(true)
   }
 
   /** Begins to hand over the vote of an instance. A drain waits for that like for a job. */
@@ -229,6 +229,7 @@ export class OpenReplica implements ReplicaHandle {
 
   async #end(timeoutMs: number): Promise<void> {
     const begun = systemClock.mono()
+    this.#thread.beginShutdown(false)
     void this.#thread.leave()
     await this.#view.closeSessions(timeoutMs)
     this.#archive?.stop(this.status())

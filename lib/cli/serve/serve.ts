@@ -7,6 +7,7 @@
 import type { Gateway } from '../../gateway/gateway.js'
 import { checkOptions } from '../../gateway/options.js'
 import { joinWith } from '../../app/join/join.js'
+import type { OpenReplica } from '../../app/join/replica-handle.js'
 import type { Session } from '../../app/session/session.js'
 import type { AdminServer } from './admin-server.js'
 import { textOf } from '../command.js'
@@ -64,6 +65,7 @@ async function run(
   // other members.
   const options = { ...plan.join, readOnly: true, signal: interruption.signal }
   const session = await joinWith(options, plan.internals)
+  const replica = session.replica as OpenReplica
   try {
     const { serve: open } = await loading
     const gateway = await open(session.replica, plan.gateway)
@@ -83,6 +85,7 @@ async function run(
         administration?.close()
       }
     } finally {
+      replica.beginDrain()
       await Promise.all([gateway.close(), secure?.close()])
     }
   } finally {

@@ -11,12 +11,13 @@ import type { Ensemble } from './slots.js'
 /** The record of a restore or a recovery (lib/app/tools/restore-record.ts). */
 export const RESTORE_RECORD = 'restored.json'
 
-/** A listed member and an instance delete `ensemble.json` on purpose, so only a shared directory keeps it. */
-const NAMES: Readonly<Record<Ensemble['kind'], readonly string[]>> = {
-  shared: [ENSEMBLE_FILE, RESTORE_RECORD, GITIGNORE],
-  listed: [RESTORE_RECORD, GITIGNORE],
-  instance: [INSTANCE_FILE, RESTORE_RECORD, GITIGNORE],
+/** The file that identifies the ensemble. A listed member and an instance delete `ensemble.json` on purpose. */
+export const ESSENTIAL_SETTINGS: Readonly<Record<Ensemble['kind'], readonly string[]>> = {
+  shared: [ENSEMBLE_FILE],
+  listed: [],
+  instance: [INSTANCE_FILE],
 }
+export const OPTIONAL_SETTINGS: readonly string[] = [RESTORE_RECORD, GITIGNORE]
 
 interface Copy {
   /** Changes when the file is written or replaced. */
@@ -29,8 +30,8 @@ export class SettingsFiles {
   readonly #names: readonly string[]
   readonly #copies = new Map<string, Copy>()
 
-  constructor(kind: Ensemble['kind']) {
-    this.#names = NAMES[kind]
+  constructor(names: readonly string[]) {
+    this.#names = names
   }
 
   /** Reads the files that have changed since the last call. */

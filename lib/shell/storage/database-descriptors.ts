@@ -11,7 +11,7 @@ import { openSync, renameSync, rmSync, syncDirectory } from '../platform/files.j
 import { backupPartsOf } from './backup-format.js'
 import { writeBackupSync } from './backup-file.js'
 import type { WrittenBackup } from './backup-file.js'
-import { isThere, openDatabase } from './database-file.js'
+import { damagedPathOf, isThere, openDatabase } from './database-file.js'
 import { openNewFile } from './file-access.js'
 import { fileIdentityOf, isAt } from './file-identity.js'
 import type { FileIdentity } from './file-identity.js'
@@ -37,12 +37,16 @@ export class DatabaseDescriptors {
     return this.#files.length > 0
   }
 
-  /** Call it each time SQLite has opened the database at `path`. If it throws, the former descriptors stay. */
-  open(path: string): void {
+  /**
+   * Call it each time SQLite has opened the database at `path`. If it throws, the former descriptors stay.
+   *
+   * @param suffixes  The files to open. Default: all.
+   */
+  open(path: string, suffixes: readonly string[] = SUFFIXES): void {
     const former = this.#files
     const files: OpenFile[] = []
     try {
-      for (const suffix of SUFFIXES) {
+      for (const suffix of suffixes) {
         const kept = former.find((file) => file.suffix === suffix && isInPlace(path, file))
         const descriptor = kept?.descriptor ?? openSync(path + suffix, 'r')
         files.push(kept ?? { suffix, descriptor, identity: fileIdentityOf(path + suffix) })
@@ -102,6 +106,11 @@ export class DatabaseDescriptors {
         renameSync(copy + suffix, path + suffix)
       }
       syncDirectory(path)
+      // Otherwise the copies would count as replacements if the next opening fails.
+      this.open(
+        path,
+        this.#files.map(({ suffix }) => suffix),
+      )
     } finally {
       for (const { suffix } of missing) rmSync(copy + suffix, { force: true })
     }
@@ -126,7 +135,10 @@ export class DatabaseDescriptors {
   }
 
   #missing(path: string): OpenFile[] {
-    return this.#files.filter((file) => !isInPlace(path, file))
+    const missing = this.#files.filter((file) => !isInPlace(path, file))
+    const database = missing.find(({ suffix }) => suffix === DATABASE)
+    // The replica itself replaces a damaged database (opening.ts).
+    return database !== undefined && isAt(damagedPathOf(path), database.identity) ? [] : missing
   }
 }
 

@@ -88,9 +88,8 @@ export class AdoptedSlot {
     }
   }
 
-  /** Tells the replica that this process drains or fails, so that it rescues a deleted database before it closes. */
-  beginDrain(): void {
-    this.#thread.beginDrain()
+  beginShutdown(isGraceful: boolean): void {
+    this.#thread.beginShutdown(isGraceful)
   }
 
   /** Hands over the vote of an instance. */

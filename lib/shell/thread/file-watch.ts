@@ -9,7 +9,9 @@ import { statSync } from 'node:fs'
 import type { Stats } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import createDebug from 'debug'
+import { reasonOf } from '../../core/base/kind.js'
 import { recreateDirectory } from '../directory/data-directory.js'
+import { DirectoryLink } from '../directory/directory-link.js'
 import { querySocketNameOf } from '../directory/query-message.js'
 import { lockPathOf } from '../directory/slots.js'
 import { isThere } from '../storage/database-file.js'
@@ -38,7 +40,7 @@ export interface FileWatchEvents {
   /** Returns the further locks that this thread may hold in the directory. */
   readonly locks: () => readonly SlotLock[]
   readonly warn: (text: string) => void
-  /** Called when all files are back in `dir`. */
+  /** Called when the application's thread must create its socket in `dir` again (life-sign.ts). */
   readonly restored: (dir: string) => void
 }
 
@@ -53,17 +55,25 @@ export class FileWatch {
   /** The folder of the socket for links, if it is not the directory of a shared ensemble. */
   readonly #socketFolder: { readonly path: string; readonly stats: Stats } | undefined
   readonly #firstDir: string
+  readonly #link: DirectoryLink | undefined
   #timer: NodeJS.Timeout | undefined
   /** When the present loss of files was first seen. */
   #lostAt: number | undefined
-  /** When files were last put back. */
+  /** When a deleted lock was last taken again. */
   #restoredAt: number | undefined
   #isRestoring = false
   /** True if the database was put back, so that its warning covers the other files too. */
   #hasWarned = false
+  #hasWarnedOfFailure = false
   #isClosed = false
 
-  constructor(replica: OpenedReplica, queryServer: QueryServer, events: FileWatchEvents) {
+  constructor(
+    replica: OpenedReplica,
+    queryServer: QueryServer,
+    givenDir: string | undefined,
+    events: FileWatchEvents,
+  ) {
+    this.#link = givenDir === undefined ? undefined : new DirectoryLink(givenDir)
     this.#replica = replica
     this.#queryServer = queryServer
     this.#events = events
@@ -76,10 +86,15 @@ export class FileWatch {
     this.#check()
   }
 
-  /** A process that drains will soon be gone. So from now on, missing files are put back without delay. */
-  beginDrain(): void {
-    this.#replica.files.isDraining = true
-    this.#check()
+  /**
+   * A service that shuts down gracefully will soon be gone, so missing files are put back without delay from now on. Tests end
+   * with a plain close, often after they have deleted their directory. Nothing may come back then.
+   */
+  beginShutdown(isGraceful: boolean): void {
+    const { files } = this.#replica
+    files.isDraining ||= isGraceful
+    if (files.isDraining) this.#check()
+    else this.close()
   }
 
   /**
@@ -89,7 +104,7 @@ export class FileWatch {
   mayAdopt(id: number): boolean {
     const { files, slots } = this.#replica
     if (files.isOutOfSight) return true
-    if (this.#missing().length > 0 || files.ownership() !== 'own') return false
+    if (files.missingEssentialFiles().length > 0 || this.#ownership() !== 'own') return false
     if (this.#restoredAt === undefined || isThere(slots.slot(id).path)) return true
     // The slot's process may still put its database back. An empty one is useful only if a leader can fill it.
     return files.status?.established === true && performance.now() - this.#restoredAt >= OTHERS_MS
@@ -134,7 +149,7 @@ export class FileWatch {
 
   #ownership(): Ownership {
     try {
-      return this.#replica.files.ownership()
+      return this.#link?.isTaken === true ? 'foreign' : this.#replica.files.ownership()
     } catch (error) {
       // The former place cannot be read. The attempt to put a missing database back then fails, and ends the replica.
       log('the directory cannot be examined: %o', error)
@@ -146,10 +161,12 @@ export class FileWatch {
     const { id, files, slots } = this.#replica
     this.#lostAt = undefined
     this.#hasWarned = false
+    this.#hasWarnedOfFailure = false
     files.remember()
-    for (const name of [`${id}.pid`, `${id}.life`, `${id}.zxid`, querySocketNameOf(id)]) {
-      if (this.#optional.has(name) || !isThere(join(slots.directory.stableName, name))) continue
-      this.#optional.add(name)
+    this.#link?.remember()
+    for (const name of optionalNamesOf(id)) {
+      if (!this.#optional.has(name) && isThere(join(slots.directory.stableName, name)))
+        this.#optional.add(name)
     }
   }
 
@@ -160,12 +177,18 @@ export class FileWatch {
     const locks = this.#events.locks().filter((lock) => lock.isMissingIn(dir))
     const socket = this.#missingSocket()
     return [
-      ...files.missingDatabaseFiles(),
-      ...files.missingOtherFiles(),
+      ...files.missingEssentialFiles(),
+      ...files.missingOptionalFiles(),
+      ...(this.#link?.isMissing === true ? [`the link ${this.#link.path}`] : []),
       ...locks.map(({ name }) => name),
-      ...[...this.#optional].filter((name) => !isThere(join(dir, name))),
+      ...this.#missingOptional(),
       ...(socket === undefined ? [] : [socket]),
     ]
+  }
+
+  #missingOptional(): string[] {
+    const dir = this.#replica.slots.directory.stableName
+    return [...this.#optional].filter((name) => !isThere(join(dir, name)))
   }
 
   /** Returns the name of the socket for links, if the replica listens on a Unix socket whose file is gone. */
@@ -200,25 +223,38 @@ export class FileWatch {
         if (this.#isClosed || files.missingDatabaseFiles().length > 0) return
       }
       files.reclaim()
-      this.#restoredAt = performance.now()
+      if (missing.some((name) => name.endsWith('.lock'))) this.#restoredAt = performance.now()
       for (const lock of this.#events.locks()) lock.renewIn(slots.dir)
-      if (this.#missingSocket() !== undefined) await this.#listenAgain()
+      const isSocketMissing = this.#missingSocket() !== undefined
+      if (isSocketMissing) await this.#listenAgain()
+      // After a deletion right at the start, no check may have seen these files yet.
+      const lost = optionalNamesOf(id).filter((name) => !isThere(join(slots.dir, name)))
+      if (!this.#isClosed && lost.includes(querySocketNameOf(id)))
+        await this.#queryServer.listen(slots.dir, id)
       if (this.#isClosed) return
-      if (missing.includes(querySocketNameOf(id))) await this.#queryServer.listen(slots.dir, id)
-      if (this.#isClosed) return
-      writer.reopen()
-      this.#optional.clear()
-      this.#events.restored(slots.dir)
+      if (isSocketMissing || lost.includes(`${id}.zxid`)) writer.reopen()
+      if (lost.includes(`${id}.life`)) this.#events.restored(slots.dir)
+      for (const name of lost) this.#optional.delete(name)
+      this.#link?.putBack()
+      files.putOptionalFilesBack()
       if (this.#hasWarned) return
       this.#events.warn(
         `files of ${slots.dir} were deleted while they were in use, and were created again (${missing.join(', ')}). ${DELETION_ADVICE}`,
       )
     } catch (error) {
-      log('the files cannot be put back: %o', error)
+      if (this.#hasWarnedOfFailure || this.#isClosed) return
+      this.#hasWarnedOfFailure = true
+      this.#events.warn(
+        `files of ${files.dir} were deleted while they were in use, and cannot be created again yet (${missing.join(', ')}): ${reasonOf(error)}`,
+      )
     } finally {
       this.#isRestoring = false
     }
   }
+}
+
+function optionalNamesOf(id: number): string[] {
+  return [`${id}.pid`, `${id}.life`, `${id}.zxid`, querySocketNameOf(id)]
 }
 
 function socketPathOf(text: string): string | undefined {

@@ -12,7 +12,11 @@ import { reasonOf } from '../../core/base/kind.js'
 import { formatZxid } from '../../core/protocol/zxid.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
 import { recreateDirectory } from '../directory/data-directory.js'
-import { SettingsFiles } from '../directory/settings-files.js'
+import {
+  ESSENTIAL_SETTINGS,
+  OPTIONAL_SETTINGS,
+  SettingsFiles,
+} from '../directory/settings-files.js'
 import { eraseHolder, holderOf, isRecordedHolder, recordHolder } from '../directory/slot-holder.js'
 import { databasePathOf, lockPathOf } from '../directory/slots.js'
 import type { Ensemble, Slot, Slots } from '../directory/slots.js'
@@ -54,6 +58,7 @@ export class SlotFiles {
   readonly #lock: SlotLock
   readonly #database = new DatabaseDescriptors()
   readonly #settings: SettingsFiles
+  readonly #optionalSettings = new SettingsFiles(OPTIONAL_SETTINGS)
   readonly #voters = new VoterDatabases()
   /** The path of the directory at the last check that found all files. */
   #lastPath: string
@@ -68,7 +73,7 @@ export class SlotFiles {
     this.#slot = slot
     this.#warn = warn
     this.#lock = new SlotLock(slot.lockPath)
-    this.#settings = new SettingsFiles(kind)
+    this.#settings = new SettingsFiles(ESSENTIAL_SETTINGS[kind])
     this.#lastPath = slots.dir
     this.#permissions = statSync(slots.dir)
     this.#directoryInode = fileIdentityOf(slots.dir)?.inode
@@ -124,6 +129,7 @@ export class SlotFiles {
     if (!directory.isDeleted) this.#lastPath = path
     this.#permissions = statSync(dir)
     this.#settings.remember(dir)
+    this.#optionalSettings.remember(dir)
     this.#voters.remember(dir, this.#otherVoterIds)
   }
 
@@ -139,10 +145,19 @@ export class SlotFiles {
     return this.#database.missing(this.#databasePath).map((path) => basename(path))
   }
 
-  /** The names of the lock and the settings files, if they were deleted. */
-  missingOtherFiles(): string[] {
-    const dir = this.#slots.directory.stableName
-    return [...(this.#isLockMissing ? [this.#lock.name] : []), ...this.#settings.missing(dir)]
+  /** The names of the missing files without which a new process would not join this ensemble. */
+  missingEssentialFiles(): string[] {
+    const lock = this.#isLockMissing ? [this.#lock.name] : []
+    const settings = this.#settings.missing(this.#slots.directory.stableName)
+    return [...this.missingDatabaseFiles(), ...lock, ...settings]
+  }
+
+  missingOptionalFiles(): string[] {
+    return this.#optionalSettings.missing(this.#slots.directory.stableName)
+  }
+
+  putOptionalFilesBack(): void {
+    this.#optionalSettings.putBack(this.dir)
   }
 
   ownership(): Ownership {
@@ -166,7 +181,7 @@ export class SlotFiles {
   }
 
   /**
-   * Creates the directory if it is gone, takes the slot's lock again, and writes the small files that are missing.
+   * Creates the directory if it is gone, takes the slot's lock again, and writes the essential settings and the pid file.
    *
    * @throws StorageError SLOT_TAKEN if another process holds the lock, or the error of the file system.
    */
@@ -230,8 +245,10 @@ export class SlotFiles {
     if (ownership !== 'own') return void this.#writeBackup(this.describe(ownership))
     try {
       this.#putDatabaseBack()
+      this.putOptionalFilesBack()
     } catch (error) {
-      this.#writeBackup(`the deleted files of ${this.dir} cannot be put back: ${reasonOf(error)}`)
+      if (this.#isDatabaseMissing)
+        this.#writeBackup(`the deleted files of ${this.dir} cannot be put back: ${reasonOf(error)}`)
     }
   }
 

@@ -11,6 +11,8 @@ import type { Ensemble } from '../directory/slots.js'
 export interface ThreadOptions {
   /** An absolute path without symbolic links. */
   readonly dir: string
+  /** The absolute path that the program has passed, if it differs from `dir`. It may be a symbolic link. */
+  readonly givenDir?: string | undefined
   readonly ensemble: Ensemble
   /**
    * Set for the replica of an adopted slot. It opens only the slot `id`, whose own process is gone. The process of the
@@ -104,8 +106,8 @@ export type ToThread =
   | FromView
   | CloseMessage
   | { readonly kind: 'exit' }
-  /** The process has begun a graceful shutdown. */
-  | { readonly kind: 'drain' }
+  /** The replica will close soon. `isGraceful`: a service shuts down, and not a test (file-watch.ts). */
+  | { readonly kind: 'shutdown'; readonly isGraceful: boolean }
   /** An instance begins to hand over its vote. `left` answers. */
   | { readonly kind: 'leave' }
   /** Answers the oldest open `askArchive`. */

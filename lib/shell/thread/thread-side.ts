@@ -72,7 +72,8 @@ export class ThreadSide {
       failed: (code, reason) => this.failed(code, reason),
       giveUpLocks: () => {
         Atomics.store(this.#flags, FLAG_GONE, 1)
-        this.#drainHostedSlots()
+        // The hosted slots close with this replica, and must rescue their databases too.
+        this.#shutDownHostedSlots(true)
       },
       warn: this.#parent.warn,
       lookUp: this.#parent.lookUp,
@@ -117,7 +118,7 @@ export class ThreadSide {
   }
 
   #watchFiles(opened: OpenedReplica, queryServer: QueryServer): void {
-    const watch = new FileWatch(opened, queryServer, {
+    const watch = new FileWatch(opened, queryServer, this.#options.givenDir, {
       locks: () => {
         const lent = this.#adoption?.hostedSlots.map((slot) => slot.lent) ?? []
         return this.#departure === undefined ? lent : [...lent, this.#departure.stays]
@@ -129,13 +130,13 @@ export class ThreadSide {
     if (this.#adoption !== undefined) this.#adoption.mayAdopt = (id) => watch.mayAdopt(id)
   }
 
-  #drainHostedSlots(): void {
-    for (const slot of this.#adoption?.hostedSlots ?? []) slot.beginDrain()
+  #shutDownHostedSlots(isGraceful: boolean): void {
+    for (const slot of this.#adoption?.hostedSlots ?? []) slot.beginShutdown(isGraceful)
   }
 
-  #beginDrain(): void {
-    this.#drainHostedSlots()
-    this.#fileWatch?.beginDrain()
+  #beginShutdown(isGraceful: boolean): void {
+    this.#shutDownHostedSlots(isGraceful)
+    this.#fileWatch?.beginShutdown(isGraceful)
   }
 
   onMessage(message: ToThread): void {
@@ -146,7 +147,7 @@ export class ThreadSide {
     else if (message.kind === 'listed') this.#parent.onListed(message)
     else if (message.kind === 'archive') this.#parent.onArchive(message.answer)
     else if (message.kind === 'leave') void this.#leave()
-    else if (message.kind === 'drain') this.#beginDrain()
+    else if (message.kind === 'shutdown') this.#beginShutdown(message.isGraceful)
     else this.#exit()
   }
 

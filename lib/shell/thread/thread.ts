@@ -146,8 +146,8 @@ export class ReplicaThread extends ViewChannel {
     return this.#left
   }
 
-  override beginDrain(): void {
-    this.#post({ kind: 'drain' })
+  override beginShutdown(isGraceful: boolean): void {
+    this.#post({ kind: 'shutdown', isGraceful })
   }
 
   #post(message: ToThread): void {

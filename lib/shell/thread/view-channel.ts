@@ -32,8 +32,8 @@ export abstract class ViewChannel {
     return undefined
   }
 
-  /** Tells the replica that a session drains. Only the thread that has started the replica does so. */
-  beginDrain(): void {
+  /** Tells the replica that it will close soon. Only the thread that has started the replica does so. */
+  beginShutdown(_isGraceful: boolean): void {
     // An attached View can end while the process goes on.
   }
 

@@ -1,6 +1,10 @@
 /** Files of a directory are deleted or replaced while its processes run, in every kind of deployment. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import {
   chmodSync,
+  readlinkSync,
+  symlinkSync,
   cpSync,
   existsSync,
   mkdirSync,
@@ -15,7 +19,7 @@ import { join } from 'vivarium'
 import type { JoinOptions } from '../../../lib/app/join/join-options.js'
 import { restore } from '../../../lib/app/tools/backup.js'
 import { holderOf } from '../../../lib/shell/directory/slot-holder.js'
-import { eventually, freePorts, pause, temporaryDirectory } from '../../support.js'
+import { eventually, freePorts, pause, rootPath, temporaryDirectory } from '../../support.js'
 import { onLinux, onUnix as test } from '../../systems.js'
 import { listed } from '../listed.js'
 import { Remote } from '../remote.js'
@@ -232,24 +236,79 @@ test('a database that is replaced by an old copy is put back, and the copy is ke
   t.is(await (await Remote.join(t, { dir })).call('data', '/order'), 'paid')
 })
 
-for (const ending of ['close', 'exit'] as const) {
+for (const [ending, size] of [
+  ['close', 1],
+  ['close', 3],
+  ['exit', 1],
+] as const) {
   serial(
-    `a test that deletes its directory before ${ending} is quiet, and leaves nothing behind`,
+    `a test that deletes its directory before ${ending} is quiet, and leaves nothing behind: size ${size}`,
     async (t) => {
       const root = temporaryDirectory(t)
-      const remotes = await startAll(t, sharing(2, 1)(root))
+      const remotes = await startAll(t, sharing(3, size)(root))
       await pause(NOTICED_MS)
       rmSync(pathOf(root, 'data'), { recursive: true })
+      // The last processes close without a leader, which takes longer than a rescue.
       const end = async (remote: Remote) => {
         if (ending === 'close') return remote.close()
         await remote.call('exit')
         return (await remote.ended).code
       }
-      t.deepEqual([await end(remotes[1]!), await end(remotes[0]!)], [0, 0])
-      t.deepEqual([namesIn(root), ...remotes.map(({ output }) => output)], [[], '', ''])
+      t.deepEqual(await Promise.all(remotes.map(end)), [0, 0, 0])
+      t.deepEqual([namesIn(root), ...remotes.map(({ output }) => output)], [[], '', '', ''])
     },
   )
 }
+
+serial('a close that waits for a leader puts nothing back', async (t) => {
+  const root = temporaryDirectory(t)
+  const remotes = await startAll(t, sharing(3, 3)(root))
+  for (const remote of remotes.slice(1)) remote.stop()
+  rmSync(pathOf(root, 'data'), { recursive: true })
+  t.is(await remotes[0]!.close(), 0)
+  t.deepEqual(namesIn(root), [])
+})
+
+serial('vivarium serve keeps the data if it is stopped right after a deletion', async (t) => {
+  const dir = pathOf(temporaryDirectory(t), 'data')
+  const first = await Remote.join(t, { dir })
+  await first.call('create', '/order', 'paid')
+  await first.close()
+  const server = spawn(process.execPath, [
+    rootPath('dist/module/cli.js'),
+    'serve',
+    '--dir',
+    dir,
+    '--client-port',
+    '0',
+  ])
+  t.teardown(() => server.kill('SIGKILL'))
+  await once(server.stdout, 'data')
+  rmSync(dir, { recursive: true })
+  server.kill('SIGTERM')
+  await once(server, 'exit')
+  t.is(await (await Remote.join(t, { dir })).call('data', '/order'), 'paid')
+})
+
+serial(
+  'a deleted link to the directory comes back, and a second ensemble in its place ends the replica',
+  async (t) => {
+    const root = temporaryDirectory(t)
+    const dir = pathOf(root, 'data')
+    mkdirSync(pathOf(root, 'real'))
+    symlinkSync('real', dir)
+    const remote = await Remote.join(t, { dir })
+    rmSync(dir)
+    await warned(remote, /created again \(the link /)
+    t.is(readlinkSync(dir), 'real')
+    remote.stop()
+    rmSync(dir)
+    await Remote.join(t, { dir })
+    remote.continue()
+    await hasFailed(remote)
+    t.regex((await remote.call('status')).error?.message ?? '', /other data has taken their place/)
+  },
+)
 
 for (const [deleted, ending] of [
   ['.', 'drain'],

@@ -1,0 +1,48 @@
+/**
+ * The symbolic link by which the program has named its directory. If the link is deleted, the files stay where they are, but
+ * the next process creates a new directory in its place, and founds a second ensemble there.
+ */
+import { existsSync, lstatSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { codeOf } from '../../core/base/kind.js'
+
+export class DirectoryLink {
+  readonly path: string
+  /** `undefined` as long as `path` has not been seen as a link. */
+  #target: string | undefined
+
+  constructor(path: string) {
+    this.path = path
+  }
+
+  /** A link that somebody has redirected is left alone, like a directory that was moved. */
+  remember(): void {
+    if (this.#entry()?.isSymbolicLink() === true) this.#target = readlinkSync(this.path)
+  }
+
+  /** False if the link's own folder is gone too, as when a deployment removes an old release. */
+  get isMissing(): boolean {
+    return (
+      this.#target !== undefined && this.#entry() === undefined && existsSync(dirname(this.path))
+    )
+  }
+
+  /** True if a directory with a database has taken the place of the link. */
+  get isTaken(): boolean {
+    if (this.#target === undefined || this.#entry()?.isDirectory() !== true) return false
+    return readdirSync(this.path).some((name) => /^\d+\.db$/.test(name))
+  }
+
+  putBack(): void {
+    try {
+      if (this.#target !== undefined && this.isMissing) symlinkSync(this.#target, this.path)
+    } catch (error) {
+      // Another process of the directory was faster.
+      if (codeOf(error) !== 'EEXIST') throw error
+    }
+  }
+
+  #entry(): ReturnType<typeof lstatSync> {
+    return lstatSync(this.path, { throwIfNoEntry: false })
+  }
+}
