@@ -34,8 +34,8 @@ export class CopiedTree {
   /** Grows with each update that changes a znode. It is at least the zxid of each change that the copy shows. */
   lastZxid = 0
   readonly znodes: Map<string, CopiedZnode> = new Map()
-  /** For each listed folder: the `cversion` that follows from its listing and the events since. */
-  readonly counted: Map<string, number> = new Map()
+  /** For each listed folder: the counts that follow from its listing and the events since. */
+  readonly counted: Map<string, Pick<WireStat, 'cversion' | 'numChildren'>> = new Map()
   readonly #areas: Areas
 
   constructor(areas: Areas) {

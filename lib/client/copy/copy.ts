@@ -160,8 +160,10 @@ export class Copy {
     if (this.#areas.needOf(parent, isBegun) !== NEED.folder) return
     this.#mark(parent, CHILDREN)
     this.#news.setName(path, type === 'NodeCreated')
-    const cversion = this.tree.counted.get(parent)
-    if (cversion !== undefined) this.tree.counted.set(parent, (cversion + 1) | 0)
+    const counts = this.tree.counted.get(parent)
+    if (counts === undefined) return
+    const numChildren = counts.numChildren + (type === 'NodeCreated' ? 1 : -1)
+    this.tree.counted.set(parent, { cversion: (counts.cversion + 1) | 0, numChildren })
   }
 
   get #hasWork(): boolean {

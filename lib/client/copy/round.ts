@@ -17,6 +17,7 @@ import { isBegun, isReading, NEED } from './areas.js'
 import type { Areas } from './areas.js'
 import type { CopiedTree, Found, FoundZnode } from './copied-tree.js'
 import { CHILDREN, OWN } from './news.js'
+import { ZOOKEEPER_SEQUENCE_LAST, nextNumberOf } from '../../core/protocol/sequence.js'
 import type { News } from './news.js'
 
 /** This many znodes of 1 MiB fit into one answer. */
@@ -133,7 +134,7 @@ export class Round {
     this.#send({ kind: 'multiRead', operations }, (reply) => {
       const [listing, result] = resultsOf(reply)
       const isListed = listing?.kind === 'getChildren' && result?.kind === 'getData'
-      if (isListed) this.#parts.tree.counted.set(path, result.stat.cversion)
+      if (isListed) this.#parts.tree.counted.set(path, result.stat)
       if (!isListed && result?.kind === 'getData') this.#listAlone(path)
       else if (!this.#onResult(path, result, isListed ? listing.children : undefined))
         this.#listAlone(path)
@@ -157,7 +158,7 @@ export class Round {
   #listAlone(path: string): void {
     this.#send({ kind: 'getChildren2', path, watch: false }, ({ body, err }) => {
       if (body?.kind === 'getChildren2') {
-        this.#parts.tree.counted.set(path, body.stat.cversion)
+        this.#parts.tree.counted.set(path, body.stat)
         this.#readAlone(path, body)
       } else if (!this.#onResult(path, { kind: 'error', err }, undefined)) {
         this.#later(() => this.#listAlone(path))
@@ -224,12 +225,12 @@ export class Round {
       for (const name of names) this.#onChild(joinPath(path, name), isKnown)
     } else if (
       isKnown &&
-      counted.get(path) === stat.cversion &&
+      isExplained(stat, counted.get(path)) &&
       areas.needOf(path, isReading) !== NEED.folder
     ) {
       this.#store(path, found, OWN)
     } else if (stat.numChildren === 0) {
-      counted.set(path, stat.cversion)
+      counted.set(path, stat)
       this.#store(path, { ...found, names: [] }, OWN | CHILDREN)
     } else {
       this.list(path)
@@ -252,6 +253,16 @@ export class Round {
     unread.delete(path)
     this.found.set(path, found)
   }
+}
+
+/** True if the events of a folder explain its stat. After its last sequence number, Apache ZooKeeper counts only the present children. */
+function isExplained(
+  stat: WireStat,
+  counts: Pick<WireStat, 'cversion' | 'numChildren'> | undefined,
+): boolean {
+  if (nextNumberOf(stat) === ZOOKEEPER_SEQUENCE_LAST)
+    return counts?.numChildren === stat.numChildren
+  return counts?.cversion === stat.cversion
 }
 
 function resultsOf({ body }: Reply): readonly OperationResult[] {

@@ -7,14 +7,20 @@
  * - The version from a `setData` without a condition, if others have set the znode since. The result then has the
  *   greatest possible version, which is less than the present one. Of a deleted znode, the stat has only zxid and time.
  */
-import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import { joinPath, parentOf } from '../../core/protocol/path.js'
 import type {
   CreateOperation,
   Operation,
   OperationResult,
   SetDataOperation,
 } from '../../core/protocol/request.js'
+import {
+  ZOOKEEPER_SEQUENCE_LAST,
+  nextNumberOf,
+  unwrapNumber,
+} from '../../core/protocol/sequence.js'
 import type { Stat } from '../../core/protocol/stat.js'
+import { nextVersion } from '../../core/tree/apply.js'
 import { UNKNOWN_NUMBER } from '../../app/api/names.js'
 import type { Link } from '../link/link.js'
 import { ask, createdStat, statIn, statOf } from './wire.js'
@@ -41,7 +47,9 @@ interface Siblings {
 }
 
 const DIGITS = 10
-const NUMBERED = /\d{10}$/
+const NUMBER = /^\d{10,}$/
+/** The znode of a lost write is at most this far behind the next sequence number. That is many minutes of creates. */
+const RECENT_NUMBERS = 2 ** 26
 const READS_AT_ONCE = 64
 
 /**
@@ -87,13 +95,20 @@ async function findStats(
     const { mzxid, mtime } = stamp
     const found = present.get(set.path)
     const now = found !== undefined && found.czxid <= mzxid ? found : undefined
-    const above = later.get(set.path) ?? (now ? now.version + (now.mzxid === mzxid ? 1 : 0) : 0)
-    const version = set.version === -1 ? Math.max(above - 1, 1) : (set.version + 1) | 0
+    const above = later.get(set.path)
+    const isPresent = above === undefined && now?.mzxid === mzxid
+    const version = isPresent ? now.version : versionOf(link, set, above ?? now?.version ?? 0)
     if (now !== undefined) later.set(set.path, version)
     const dataLength = set.data?.length ?? 0
     stats.set(set, statOf({ ...(now ?? GONE), mzxid, mtime, version, dataLength }))
   }
   return stats
+}
+
+/** @param above The version from a later write; 0 if there is none. Versions wrap around through the negative numbers. */
+function versionOf(link: Link, { version }: SetDataOperation, above: number): number {
+  if (version !== -1) return link.server.isGateway ? nextVersion(version) : (version + 1) | 0
+  return above < 0 ? (above - 1) | 0 : Math.max(above - 1, 1)
 }
 
 const GONE = {
@@ -116,11 +131,12 @@ async function findNames(
     operations.filter((operation) => operation.kind === 'create')
   const sequential = writes.flatMap(createsOf).filter((create) => create.sequential)
   for (const parent of new Set(sequential.map(folderOf))) {
-    const siblings = await readSiblings(link, parent, writes[0]!.stamp.mzxid)
+    const stems = sequential.filter((create) => folderOf(create) === parent).map(({ path }) => path)
+    const siblings = await readSiblings(link, parent, new Set(stems), writes[0]!.stamp.mzxid)
     if (siblings === undefined) continue
     const isKnown = lastCreated !== undefined && parentOf(lastCreated.path) === parent
-    let least =
-      isKnown && lastCreated.stat.czxid >= siblings.czxid ? numberOf(lastCreated.path) + 1 : 0
+    const isSameParent = isKnown && lastCreated.stat.czxid >= siblings.czxid
+    let least = isSameParent ? (numberOf(lastCreated.path, siblings.next) ?? -1) + 1 : 0
     const own = writes
       .map((write) => ({
         zxid: write.stamp.mzxid,
@@ -185,29 +201,56 @@ async function firstNumber(
   return choice.find(isSame) ?? choice[0]
 }
 
+/** @param stems The paths of the lost sequential creates. */
 async function readSiblings(
   link: Link,
   parent: string,
+  stems: ReadonlySet<string>,
   since: number,
 ): Promise<Siblings | undefined> {
   const { body } = await ask(link, { kind: 'getChildren2', path: parent, watch: false })
   if (body?.kind !== 'getChildren2') return undefined
-  const { czxid, cversion, numChildren } = statOf(body.stat)
-  // `cversion` counts creations and deletions.
-  const next = ((cversion >>> 0) + numChildren) / 2
-  const unread = body.children
-    .filter((name) => NUMBERED.test(name) && numberOf(name) < next)
-    .sort((left, right) => numberOf(left) - numberOf(right))
+  const { czxid } = statOf(body.stat)
+  const children = body.children.map((name) => joinPath(parent, name))
+  const shown = nextNumberOf(body.stat)
+  // Apache ZooKeeper gives out its last number without counting it.
+  const counted = shown === ZOOKEEPER_SEQUENCE_LAST ? shown + 1 : shown
+  const next = link.server.isGateway ? withHighBits(shown, children, stems) : counted
+  const unread = children
+    .flatMap((path) => {
+      const number = numberOf(path, next)
+      return number === undefined ? [] : { path, number }
+    })
+    .sort((left, right) => left.number - right.number)
   const numbered: Numbered[] = []
   while (unread.length > 0 && (numbered.at(-1)?.czxid ?? Infinity) >= since) {
-    const paths = unread.splice(-READS_AT_ONCE).map((name) => joinPath(parent, name))
-    const stats = await Promise.all(paths.reverse().map((path) => exists(link, path)))
-    for (const [index, path] of paths.entries()) {
+    const some = unread.splice(-READS_AT_ONCE).reverse()
+    const stats = await Promise.all(some.map(({ path }) => exists(link, path)))
+    for (const [index, child] of some.entries()) {
       const stat = stats[index]
-      if (stat !== undefined) numbered.push({ path, number: numberOf(path), czxid: stat.czxid })
+      if (stat !== undefined) numbered.push({ ...child, czxid: stat.czxid })
     }
   }
   return { czxid, next, numbered }
+}
+
+/** A stat shows only the low bits of the next number. The others are in the name of a znode that a lost create has made. */
+function withHighBits(
+  shown: number,
+  children: readonly string[],
+  stems: ReadonlySet<string>,
+): number {
+  let next = shown
+  for (const path of children) {
+    for (let at = path.length - DIGITS; NUMBER.test(path.slice(at)); at--) {
+      if (!stems.has(path.slice(0, at))) continue
+      const number = Number(path.slice(at))
+      const ahead = unwrapNumber(shown, number) - number
+      const isRecent = Number.isSafeInteger(number) && ahead > 0 && ahead <= RECENT_NUMBERS
+      if (isRecent) next = Math.max(next, number + ahead)
+    }
+  }
+  return next
 }
 
 async function exists(link: Link, path: string): Promise<Stat | undefined> {
@@ -219,8 +262,13 @@ function folderOf({ path }: CreateOperation): string {
   return parentOf(`${path}0`)
 }
 
-function numberOf(path: string): number {
-  return Number(nameOf(path).slice(-DIGITS))
+/** Returns the number below `next` with which the path ends, if any. A number has more than ten digits only if it needs them. */
+function numberOf(path: string, next: number): number | undefined {
+  for (let length = Math.max(String(next).length, DIGITS); length >= DIGITS; length--) {
+    const digits = path.slice(-length)
+    if (NUMBER.test(digits) && Number(digits) < next) return Number(digits)
+  }
+  return undefined
 }
 
 function named({ path, sequential }: CreateOperation, number: number): string {
