@@ -32,5 +32,5 @@ export type CloseReason =
   | 'STALLED'
   /** Too much output waits for the client. */
   | 'OUTPUT_OVERFLOW'
-  /** A defect of the gateway. Other connections are not affected. */
+  /** A defect of the gateway. It is also counted if only one request has failed, and the connection stays open. */
   | 'INTERNAL_ERROR'

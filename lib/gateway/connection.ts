@@ -7,11 +7,13 @@
  */
 import type { Socket } from 'node:net'
 import createDebug from 'debug'
+import { explain } from '../core/base/explanation.js'
 import { isError, reasonOf } from '../core/base/kind.js'
 import type { Identity } from '../core/protocol/acl.js'
 import type { WatchEvent } from '../core/protocol/watch-event.js'
 import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
 import { microtask } from '../app/api/microtask.js'
+import { warnOnce } from '../app/api/warning.js'
 import type { RemoteClient, RemoteEnd, RemoteSession } from '../app/view/gateway-port.js'
 import { isClientHello } from '../shell/tls/acceptor.js'
 import { certifiedOf } from '../shell/tls/subject.js'
@@ -177,15 +179,18 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     else this.refuse(why, `the connection lost its session (${reason})`)
   }
 
-  write(append: (writer: JuteWriter) => void): void {
+  write(
+    append: (writer: JuteWriter) => void,
+    onError: (error: unknown) => void = (error) => this.fault(error),
+  ): void {
     if (this.#isOver) return
+    const { length } = this.#writer
     try {
       append(this.#writer)
     } catch (error) {
-      // The output is dropped, because it may end with a part of a frame.
-      this.#writer.take()
-      this.fault(error)
-      return
+      // The output must not end with a part of a frame.
+      this.#writer.truncate(length)
+      return onError(error)
     }
     this.counters.sent += 1
     this.gateway.counters.sent += 1
@@ -211,8 +216,21 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   }
 
   fault(error: unknown): void {
-    if (error instanceof JuteError) this.refuse(error.code, error.message)
-    else this.#abort('INTERNAL_ERROR', isError(error) ? error.stack : error)
+    if (error instanceof JuteError) return this.refuse(error.code, error.message)
+    if (!this.#isOver) this.reportDefect(error, 'has closed the connection')
+    this.destroy()
+  }
+
+  reportDefect(error: unknown, consequence: string): void {
+    const stack = isError(error) ? (error.stack ?? '') : ''
+    log('%s: INTERNAL_ERROR: %s', this.name, stack || error)
+    this.#host.refused('INTERNAL_ERROR')
+    // Each request may meet the same defect, with other values in its message. So its place identifies it.
+    const place = /^\s+(at (?!.*node:).*)$/m.exec(stack)?.[1] ?? 'at an unknown place'
+    warnOnce(
+      `the gateway had an internal error with the client ${this.name}, and ${consequence}: ${explain(error)} (${place}). This is a bug in Vivarium: please report it`,
+      `gateway ${consequence} ${place}`,
+    )
   }
 
   /**
@@ -337,10 +355,12 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     this.#cutter.frameBytesMax = this.gateway.options.frameBytesMax
     const asked = decodeConnectRequest(frame)
     this.#phase = 'opening'
-    admit(asked, this.gateway, this).then(
-      (session) => this.#open(asked, session),
-      (error: unknown) => this.#onRefusal(asked, error),
-    )
+    admit(asked, this.gateway, this)
+      .then(
+        (session) => this.#open(asked, session),
+        (error: unknown) => this.#onRefusal(asked, error),
+      )
+      .catch((error: unknown) => this.fault(error))
   }
 
   #open(asked: ConnectRequest, session: RemoteSession): void {
@@ -365,6 +385,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
       this.write((writer) => writer.bytes(connectExpired(asked)))
       this.refuse('SESSION_REFUSED', detail)
     } else if (error instanceof ConnectRefused) this.refuse(error.reason, detail)
+    else if (code === undefined) this.fault(error)
     else this.refuse(code === 'SESSION_MOVED' ? code : 'SESSION_UNAVAILABLE', detail)
   }
 

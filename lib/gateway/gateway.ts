@@ -87,7 +87,7 @@ export class Gateway {
 
   /**
    * Returns the number of connections that the gateway has closed, by reason. Connections that the client closed count
-   * only if they ended inside a frame (`TRUNCATED`).
+   * only if they ended inside a frame (`TRUNCATED`). `INTERNAL_ERROR` also counts requests that have failed alone.
    */
   refusals(): Readonly<Record<string, number>> {
     return Object.fromEntries(this.#refusals)

@@ -2,6 +2,9 @@
  * Processes the requests of one client, and writes the answers and events in their order. Writes go through the session
  * to the leader. All other requests are evaluated here, after the earlier writes. connection.ts has the socket, and
  * decides when to read more.
+ *
+ * A request that meets a defect of the gateway is answered with `SYSTEM_ERROR`. If the connection were closed instead, the
+ * client would reconnect and send the same request again, for ever.
  */
 import { IDENTITIES_MAX } from '../core/base/limits.js'
 import { QUOTA_EXEMPT } from '../core/protocol/acl.js'
@@ -17,6 +20,7 @@ import { NO_REQUEST, shortNameOf } from './counters.js'
 import type { Counters, LastRequest } from './counters.js'
 import { DigestMd5Login } from './digest-md5.js'
 import type { LoginStep } from './digest-md5.js'
+import { JuteError } from '../shell/jute/jute-error.js'
 import { WIRE_ERROR, XID } from '../shell/jute/opcodes.js'
 import { writeNotification, writeReply } from '../shell/jute/replies.js'
 import { decodeRequest } from '../shell/jute/requests.js'
@@ -45,13 +49,15 @@ export interface Link {
   readonly gateway: GatewayReport
   /** Monotonic time in ms. */
   now(): number
-  /** Appends to the output. */
-  write(append: (writer: JuteWriter) => void): void
+  /** Appends to the output. If `append` throws, nothing is written, and `onError` is called. Its default is `fault`. */
+  write(append: (writer: JuteWriter) => void, onError?: (error: unknown) => void): void
   /** Called when requests were answered. Resumes reading if the reason for a pause has ended. */
   settled(): void
   refuse(reason: CloseReason, detail: string): void
   /** Closes the connection because of an error: a JuteError for invalid input, or a defect of the gateway. */
   fault(error: unknown): void
+  /** Counts a defect of the gateway, and warns the operator. */
+  reportDefect(error: unknown, consequence: string): void
 }
 
 /** The kinds of requests that are answered from this replica's own state. */
@@ -66,6 +72,8 @@ interface Pending {
   readonly kind: ClientRequest['kind']
   readonly bytes: number
   readonly at: number
+  /** `begun` while it counts as outstanding. */
+  phase: 'new' | 'begun' | 'answered'
 }
 
 export class RequestProcessor {
@@ -151,7 +159,17 @@ export class RequestProcessor {
     // The answer to a ping always has the same xid.
     const xid = request.kind === 'ping' ? XID.ping : decoded.xid
     session.touch()
-    const pending: Pending = { xid, kind: request.kind, bytes: frame.length, at: this.#link.now() }
+    const at = this.#link.now()
+    const pending: Pending = { xid, kind: request.kind, bytes: frame.length, at, phase: 'new' }
+    try {
+      this.#dispatch(session, pending, request)
+    } catch (error) {
+      if (error instanceof JuteError || pending.phase === 'answered') throw error
+      this.#answerInOrder(session, pending, this.#defect(pending, error))
+    }
+  }
+
+  #dispatch(session: RemoteSession, pending: Pending, request: OneRequest): void {
     if (request.kind === 'auth') return this.#authenticate(pending, request)
     if (request.kind === 'sasl') return this.#login(session, pending, request)
     if (!this.#hasRequiredAuth) {
@@ -199,7 +217,9 @@ export class RequestProcessor {
     this.#begin(pending)
     if (request.kind === 'closeSession') this.#isClosing = true
     session.request(body, (outcome) => {
-      this.#guard(session, () => this.#answer(pending, outcome.zxid, answerOf(request, outcome)))
+      this.#guard(session, pending, () => {
+        this.#answer(pending, outcome.zxid, answerOf(request, outcome))
+      })
     })
   }
 
@@ -214,14 +234,14 @@ export class RequestProcessor {
     this.#begin(pending)
     this.#isReconfiguring = true
     session.read(() => {
-      this.#guard(session, () => {
+      this.#guard(session, pending, () => {
         reconfigure(request, {
           session,
           sessions: this.#link.gateway.sessions,
           isWaiting: () => this.#session === session,
           answer: ({ zxid }, answer) => {
             this.#isReconfiguring = false
-            this.#guard(session, () => this.#answer(pending, zxid, answer))
+            this.#guard(session, pending, () => this.#answer(pending, zxid, answer))
           },
         })
       })
@@ -232,7 +252,7 @@ export class RequestProcessor {
     const auth = this.#auth
     this.#begin(pending)
     session.read(() => {
-      this.#guard(session, () => {
+      this.#guard(session, pending, () => {
         const zxid = this.#link.gateway.sessions.lastZxid
         this.#requestAuth = auth
         this.#answer(
@@ -267,7 +287,7 @@ export class RequestProcessor {
     const zxid = pending.kind === 'unknown' ? UNKNOWN_OPCODE_ZXID : NO_ZXID
     this.#begin(pending)
     session.read(() => {
-      this.#guard(session, () => {
+      this.#guard(session, pending, () => {
         this.#answer(pending, zxid, answer)
         then()
       })
@@ -343,31 +363,49 @@ export class RequestProcessor {
   }
 
   #begin(pending: Pending): void {
+    if (pending.phase !== 'new') return
+    pending.phase = 'begun'
     this.#outstanding += 1
     this.#outstandingBytes += pending.bytes
   }
 
-  #answer({ xid, kind, bytes, at }: Pending, zxid: Zxid, { err, body }: Answer): void {
+  #answer(pending: Pending, zxid: Zxid, { err, body }: Answer): void {
+    const { xid, kind, bytes, at } = pending
+    pending.phase = 'answered'
     const latencyMs = Math.max(0, Math.round(this.#link.now() - at))
     this.#outstanding -= 1
     this.#outstandingBytes -= bytes
     this.#last = { operation: shortNameOf(kind), xid, zxid, at: wallMs(), latencyMs }
     this.#link.counters.answered(latencyMs)
     this.#link.gateway.counters.answered(latencyMs)
-    this.#link.write((writer) => writeReply(writer, { xid, zxid, err }, body))
+    this.#link.write(
+      (writer) => writeReply(writer, { xid, zxid, err }, body),
+      (error) => {
+        const header = { xid, zxid, err: this.#defect(pending, error).err }
+        this.#link.write((writer) => writeReply(writer, header))
+      },
+    )
     this.#link.settled()
+  }
+
+  /** Reports a defect, and returns the answer to the request that has met it. */
+  #defect({ kind }: Pending, error: unknown): Answer {
+    this.#link.reportDefect(error, `has answered its ${kind} request with SYSTEMERROR`)
+    return refusal(WIRE_ERROR.SYSTEM_ERROR)
   }
 
   /**
    * Calls `run`, which answers a request, unless the connection no longer has this session. An error thrown by `run` is
-   * reported to the connection, because it must not stop the replica from applying txns.
+   * reported, because it must not stop the replica from applying txns.
    */
-  #guard(session: RemoteSession, run: () => void): void {
+  #guard(session: RemoteSession, pending: Pending, run: () => void): void {
     if (this.#session !== session) return
     try {
       run()
     } catch (error) {
-      this.#link.fault(error)
+      if (pending.phase === 'answered') return this.#link.fault(error)
+      if (pending.kind === 'reconfig') this.#isReconfiguring = false
+      this.#answer(pending, NO_ZXID, this.#defect(pending, error))
     }
   }
 

@@ -324,6 +324,8 @@ export class Pipeline {
     this.#unanswered -= 1
     this.#window = Math.min(this.#window + 1, RECEIPTS_MAX)
     if (failure === undefined) {
+      // A write that was answered with an internal error of the server may have succeeded, and so may those behind it.
+      this.#isRewinding = false
       this.#receipts.giveBack(receipt, receipt.version + 1)
       const [set, ...results] = resultsOf(reply)
       const stamp = statOf((set as { readonly stat: Stat }).stat)

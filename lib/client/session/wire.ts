@@ -14,6 +14,7 @@ import type {
 import { CONTAINER, KEPT, SCAFFOLD } from '../../core/protocol/retention.js'
 import type { Stat } from '../../core/protocol/stat.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { outcomeUnknown } from '../../app/api/refusal.js'
 import { encodeCheckedPath } from '../../shell/jute/extensions.js'
 import { JuteError } from '../../shell/jute/jute-error.js'
 import type { Long } from '../../shell/jute/long.js'
@@ -135,6 +136,11 @@ export function refusedOutcome(
   const code = errorName(err) ?? ''
   if (DECIDED.has(code))
     return { kind: 'error', zxid: Number(zxid), code: code as TxnErrorCode, index }
+  // A gateway also answers so if it has failed to encode the result of a successful write.
+  if (code === 'SYSTEM_ERROR' && body.kind !== 'sync')
+    return outcomeUnknown(
+      'the server had an internal error (SYSTEM_ERROR), and its log has the cause',
+    )
   const hasTtl = operationsOf(body)?.some((one) => one.kind === 'create' && one.retention! > 0)
   if (code !== 'UNIMPLEMENTED' || hasTtl !== true) return serverError(body.kind, err)
   const message = `${body.kind}: Apache ZooKeeper accepts the option 'ttl' only with zookeeper.extendedTypesEnabled=true`

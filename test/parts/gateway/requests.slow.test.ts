@@ -3,9 +3,8 @@ import test from 'ava'
 import { FRAME_BYTES_LIMIT } from '../../../lib/gateway/bounds.js'
 import { serve } from '../../../lib/gateway/index.js'
 import type { ClientRequest } from '../../../lib/shell/jute/requests.js'
-import { FakeSessions } from './fake-sessions.js'
 import { OPEN } from './raw-client.js'
-import { client, gatewayOver, served, servedThree } from './support.js'
+import { client, served, servedThree } from './support.js'
 
 const CREATE = { kind: 'create', data: undefined, acl: OPEN, flags: 0 } as const
 
@@ -274,16 +273,4 @@ test('without `enforceQuota`, hard quotas of ZooKeeper’s tools do not apply, b
     kind: 'whoAmI',
     identities: [{ scheme: 'ip', user: '127.0.0.1' }],
   })
-})
-
-test('an unexpected error in one answer closes only its connection', async (t) => {
-  const sessions = new FakeSessions()
-  const gate = await gatewayOver(t, sessions)
-  const other = await client(t, gate.port)
-  const raw = await client(t, gate.port)
-  sessions.last.defect = new RangeError('a defect')
-  raw.send({ kind: 'exists', path: '/a', watch: false })
-  t.is(await raw.line(), 'closed')
-  t.is(gate.refusals()['INTERNAL_ERROR'], 1)
-  t.is(await other.err({ kind: 'ping' }), 0)
 })
