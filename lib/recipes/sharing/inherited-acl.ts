@@ -5,6 +5,8 @@ import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Stat } from '../common/persistent-watch.js'
 
+export { nextNumberOf } from '../../core/protocol/sequence.js'
+
 export interface InheritedAcl {
   readonly acl: readonly Acl[]
   readonly stat: Stat
@@ -28,11 +30,6 @@ export function maskError(path: string, acl: readonly Acl[]): Error | undefined 
   if (!acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x'))) return undefined
   const message = `a client needs the permission ADMIN on ${path}, because its writes copy the ACL with its passwords`
   return refusalError({ code: 'NO_AUTH', message })
-}
-
-/** The number that the znode's next sequential child gets. A stat's `cversion` counts creations and deletions. */
-export function nextNumberOf({ cversion, numChildren }: Stat): number {
-  return Math.floor(((cversion >>> 0) + numChildren) / 2)
 }
 
 /** Throws the error of a create, unless its outcome is unknown. The caller then looks whether the znode exists. */

@@ -21,7 +21,8 @@ import {
   listKeysZnodes,
   lockPath,
   nextPosition,
-  positionOf,
+  numberOf,
+  positionAfter,
   syncAhead,
   useReserve,
 } from './key-znodes.js'
@@ -33,6 +34,7 @@ const PART_UNITS_MAX = 256 * 1024
 /** A reader may delay a compaction that is overdue for this time, and until the batches take this share of the state. */
 const HOLD_MS_MAX = 3000
 const HOLD_SHARE = 1 / 10
+const MOVED_BATCHES_MAX = 100
 
 /**
  * @param done The position of a batch whose results this process has got.
@@ -116,7 +118,7 @@ export async function deleteOverflow(
     await copy.catchUp()
     if (!copy.isOverflowing || !begin()) return
     const { batches, others } = listKeysZnodes(place)
-    const names = [...batches.map((name) => ({ name, position: positionOf(name) })), ...others]
+    const names = [...batches.map((name) => ({ name, position: numberOf(name) })), ...others]
     names.sort((left, right) => left.position - right.position)
     const ops = names.map(({ name }) => op.delete(joinPath(path, name)))
     try {
@@ -139,11 +141,15 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy, czxid: number): P
   const { path } = place
   const { rows, time, shiftMs } = copy.table
   dropAnswers(place, copy.answers, time)
-  const { base, isMisplaced } = copy
-  const position = isMisplaced ? nextPosition(place) - 1 : copy.position
-  const keys = rows.size
-  const items = [Array.from(rows.values()), isMisplaced ? [] : [...copy.answers.values()]]
+  const { base } = copy
   const { batches, others } = listKeysZnodes(place)
+  // A checkpoint at a lower position must replace all batches in one multi, or the rest would be applied a second time.
+  // So many batches are first compacted where they are.
+  const isMoved =
+    copy.isMisplaced && (batches.length <= MOVED_BATCHES_MAX || copy.position === base)
+  const position = isMoved ? nextPosition(place) - 1 : copy.position
+  const keys = rows.size
+  const items = [Array.from(rows.values()), isMoved ? [] : [...copy.answers.values()]]
   const lock = lockPath(place)
   const start = [checkSameZnode(lock, czxid), ...useReserve(place)]
   const write = async (ops: Iterable<Op>): Promise<void> => {
@@ -153,8 +159,11 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy, czxid: number): P
   function* deletions(areNeeded: boolean): Generator<Op> {
     for (const { name, role, position: at } of others)
       if (role !== 'lock' && (at === base) === areNeeded) yield op.delete(joinPath(path, name))
+    let previous = base
     for (const name of batches) {
-      const isNeeded = positionOf(name) > base
+      const at = positionAfter(place, name, previous)
+      const isNeeded = at > base
+      previous = Math.max(previous, at)
       if (isNeeded && !areNeeded) return
       if (isNeeded === areNeeded) yield op.delete(joinPath(path, name))
     }
@@ -171,7 +180,7 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy, czxid: number): P
     for (let item = list.pop(); item !== undefined; item = list.pop()) {
       const text = JSON.stringify('results' in item ? item : fieldsOf(item))
       if (units + text.length > unitsMax && texts.length > 0) {
-        await write([createPart(place, checkpointPath(place, position, parts++), texts)])
+        await write([createPart(place, position, parts++, texts)])
         ;[texts, units] = [[], 0]
       }
       texts.push(text)
@@ -179,11 +188,10 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy, czxid: number): P
     }
   }
   function* ending(): Generator<Op> {
-    const head = checkpointPath(place, position)
-    yield createPart(place, head, texts, { time, shiftMs, parts, keys })
+    yield createPart(place, position, { time, shiftMs, parts, keys }, texts)
     yield* deletions(true)
     // No checkpoint means the same as an empty one, once everything before it is gone.
-    if (texts.length === 0) yield op.delete(head)
+    if (texts.length === 0) yield op.delete(checkpointPath(place, position))
     yield op.delete(lock)
   }
   await write(ending())

@@ -17,7 +17,11 @@ import {
   splitRuns,
   checkpointPath,
   listKeysZnodes,
-  positionOf,
+  isUnnumbered,
+  numberOf,
+  positionAfter,
+  sortByZxid,
+  ZXID_POSITIONS,
   asKeysData,
   lockPath,
   nextPosition,
@@ -101,6 +105,8 @@ export class KeyCopy {
   #events: ZnodeEvent[] = []
   /** The session in which a client has got its latest event. */
   #eventSession: Coordinator['id']
+  /** The positions of the applied batches whose names do not tell them, until those batches are deleted. */
+  readonly #zxidPositions = new Map<string, number>()
   readonly #expected = new Map<CommandBatch['seen'], Answer[]>()
 
   constructor(place: KeysPlace) {
@@ -321,7 +327,7 @@ export class KeyCopy {
     if (this.#generation === undefined) return
     // The lock of a compaction may have come and gone.
     this.isCompacting = true
-    const isUsual = events.sort(byUrgency).every(([type, name]) => {
+    const isUsual = this.#inOrder(events).every(([type, name]) => {
       const isAhead =
         type === 'NodeCreated' && name.role === 'head' && name.position > this.position
       return !isAhead && this.#follow(type, name)
@@ -332,6 +338,14 @@ export class KeyCopy {
       folder?.checkPosition(this.position)
   }
 
+  #inOrder(events: ZnodeEvent[]): ZnodeEvent[] {
+    const isByZxid =
+      this.position >= ZXID_POSITIONS || events.some(([, { name }]) => isUnnumbered(name))
+    if (!isByZxid) return events.sort(byUrgency)
+    const sorted = sortByZxid(this.#place, events, ([, { name }]) => name)
+    return sorted.sort((left, right) => rankOf(left) - rankOf(right))
+  }
+
   /** @returns false if the event is unusual. */
   #follow(type: WatchEvent['type'], { name, role, position }: KeysName): boolean {
     if (role === 'lock') {
@@ -339,17 +353,24 @@ export class KeyCopy {
       return true
     }
     if (type === 'NodeDeleted') {
-      return role === 'batch' ? position <= this.base : position !== this.base
+      if (role !== 'batch') return position !== this.base
+      const known = this.#zxidPositions.get(name) ?? position
+      this.#zxidPositions.delete(name)
+      return known <= this.base
     }
     if (type !== 'NodeCreated') return false
     if (this.#reading !== undefined && role !== 'part') {
       const { batches } = this.#reading
       const last = batches.at(-1)
-      if (role === 'head' || (last !== undefined && position <= positionOf(last))) return false
+      const isNext = isUnnumbered(name) || position > (last === undefined ? -1 : numberOf(last))
+      if (role === 'head' || !isNext) return false
       batches.push(name)
       return true
     }
-    if (role === 'batch') return position > this.position && this.#tryApply(name, position)
+    if (role === 'batch') {
+      const next = positionAfter(this.#place, name, this.position)
+      return next > this.position && this.#tryApply(name, next)
+    }
     if (role === 'head') [this.base, this.logBytes] = [position, 0]
     return this.isCompacting
   }
@@ -389,6 +410,7 @@ export class KeyCopy {
         const answer = { position, zxid, until, session, results }
         if (results.length > 0) this.answers.set(position, answer)
         this.#expected.get(seen)?.push(answer)
+        if (position >= ZXID_POSITIONS) this.#zxidPositions.set(name, position)
         this.position = position
         this.logBytes += bytes + ZNODE_BYTES
         return results.length
@@ -413,6 +435,7 @@ export class KeyCopy {
     const before = this.listeners.size > 0 ? this.table : new KeyTable()
     this.table = new KeyTable()
     this.answers = new Map()
+    this.#zxidPositions.clear()
     this.base = head?.position ?? -1
     this.position = this.base
     this.logBytes = 0
@@ -423,7 +446,10 @@ export class KeyCopy {
     try {
       if (this.base >= 0) yield* this.#readCheckpoint()
       for (const name of batches) {
-        const [position, logBytes] = [positionOf(name), this.logBytes]
+        const [position, logBytes] = [
+          positionAfter(this.#place, name, this.position),
+          this.logBytes,
+        ]
         const commands = position > this.base ? this.#apply(name, position) : 1
         yield commands + (this.logBytes - logBytes) / PARSED_BYTES
       }

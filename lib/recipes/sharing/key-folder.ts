@@ -10,6 +10,11 @@
 import type { Created } from '../../app/api/outcome.js'
 import { codeOf } from '../../core/base/kind.js'
 import type { Acl } from '../../core/protocol/acl.js'
+import {
+  SEQUENCE_MODULUS,
+  ZOOKEEPER_SEQUENCE_HIGH,
+  nextNumberOf,
+} from '../../core/protocol/sequence.js'
 import { Deferred } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/mirror.js'
@@ -17,10 +22,8 @@ import { leave } from '../common/entry.js'
 import { createParent } from '../common/parents.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { peekStat } from '../common/reads.js'
-import { maskError, nextNumberOf, readAcl, unlessLost } from './inherited-acl.js'
+import { maskError, readAcl, unlessLost } from './inherited-acl.js'
 
-/** From about here on, a stat's 32 bits cannot tell the next sequence number. */
-const POSITION_MAX = 2 ** 31 - 2 ** 24
 /** A client that holds the lock gives up after its copy has caught up this often without showing one moment. */
 const WAITS_MAX = 3
 /** A client leaves compactions to others for this long after they were too quick for it. */
@@ -43,6 +46,8 @@ export class KeyFolder {
   #maskedFor: unknown
   /** The position of the last batch, while the server must confirm that the next one comes after it. */
   #doubt: { readonly position: number } | undefined
+  /** The czxid of the znode, once it is known to be near the end of Apache ZooKeeper's sequence numbers. */
+  #usedUpCzxid: number | undefined
   #learning: Promise<void> | undefined
   #change: Deferred<void> | undefined
   #isReleased = false
@@ -77,6 +82,23 @@ export class KeyFolder {
     return stat.czxid === this.#asked?.czxid && stat.aversion === this.#asked.aversion
   }
 
+  /** True if new batches must do without a sequence number (key-znodes.ts). */
+  get isUsedUp(): boolean {
+    const { stat } = this
+    if (stat === undefined || !this.#session.origin.isZooKeeper()) return false
+    this.#noteNumber(stat)
+    return stat.czxid === this.#usedUpCzxid
+  }
+
+  /** Call it if the server has given a batch no usable number. The copy's stat may be too old to show that. */
+  markUsedUp(): void {
+    this.#usedUpCzxid = this.stat?.czxid
+  }
+
+  #noteNumber(stat: Stat): void {
+    if (nextNumberOf(stat) >= ZOOKEEPER_SEQUENCE_HIGH) this.#usedUpCzxid = stat.czxid
+  }
+
   /** True if other processes have just been compacting faster than this client can read. */
   get isOutrun(): boolean {
     return this.#session.clock.mono() - this.#heldAt < OUTRUN_MS
@@ -104,7 +126,7 @@ export class KeyFolder {
   /** The copy's `cversion` can be too low. So only the server can confirm that an import has lost the sequence number. */
   checkPosition(position: number): void {
     const { stat } = this
-    const isLow = stat !== undefined && nextNumberOf(stat) <= position && position < POSITION_MAX
+    const isLow = stat !== undefined && nextNumberOf(stat) <= position && !this.isUsedUp
     this.nextPosition = Infinity
     this.#doubt = isLow ? { position } : undefined
   }
@@ -138,10 +160,40 @@ export class KeyFolder {
     this.acl = found.acl
     this.#asked = asked
     this.#maskedFor = this.aclError && auth
+    this.#noteNumber(found.stat)
     if (doubt === undefined || doubt !== this.#doubt) return
-    const next = nextNumberOf(found.stat)
+    let next = this.isUsedUp ? Infinity : nextNumberOf(found.stat)
+    const mayHaveWrapped = doubt.position >= SEQUENCE_MODULUS / 2 && next <= doubt.position
+    if (mayHaveWrapped && !this.#session.origin.isZooKeeper()) next = await this.#probeNumber()
+    if (doubt !== this.#doubt || Number.isNaN(next)) return
     if (next <= doubt.position) this.nextPosition = next
     this.#doubt = undefined
+  }
+
+  /**
+   * A gateway's stat has only the low bits of the next sequence number, but the name of a new child has all of them.
+   *
+   * @returns `NaN` if the probe must be repeated; `Infinity` if this session may not write, and so needs no number.
+   */
+  async #probeNumber(): Promise<number> {
+    const { patient, scope } = this.#session.current
+    const stem = `${this.#lock}-probe-`
+    try {
+      const path = await scope.held.overtake(() =>
+        patient.create(stem, '', { ephemeral: true, sequential: true }),
+      )
+      // If the delete fails, the znode goes with its session.
+      scope.held.overtake(() => leave(patient, path)).catch(() => undefined)
+      return Number(path.slice(stem.length)) + 1
+    } catch (error) {
+      if (codeOf(error) === 'NO_AUTH' || codeOf(error) === 'QUOTA_EXCEEDED') return Infinity
+      if (
+        codeOf(error) === 'NO_NODE' ||
+        (this.#session.resumes && codeOf(error) === 'SESSION_EXPIRED')
+      )
+        return NaN
+      throw error
+    }
   }
 
   /** Never rejects. */

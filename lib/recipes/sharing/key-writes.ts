@@ -21,7 +21,8 @@ import { judge } from './key-points.js'
 import type { Consumption } from './key-points.js'
 import type { Command, Result } from './key-table.js'
 import { KEY_UNITS_MAX } from '../../core/base/limits.js'
-import { batchIdOf, createBatch, syncAhead, useReserve } from './key-znodes.js'
+import { nameOf } from '../../core/protocol/path.js'
+import { batchIdOf, createBatch, numberOf, syncAhead, useReserve } from './key-znodes.js'
 import type { Answer, KeysPlace } from './key-znodes.js'
 import { createParent } from '../common/parents.js'
 
@@ -330,12 +331,14 @@ export class KeyWrites {
     }
     const commands = this.#commandsOf(calls)
     const batchId = batchIdOf(session)
-    const batch = createBatch(this.#place, commands, this.done, batchId)
-    const ops = usesReserve ? [batch, ...useReserve(this.#place)] : [batch]
+    const { done } = this
+    const reserving = usesReserve ? useReserve(this.#place) : []
+    const opsOf = (): Op[] => [createBatch(this.#place, commands, done, batchId), ...reserving]
+    const ops = opsOf()
     const sentAt = session.clock.wall()
     const answerTo = this.#copy.expect(batchId)
     const request = new SharedRequest(calls.map(({ answer }) => answer))
-    const [created] = await this.#commit(ops, request).catch((error: unknown) => {
+    const [created] = await this.#commit(ops, opsOf, request).catch((error: unknown) => {
       answerTo(undefined)
       throw error
     })
@@ -369,11 +372,22 @@ export class KeyWrites {
     return [['add', NO_KEY, 0, 1, -fitting], ['delete', NO_KEY, 0], ...commands]
   }
 
-  /** Creates the path if it is missing. Rejects with `NO_NODE` if a repetition would come after a later batch. */
-  async #commit(ops: readonly Op[], request: SharedRequest): ReturnType<Coordinator['multi']> {
-    const { session, path } = this.#place
+  /**
+   * Creates the path if it is missing. Also repeats a batch that has got no usable sequence number. Rejects if a repetition
+   * would come after a later batch.
+   *
+   * @param opsOf Makes the operations again, with the present kind of name.
+   */
+  async #commit(
+    first: readonly Op[],
+    opsOf: () => readonly Op[],
+    request: SharedRequest,
+  ): ReturnType<Coordinator['multi']> {
+    const { session, path, folder } = this.#place
+    let ops = first
     const number = ++this.#sent
     let isRepeating = false
+    let mayRename = true
     try {
       for (;;) {
         const [parents, writing] = session.scope.held.overtake(
@@ -385,10 +399,21 @@ export class KeyWrites {
         )
         try {
           const results = await writing
+          const [made] = results
+          const isVoid = folder && made?.kind === 'create' && numberOf(nameOf(made.path)) < 0
+          if (isVoid === true)
+            throw refusalError({
+              code: 'NODE_EXISTS',
+              message: `the server has no more sequence numbers for ${path}`,
+            })
           this.#written = number
           return results
         } catch (error) {
-          if (codeOf(error) !== 'NO_NODE') throw error
+          if (codeOf(error) === 'NODE_EXISTS' && folder && mayRename) {
+            folder.markUsedUp()
+            ops = opsOf()
+            mayRename = false
+          } else if (codeOf(error) !== 'NO_NODE') throw error
           if (!isRepeating) this.#repeating += 1
           isRepeating = true
           await Promise.all([...parents, syncAhead(this.#place)])

@@ -7,6 +7,11 @@
  * - `<kind>-compacting`: an ephemeral of the session that writes a checkpoint.
  *
  * The keys are those of the newest checkpoint, changed by all later batches.
+ *
+ * When Apache ZooKeeper's sequence numbers run out, writers create *unnumbered* batches: `<kind>-batch-<id>`, with a unique
+ * id of more than 20 digits. From the first of them on, the position of every batch is `ZXID_POSITIONS` plus its czxid.
+ * Those batches, and checkpoints at such positions, have format 2. Earlier releases take the id for a position, and so
+ * read the batch and refuse its format. They would silently skip a name of another shape.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { OPEN_ACL } from '../../core/protocol/acl.js'
@@ -80,13 +85,17 @@ export interface KeysName {
   readonly name: string
   readonly kind: KeysKind
   readonly role: 'batch' | 'head' | 'part' | 'lock'
-  /** −1 for the lock. */
+  /** −1 for the lock, and for a batch with a negative number, which never counts. For other batches, use `positionAfter`. */
   readonly position: number
 }
 
 const FORMAT = 1
+const UNNUMBERED_FORMAT = 2
+/** Positions from here on come from zxids. Sequence numbers need more than a hundred years to get here. */
+export const ZXID_POSITIONS: number = 2 ** 48
+const SESSION_DIGITS = 20
 const BATCH_NAME = /^(?:store|limits)-batch-\d{10,}$/
-const NAME = /^(store|limits)-(?:compacting|batch-(\d{10,})|keys-(\d+)(-\d+)?)$/
+const NAME = /^(store|limits)-(?:compacting|batch-(-?\d{10,})|keys-(\d+)(-\d+)?)$/
 
 /** @returns `undefined` for the name of any other znode. */
 export function parseKeysName(name: string): KeysName | undefined {
@@ -94,7 +103,8 @@ export function parseKeysName(name: string): KeysName | undefined {
   if (match === null) return undefined
   const [, found, batch, checkpoint, part] = match
   const kind = found as KeysKind
-  if (batch !== undefined) return { name, kind, role: 'batch', position: Number(batch) }
+  if (batch !== undefined)
+    return { name, kind, role: 'batch', position: Math.max(Number(batch), -1) }
   if (checkpoint === undefined) return { name, kind, role: 'lock', position: -1 }
   return { name, kind, role: part === undefined ? 'head' : 'part', position: Number(checkpoint) }
 }
@@ -106,7 +116,8 @@ export interface KeysZnodes {
   readonly others: readonly KeysName[]
 }
 
-export function listKeysZnodes({ session, path, kind }: KeysPlace): KeysZnodes {
+export function listKeysZnodes(place: KeysPlace): KeysZnodes {
+  const { session, path, kind } = place
   const isThere = session.local.existsSync(path) !== null
   const batches: string[] = []
   const others: KeysName[] = []
@@ -118,11 +129,47 @@ export function listKeysZnodes({ session, path, kind }: KeysPlace): KeysZnodes {
     if (other !== undefined) others.push(other)
   }
   batches.sort((left, right) => left.length - right.length || (left < right ? -1 : 1))
-  return { batches, others: others.sort((left, right) => left.position - right.position) }
+  others.sort((left, right) => left.position - right.position)
+  const isByZxid =
+    isUnnumbered(batches.at(-1) ?? '') || (others.at(-1)?.position ?? 0) >= ZXID_POSITIONS
+  return { batches: isByZxid ? sortByZxid(place, batches, (name) => name) : batches, others }
 }
 
-export function positionOf(batch: string): number {
-  return Number(batch.slice(batch.lastIndexOf('-') + 1))
+/** Returns the items in the order in which their znodes were created. */
+export function sortByZxid<T>(
+  place: KeysPlace,
+  items: readonly T[],
+  nameOf: (item: T) => string,
+): T[] {
+  return items
+    .map((item) => ({ item, czxid: czxidOf(place, nameOf(item)) ?? 0 }))
+    .sort((left, right) => left.czxid - right.czxid)
+    .map(({ item }) => item)
+}
+
+function czxidOf({ session, path }: KeysPlace, name: string): number | undefined {
+  return session.local.existsSync(joinPath(path, name))?.czxid
+}
+
+export function isUnnumbered(batch: string): boolean {
+  return batch.length - (batch.lastIndexOf('-') + 1) > SESSION_DIGITS
+}
+
+/** The number in the name of a batch. That of an unnumbered batch is above all positions. */
+export function numberOf(batch: string): number {
+  return batch.includes('--') ? -1 : Number(batch.slice(batch.lastIndexOf('-') + 1))
+}
+
+/**
+ * Returns the position of a batch; −1 if it does not count, or if it is gone and its czxid would be needed.
+ *
+ * @param previous The position of the batch or checkpoint before it.
+ */
+export function positionAfter(place: KeysPlace, batch: string, previous: number): number {
+  const number = numberOf(batch)
+  if (number < 0 || (previous < ZXID_POSITIONS && !isUnnumbered(batch))) return number
+  const czxid = czxidOf(place, batch)
+  return czxid === undefined ? -1 : ZXID_POSITIONS + czxid
 }
 
 /** The position that the next batch gets; `Infinity` if the path is missing. */
@@ -164,18 +211,31 @@ export function createBatch(
   const { session, path, kind } = place
   const [id, timeoutMs] = [storedIdOf(session), session.timeout]
   const batch: CommandBatch = { session: id, seen, done, timeoutMs, commands: joinRuns(commands) }
-  const data = JSON.stringify({ format: FORMAT, ...batch })
-  return op.create(joinPath(path, `${kind}-batch-`), data, { sequential: true, acl: aclOf(place) })
+  const sequential = place.folder?.isUsedUp !== true
+  const data = JSON.stringify({ format: sequential ? FORMAT : UNNUMBERED_FORMAT, ...batch })
+  const name = `${kind}-batch-${sequential ? '' : uniqueDigits(session)}`
+  return op.create(joinPath(path, name), data, { sequential, acl: aclOf(place) })
 }
 
-/** @param items The JSON text of each item. */
+function uniqueDigits(session: Coordinator): string {
+  const [id, number] = session.uniqueId()
+  return `1${String(BigInt.asUintN(64, BigInt(id))).padStart(SESSION_DIGITS, '0')}${number}`
+}
+
+/**
+ * @param part The index of a part, or the fields of the head.
+ * @param items The JSON text of each item.
+ */
 export function createPart(
   place: KeysPlace,
-  path: string,
+  position: number,
+  part: number | Omit<Head, 'items'>,
   items: readonly string[],
-  head?: Omit<Head, 'items'>,
 ): Op {
-  const start = JSON.stringify({ format: FORMAT, ...head }).slice(0, -1)
+  const [index, head] = typeof part === 'number' ? [part, {}] : [undefined, part]
+  const path = checkpointPath(place, position, index)
+  const format = position < ZXID_POSITIONS ? FORMAT : UNNUMBERED_FORMAT
+  const start = JSON.stringify({ format, ...head }).slice(0, -1)
   return op.create(path, `${start},"items":[${items.join(',')}]}`, { acl: aclOf(place) })
 }
 
@@ -208,7 +268,8 @@ export function readKeysZnode<T, R>(
   const { data, stat } = session.local.getDataSync(path)
   return asKeysData(path, () => {
     const content = JSON.parse(data.toString()) as T & { readonly format?: unknown }
-    if (content.format !== FORMAT) throw new TypeError(`its format is not ${FORMAT}`)
+    if (content.format !== FORMAT && content.format !== UNNUMBERED_FORMAT)
+      throw new TypeError(`its format is neither ${FORMAT} nor ${UNNUMBERED_FORMAT}`)
     return use(content, stat, data.length)
   })
 }

@@ -5,7 +5,13 @@
  * after each change of its session's state, and when a stat suggests such a write. It reports nothing meanwhile.
  */
 import { codeOf } from '../../core/base/kind.js'
-import { nameOf, parentOf } from '../../core/protocol/path.js'
+import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import {
+  SEQUENCE_MODULUS,
+  ZOOKEEPER_SEQUENCE_HIGH,
+  nextNumberOf,
+  unwrapNumber,
+} from '../../core/protocol/sequence.js'
 import { Deferred } from '../../app/api/deferred.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -14,12 +20,11 @@ import type { TimerHandle } from '../../app/session/port.js'
 import { isSameData, isSameZnode } from '../../core/protocol/stat.js'
 import { observe } from '../common/persistent-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
-import { nextNumberOf } from './inherited-acl.js'
 import { TopicSubscribers } from './topic-subscribers.js'
 import { TopicEntry } from './topic-entry.js'
-import { keptNumber, keptPath, subscribersPath } from './topic-messages.js'
-import { reportWrites } from './topic-writes.js'
-import type { FeedCallbacks, Position, Reader } from './topic-writes.js'
+import { isKept, isUnnumbered, keptNumber, subscribersPath } from './topic-messages.js'
+import { reportListedWrites, reportWrites } from './topic-writes.js'
+import type { FeedCallbacks, Position, Reader, Write } from './topic-writes.js'
 
 const SWEEP_MS = 1000
 /** A subscription begins when publishers have seen its entry, or after this many round trips. */
@@ -41,8 +46,10 @@ export class CopiedFeed {
   #asked: Stat | undefined
   /** The number of children by that answer, or by a later reading. */
   #counted: Position | undefined
-  /** The kept writes that the copy has got since the last reading, and still has. */
-  readonly #newNumbers = new Set<number>()
+  /** The names of the kept writes that the copy has got since the last reading, and still has. */
+  readonly #newNames = new Set<string>()
+  /** The stat of the znode, once it is known to be near the end of Apache ZooKeeper's sequence numbers. */
+  #usedUp: Stat | undefined
   /** The czxid of the subscribers' folder at the last reading. */
   #folderZxid: number | undefined
   #isReadingDue = false
@@ -84,9 +91,10 @@ export class CopiedFeed {
   }
 
   #onEvent({ type, path }: WatchEvent): void {
-    const number = parentOf(path) === this.#reader.path ? keptNumber(nameOf(path)) : undefined
-    if (number !== undefined && type === 'NodeCreated') this.#newNumbers.add(number)
-    if (number !== undefined && type === 'NodeDeleted') this.#newNumbers.delete(number)
+    const name = nameOf(path)
+    const isWrite = parentOf(path) === this.#reader.path && isKept(name)
+    if (isWrite && type === 'NodeCreated') this.#newNames.add(name)
+    if (isWrite && type === 'NodeDeleted') this.#newNames.delete(name)
     this.#readSoon()
   }
 
@@ -105,35 +113,83 @@ export class CopiedFeed {
   }
 
   #read(): void {
+    this.#learnHighBits()
     const [before, asked, counted] = [this.#last, this.#asked, this.#counted]
     if (before === undefined || asked === undefined || counted === undefined) return
     const stat = this.#session.local.existsSync(this.#reader.path)
     // The entry keeps the znode. So somebody has deleted it, or this session has expired.
     if (stat === null || !isSameZnode(stat, asked)) return this.#check()
     const now = this.#positionOf(stat, counted)
-    const hasUnseen = nextNumberOf(stat) > now.created
+    const isListed = this.#isUsedUp(now)
+    const hasUnseen = !isListed && this.#nextNumberOf(stat, now) > now.created
     // A write that has overwritten the znode may have come after the unseen ones.
     if (hasUnseen && !isSameData(stat, before.stat) && !isSameData(stat, asked))
       return this.#check()
-    this.#newNumbers.clear()
-    this.#last = now
-    this.#counted = now
+    const kept = isListed ? this.#newWrites(before) : []
+    this.#newNames.clear()
+    this.#last = isListed ? afterWrites(before, now, kept) : now
+    this.#counted = this.#last
     const folder = this.#session.local.existsSync(subscribersPath(this.#reader.path))
     const folderZxid = folder?.czxid ?? this.#folderZxid
     // While the folder was gone, a restore may have given the numbers of known writes to others.
     const isNewFolder = folderZxid !== (this.#folderZxid ?? folderZxid)
     this.#folderZxid = folderZxid
-    reportWrites(this.#reader, before, now, CAUSE, isNewFolder || !isSameZnode(stat, before.stat))
+    const isSame = isSameZnode(stat, before.stat)
+    if (!isListed) reportWrites(this.#reader, before, now, CAUSE, isNewFolder || !isSame)
+    else if (isSame) reportListedWrites(this.#reader, before, now, kept, CAUSE, isNewFolder)
+    else this.#reader.callbacks.onGap(CAUSE)
     if (hasUnseen || !this.#entry.exists) this.#check()
+  }
+
+  /** True if the numbers of the kept writes no longer tell their order. */
+  #isUsedUp({ stat, created }: Position): boolean {
+    if (!this.#session.origin.isZooKeeper()) return false
+    if (this.#usedUp !== undefined && isSameZnode(this.#usedUp, stat)) return true
+    const isNearEnd = created >= ZOOKEEPER_SEQUENCE_HIGH || [...this.#newNames].some(isUnnumbered)
+    this.#usedUp = isNearEnd ? stat : undefined
+    return isNearEnd
+  }
+
+  #newWrites(before: Position): Write[] {
+    const sinceZxid = Math.max(before.countedZxid, before.stat.mzxid)
+    return [...this.#newNames]
+      .map((name) => this.#writeOf(name))
+      .filter(({ zxid }) => zxid > sinceZxid)
+  }
+
+  #writeOf(name: string): Write {
+    const path = joinPath(this.#reader.path, name)
+    return { path, zxid: this.#session.local.existsSync(path)!.czxid }
+  }
+
+  /** A gateway's stat has only the low bits of the number. The others are taken from an earlier count of that znode. */
+  #nextNumberOf(stat: Stat, known: Position | undefined): number {
+    const isComparable = known !== undefined && isSameZnode(known.stat, stat)
+    if (!isComparable || this.#session.origin.isZooKeeper()) return nextNumberOf(stat)
+    return unwrapNumber(nextNumberOf(stat), known.created)
+  }
+
+  /** The first count comes from a stat. Only the name of a kept write tells its high bits. */
+  #learnHighBits(): void {
+    const [last, counted] = [this.#last, this.#counted]
+    const [name = ''] = this.#newNames
+    const number = keptNumber(name)
+    if (last === undefined || counted === undefined || number === undefined) return
+    const shift = unwrapNumber(counted.created, number) - counted.created
+    if (shift <= 0 || this.#session.origin.isZooKeeper()) return
+    this.#counted = { ...counted, created: counted.created + shift }
+    if (isSameZnode(last.stat, counted.stat))
+      this.#last = { ...last, created: last.created + shift }
   }
 
   /** Counts the children by the server's answer and by the kept writes that have come since. */
   #positionOf(stat: Stat, counted: Position): Position {
     let { created, countedZxid } = counted
-    for (const number of this.#newNumbers) {
-      if (number < created) continue
+    for (const name of this.#newNames) {
+      const number = keptNumber(name)
+      if (number === undefined || number < created) continue
       created = number + 1
-      countedZxid = this.#session.local.existsSync(keptPath(this.#reader.path, number))!.czxid
+      countedZxid = this.#writeOf(name).zxid
     }
     return { stat, created, countedZxid }
   }
@@ -180,7 +236,8 @@ export class CopiedFeed {
 
   #onAnswer(stat: Stat): void {
     this.#asked = stat
-    this.#counted = { stat, created: nextNumberOf(stat), countedZxid: stat.pzxid }
+    const created = this.#nextNumberOf(stat, this.#counted)
+    this.#counted = { stat, created, countedZxid: stat.pzxid }
     this.#last ??= this.#counted
     this.#start.resolve()
   }
@@ -201,4 +258,12 @@ export class CopiedFeed {
   #sweepLater(): void {
     if (!this.#isStopped) this.#timer = this.#session.clock.setTimer(SWEEP_MS, this.#onTimer)
   }
+}
+
+/** Counts kept writes whose names may have no number. Apache ZooKeeper updates no count and no `pzxid` after its last one. */
+function afterWrites(before: Position, now: Position, kept: readonly Write[]): Position {
+  if (!isSameZnode(before.stat, now.stat)) return now
+  const created = Math.min(Math.max(now.created, before.created + kept.length), SEQUENCE_MODULUS)
+  const countedZxid = kept.reduce((most, { zxid }) => Math.max(most, zxid), before.countedZxid)
+  return { stat: now.stat, created, countedZxid }
 }

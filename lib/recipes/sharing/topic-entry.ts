@@ -12,7 +12,7 @@ import { maskError, readAcl } from './inherited-acl.js'
 import { multisOf } from '../common/multis.js'
 import { withReserve } from '../common/reserve.js'
 import { createMessages } from './topic-subscribers.js'
-import { keptNumber, subscribersPath } from './topic-messages.js'
+import { isKept, subscribersPath } from './topic-messages.js'
 
 /** A subscriber can be without a connection for this long, and miss nothing. */
 const KEEP_MS = 10_000
@@ -107,7 +107,7 @@ export class TopicEntry {
   }
 
   #kept(): Child[] {
-    return this.#children(this.#path).filter(({ path }) => keptNumber(nameOf(path)) !== undefined)
+    return this.#children(this.#path).filter(({ path }) => isKept(nameOf(path)))
   }
 
   /** The oldest comes first. */

@@ -6,6 +6,10 @@
  *
  * A client can read only after the txn. So it enters its subscription in the znode's child `subscribers`. While that has
  * an entry, each write is *kept* instead: it creates a sequential child `kept-<number>`, which a subscriber deletes later.
+ *
+ * When Apache ZooKeeper's sequence numbers run out, a kept write is *unnumbered*: one multi creates `kept-by-<unique id>` and
+ * sets the data to `KEPT_MARKER`. The czxids then give the order, and the version shows whether a write is missing. The
+ * marker is no valid line, so a subscriber of an earlier release reports missed messages.
  */
 import { isBytes } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
@@ -18,7 +22,10 @@ export const MESSAGE_BYTES_MAX: number = 512 * 1024
 export const IDLE_MS = 30_000
 
 const KEPT = 'kept-'
+const UNNUMBERED = `${KEPT}by-`
 const DIGITS = 10
+
+export const KEPT_MARKER = 'kept without a number'
 
 /** @param path The znode of the messages. */
 export function subscribersPath(path: string): string {
@@ -33,6 +40,19 @@ export function keptPath(path: string, number?: number): string {
 /** @returns `undefined` for the name of any other znode. */
 export function keptNumber(name: string): number | undefined {
   return /^kept-\d{10,}$/.test(name) ? Number(name.slice(KEPT.length)) : undefined
+}
+
+export function unnumberedPath(path: string, id: string): string {
+  return joinPath(path, UNNUMBERED + id)
+}
+
+export function isUnnumbered(name: string): boolean {
+  return name.startsWith(UNNUMBERED)
+}
+
+/** True for the name of any kept write, also for one that has got a negative number from Apache ZooKeeper. */
+export function isKept(name: string): boolean {
+  return /^kept--?\d{10,}$/.test(name) || isUnnumbered(name)
 }
 
 /** No JSON text begins with this letter. */

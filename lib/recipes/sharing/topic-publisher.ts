@@ -6,6 +6,7 @@ import { microtask } from '../../app/api/microtask.js'
 import { codeOf } from '../../core/base/kind.js'
 import type { Acl } from '../../core/protocol/acl.js'
 import { parentOf } from '../../core/protocol/path.js'
+import { op } from '../../app/api/op.js'
 import { handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { rejectCall } from '../common/endings.js'
@@ -15,7 +16,13 @@ import { PerPath } from '../common/per-path.js'
 import { SharedRequest, SharingCall } from '../common/timeouts.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
 import { TopicSubscribers } from './topic-subscribers.js'
-import { IDLE_MS, keptPath, subscribersPath } from './topic-messages.js'
+import {
+  IDLE_MS,
+  KEPT_MARKER,
+  keptPath,
+  subscribersPath,
+  unnumberedPath,
+} from './topic-messages.js'
 
 /** UTF-16 code units of the lines that share a write. */
 const BATCH_UNITS_MAX = 64 * 1024
@@ -56,7 +63,7 @@ class Publisher {
   /** The batch that still takes messages. */
   #open: MessageBatch | undefined
   #unanswered = 0
-  /** The batches that have found no znode, and those that came after them. They are sent when no write is unanswered. */
+  /** The batches that have found no znode or no sequence number, and those that came after them. They are sent when no write is unanswered. */
   #held:
     | { readonly refused: Map<MessageBatch, unknown>; readonly later: Set<MessageBatch> }
     | undefined
@@ -141,6 +148,8 @@ class Publisher {
 
   async #write(batch: MessageBatch): Promise<void> {
     const creation = this.#creating
+    const subscribers = this.#subscribers
+    const isNumbered = subscribers?.isUsedUp === false
     try {
       const lines = batch.messages.map(({ line }) => line)
       batch.request = new SharedRequest(batch.messages.map(({ answer }) => answer))
@@ -148,8 +157,10 @@ class Publisher {
       this.#rejectOvertaken()
       for (const { answer } of batch.messages) answer.resolve()
     } catch (error) {
-      if (codeOf(error) !== 'NO_NODE') this.#reject(batch, error)
-      else if (this.#subscribers?.onMissing() === 'nobody')
+      if (codeOf(error) === 'NODE_EXISTS' && isNumbered) subscribers.onKept(undefined)
+      const lacksNumber = codeOf(error) === 'NODE_EXISTS' && isNumbered && subscribers.isUsedUp
+      if (codeOf(error) !== 'NO_NODE' && !lacksNumber) this.#reject(batch, error)
+      else if (!lacksNumber && subscribers?.onMissing() === 'nobody')
         for (const { answer } of batch.messages) answer.resolve()
       else (this.#held ??= { refused: new Map(), later: new Set() }).refused.set(batch, error)
       // In an outage, waiting for the znode's creation would keep each timed-out batch in memory.
@@ -164,8 +175,23 @@ class Publisher {
     const [session, data] = [this.#session, lines.join('\n')]
     const acl = this.#subscribers === undefined ? this.#aclToKeep() : this.#subscribers.aclToKeep
     if (acl === undefined) return session.setData(this.#path, data, -1, { signal })
-    const ttl = this.#subscribers?.hasTtl === false ? undefined : IDLE_MS
-    return session.create(keptPath(this.#path), data, { sequential: true, ttl, acl, signal })
+    const subscribers = this.#subscribers
+    if (subscribers?.isUsedUp === true) {
+      const kept = unnumberedPath(this.#path, session.uniqueId().join('-'))
+      const ops = [op.setData(this.#path, KEPT_MARKER), op.create(kept, data, { acl })]
+      return session.multi(ops, { signal })
+    }
+    const ttl = subscribers?.hasTtl === false ? undefined : IDLE_MS
+    const stem = keptPath(this.#path)
+    const creating = session.create(stem, data, { sequential: true, ttl, acl, signal })
+    if (subscribers === undefined) return creating
+    const onCreated = (path: string): void => {
+      // The number is unknown if the answer was lost and the znode is gone.
+      const number = Number(path.slice(stem.length))
+      if (!Number.isNaN(number)) subscribers.onKept(number < 0 ? undefined : number)
+    }
+    creating.then(onCreated, () => undefined)
+    return creating
   }
 
   /** Returns the ACL for a kept write; `undefined` if no client subscribes. */

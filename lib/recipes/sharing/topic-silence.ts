@@ -13,8 +13,8 @@ const SKEW_MS = 500
 export async function fetchSilenceMs(session: Coordinator, topic: string): Promise<number> {
   const stat = await fetchStat(session, joinPath(topic, MESSAGES))
   // A message for clients adds a child, and does not change `mtime`. The first child is the folder of the subscribers.
-  if (stat !== null && stat.cversion > 1) return 0
-  if (stat === null || stat.version === 0) return IDLE_MS
+  if (stat !== null && (stat.cversion < 0 || stat.cversion > 1 || stat.numChildren > 1)) return 0
+  if (stat === null || (stat.version === 0 && stat.mzxid === stat.czxid)) return IDLE_MS
   // This write leaves nothing, and its answer has the leader's time.
   const path = joinPath(topic, 'vivarium-time')
   const ops = [op.create(path, '', { ephemeral: true }), op.delete(path)]

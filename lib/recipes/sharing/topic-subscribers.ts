@@ -2,6 +2,7 @@
 import { codeOf } from '../../core/base/kind.js'
 import type { Acl } from '../../core/protocol/acl.js'
 import { parentOf } from '../../core/protocol/path.js'
+import { ZOOKEEPER_SEQUENCE_HIGH, nextNumberOf } from '../../core/protocol/sequence.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -27,6 +28,8 @@ export class TopicSubscribers {
   readonly #starting = new Set<Promise<void>>()
   /** The ACL of the messages, if this client can copy it, and the folder of subscribers that the copy had then. */
   #known: { readonly acl: readonly Acl[] | undefined; readonly czxid: number } | undefined
+  /** The next number for a kept write, as far as this client has seen. */
+  #nextNumber = 0
 
   private constructor(session: Coordinator, path: string, forget: () => void) {
     this.#session = session
@@ -61,6 +64,16 @@ export class TopicSubscribers {
     return (this.#folder?.numChildren ?? 0) > 0 ? this.#known?.acl : undefined
   }
 
+  /** True if kept writes must do without a sequence number (topic-messages.ts). */
+  get isUsedUp(): boolean {
+    return this.#nextNumber >= ZOOKEEPER_SEQUENCE_HIGH && this.#session.origin.isZooKeeper()
+  }
+
+  /** @param number That of a kept write of this client; `undefined` if the server had no usable number for it. */
+  onKept(number: number | undefined): void {
+    this.#nextNumber = Math.max(this.#nextNumber, (number ?? Infinity) + 1)
+  }
+
   /** @returns The function that ends the use. */
   use(): () => void {
     const release = this.#users.add()
@@ -87,10 +100,11 @@ export class TopicSubscribers {
       const czxid = this.#folder?.czxid ?? 0
       const found = await readAcl(this.#session, this.#path).catch((error: unknown) => {
         // A publisher needs no permission to read.
-        if (codeOf(error) === 'NO_AUTH') return { acl: undefined }
+        if (codeOf(error) === 'NO_AUTH') return { acl: undefined, stat: undefined }
         throw error
       })
       const acl = found?.acl && maskError(this.#path, found.acl) ? undefined : found?.acl
+      this.#nextNumber = found?.stat === undefined ? 0 : nextNumberOf(found.stat)
       if (found === undefined && this.hasTtl) await createMessages(this.#session, this.#path)
       else this.#known = { acl, czxid }
     }

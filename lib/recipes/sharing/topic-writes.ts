@@ -3,8 +3,8 @@ import { codeOf } from '../../core/base/kind.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { isSameData, isSameZnode } from '../../core/protocol/stat.js'
 import type { Stat } from '../common/persistent-watch.js'
-import { keptPath, subscribersPath } from './topic-messages.js'
-import { parentOf } from '../../core/protocol/path.js'
+import { KEPT_MARKER, isUnnumbered, keptPath, subscribersPath } from './topic-messages.js'
+import { nameOf, parentOf } from '../../core/protocol/path.js'
 import { observe } from '../common/persistent-watch.js'
 
 export interface FeedCallbacks {
@@ -33,7 +33,7 @@ export interface Position {
 
 const RESTORED = 'the ensemble has gone back to an earlier state'
 
-interface Write {
+export interface Write {
   readonly path: string
   readonly zxid: number
 }
@@ -54,8 +54,7 @@ export function reportWrites(
   const { callbacks, path } = reader
   if (now === undefined) return isGap ? callbacks.onGap(cause) : undefined
   const since = before !== undefined && isSameZnode(before.stat, now.stat) ? before : undefined
-  // Versions wrap around at 32 bits.
-  const sets = (now.stat.version - (since?.stat.version ?? 0)) | 0
+  const sets = setsBetween(reader, since?.stat.version ?? 0, now.stat.version)
   try {
     if (before !== undefined && !isLater(reader, before, now)) return callbacks.onGap(RESTORED)
     const { kept, isComplete } = keptSince(reader, since, now)
@@ -73,12 +72,58 @@ export function reportWrites(
   }
 }
 
+/**
+ * Like `reportWrites`, near the end of Apache ZooKeeper's sequence numbers. Both moments must be of the same znode.
+ *
+ * @param kept The kept writes since `before` that the local state still has.
+ */
+export function reportListedWrites(
+  reader: Reader,
+  before: Position,
+  now: Position,
+  kept: readonly Write[],
+  cause: string,
+  isGap: boolean,
+): void {
+  const { session, callbacks, path } = reader
+  try {
+    if (!hasLaterData(before.stat, now.stat)) return callbacks.onGap(RESTORED)
+    const sets = setsBetween(reader, before.stat.version, now.stat.version)
+    const isMarker = (): boolean =>
+      now.stat.dataLength === KEPT_MARKER.length &&
+      session.local.getDataSync(path).data.toString() === KEPT_MARKER
+    const set = sets > 0 && !isMarker() ? [{ path, zxid: now.stat.mzxid }] : []
+    const marked = kept.filter((write) => isUnnumbered(nameOf(write.path)))
+    const isComplete =
+      sets === marked.length + set.length && now.created <= before.created + kept.length
+    const writes = [...kept, ...set].sort((left, right) => left.zxid - right.zxid)
+    if (isGap || !isComplete) callbacks.onGap(cause)
+    // The missed writes can be anywhere before the last one.
+    const last = writes.slice(-1).filter(({ zxid }) => zxid >= now.stat.mzxid)
+    for (const write of isComplete ? writes : last) report(reader, write)
+  } catch (error) {
+    callbacks.onEnd(error as Error)
+  }
+}
+
+/**
+ * Counts the writes between two versions, which wrap around at 32 bits. Vivarium skips −1. Only newer releases of Apache
+ * ZooKeeper do, so a reader there may count one write too many. It then reports a gap, and never hides one.
+ */
+function setsBetween({ session }: Reader, before: number, now: number): number {
+  const hasSkipped = before < -1 && now >= 0 && !session.origin.isZooKeeper()
+  return ((now - before) >>> 0) - (hasSkipped ? 1 : 0)
+}
+
+function hasLaterData(before: Stat, now: Stat): boolean {
+  const difference = (now.version - before.version) | 0
+  return difference > 0 || (difference === 0 && isSameData(before, now))
+}
+
 /** False if `now` cannot have come from `before`. Versions and numbers then stand for other writes than they did. */
 function isLater({ session, path }: Reader, before: Position, now: Position): boolean {
   if (!isSameZnode(before.stat, now.stat)) return now.stat.czxid > before.stat.czxid
-  const sets = (now.stat.version - before.stat.version) | 0
-  if (sets < 0 || (sets === 0 && !isSameData(before.stat, now.stat))) return false
-  if (now.created < before.created) return false
+  if (!hasLaterData(before.stat, now.stat) || now.created < before.created) return false
   const last =
     before.created > 0 ? session.local.existsSync(keptPath(path, before.created - 1)) : null
   return last === null || last.czxid <= before.countedZxid
