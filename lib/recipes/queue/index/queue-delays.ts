@@ -20,7 +20,7 @@ import { inSlices } from '../../common/slices.js'
 import { withReserve } from '../../common/reserve.js'
 import { sleep } from '../../common/wait-for.js'
 import { DueTimer, TICK_MS } from './due-timer.js'
-import { withFacts } from '../znodes/queue-folders.js'
+import { multiInFolders, withFacts } from '../znodes/queue-folders.js'
 import { itemCreation, itemPath, parseItemName } from '../znodes/queue-format.js'
 import type { Facts, ItemName } from '../znodes/queue-format.js'
 
@@ -200,7 +200,7 @@ class Delays {
     try {
       await this.#write(delayed, (path, data) => [
         op.delete(path),
-        itemCreation(this.#queue, parseItemName(name)!, data, `${czxid}.0`),
+        itemCreation(this.#session, this.#queue, parseItemName(name)!, data, `${czxid}.0`),
       ])
       this.delete(name)
     } catch (error) {
@@ -219,7 +219,10 @@ class Delays {
     if (found?.stat.czxid !== delayed.czxid) return undefined
     const ops = [checkSameZnode(path, delayed.czxid), ...opsOf(path, found.data)]
     return withReserve(this.#queue, (reserving) =>
-      this.#session.patient.multi([...ops, ...reserving]),
+      // Only at Apache ZooKeeper can the item move to another folder.
+      this.#session.origin.isZooKeeper()
+        ? multiInFolders(this.#session, [...ops, ...reserving], true)
+        : this.#session.patient.multi([...ops, ...reserving]),
     ).catch(unlessGone)
   }
 

@@ -105,7 +105,7 @@ export async function reviveLetter(
     const ops = [
       ...letterDeletion(path, child !== undefined),
       ...tagCreations(queue, anew, parseFailure(path, child?.data).rider),
-      itemCreation(queue, anew, found.data, unique),
+      itemCreation(session, queue, anew, found.data, unique),
     ]
     const send = (reserving: readonly Op[]): Promise<unknown> =>
       multiInFolders(session, [...ops, ...reserving], item.isTemporary, signal)

@@ -129,7 +129,7 @@ export async function endDelay(
       ? [
           checkSameZnode(path, czxid),
           op.delete(path),
-          itemCreation(queue, item, found?.data ?? '', `${czxid}.0`),
+          itemCreation(session, queue, item, found?.data ?? '', `${czxid}.0`),
         ]
       : [
           op.check(path, version),
@@ -212,7 +212,7 @@ async function replacementOf(
     return [
       op.delete(path),
       tagging(),
-      itemCreation(queue, item, fresh.data, `${stat.czxid}.0`, restMs),
+      itemCreation(session, queue, item, fresh.data, `${stat.czxid}.0`, restMs),
     ]
   }
   const wait = waitName(item.name, stat.version + 1, fresh.delayMs)

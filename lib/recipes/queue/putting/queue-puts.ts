@@ -13,6 +13,7 @@
 import { assert } from '../../../core/base/assert.js'
 import { codeOf } from '../../../core/base/kind.js'
 import { joinPath, nameOf } from '../../../core/protocol/path.js'
+import { nextNumberOf } from '../../../core/protocol/sequence.js'
 import { onAbort } from '../../../app/api/abort.js'
 import { op } from '../../../app/api/op.js'
 import type { Coordinator, Data } from '../../../app/session/coordinator.js'
@@ -22,14 +23,16 @@ import { fetchStat, peekStat } from '../../common/reads.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import {
   ITEMS,
+  SEQUENCE_MAX,
   folderOf,
   itemLabel,
   madeUpIdTag,
   newAnchorPath,
   parseItemName,
   tagCreations,
+  tagDeletions,
 } from '../znodes/queue-format.js'
-import type { Rider } from '../znodes/queue-format.js'
+import type { Rider, Tags } from '../znodes/queue-format.js'
 import { checkRoom, countPut } from './queue-room.js'
 import { createParent } from '../../common/parents.js'
 
@@ -52,14 +55,10 @@ interface Put {
   readonly reject: (error: unknown) => void
 }
 
-/**
- * Apache ZooKeeper's sequence numbers end at 2³¹. A client that gets one above this limit puts only temporary items from
- * then on, because their names need none. The numbers above it are left for the first put of each later process.
- */
-const SEQUENCE_MAX = 2 ** 31 - 2 ** 27
-
 /** The anchor stays this long after the last put. So a steady producer pays nothing for it. */
 const ANCHOR_MS = 1000
+
+const NEGATIVE_NUMBER = new Error('the item has got a negative sequence number')
 
 const all = new PerPath<Puts>('namespace')
 /** For each origin, the folders that have reached that limit, as paths in the whole tree. */
@@ -73,18 +72,16 @@ export function putItem(
 ): Promise<string | undefined> {
   item.signal?.throwIfAborted()
   checkRoom(session, queue)
-  const isTemporary = item.isTemporary || isUsedUp(session, joinPath(queue, ITEMS))
   const make = (forget: () => void): Puts => new Puts(session, queue, forget)
-  return all.ensure(session, queue, make).add({ ...item, isTemporary })
+  return all.ensure(session, queue, make).add(item)
 }
 
 function isUsedUp(session: Coordinator, folder: string): boolean {
   return usedUp.get(session.origin.identity)?.has(session.scope.toTreePath(folder)) === true
 }
 
-function noteSequence(session: Coordinator, folder: string, path: string): void {
-  if ((parseItemName(nameOf(path))?.sequence ?? 0) <= SEQUENCE_MAX) return
-  if (!session.origin.isZooKeeper()) return
+function noteSequence(session: Coordinator, folder: string, sequence: number): void {
+  if (sequence <= SEQUENCE_MAX || !session.origin.isZooKeeper()) return
   const { identity } = session.origin
   const folders = usedUp.get(identity) ?? new Set<string>()
   usedUp.set(identity, folders.add(session.scope.toTreePath(folder)))
@@ -154,7 +151,9 @@ class Puts {
     return item.isTemporary ? joinPath(this.#queue, folderOf(item)) : this.#folder
   }
 
-  #sendOrHold(put: Put): void {
+  #sendOrHold(given: Put): void {
+    const mustChange = !given.item.isTemporary && isUsedUp(this.#session, this.#folder)
+    const put = mustChange ? { ...given, item: { ...given.item, isTemporary: true } } : given
     if (this.#waiting === undefined && this.#hasFolders(put.item)) void this.#send(put)
     else this.#hold(put)
   }
@@ -174,18 +173,28 @@ class Puts {
     try {
       const path = await this.#create(put)
       this.#isFolderKnown ||= isLasting
-      if (isLasting) noteSequence(this.#session, this.#folder, path)
+      if (isLasting)
+        noteSequence(this.#session, this.#folder, parseItemName(nameOf(path))?.sequence ?? 0)
       countPut(this.#session, this.#queue, path)
       put.resolve(path)
     } catch (error) {
       const code = codeOf(error)
       if (code === 'NO_NODE') this.#hold(put)
       else if (code === 'NODE_EXISTS' && put.item.idTag !== undefined) put.resolve(undefined)
-      else put.reject(error)
+      else if (isLasting && this.#lacksNumber(error)) {
+        noteSequence(this.#session, this.#folder, Infinity)
+        this.#hold(put)
+      } else put.reject(error)
     }
     this.#unanswered -= 1
     if (isLasting) this.#unansweredLasting -= 1
     this.#endIfIdle()
+  }
+
+  /** After its last number, Apache ZooKeeper repeats that one or gives a negative one. */
+  #lacksNumber(error: unknown): boolean {
+    if (error === NEGATIVE_NUMBER) return true
+    return codeOf(error) === 'NODE_EXISTS' && this.#session.origin.isZooKeeper()
   }
 
   async #create({ item, number }: Put): Promise<string> {
@@ -195,12 +204,22 @@ class Puts {
     const idTag = item.idTag ?? (rider && !keyStart ? madeUpIdTag(unique) : undefined)
     const tags = { idTag, keyTag: keyStart && `${keyStart}${unique},` }
     const stem = `${this.#folderOf(item)}/${itemLabel(priority, delayMs, tags)}`
-    if (anchor === undefined) return this.#session.create(stem, data, { sequential: true, signal })
+    const path = await (anchor === undefined
+      ? this.#session.create(stem, data, { sequential: true, signal })
+      : this.#createAtAnchor(anchor, item, isTemporary ? stem + unique : stem, tags))
+    if (path[stem.length] !== '-') return path
+    // No consumer would see this item.
+    await this.#session.multi([op.delete(path), ...tagDeletions(this.#queue, tags)])
+    throw NEGATIVE_NUMBER
+  }
+
+  async #createAtAnchor(anchor: Anchor, item: NewItem, path: string, tags: Tags): Promise<string> {
+    const { data, rider, isTemporary, signal } = item
     // After an expiry the folder may come and go. The check lets all puts on their way fail alike, so none overtakes.
     const ops = [
       op.check(anchor.path),
       ...tagCreations(this.#queue, tags, rider),
-      op.create(isTemporary ? stem + unique : stem, data, { sequential: !isTemporary }),
+      op.create(path, data, { sequential: !isTemporary }),
     ]
     const made = (await this.#session.multi(ops, { signal })).at(-1)
     assert(made?.kind === 'create', 'the result of a create must have its kind')
@@ -227,8 +246,10 @@ class Puts {
       const needsFolder = this.#unansweredLasting > 0 || isWaiting((item) => !item.isTemporary)
       if (needsFolder && (await this.#isFolderMissing()))
         await Promise.all(createParent(this.#session, this.#folder, { lifetime: 'lasting' }))
+      const areTemporary = isUsedUp(this.#session, this.#folder)
       // The puts that are still on their way fail before a new anchor is answered.
-      if (this.#anchor !== undefined || isWaiting(needsAnchor)) await this.#createAnchor()
+      if (this.#anchor !== undefined || areTemporary || isWaiting(needsAnchor))
+        await this.#createAnchor()
       this.#isFolderKnown ||= needsFolder
     } catch (error) {
       proceed = (put) => put.reject(error)
@@ -243,7 +264,9 @@ class Puts {
 
   /** After an error the folder exists but may not be read, or the session has ended. The answers to the puts will tell. */
   async #isFolderMissing(): Promise<boolean> {
-    return (await fetchStat(this.#session, this.#folder).catch(() => undefined)) === null
+    const stat = await fetchStat(this.#session, this.#folder).catch(() => undefined)
+    if (stat) noteSequence(this.#session, this.#folder, nextNumberOf(stat))
+    return stat === null
   }
 
   async #createAnchor(): Promise<void> {

@@ -214,7 +214,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     if (!this.held) return
     const { place } = this
     const { session, queue, item } = place.claim
-    const creation = itemCreation(queue, item, this.data, `${place.token}.0`, delayMs)
+    const creation = itemCreation(session, queue, item, this.data, `${place.token}.0`, delayMs)
     const ops = [...unreplacedCheck(place), ...removalOf(place), ...unlockingOf(place), creation]
     const made = (await this.settle(() => writeInReserve(place, ops)))?.[ops.length - 1]
     const delayed =

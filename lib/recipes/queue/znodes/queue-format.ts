@@ -37,6 +37,11 @@ export const ITEM_START = 'item-'
  */
 const ITEM_NAME =
   /^item-(\d{1,4})-(?:after-(\d+)-)?(id=[^,@]+,)?(key=[^,@]+,\d+\.\d+,)?(?:(\d{10,})|\d+\.\d+)$/
+/**
+ * Apache ZooKeeper's sequence numbers end at 2³¹. A client that gets one above this limit puts only temporary items from
+ * then on, because their names need none. The numbers above it are left for the first put of each later process.
+ */
+export const SEQUENCE_MAX: number = 2 ** 31 - 2 ** 27
 /** A longer id or key appears as its hash. */
 const TAG_TEXT_BYTES_MAX = 64
 const TAG_NAME = /^(?:id=[^,@]+|key=[^,@]+,\d+\.\d+),$/
@@ -359,19 +364,23 @@ export function parseFailure(letter: string, data: Buffer | undefined): Failure 
 }
 
 /**
- * Puts an item again, behind all others of its priority. It keeps its tags.
+ * Puts an item again, behind all others of its priority. It keeps its tags. Above `SEQUENCE_MAX` it becomes temporary, so
+ * the caller must create a missing folder.
  *
  * @param unique `<zxid>.<count>`, from a znode that the same transaction deletes. So no other item gets that name.
  */
 export function itemCreation(
+  session: Coordinator,
   queue: string,
   item: ItemName,
   data: Data,
   unique: string,
   delayMs: number = 0,
 ): Op {
-  const stem = pathIn(queue, folderOf(item), itemLabel(item.priority, delayMs, item))
-  if (item.isTemporary) return op.create(stem + unique, data)
+  const isUsedUp = (item.sequence ?? 0) > SEQUENCE_MAX && session.origin.isZooKeeper()
+  const isTemporary = item.isTemporary || isUsedUp
+  const stem = pathIn(queue, folderOf({ isTemporary }), itemLabel(item.priority, delayMs, item))
+  if (isTemporary) return op.create(stem + unique, data)
   return op.create(stem, data, { sequential: true })
 }
 

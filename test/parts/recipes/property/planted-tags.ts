@@ -8,7 +8,10 @@ export const TAGS_PLANTED: readonly PlantedBug[] = [
     bug: 'an item that is put back at the end loses its id',
     file: 'queue/taking/queue-item.js',
     edits: [
-      ['itemCreation(queue, item,', 'itemCreation(queue, { ...item, idTag: undefined },'],
+      [
+        'itemCreation(session, queue, item,',
+        'itemCreation(session, queue, { ...item, idTag: undefined },',
+      ],
       ['(place), creation]', '(place), ...tagDeletions(queue, { idTag: item.idTag }), creation]'],
     ],
   },
