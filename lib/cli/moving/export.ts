@@ -148,7 +148,11 @@ class Export {
       ...(retention > 0 && retention !== SCAFFOLD ? { ttl: retention } : {}),
     }
     // A scaffold has become a plain znode once the application has set its data or its ACL.
-    const isScaffold = retention === SCAFFOLD && stat.version === 0 && stat.aversion === 0
+    const isScaffold =
+      retention === SCAFFOLD &&
+      stat.version === 0 &&
+      stat.mzxid === stat.czxid &&
+      stat.aversion === 0
     return { listing, fields, stat, isScaffold }
   }
 

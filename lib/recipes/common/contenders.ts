@@ -14,6 +14,11 @@ const NUMBERED = /^(.*?)(\d{10,})$/
 /** Apache ZooKeeper counts in 32 bits. Then it repeats its greatest number, or gives negative ones. */
 export const LAST_NUMBER: RegExp = /^(2147483647|-\d+)$/
 
+/** Returns the labels of contenders for which any number will do. The sign of a negative number counts as a part of the label. */
+export function withAnyNumber(label: string): readonly string[] {
+  return [label, `${label}-`]
+}
+
 /** The contenders that the recipe `Lock` and the command `vivarium lock` wait for. */
 export const LOCK_LABELS: readonly string[] = [LABEL.lock, KAZOO_LABEL.lock]
 
@@ -66,11 +71,13 @@ export function contendersAmong(
     const contender = parseContender(parent, name)
     if (contender !== undefined && isLabelled(contender, labels)) contenders.push(contender)
   }
-  return contenders.sort((left, right) => left.sequence - right.sequence)
+  return contenders.sort(
+    (left, right) => left.sequence - right.sequence || (left.name < right.name ? -1 : 1),
+  )
 }
 
 /** The error of a contender that got a `LAST_NUMBER` twice, and so has no place in the order. */
-export function usedUp(path: string): Error {
+export function usedUp(path: string, cause?: unknown): Error {
   const message = `the server has no more sequence numbers for ${path}: they begin again when it has deleted the empty znode`
-  return refusalError({ code: 'OVERLOADED', message })
+  return refusalError({ code: 'OVERLOADED', message, cause })
 }

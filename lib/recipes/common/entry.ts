@@ -14,6 +14,7 @@ import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Created } from '../../app/api/outcome.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
+import { awaitRestart, restartNumbers } from './number-restart.js'
 import { createContender, createAtomically } from './new-queues.js'
 import { withParent } from './parents.js'
 import type { Stat } from './persistent-watch.js'
@@ -27,6 +28,9 @@ import { withReserve } from './reserve.js'
 
 const FLAGS = { ephemeral: true, sequential: true } as const
 const FLAGS_WITH_STAT = { ...FLAGS, stat: true } as const
+
+/** The `cause` of the error of a contender that could enter only after the present ones have left. */
+export const OCCUPIED = 'the present contenders must leave first'
 
 const deletes = new SharedWrites()
 
@@ -52,8 +56,13 @@ export interface EnterOptions {
   readonly acl?: readonly Acl[] | undefined
   /** Contenders of several new queues may share a write, and so their czxid (new-queues.ts). Excludes `queueData`. */
   readonly sharesWrite?: boolean | undefined
-  /** Others act on the znode as soon as it exists, so it must not be created a second time. Any number will do. */
+  /** Others act on the znode as soon as it exists, so it must not be created a second time. */
   readonly isOnce?: boolean | undefined
+  /**
+   * What to do if Apache ZooKeeper has no more sequence numbers. `accept`: the order does not matter. `wait`: wait until the
+   * queue is empty, and restart its numbers. By default they are restarted only if the queue is empty now.
+   */
+  readonly atLastNumber?: 'accept' | 'wait' | undefined
 }
 
 /**
@@ -76,7 +85,7 @@ async function create(
   signal: AbortSignal | undefined,
   isRepeat = false,
 ): Promise<OwnContender> {
-  const { session, path, data, queueData, acl, isOnce } = options
+  const { session, path, data, queueData, acl, isOnce, atLastNumber } = options
   // The session id in the name tells people who owns the znode. It also keeps names unique: when a queue was deleted
   // and created again, its sequence numbers start from 0.
   // A client adds a number, so that `leaveUnknown` can find the znode.
@@ -101,10 +110,11 @@ async function create(
       if (isOnce === true) throw outcomeUnknown(`somebody has deleted the new znode in ${path}`)
       return await create(options, signal, isRepeat)
     }
-    if (isOnce !== true && LAST_NUMBER.test(made.path.slice(stem.length))) {
+    if (atLastNumber !== 'accept' && LAST_NUMBER.test(made.path.slice(stem.length))) {
       await leave(session, made.path)
-      if (isRepeat) throw usedUp(path)
-      return await create(options, signal, true)
+      if (isRepeat) await restart(options, signal)
+      // Our own servers pass that number once.
+      return await create(options, signal, !isRepeat)
     }
     const contender = parseContender(path, nameOf(made.path))
     if (contender === undefined)
@@ -117,6 +127,14 @@ async function create(
     signal?.throwIfAborted()
     return create(options, signal, isRepeat)
   }
+}
+
+async function restart(options: EnterOptions, signal: AbortSignal | undefined): Promise<void> {
+  const { session, path, atLastNumber } = options
+  if (!session.origin.isZooKeeper()) throw usedUp(path)
+  if (atLastNumber === 'wait') return awaitRestart(session, path, signal)
+  const outcome = await restartNumbers(session, path)
+  if (outcome !== 'done') throw usedUp(path, outcome === 'occupied' ? OCCUPIED : undefined)
 }
 
 /** Deletes the znode of a create with an unknown outcome. It would block the queue for as long as the session lives. */

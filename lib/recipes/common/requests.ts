@@ -58,7 +58,12 @@ export async function replaceData(
   signal?: AbortSignal,
   others: readonly Op[] = [],
 ): Promise<Stat | undefined> {
-  const ops = [checkUnchanged(path, read), op.setData(path, data), ...others]
+  const ops = [
+    checkUnchanged(path, read),
+    op.setData(path, data),
+    ...checkAfterWrite(path, read),
+    ...others,
+  ]
   const results = await session.patient.multi(ops, { signal }).catch((error: unknown) => {
     if (codeOf(error) !== 'BAD_VERSION' && codeOf(error) !== 'NO_NODE') throw error
     return []
@@ -70,6 +75,14 @@ export async function replaceData(
   throw outcomeUnknown(
     `${path} was deleted and created again while a write was on its way, and that write has replaced the new data`,
   )
+}
+
+/**
+ * Returns the operations that must follow a conditional `setData` in its multi. Apache ZooKeeper 3.8 gives a znode the
+ * version −1 after 2³² − 1 writes, and that matches any version in a condition. So the version after the write is checked.
+ */
+export function checkAfterWrite(path: string, read: Pick<Stat, 'version'> | undefined): Op[] {
+  return read?.version === -1 ? [op.check(path, 0)] : []
 }
 
 /**

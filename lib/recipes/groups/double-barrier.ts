@@ -165,7 +165,7 @@ export class DoubleBarrier {
     await abortable(this.#lastCreate, signal)
     // Sequence numbers start again when the path is deleted. Members wait for each other by name, so no name may recur.
     const label = this.#isTemporary ? `${(entries += 1)}-${LABEL.member}` : LABEL.member
-    const coming = enter({ session, path: this.path, label }, undefined)
+    const coming = enter({ session, path: this.path, label, atLastNumber: 'accept' }, undefined)
     const come = abortable(coming, signal, ({ path }) => {
       leave(session, path).catch(() => undefined)
     })

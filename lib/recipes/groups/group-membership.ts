@@ -5,6 +5,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
+import { ZOOKEEPER_SEQUENCE_LAST, nextNumberOf } from '../../core/protocol/sequence.js'
 import { checkBoolean, checkName, checkOptions } from '../../app/api/arguments.js'
 import { op } from '../../app/api/op.js'
 import { Listeners } from '../../app/api/listeners.js'
@@ -13,7 +14,7 @@ import type { Created } from '../../app/api/outcome.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { checkPlace, quiet } from '../common/endings.js'
-import { mirrored } from '../common/reads.js'
+import { fetchStat, mirrored } from '../common/reads.js'
 import { inSessions } from '../common/session-life.js'
 import { withParent } from '../common/parents.js'
 import type { Lifetime } from '../common/parents.js'
@@ -254,7 +255,7 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
   }
 
   async #create(session: Coordinator, name: string | undefined, data: string): Promise<OwnZnode> {
-    const path = joinPath(this.path, name ?? LABEL.member)
+    let path = joinPath(this.path, name ?? LABEL.member)
     const options = { ephemeral: true, sequential: name === undefined, stat: true } as const
     const create = (): Promise<Created<Coordinator['id']>> =>
       session.patient.create(path, data, options)
@@ -267,9 +268,17 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
         // A full state still has room for scaffolds.
         if (codeOf(error) === 'QUOTA_EXCEEDED' && lifetime === 'lasting') lifetime = 'scaffold'
         else if (codeOf(error) !== 'NODE_EXISTS' || name !== undefined) throw error
+        else if (await this.#hasLastNumber(session))
+          path = joinPath(this.path, `${LABEL.member}${session.uniqueId().join('-')}-`)
         else await this.#skipNumber(session)
       }
     }
+  }
+
+  /** Apache ZooKeeper repeats its last sequence number. A name must then be unique without it. */
+  async #hasLastNumber(session: Coordinator): Promise<boolean> {
+    const stat = session.origin.isZooKeeper() ? await fetchStat(session, this.path) : null
+    return stat !== null && nextNumberOf(stat) === ZOOKEEPER_SEQUENCE_LAST
   }
 
   /**

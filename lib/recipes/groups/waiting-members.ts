@@ -6,7 +6,7 @@
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { contendersOf } from '../common/contenders.js'
+import { contendersOf, withAnyNumber } from '../common/contenders.js'
 import { observe } from '../common/persistent-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
 import { PerPath } from '../common/per-path.js'
@@ -115,7 +115,9 @@ export class WaitingMembers {
     const isThere = (name: string): boolean =>
       session.local.existsSync(joinPath(this.#path, name)) !== null
     if (roundOf(session, this.#path).members.some(isThere)) return undefined
-    const waiting = contendersOf(session, this.#path, [LABEL.member]).map(({ name }) => name)
+    const waiting = contendersOf(session, this.#path, withAnyNumber(LABEL.member)).map(
+      ({ name }) => name,
+    )
     if (waiting.length < this.#size) return undefined
     return waiting.slice(0, ROUND_MAX)
   }

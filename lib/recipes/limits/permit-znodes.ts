@@ -12,6 +12,7 @@
 import type { OperationResult } from '../../core/protocol/request.js'
 import type { Stat } from '../common/persistent-watch.js'
 import type { Znode } from '../common/reads.js'
+import { checkAfterWrite } from '../common/requests.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { refusalError } from '../../app/api/refusal.js'
@@ -173,13 +174,17 @@ export function opsToTake(
   // The own znode must outlive the log. Otherwise its end would look like a reset.
   const createOwn = op.create(paths.own, text, hasTtl ? { ttl: ttl + 1 } : {})
   const createLog = op.create(paths.log, data, hasTtl ? { ttl } : {})
-  const own = stat === undefined ? createOwn : op.setData(paths.own, text, stat.version)
-  if (!next.hasLog) return [own]
-  if (log === undefined) return [own, createLog]
-  if (kept !== undefined) return [own, op.setData(paths.log, data, log.stat.version)]
+  const own = stat === undefined ? [createOwn] : compareAndSet(paths.own, text, stat)
+  if (!next.hasLog) return own
+  if (log === undefined) return [...own, createLog]
+  if (kept !== undefined) return [...own, ...compareAndSet(paths.log, data, log.stat)]
   const isReplaceable = log.isMade && stat?.numChildren === 0 && stat.aversion === 0
-  const owns = isReplaceable ? [op.delete(paths.own, stat.version), createOwn] : [own]
+  const owns = isReplaceable ? [op.delete(paths.own, stat.version), createOwn] : own
   return [...owns, op.delete(paths.log, log.stat.version), createLog]
+}
+
+function compareAndSet(path: string, data: string, read: Stat): Op[] {
+  return [op.setData(path, data, read.version), ...checkAfterWrite(path, read)]
 }
 
 /** Returns the znodes as the operations of `opsToTake` have left them. */
@@ -189,7 +194,7 @@ export function writtenBy(
   results: readonly OperationResult<Coordinator['id']>[],
 ): Found {
   const at = (path: string): Znode<string> | undefined => {
-    const index = ops.findLastIndex((one) => one.path === path)
+    const index = ops.findLastIndex((one) => one.path === path && one.kind !== 'check')
     const [write, result] = [ops[index], results[index]]
     const isSet = write !== undefined && 'data' in write && result !== undefined && 'stat' in result
     return isSet ? { data: String(write.data), stat: result.stat } : undefined

@@ -5,7 +5,8 @@
  * They are not the classes `Queue` and `View`.
  */
 import { abortable } from '../common/requests.js'
-import { enter, leave } from '../common/entry.js'
+import { isError } from '../../core/base/kind.js'
+import { OCCUPIED, enter, leave } from '../common/entry.js'
 import type { OwnContender } from '../common/entry.js'
 import { waitFor } from '../common/wait-for.js'
 import { ListedLine } from './listed-line.js'
@@ -30,7 +31,7 @@ export async function contend<T>(
   const view = viewOf(queue)
   try {
     for (;;) {
-      const entry = await enterWith(queue, view, signal)
+      const entry = await enterWith({ ...queue, atLastNumber: 'wait' }, view, signal)
       try {
         const check = (): { readonly value: T } | 'gone' | undefined => {
           const state = view.turnOf(entry)
@@ -77,6 +78,9 @@ export async function contendNow<T>(
     }
     await abortable(leave(session, entry.path), signal)
     return undefined
+  } catch (error) {
+    if (isError(error) && error.cause === OCCUPIED) return undefined
+    throw error
   } finally {
     view.end()
   }

@@ -19,8 +19,8 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Acl } from '../../core/protocol/acl.js'
 import { PERMS } from '../../core/protocol/acl.js'
 import { roomBytesOf } from '../common/multis.js'
-import { abortable } from '../common/requests.js'
-import { contendersAmong, contendersOf } from '../common/contenders.js'
+import { abortable, checkAfterWrite } from '../common/requests.js'
+import { contendersAmong, contendersOf, withAnyNumber } from '../common/contenders.js'
 import { enter, leave } from '../common/entry.js'
 import { inSessions } from '../common/session-life.js'
 import { observe } from '../common/persistent-watch.js'
@@ -340,8 +340,7 @@ function additionsMaxOf(session: Coordinator): number {
 
 /** Returns the paths of all additions in their order, also of those with an answer. */
 async function fetchQueue(session: Coordinator, queue: string): Promise<string[]> {
-  // When Apache ZooKeeper has used up its sequence numbers, it can give negative ones.
-  const labels = [LABEL.addition, `${LABEL.addition}-`]
+  const labels = withAnyNumber(LABEL.addition)
   return contendersAmong(queue, await fetchChildren(session, queue), labels).map(({ path }) => path)
 }
 
@@ -368,7 +367,15 @@ async function writeAddition(counter: SharedNumber, n: number): Promise<string |
   const { session, writers: acl } = counter
   try {
     const path = queueOf(counter)
-    const options = { session, path, label: LABEL.addition, data: String(n), acl, isOnce: true }
+    const options = {
+      session,
+      path,
+      label: LABEL.addition,
+      data: String(n),
+      acl,
+      isOnce: true,
+      atLastNumber: 'accept',
+    } as const
     return (await enter(options, undefined)).path
   } catch (error) {
     if (codeOf(error) === 'NO_AUTH' || codeOf(error) === 'QUOTA_EXCEEDED') return undefined
@@ -418,6 +425,7 @@ async function addAll(
     await session.patient.multi([
       checkUnchanged(path, stat),
       op.setData(path, String(value)),
+      ...checkAfterWrite(path, stat),
       ...answers,
     ])
   } catch (error) {

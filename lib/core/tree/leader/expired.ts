@@ -20,9 +20,11 @@ const UNUSED_MAX = 16
 const BURST_MS = 60_000
 
 /** Returns how the znode is kept now. A scaffold counts as a container until its data or its ACL is set. */
-export function retentionOf({ retention, version, aversion }: Znode): Retention {
-  if (retention !== SCAFFOLD) return retention
-  return version === 0 && aversion === 0 ? CONTAINER : KEPT
+export function retentionOf(znode: Znode): Retention {
+  if (znode.retention !== SCAFFOLD) return znode.retention
+  // The version alone would not do, because it is 0 again after 2³² − 1 writes.
+  const isUnwritten = znode.version === 0 && znode.mzxid === znode.czxid
+  return isUnwritten && znode.aversion === 0 ? CONTAINER : KEPT
 }
 
 /**

@@ -1,0 +1,77 @@
+/**
+ * Restarts the sequence numbers of a wait queue at Apache ZooKeeper, where they end at 2³¹ − 1. The numbers belong to the
+ * queue's znode. So one multi deletes that znode while it is empty, and creates it again with its data and its ACL.
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { joinPath } from '../../core/protocol/path.js'
+import { ZOOKEEPER_SEQUENCE_HIGH, nextNumberOf } from '../../core/protocol/sequence.js'
+import { op } from '../../app/api/op.js'
+import { warnOnce } from '../../app/api/warning.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { maskError } from '../sharing/inherited-acl.js'
+import { usedUp } from './contenders.js'
+import { fetchChildren, fetchStat } from './reads.js'
+import { sleep } from './wait-for.js'
+
+/** `occupied`: contenders must leave first. `impossible`: a persistent child or an ACL prevents it. */
+export type Restart = 'done' | 'occupied' | 'impossible'
+
+const PAUSE_MS_MIN = 10
+const PAUSE_MS_MAX = 1000
+const WARNING_MS = 10_000
+const CHILDREN_MAX = 8
+
+/** Resolves with `done` also if another process has restarted the numbers, or the znode is gone. */
+export async function restartNumbers(session: Coordinator, path: string): Promise<Restart> {
+  const { patient } = session
+  try {
+    const [{ data, stat }, { acl }] = await Promise.all([
+      patient.getData(path),
+      patient.getACL(path),
+    ])
+    if (nextNumberOf(stat) < ZOOKEEPER_SEQUENCE_HIGH) return 'done'
+    if (maskError(path, acl) !== undefined || path === '/') return 'impossible'
+    if (stat.numChildren > 0) return (await mayEmpty(session, path)) ? 'occupied' : 'impossible'
+    // A client cannot see whether the znode is a container. So the new one is persistent, which loses nothing.
+    await patient.multi([op.delete(path, stat.version), op.create(path, data, { acl })])
+    return 'done'
+  } catch (error) {
+    const code = codeOf(error)
+    if (code === 'NO_NODE') return 'done'
+    if (code === 'NO_AUTH') return 'impossible'
+    if (code === 'NOT_EMPTY' || code === 'BAD_VERSION' || code === 'OUTCOME_UNKNOWN')
+      return 'occupied'
+    throw error
+  }
+}
+
+/**
+ * Waits until the contenders have left and the numbers have begun again. It only reads meanwhile, so that the queue empties.
+ *
+ * @throws ZooKeeperError `OVERLOADED` if that is impossible.
+ */
+export async function awaitRestart(
+  session: Coordinator,
+  path: string,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const warnAt = session.clock.mono() + WARNING_MS
+  for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    const restart = await restartNumbers(session, path)
+    if (restart === 'done') return
+    if (restart === 'impossible') throw usedUp(path)
+    if (session.clock.mono() >= warnAt) {
+      warnOnce(
+        `the server has no more sequence numbers for ${path}, so new calls wait until all its present holders have released it`,
+      )
+    }
+    await sleep(session, pauseMs, signal)
+  }
+}
+
+async function mayEmpty(session: Coordinator, path: string): Promise<boolean> {
+  // The contenders become fewer, so a persistent child is soon among the few that are looked at.
+  const names = (await fetchChildren(session, path)).slice(0, CHILDREN_MAX)
+  const stats = await Promise.all(names.map((name) => fetchStat(session, joinPath(path, name))))
+  return stats.every((stat) => stat?.ephemeralOwner !== 0)
+}
