@@ -66,7 +66,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'config',
     bug: 'an update overwrites a concurrent change',
     file: 'common/requests.js',
-    edits: [['[checkUnchanged(path, read), ', '[op.check(path), ']],
+    edits: [['checkUnchanged(path, read),', 'op.check(path),']],
   },
   {
     name: 'offer-over-offer',
@@ -111,7 +111,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'counter',
     bug: 'a sum overwrites a concurrent change',
     file: 'common/requests.js',
-    edits: [['[checkUnchanged(path, read), ', '[op.check(path), ']],
+    edits: [['checkUnchanged(path, read),', 'op.check(path),']],
   },
   {
     name: 'tally-blind',
@@ -306,10 +306,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'rate-limiter',
     bug: 'permits are taken without comparing the version',
     file: 'limits/permit-znodes.js',
-    edits: [
-      ['op.setData(paths.own, text, stat.version)', 'op.setData(paths.own, text)'],
-      ['op.setData(paths.log, data, log.stat.version)', 'op.setData(paths.log, data)'],
-    ],
+    edits: [['op.setData(path, data, read.version)', 'op.setData(path, data)']],
   },
   {
     name: 'permits-used-late',
@@ -351,10 +348,8 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     file: 'sharing/key-compaction.js',
     edits: [
       ['let parts = 0;', 'let parts = 0; await place.session.sync();'],
-      [
-        'const head = checkpointPath(place, position);',
-        'const head = checkpointPath(place, copy.position);',
-      ],
+      ['createPart(place, position, { time', 'createPart(place, copy.position, { time'],
+      ['checkpointPath(place, position)', 'checkpointPath(place, copy.position)'],
     ],
   },
   {
