@@ -12,15 +12,14 @@ import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Clock } from '../../app/session/port.js'
 import { checkWriter, confirmAnswers } from './key-answers.js'
+import { comesAfter, sortEvents } from './key-events.js'
+import type { ZnodeEvent } from './key-events.js'
 import { KeyRoom } from './key-room.js'
 import {
   splitRuns,
   checkpointPath,
   listKeysZnodes,
-  isUnnumbered,
-  numberOf,
   positionAfter,
-  sortByZxid,
   ZXID_POSITIONS,
   asKeysData,
   lockPath,
@@ -62,9 +61,6 @@ interface Reading {
   /** The names of all batches. New ones are appended. */
   readonly batches: string[]
 }
-
-/** An event of one of the znodes. */
-type ZnodeEvent = readonly [type: WatchEvent['type'], name: KeysName]
 
 export class KeyCopy {
   table: KeyTable = new KeyTable()
@@ -327,7 +323,7 @@ export class KeyCopy {
     if (this.#generation === undefined) return
     // The lock of a compaction may have come and gone.
     this.isCompacting = true
-    const isUsual = this.#inOrder(events).every(([type, name]) => {
+    const isUsual = sortEvents(this.#place, events, this.position).every(([type, name]) => {
       const isAhead =
         type === 'NodeCreated' && name.role === 'head' && name.position > this.position
       return !isAhead && this.#follow(type, name)
@@ -336,14 +332,6 @@ export class KeyCopy {
     this.isCompacting = session.local.existsSync(lockPath(this.#place)) !== null
     if (this.#reading === undefined && folder?.nextPosition !== Infinity)
       folder?.checkPosition(this.position)
-  }
-
-  #inOrder(events: ZnodeEvent[]): ZnodeEvent[] {
-    const isByZxid =
-      this.position >= ZXID_POSITIONS || events.some(([, { name }]) => isUnnumbered(name))
-    if (!isByZxid) return events.sort(byUrgency)
-    const sorted = sortByZxid(this.#place, events, ([, { name }]) => name)
-    return sorted.sort((left, right) => rankOf(left) - rankOf(right))
   }
 
   /** @returns false if the event is unusual. */
@@ -360,11 +348,8 @@ export class KeyCopy {
     }
     if (type !== 'NodeCreated') return false
     if (this.#reading !== undefined && role !== 'part') {
-      const { batches } = this.#reading
-      const last = batches.at(-1)
-      const isNext = isUnnumbered(name) || position > (last === undefined ? -1 : numberOf(last))
-      if (role === 'head' || !isNext) return false
-      batches.push(name)
+      if (role === 'head' || !comesAfter(name, this.#reading.batches.at(-1))) return false
+      this.#reading.batches.push(name)
       return true
     }
     if (role === 'batch') {
@@ -515,14 +500,4 @@ export class KeyCopy {
   #tell(before: Row | undefined, after: Row | undefined): void {
     for (const listener of this.listeners) listener(before, after)
   }
-}
-
-/** New checkpoints come first, and new batches last. */
-function byUrgency(left: ZnodeEvent, right: ZnodeEvent): number {
-  return rankOf(left) - rankOf(right) || left[1].position - right[1].position
-}
-
-function rankOf([type, { role }]: ZnodeEvent): number {
-  if (type !== 'NodeCreated') return 1
-  return role === 'batch' ? 2 : 0
 }

@@ -120,7 +120,8 @@ for (const who of ['client', 'other'] as const) {
     })
     const ages = { '/s': { created: 2 ** 31 - 1 }, ...checkpointAt(2 ** 48 + 1, 2) }
     const scene = await aged(t, { ...ages, ...Object.fromEntries(batches) })
-    const reader = await new Store(scene[who === 'client' ? 'other' : 'client'], '/s').ready()
+    // It does not call `ready`, which would begin the compaction.
+    const reader = new Store(scene.other, '/s')
     const seen = new Set([reader.get('n')])
     reader.on('change', () => seen.add(reader.get('n')))
     t.is(await new Store(scene[who], '/s').add('n'), 1200)

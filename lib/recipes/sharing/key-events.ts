@@ -1,0 +1,30 @@
+/** Puts the events of the znodes of one set of keys into the order in which key-copy.ts applies them. */
+import type { WatchEvent } from '../common/persistent-watch.js'
+import { ZXID_POSITIONS, isUnnumbered, numberOf, sortByZxid } from './key-znodes.js'
+import type { KeysName, KeysPlace } from './key-znodes.js'
+
+/** An event of one of the znodes. */
+export type ZnodeEvent = readonly [type: WatchEvent['type'], name: KeysName]
+
+/**
+ * New checkpoints come first, then deletions, and new batches last.
+ *
+ * @param position That of the last batch before these events.
+ */
+export function sortEvents(place: KeysPlace, events: ZnodeEvent[], position: number): ZnodeEvent[] {
+  const isByZxid = position >= ZXID_POSITIONS || events.some(([, { name }]) => isUnnumbered(name))
+  const sorted = isByZxid
+    ? sortByZxid(place, events, ([, { name }]) => name)
+    : events.sort((left, right) => left[1].position - right[1].position)
+  return sorted.sort((left, right) => rankOf(left) - rankOf(right))
+}
+
+/** True if the name of a new batch shows that it comes after the batch `last`. */
+export function comesAfter(batch: string, last: string | undefined): boolean {
+  return isUnnumbered(batch) || numberOf(batch) > (last === undefined ? -1 : numberOf(last))
+}
+
+function rankOf([type, { role }]: ZnodeEvent): number {
+  if (type !== 'NodeCreated') return 1
+  return role === 'batch' ? 2 : 0
+}
