@@ -123,9 +123,9 @@ for (const who of ['client', 'other'] as const) {
     // It does not call `ready`, which would begin the compaction.
     const reader = new Store(scene.other, '/s')
     const seen = new Set([reader.get('n')])
-    reader.on('change', () => seen.add(reader.get('n')))
-    t.is(await new Store(scene[who], '/s').add('n'), 1200)
-    await reader.ready()
+    const adding = new Store(scene[who], '/s').add('n')
+    await scene.world.until(() => seen.add(reader.get('n')).has(1200))
+    t.is(await adding, 1200)
     t.deepEqual([...seen], [1199, 1200])
     for (const name of namesIn(scene.other, '/s'))
       t.regex(scene.other.getDataSync(`/s/${name}`).data.toString(), /^(\{"format":1,|$)/)
