@@ -10,6 +10,7 @@ import { isBytes } from '../../core/base/kind.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import { follows, formatZxid } from '../../core/protocol/zxid.js'
 import type { RecoveredSnapshot, SnapshotTail, ZnodeRecord } from '../../core/tree/record.js'
+import { isLaterSnapshot, snapshotAfter } from '../../core/protocol/snapshot-number.js'
 import type { Txn } from '../../core/tree/txn.js'
 import { free } from '../memory/free.js'
 import { entryOf } from '../wire/entry.js'
@@ -61,8 +62,10 @@ export function readContents(database: Database.Database): Contents {
     if (position === undefined) throw new Damage('the row that says where the log ends is damaged')
     const snapshot = readSnapshot(database, position)
     const entries = readLog(database, position)
-    const newest = database.prepare('SELECT max(number) FROM snapshot').pluck().get()
-    const nextSnapshot = Math.max(Number(newest ?? 0), position.snapshot) + 1
+    const numbers = database.prepare('SELECT number FROM snapshot').pluck().all() as number[]
+    let newest = position.snapshot
+    for (const number of numbers) if (isLaterSnapshot(number, newest)) newest = number
+    const nextSnapshot = snapshotAfter(newest)
     return { meta, position, entries, snapshot, nextSnapshot }
   } catch (error) {
     throw damageOf(error)

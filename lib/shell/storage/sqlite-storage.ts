@@ -13,6 +13,7 @@ import { follows } from '../../core/protocol/zxid.js'
 import type { Write } from '../../core/replica/effect.js'
 import type { Recovered } from '../../core/replica/load.js'
 import type { SnapshotTail, ZnodeRecord } from '../../core/tree/record.js'
+import { isLaterSnapshot } from '../../core/protocol/snapshot-number.js'
 import type { Txn } from '../../core/tree/txn.js'
 import { packSnapshotTail, packZnodes } from '../wire/snapshot.js'
 import { encodeTxn } from '../wire/txn.js'
@@ -353,8 +354,8 @@ export class SqliteStorage implements Storage {
     const known = this.#openSnapshots.get(snapshot)
     if (known !== undefined) return known
     assert(
-      snapshot > this.#position.snapshot,
-      'each snapshot must have a higher number than the one before it',
+      isLaterSnapshot(snapshot, this.#position.snapshot),
+      'each snapshot must have a later number than the one before it',
     )
     statements.insertSnapshot.run(snapshot)
     const open: OpenSnapshot = { batches: 0 }

@@ -13,6 +13,7 @@ import { assert } from '../../base/assert.js'
 import { LOG_BYTES_BEFORE_SNAPSHOT_MAX, LOG_BYTES_RETAINED } from '../../base/limits.js'
 import type { Random } from '../../base/random.js'
 import type { Zxid } from '../../protocol/zxid.js'
+import { snapshotAfter } from '../../protocol/snapshot-number.js'
 import type { Tree } from '../../tree/tree.js'
 import type { Walk } from '../../tree/walk.js'
 import type { Txn } from '../../tree/txn.js'
@@ -75,8 +76,9 @@ export class SnapshotTaker {
 
   /** Reserves a number for a snapshot that a leader sends. */
   reserve(): number {
-    this.#next += 1
-    return this.#next - 1
+    const number = this.#next
+    this.#next = snapshotAfter(number)
+    return number
   }
 
   /** Called when another tree has replaced the old one. Drops a running snapshot of the old one. */

@@ -1,0 +1,18 @@
+/**
+ * The numbers of a database's snapshots. The ids of a snapshot's rows begin at its number × 2³², and must be safe integers.
+ * So the numbers begin again at 1. A database has only a few snapshots at a time, so that is unambiguous.
+ */
+
+export const SNAPSHOT_NUMBER_MAX: number = 2 ** 21 - 1
+
+/** A database of an earlier release may have a number above the maximum. */
+export function snapshotAfter(number: number): number {
+  return number >= SNAPSHOT_NUMBER_MAX ? 1 : number + 1
+}
+
+/** @param earlier 0 stands for no snapshot. */
+export function isLaterSnapshot(number: number, earlier: number): boolean {
+  const half = SNAPSHOT_NUMBER_MAX / 2
+  if (earlier === 0) return number > 0
+  return number > earlier ? number - earlier < half : earlier - number > half
+}
