@@ -12,12 +12,15 @@ import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Clock } from '../../app/session/port.js'
 import { checkWriter, confirmAnswers } from './key-answers.js'
+import { comesAfter, sortEvents } from './key-events.js'
+import type { ZnodeEvent } from './key-events.js'
 import { KeyRoom } from './key-room.js'
 import {
   splitRuns,
   checkpointPath,
   listKeysZnodes,
-  positionOf,
+  positionAfter,
+  ZXID_POSITIONS,
   asKeysData,
   lockPath,
   nextPosition,
@@ -59,9 +62,6 @@ interface Reading {
   readonly batches: string[]
 }
 
-/** An event of one of the znodes. */
-type ZnodeEvent = readonly [type: WatchEvent['type'], name: KeysName]
-
 export class KeyCopy {
   table: KeyTable = new KeyTable()
   /** The results that their writers may still need, by position. */
@@ -101,6 +101,8 @@ export class KeyCopy {
   #events: ZnodeEvent[] = []
   /** The session in which a client has got its latest event. */
   #eventSession: Coordinator['id']
+  /** The positions of the applied batches whose names do not tell them, until those batches are deleted. */
+  readonly #zxidPositions = new Map<string, number>()
   readonly #expected = new Map<CommandBatch['seen'], Answer[]>()
 
   constructor(place: KeysPlace) {
@@ -321,7 +323,7 @@ export class KeyCopy {
     if (this.#generation === undefined) return
     // The lock of a compaction may have come and gone.
     this.isCompacting = true
-    const isUsual = events.sort(byUrgency).every(([type, name]) => {
+    const isUsual = sortEvents(this.#place, events, this.position).every(([type, name]) => {
       const isAhead =
         type === 'NodeCreated' && name.role === 'head' && name.position > this.position
       return !isAhead && this.#follow(type, name)
@@ -339,17 +341,21 @@ export class KeyCopy {
       return true
     }
     if (type === 'NodeDeleted') {
-      return role === 'batch' ? position <= this.base : position !== this.base
+      if (role !== 'batch') return position !== this.base
+      const known = this.#zxidPositions.get(name) ?? position
+      this.#zxidPositions.delete(name)
+      return known <= this.base
     }
     if (type !== 'NodeCreated') return false
     if (this.#reading !== undefined && role !== 'part') {
-      const { batches } = this.#reading
-      const last = batches.at(-1)
-      if (role === 'head' || (last !== undefined && position <= positionOf(last))) return false
-      batches.push(name)
+      if (role === 'head' || !comesAfter(name, this.#reading.batches.at(-1))) return false
+      this.#reading.batches.push(name)
       return true
     }
-    if (role === 'batch') return position > this.position && this.#tryApply(name, position)
+    if (role === 'batch') {
+      const next = positionAfter(this.#place, name, this.position)
+      return next > this.position && this.#tryApply(name, next)
+    }
     if (role === 'head') [this.base, this.logBytes] = [position, 0]
     return this.isCompacting
   }
@@ -389,6 +395,7 @@ export class KeyCopy {
         const answer = { position, zxid, until, session, results }
         if (results.length > 0) this.answers.set(position, answer)
         this.#expected.get(seen)?.push(answer)
+        if (position >= ZXID_POSITIONS) this.#zxidPositions.set(name, position)
         this.position = position
         this.logBytes += bytes + ZNODE_BYTES
         return results.length
@@ -413,6 +420,7 @@ export class KeyCopy {
     const before = this.listeners.size > 0 ? this.table : new KeyTable()
     this.table = new KeyTable()
     this.answers = new Map()
+    this.#zxidPositions.clear()
     this.base = head?.position ?? -1
     this.position = this.base
     this.logBytes = 0
@@ -423,7 +431,10 @@ export class KeyCopy {
     try {
       if (this.base >= 0) yield* this.#readCheckpoint()
       for (const name of batches) {
-        const [position, logBytes] = [positionOf(name), this.logBytes]
+        const [position, logBytes] = [
+          positionAfter(this.#place, name, this.position),
+          this.logBytes,
+        ]
         const commands = position > this.base ? this.#apply(name, position) : 1
         yield commands + (this.logBytes - logBytes) / PARSED_BYTES
       }
@@ -489,14 +500,4 @@ export class KeyCopy {
   #tell(before: Row | undefined, after: Row | undefined): void {
     for (const listener of this.listeners) listener(before, after)
   }
-}
-
-/** New checkpoints come first, and new batches last. */
-function byUrgency(left: ZnodeEvent, right: ZnodeEvent): number {
-  return rankOf(left) - rankOf(right) || left[1].position - right[1].position
-}
-
-function rankOf([type, { role }]: ZnodeEvent): number {
-  if (type !== 'NodeCreated') return 1
-  return role === 'batch' ? 2 : 0
 }
