@@ -4,12 +4,14 @@
  * decides when to read more.
  *
  * A request that meets a defect of the gateway is answered with `SYSTEM_ERROR`. If the connection were closed instead, the
- * client would reconnect and send the same request again, for ever.
+ * client would reconnect and send the same request again, for ever. The exception is a successful write with a receipt: its
+ * client would take the error as proof that the write had no effect, and it repeats no write whose receipt is set.
  */
 import { IDENTITIES_MAX } from '../core/base/limits.js'
 import { QUOTA_EXEMPT } from '../core/protocol/acl.js'
 import type { Identity } from '../core/protocol/acl.js'
 import { ERRNO } from '../core/protocol/error-code.js'
+import type { RequestBody } from '../core/protocol/request.js'
 import type { WatchEvent } from '../core/protocol/watch-event.js'
 import type { Zxid } from '../core/protocol/zxid.js'
 import { authenticate, shownIdentity } from '../app/api/auth.js'
@@ -20,6 +22,7 @@ import { NO_REQUEST, shortNameOf } from './counters.js'
 import type { Counters, LastRequest } from './counters.js'
 import { DigestMd5Login } from './digest-md5.js'
 import type { LoginStep } from './digest-md5.js'
+import { isReceipt } from '../shell/jute/extensions.js'
 import { JuteError } from '../shell/jute/jute-error.js'
 import { WIRE_ERROR, XID } from '../shell/jute/opcodes.js'
 import { writeNotification, writeReply } from '../shell/jute/replies.js'
@@ -74,6 +77,8 @@ interface Pending {
   readonly at: number
   /** `begun` while it counts as outstanding. */
   phase: 'new' | 'begun' | 'answered'
+  /** Set when a write has succeeded. */
+  applied: RequestBody | undefined
 }
 
 export class RequestProcessor {
@@ -160,7 +165,14 @@ export class RequestProcessor {
     const xid = request.kind === 'ping' ? XID.ping : decoded.xid
     session.touch()
     const at = this.#link.now()
-    const pending: Pending = { xid, kind: request.kind, bytes: frame.length, at, phase: 'new' }
+    const pending: Pending = {
+      xid,
+      kind: request.kind,
+      bytes: frame.length,
+      at,
+      phase: 'new',
+      applied: undefined,
+    }
     try {
       this.#dispatch(session, pending, request)
     } catch (error) {
@@ -217,6 +229,7 @@ export class RequestProcessor {
     this.#begin(pending)
     if (request.kind === 'closeSession') this.#isClosing = true
     session.request(body, (outcome) => {
+      if (outcome.kind === 'ok') pending.applied = body
       this.#guard(session, pending, () => {
         this.#answer(pending, outcome.zxid, answerOf(request, outcome))
       })
@@ -381,6 +394,7 @@ export class RequestProcessor {
     this.#link.write(
       (writer) => writeReply(writer, { xid, zxid, err }, body),
       (error) => {
+        if (hasSetReceipt(pending)) return this.#link.fault(error)
         const header = { xid, zxid, err: this.#defect(pending, error).err }
         this.#link.write((writer) => writeReply(writer, header))
       },
@@ -403,7 +417,7 @@ export class RequestProcessor {
     try {
       run()
     } catch (error) {
-      if (pending.phase === 'answered') return this.#link.fault(error)
+      if (pending.phase === 'answered' || hasSetReceipt(pending)) return this.#link.fault(error)
       if (pending.kind === 'reconfig') this.#isReconfiguring = false
       this.#answer(pending, NO_ZXID, this.#defect(pending, error))
     }
@@ -415,6 +429,11 @@ export class RequestProcessor {
     this.#outstandingBytes = 0
     this.#isClosing = true
   }
+}
+
+function hasSetReceipt({ applied }: Pending): boolean {
+  const first = applied?.kind === 'multi' ? applied.operations[0] : undefined
+  return first?.kind === 'setData' && isReceipt(first.path)
 }
 
 /** The zxid in an answer that does not depend on the znodes, such as the answer to `auth`. */

@@ -29,7 +29,7 @@ import { nextPosition } from './client-host.js'
 import type { ClientHost, HostedSession } from './client-host.js'
 import type { ReadBody, ReadResult } from './flights.js'
 import { connectionLoss, Pipeline } from './pipeline.js'
-import { isReceipt } from './receipts.js'
+import { isReceipt } from '../../shell/jute/extensions.js'
 import { checkNumbers, codeOfErr } from './wire.js'
 
 /** A server that restarts is no reason for a warning. */

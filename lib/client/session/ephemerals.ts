@@ -11,7 +11,8 @@ import type { Clock } from '../../app/session/port.js'
 import type { Reply } from '../../shell/jute/replies.js'
 import type { Link } from '../link/link.js'
 import { ServerBuffer } from '../link/server-buffer.js'
-import { isReceipt, RECEIPTS_MAX } from './receipts.js'
+import { isReceipt } from '../../shell/jute/extensions.js'
+import { RECEIPTS_MAX } from './receipts.js'
 import { failureOf, resultsOf } from './wire.js'
 
 /** The txn has a length before each path. */

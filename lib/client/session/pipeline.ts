@@ -324,8 +324,6 @@ export class Pipeline {
     this.#unanswered -= 1
     this.#window = Math.min(this.#window + 1, RECEIPTS_MAX)
     if (failure === undefined) {
-      // A write that was answered with an internal error of the server may have succeeded, and so may those behind it.
-      this.#isRewinding = false
       this.#receipts.giveBack(receipt, receipt.version + 1)
       const [set, ...results] = resultsOf(reply)
       const stamp = statOf((set as { readonly stat: Stat }).stat)
@@ -384,7 +382,11 @@ export class Pipeline {
       flight.state = 'unsent'
       if (verdict === 'unknown') {
         this.#receipts.discard(receipt)
-        flight.request.fail(outcomeUnknown(`somebody has changed its receipt ${receipt.path}`))
+        flight.request.fail(
+          outcomeUnknown(
+            `somebody has changed its receipt ${receipt.path}, or the server failed to check it`,
+          ),
+        )
       } else {
         this.#receipts.giveBack(receipt, receipt.version + (verdict === 'void' ? 2 : 1))
         if (verdict !== 'void') this.#finishApplied(flight, results.shift()!, verdict)

@@ -16,7 +16,7 @@ import type { Reply, ReplyBody } from '../../shell/jute/replies.js'
 import type { OperationResult } from '../../shell/jute/results.js'
 import type { ClientCore, Read } from './client-core.js'
 import type { ClientWatches } from './client-watches.js'
-import { isReceipt } from './receipts.js'
+import { isReceipt } from '../../shell/jute/extensions.js'
 import { codeOfErr, serverError, statOf } from './wire.js'
 
 export function send<T>(

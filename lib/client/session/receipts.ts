@@ -27,7 +27,7 @@ export interface Receipt {
   version: number
 }
 
-/** What has become of a write: its txn if it took effect. `unknown`: somebody has changed or deleted its receipt. */
+/** What has become of a write: its txn if it took effect. `unknown`: somebody has changed or deleted its receipt, or the server has a defect. */
 export type Verdict = Stamp | 'void' | 'unknown'
 
 /** The most receipts of a session, and so the most patient writes in flight. */
@@ -38,15 +38,10 @@ export const RECEIPT_OPERATIONS = 2
 const RECEIPTS_MIN = 2
 /** It exists on every server, everybody may create znodes in it, and no application lists it. */
 const FOLDER = '/zookeeper'
-const NAME = /\/vivarium-receipt-[\da-f]+-\d+$/
 /** A version has 32 bits, and −1 would match any. */
 const VERSION_MAX = 2 ** 30
 /** The time after which a folder that has refused receipts is tried again. */
 const REFUSAL_MS = 10_000
-
-export function isReceipt(path: string): boolean {
-  return NAME.test(path)
-}
 
 /** Returns the multi for a write: the setting of its receipt, its operations, and the check of the earlier receipt. */
 export function withReceipt(
@@ -127,7 +122,9 @@ export class Receipts {
     const stat = statIn(await ask(this.#link, { kind: 'exists', path, watch: false }))
     if (stat?.version === version + 1) return stat
     if (stat?.version === version + 2) return 'void'
-    const { BAD_VERSION, NO_NODE, NO_AUTH } = WIRE_ERROR
+    const { BAD_VERSION, NO_NODE, NO_AUTH, SYSTEM_ERROR } = WIRE_ERROR
+    // Another connection would meet the same defect of the server.
+    if (err === SYSTEM_ERROR) return 'unknown'
     if (err === BAD_VERSION || err === NO_NODE || err === NO_AUTH) return 'unknown'
     throw INTERRUPTED
   }

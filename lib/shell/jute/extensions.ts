@@ -4,6 +4,8 @@
  * - A client reads `LEASE_PATH`, and gets the age of its lease and the limit on the state. Every other server answers
  *   `NO_NODE`, and a gateway of 0.2.0 tells only the age.
  * - A `check` can name a zxid before its path. A gateway that tells the limit understands that.
+ *
+ * The gateway also knows the names of our client's receipts.
  */
 import type { WireStat } from './records.js'
 
@@ -27,6 +29,12 @@ const AGE_BYTES = 4
 const LIMIT_BYTES = 8
 const AGE_MS_MAX = 0xffff_ffff
 const ZXID_CHECK = /^vivarium:zxid:(\d{1,16})(\/.*)$/s
+const RECEIPT = /\/vivarium-receipt-[\da-f]+-\d+$/
+
+/** True for a znode by which our client learns whether a write took effect (client/session/receipts.ts). */
+export function isReceipt(path: string): boolean {
+  return RECEIPT.test(path)
+}
 
 export interface LeaseAnswer {
   /** The time since the newest confirmed heartbeat was sent; Infinity without one. */

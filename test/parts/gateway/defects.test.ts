@@ -1,5 +1,7 @@
 // A defect of the gateway fails one request. The operator gets a warning, and the client keeps its connection.
 import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { Receipts } from '../../../lib/client/session/receipts.js'
 import { WIRE_ERROR } from '../../../lib/shell/jute/opcodes.js'
 import { JuteWriter } from '../../../lib/shell/jute/writer.js'
 import { warningsLike } from '../../support.js'
@@ -44,31 +46,74 @@ test.serial('a defect in the handshake is a warning', async (t) => {
   t.is((await warnings()).length, 1)
 })
 
-test.serial('an answer that cannot be encoded fails only its own call', async (t) => {
-  const { client: zk, other } = await simulated(t)
-  await Promise.all(['/a', '/b', '/c', '/d'].map((path) => zk.patient.create(path)))
-  await other.create('/bad', 'x'.repeat(12_345))
+const BAD = 'x'.repeat(12_345)
+
+/** From now on, the stat of a znode with as many bytes as `BAD` cannot be encoded. */
+function breakEncoding(t: ExecutionContext): void {
   // oxlint-disable-next-line typescript/unbound-method
   const { int } = JuteWriter.prototype
   t.teardown(() => void (JuteWriter.prototype.int = int))
   JuteWriter.prototype.int = function (value) {
-    // The defect concerns only the stat of a znode with that many bytes.
-    int.call(this, value === 12_345 && new Error().stack?.includes('writeStat') ? 2 ** 31 : value)
+    const isBad = value === BAD.length && new Error().stack?.includes('writeStat')
+    int.call(this, isBad === true ? 2 ** 31 : value)
   }
+}
+
+async function codesOf(calls: readonly Promise<unknown>[]): Promise<string[]> {
+  const results = await Promise.allSettled(calls)
+  return results.map((result) => (result.status === 'rejected' ? result.reason.code : 'done'))
+}
+
+test.serial('an answer that cannot be encoded fails only its own call', async (t) => {
+  const { client: zk } = await simulated(t)
+  await Promise.all(['/a', '/b', '/bad'].map((path) => zk.create(path)))
+  breakEncoding(t)
   const states: string[] = []
   zk.on('state', (state) => states.push(state))
-  const results = await Promise.allSettled([
-    zk.patient.setData('/a', '1'),
-    zk.patient.setData('/bad', 'y'.repeat(12_345)),
-    zk.patient.setData('/b', '1'),
-    zk.patient.exists('/bad'),
-  ])
-  t.deepEqual(
-    results.map((result) => (result.status === 'rejected' ? result.reason.code : 'done')),
-    ['done', 'OUTCOME_UNKNOWN', 'done', 'RUNTIME_INCONSISTENCY'],
-  )
-  for (const path of ['/a', '/b', '/a', '/b']) await zk.patient.setData(path, '2')
-  t.like([await zk.exists('/a'), await zk.exists('/b')], [{ version: 3 }, { version: 3 }])
+  const calls = [
+    zk.setData('/a', '1'),
+    zk.setData('/bad', BAD),
+    zk.setData('/b', '1'),
+    zk.exists('/bad'),
+  ]
+  t.deepEqual(await codesOf(calls), ['done', 'OUTCOME_UNKNOWN', 'done', 'RUNTIME_INCONSISTENCY'])
   t.true(linkOf(zk).isConnected)
   t.deepEqual(states, [])
+})
+
+test.serial('writes with receipts keep their order after an answer has failed', async (t) => {
+  const { client: zk, other } = await simulated(t)
+  await Promise.all(['/a', '/b', '/c', '/bad'].map((path) => zk.patient.create(path)))
+  breakEncoding(t)
+  await codesOf([zk.patient.setData('/bad', BAD)])
+  const [a, b] = await Promise.all(['/a', '/b'].map((path) => zk.patient.setData(path, '1')))
+  t.true(a!.mzxid < b!.mzxid)
+  const calls = ['/a', '/bad', '/b'].map((path) =>
+    zk.patient.setData(path, path === '/bad' ? BAD : '2'),
+  )
+  t.deepEqual(await codesOf(calls), ['done', 'done', 'done'])
+  await other.sync()
+  for (const path of ['/a', '/b', '/bad']) t.is(other.existsSync(path)?.version, 2)
+})
+
+test.serial('a write that was lost after a failed answer does not count as done', async (t) => {
+  const { client: zk, other, machine, world } = await simulated(t)
+  await Promise.all(['/a', '/bad'].map((path) => zk.patient.create(path)))
+  breakEncoding(t)
+  await codesOf([zk.patient.setData('/bad', BAD)])
+  machine.silence('up')
+  const writing = zk.patient.setData('/a', '1')
+  await world.advance(10)
+  machine.isolate()
+  machine.heal()
+  await writing
+  await other.sync()
+  t.is(other.existsSync('/a')?.version, 1)
+})
+
+test.serial('a client whose fence gets SYSTEMERROR gives up the write', async (t) => {
+  const answers = [{ err: WIRE_ERROR.SYSTEM_ERROR }, { err: 0, body: { stat: { version: 0 } } }]
+  const link = { isConnected: true, send: (_: unknown, done: Function) => done(answers.shift()) }
+  const receipts = new Receipts(link as never, {} as never, '', () => undefined)
+  t.is(await receipts.fence({ path: '/receipt', version: 0 }), 'unknown')
 })
