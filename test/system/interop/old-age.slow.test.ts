@@ -19,6 +19,7 @@ import { Lock, Queue, Semaphore, Store, Topic } from '../../../lib/recipes/index
 import { linkOf } from '../../parts/client/simulated.js'
 import { snapshotOf } from '../../parts/convert/files.js'
 import { AGED_ZXID, USES, WRITES, agedTree, agesBelow } from '../../parts/recipes/old-age.js'
+import type { Ages } from '../../parts/recipes/old-age.js'
 import { releasedBuilds } from '../releases/builds.js'
 import { startZooKeeper, zooKeeperMissing } from './apache-zookeeper.js'
 import type { ApacheServer } from './apache-zookeeper.js'
@@ -37,6 +38,24 @@ const ROOTS = {
 } as const
 const ACL = [{ perms: 31, scheme: 'ip', id: '127.0.0.1' }]
 
+const JOBS = ['0', '1', '2', '3', '4', '5']
+
+/** A queue without numbers, whose items are from its youth. */
+function oldItems(queue: string, label: string): Ages {
+  const items = JOBS.map((job) => [
+    `${queue}/items/${label}${job.padStart(10, '0')}`,
+    { data: Buffer.from(job) },
+  ])
+  return { [`${queue}/items`]: { created: LAST }, ...Object.fromEntries(items) }
+}
+
+async function takeJobs(queue: Queue<Client>, count: number): Promise<string[]> {
+  const taken: string[] = []
+  while (taken.length < count)
+    taken.push(String(await queue.take({ signal: AbortSignal.timeout(20_000) })))
+  return taken.sort()
+}
+
 let server: ApacheServer | undefined
 let directory: string | undefined
 
@@ -54,6 +73,8 @@ test.before(async () => {
     '/cut/topic/topic-messages': { created: HIGH - 50 },
     '/round/items': { created: LAST - 3 },
     '/late/items': { created: LAST - 3 },
+    ...oldItems('/requeued', 'item-0500-'),
+    ...oldItems('/delayed', 'item-0500-after-1-'),
     '/gap/topic-messages': { created: LAST },
     '/listed': { created: LAST },
     '/held': { created: LAST - 1, acl: ACL },
@@ -246,6 +267,17 @@ run('a delayed item with one of the last numbers becomes due', async (t) => {
   const queue = new Queue(await open(t), '/late')
   await queue.put('item', { delay: 50 })
   t.is(String(await queue.take()), 'item')
+})
+
+run('old items that are requeued together after the last number all stay', async (t) => {
+  const queue = new Queue(await open(t), '/requeued')
+  const items = await Promise.all(JOBS.map(() => queue.takeLocked()))
+  await Promise.allSettled(items.map((item) => item.requeue({ atEnd: true })))
+  t.deepEqual(await takeJobs(queue, JOBS.length), JOBS)
+})
+
+run('old delayed items that become due together after the last number all arrive', async (t) => {
+  t.deepEqual(await takeJobs(new Queue(await open(t), '/delayed'), JOBS.length), JOBS)
 })
 
 run('a lock whose path has a persistent child names the cause of its end', async (t) => {

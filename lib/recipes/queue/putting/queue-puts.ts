@@ -30,9 +30,8 @@ import {
   newAnchorPath,
   parseItemName,
   tagCreations,
-  tagDeletions,
 } from '../znodes/queue-format.js'
-import type { Rider, Tags } from '../znodes/queue-format.js'
+import type { Rider } from '../znodes/queue-format.js'
 import { checkRoom, countPut } from './queue-room.js'
 import { createParent } from '../../common/parents.js'
 
@@ -57,8 +56,6 @@ interface Put {
 
 /** The anchor stays this long after the last put. So a steady producer pays nothing for it. */
 const ANCHOR_MS = 1000
-
-const NEGATIVE_NUMBER = new Error('the item has got a negative sequence number')
 
 const all = new PerPath<Puts>('namespace')
 /** For each origin, the folders that have reached that limit, as paths in the whole tree. */
@@ -181,7 +178,8 @@ class Puts {
       const code = codeOf(error)
       if (code === 'NO_NODE') this.#hold(put)
       else if (code === 'NODE_EXISTS' && put.item.idTag !== undefined) put.resolve(undefined)
-      else if (isLasting && this.#lacksNumber(error)) {
+      else if (isLasting && code === 'NODE_EXISTS' && this.#session.origin.isZooKeeper()) {
+        // The server has repeated its last number.
         noteSequence(this.#session, this.#folder, Infinity)
         this.#hold(put)
       } else put.reject(error)
@@ -191,12 +189,6 @@ class Puts {
     this.#endIfIdle()
   }
 
-  /** After its last number, Apache ZooKeeper repeats that one or gives a negative one. */
-  #lacksNumber(error: unknown): boolean {
-    if (error === NEGATIVE_NUMBER) return true
-    return codeOf(error) === 'NODE_EXISTS' && this.#session.origin.isZooKeeper()
-  }
-
   async #create({ item, number }: Put): Promise<string> {
     const { priority, delayMs, keyStart, data, rider, isTemporary, signal } = item
     const anchor = this.#anchor
@@ -204,22 +196,12 @@ class Puts {
     const idTag = item.idTag ?? (rider && !keyStart ? madeUpIdTag(unique) : undefined)
     const tags = { idTag, keyTag: keyStart && `${keyStart}${unique},` }
     const stem = `${this.#folderOf(item)}/${itemLabel(priority, delayMs, tags)}`
-    const path = await (anchor === undefined
-      ? this.#session.create(stem, data, { sequential: true, signal })
-      : this.#createAtAnchor(anchor, item, isTemporary ? stem + unique : stem, tags))
-    if (path[stem.length] !== '-') return path
-    // No consumer would see this item.
-    await this.#session.multi([op.delete(path), ...tagDeletions(this.#queue, tags)])
-    throw NEGATIVE_NUMBER
-  }
-
-  async #createAtAnchor(anchor: Anchor, item: NewItem, path: string, tags: Tags): Promise<string> {
-    const { data, rider, isTemporary, signal } = item
+    if (anchor === undefined) return this.#session.create(stem, data, { sequential: true, signal })
     // After an expiry the folder may come and go. The check lets all puts on their way fail alike, so none overtakes.
     const ops = [
       op.check(anchor.path),
       ...tagCreations(this.#queue, tags, rider),
-      op.create(path, data, { sequential: !isTemporary }),
+      op.create(isTemporary ? stem + unique : stem, data, { sequential: !isTemporary }),
     ]
     const made = (await this.#session.multi(ops, { signal })).at(-1)
     assert(made?.kind === 'create', 'the result of a create must have its kind')

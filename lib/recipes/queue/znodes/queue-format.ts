@@ -36,7 +36,7 @@ export const ITEM_START = 'item-'
  * `key=<key>,<zxid>.<count>,`, if the item has an id or a key (queue-tags.ts). A release ignores names with a part that it lacks.
  */
 const ITEM_NAME =
-  /^item-(\d{1,4})-(?:after-(\d+)-)?(id=[^,@]+,)?(key=[^,@]+,\d+\.\d+,)?(?:(\d{10,})|\d+\.\d+)$/
+  /^item-(\d{1,4})-(?:after-(\d+)-)?(id=[^,@]+,)?(key=[^,@]+,\d+\.\d+,)?(?:(-?\d{10,})|\d+\.\d+)$/
 /**
  * Apache ZooKeeper's sequence numbers end at 2³¹. A client that gets one above this limit puts only temporary items from
  * then on, because their names need none. The numbers above it are left for the first put of each later process.
@@ -84,7 +84,9 @@ export function parseItemName(name: string): ItemName | undefined {
   const match = ITEM_NAME.exec(name)
   if (match === null) return undefined
   const { 1: priority, 2: delayMs = 0, 3: idTag, 4: keyTag, 5: digits } = match
-  const sequence = digits === undefined ? undefined : Number(digits)
+  const number = digits === undefined ? undefined : Number(digits)
+  // After its last number, Apache ZooKeeper gives negative ones to creates that overlap in time.
+  const sequence = number !== undefined && number < 0 ? number >>> 0 : number
   const isTemporary = sequence === undefined
   return {
     name,
