@@ -2,7 +2,7 @@
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { fetchScheduleState } from '../../recipes/jobs/schedule-state.js'
 import type { ScheduleState } from '../../recipes/jobs/schedule-state.js'
-import { nextNumberOf } from '../../recipes/sharing/inherited-acl.js'
+import { nextNumberOf } from '../../core/protocol/sequence.js'
 import { KeyCopy } from '../../recipes/sharing/key-copy.js'
 import { listKeysZnodes } from '../../recipes/sharing/key-znodes.js'
 import type { KeysKind } from '../../recipes/sharing/key-znodes.js'
@@ -95,7 +95,8 @@ export function topicOf(session: Session, path: string): TopicReport | undefined
     kept !== null && kept.czxid > stat.mzxid
       ? { lastAt: kept.ctime, ...payloadOf(session, newest) }
       : { lastAt: stat.mtime, ...payload }
-  return { writes: stat.version + keptWrites, since: stat.ctime, ...last }
+  // The version wraps around through the negative numbers.
+  return { writes: (stat.version >>> 0) + keptWrites, since: stat.ctime, ...last }
 }
 
 /** The keys of a store or a rate limiter. The report names none of them, because they may be secrets. */

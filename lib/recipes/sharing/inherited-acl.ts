@@ -5,8 +5,6 @@ import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Stat } from '../common/persistent-watch.js'
 
-export { nextNumberOf } from '../../core/protocol/sequence.js'
-
 export interface InheritedAcl {
   readonly acl: readonly Acl[]
   readonly stat: Stat

@@ -1,6 +1,7 @@
 // Recipes on a replica and on a client of a gateway, just below the ends of numbers with 31 bits, 32 bits and ten digits.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { topicOf } from '../../../lib/admin/console/recipe-details.js'
 import { SCAFFOLD } from '../../../lib/core/protocol/retention.js'
 import { Restoration } from '../../../lib/core/replica/restoration.js'
 import { isExpired } from '../../../lib/core/tree/leader/expired.js'
@@ -73,6 +74,12 @@ test.serial('a replica’s subscriber misses nothing where the version skips −
     t.is((await messages.next()).value, n)
   }
   t.true(other.existsSync('/t/topic-messages')!.version > 0)
+})
+
+test.serial('the console counts a topic’s writes beyond 2³¹', async (t) => {
+  const { other } = await aged(t, { '/t/topic-messages': { version: 2 ** 31 - 1, created: 0 } })
+  await new Topic(other, '/t').publish(1)
+  t.is(topicOf(other, '/t')?.writes, 2 ** 31)
 })
 
 test.serial('a client is told of a missed message above 2³² kept writes', async (t) => {
