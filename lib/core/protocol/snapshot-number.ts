@@ -3,7 +3,8 @@
  * So the numbers begin again at 1. A database has only a few snapshots at a time, so that is unambiguous.
  */
 
-export const SNAPSHOT_NUMBER_MAX: number = 2 ** 21 - 1
+/** The ids would suffice up to 2²¹ − 1. But after a rollback, 0.4.0 counts on from the highest number that the database has. */
+export const SNAPSHOT_NUMBER_MAX: number = 2 ** 20
 
 /** A database of an earlier release may have a number above the maximum. */
 export function snapshotAfter(number: number): number {

@@ -14,10 +14,11 @@ function writeSnapshot(storage: Storage, snapshot: number, rows: number): void {
   storage.write([{ kind: 'snapshotComplete', snapshot, tail }])
 }
 
-// 0.4.0 gets above the maximum only with snapshots of one row.
+// 0.4.0 gets above the maximum, and with snapshots of one row even above 2²¹.
 for (const [first, rows] of [
   [MAX - 2, 3],
-  [MAX + 5, 1],
+  [MAX + 5, 3],
+  [2 ** 21 + 5, 1],
 ] as const) {
   test(`snapshots go on after number ${first}, also beside an unfinished one`, (t) => {
     const directory = temporaryDirectory(t)
@@ -37,6 +38,15 @@ for (const [first, rows] of [
     storage.close()
   })
 }
+
+test('the numbers above the maximum, which 0.4.0 takes after a rollback, still work', (t) => {
+  const storage = sqliteIn(temporaryDirectory(t))
+  storage.open()
+  storage.write([append(1, 1, 1)])
+  for (const snapshot of [MAX + 1, MAX + 500_000])
+    t.notThrows(() => writeSnapshot(storage, snapshot, 3))
+  storage.close()
+})
 
 test('a running replica numbers its snapshots from 1 again', (t) => {
   const taker = new SnapshotTaker({} as never, new Random(1), {} as never, MAX - 1, 0)
