@@ -23,6 +23,7 @@ export const LAYERS = {
   cli: {
     packages: [NODE, 'debug'],
     only: [
+      'open',
       'admin',
       'client',
       'gateway',
@@ -79,7 +80,7 @@ export const LAYERS = {
   'app/tools': { packages: [NODE] },
   'app/view': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
   'app/session': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
-  'app/api': { packages: [NODE], only: ['shell/wire', 'core/tree', ...COMMON] },
+  'app/api': { packages: [NODE], only: ['shell/wire', 'shell/time', 'core/tree', ...COMMON] },
 
   'shell/thread': { packages: [NODE, 'debug'] },
   'shell/host': { packages: [NODE, 'debug'] },

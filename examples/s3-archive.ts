@@ -6,6 +6,8 @@ import type { Archive } from 'vivarium'
 
 type Fetch = (url: string, init: RequestInit) => Promise<Response>
 
+const ENTITIES: Record<string, string> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
+
 /**
  * @param bucket The bucket's URL, without a slash at its end.
  * @param folder Letters, digits and hyphens. Each service needs its own.
@@ -20,11 +22,18 @@ export function s3Archive(fetch: Fetch, bucket: string, folder: string): Archive
   }
   return {
     async list(signal) {
-      const query = `?list-type=2&delimiter=%2F&prefix=${folder}%2F`
-      const xml = await (await request(query, { signal })).text()
-      // An archive has about 40 files, so one page is enough. Any other answer must not count as an empty archive.
-      if (textsOf('IsTruncated', xml).join() !== 'false') throw new Error('the list is incomplete')
-      return textsOf('Key', xml).map((key) => key.slice(folder.length + 1))
+      const names: string[] = []
+      // A page may have any number of keys, even none.
+      for (let next = ''; ;) {
+        const query = `?list-type=2&delimiter=%2F&prefix=${folder}%2F${next}`
+        const xml = await (await request(query, { signal })).text()
+        names.push(...textsOf('Key', xml).map((key) => key.slice(folder.length + 1)))
+        if (textsOf('IsTruncated', xml).join() === 'false') return names
+        const [token] = textsOf('NextContinuationToken', xml)
+        // Any other answer must not count as an empty archive.
+        if (!token) throw new Error('the list is incomplete')
+        next = `&continuation-token=${encodeURIComponent(token)}`
+      }
     },
     async get(name, signal) {
       return (await request(`${folder}/${name}`, { signal })).body ?? new Uint8Array()
@@ -38,5 +47,8 @@ export function s3Archive(fetch: Fetch, bucket: string, folder: string): Archive
 }
 
 function textsOf(tag: string, xml: string): string[] {
-  return Array.from(xml.matchAll(new RegExp(`<${tag}>([^<]*)<`, 'g')), ([, text = '']) => text)
+  const texts = xml.matchAll(new RegExp(`<${tag}>([^<]*)<`, 'g'))
+  return Array.from(texts, ([, text = '']) =>
+    text.replaceAll(/&#?(\w+);/g, (_, name) => ENTITIES[name] ?? String.fromCharCode(+`0${name}`)),
+  )
 }

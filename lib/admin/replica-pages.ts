@@ -1,4 +1,6 @@
 /** The pages of a process that is a replica. */
+import { archiveReportOf } from '../app/archive/archive-report.js'
+import type { ArchiveReport } from '../app/archive/archive-report.js'
 import type { Status } from '../app/session/handle.js'
 import type { ReplicaHandle } from '../app/session/session.js'
 import { JSON_TYPE } from './answer.js'
@@ -31,9 +33,10 @@ export function replicaPages(
         metrics.answerTo(request, refusedClient(request, options.token) === undefined),
     },
     guarded: {
-      '/status': () => {
+      '/status': async () => {
+        const archive = await archiveReportOf(replica)
         const own = replica.status()
-        return hostsLeader(own) ? directory.status().then(statusAnswer) : statusAnswer(own)
+        return statusAnswer(hostsLeader(own) ? await directory.status() : own, archive)
       },
     },
     console: (name, request) => console.answerTo(name, request),
@@ -44,7 +47,7 @@ export function replicaPages(
   }
 }
 
-function statusAnswer({ error, ...status }: Status): Answer {
-  const shown = error === undefined ? status : { ...status, error: error.message }
+function statusAnswer({ error, ...status }: Status, archive: ArchiveReport | undefined): Answer {
+  const shown = { ...status, archive, error: error?.message }
   return { status: 200, type: JSON_TYPE, body: `${JSON.stringify(shown, undefined, 2)}\n` }
 }

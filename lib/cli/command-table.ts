@@ -106,7 +106,8 @@ export const COMMANDS: readonly Command[] = [
     usage: '--dir DIR [--size N] [options]\n       vivarium serve zoo.cfg [options]',
     summary: 'run a replica that ZooKeeper’s clients can connect to',
     details: `It stays in the foreground, and prints a line when it serves clients. SIGTERM and SIGINT end it
-cleanly. The sessions of clients continue at other members. Options for clients override a zoo.cfg.`,
+cleanly. The sessions of clients continue at other members. Options for clients override a zoo.cfg.
+The variable VIVARIUM_ARCHIVE names an existing directory for automatic backups.`,
     options: SERVE,
     words: [0, 1],
     run: async (given, words, output) => {

@@ -1,7 +1,7 @@
 /** Reports the state of the replicas of one worker to the primary process, and handles SIGTERM. */
 import type { Worker } from 'node:cluster'
 import { once } from 'node:events'
-import { warn } from '../app/api/warning.js'
+import { warn, warningsDelivered } from '../app/api/warning.js'
 import type { ReplicaMessage } from '../app/join/join.js'
 import type { OpenReplica } from '../app/join/replica-handle.js'
 import type { Session } from '../app/session/session.js'
@@ -124,6 +124,7 @@ export class WorkerReporter {
     const closings = this.#clients.map((client) => client.close())
     await within(SETTLE_MS_MAX, Promise.allSettled([...syncs, ...closings]))
     await this.#saveToArchives()
+    await warningsDelivered()
     process.off('SIGTERM', this.onTerminate)
     process.kill(process.pid, 'SIGTERM')
   }

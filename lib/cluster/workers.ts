@@ -7,7 +7,7 @@ import { onAbort } from '../app/api/abort.js'
 import { badArguments, checkOptions, checkSignal } from '../app/api/arguments.js'
 import { Listeners } from '../app/api/listeners.js'
 import { refusalError } from '../app/api/refusal.js'
-import { warn } from '../app/api/warning.js'
+import { warn, warningsDelivered } from '../app/api/warning.js'
 import {
   clearInterval,
   clearTimeout,
@@ -211,6 +211,7 @@ export class Workers {
       const group = ranked.filter(({ rank }) => rank === now)
       await Promise.all(group.map(({ worker }) => worker.stop()))
     }
+    await warningsDelivered()
   }
 
   get #areReady(): boolean {

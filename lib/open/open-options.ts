@@ -1,5 +1,6 @@
 /** The options of `open`, and how they and the variables together choose a deployment. */
 import { badArguments, checkFunction, checkOptions, describe } from '../app/api/arguments.js'
+import { warnOnce } from '../app/api/warning.js'
 import { JOIN_OPTIONS } from '../app/join/join-options.js'
 import type { AttachOptions, JoinOptions } from '../app/join/join-options.js'
 import { isCoordinator } from '../app/session/coordinator.js'
@@ -87,6 +88,15 @@ export function deploymentOf(options: OpenOptions, variables: Variables): Deploy
       `${one} makes this process a client, but ${other} makes it a replica. Leave out one of them`,
     )
   }
+  const ofArchives = ['archive', 'autoRestore'] as const
+  const unused = ofArchives.filter((name) => options[name] !== undefined)
+  for (const name of [
+    ...unused.map((each) => `option '${each}'`),
+    ...variables.setAmong(ofArchives),
+  ])
+    warnOnce(
+      `${name} has no effect in a client: the servers have the data, and only they can make backups`,
+    )
   const { sessionTimeout, signal, tls = variables.clientTls() } = options
   const ofClients = { sessionTimeout, signal, tls, auth, maxRequestBytes }
   return { kind: 'client', servers, options: { ...ofClients, resume: true } }
@@ -112,10 +122,13 @@ function replicaOptionsOf(options: Partial<JoinOptions>, variables: Variables): 
     id = variables.id(),
     discover = variables.discover(),
     archive = variables.archive(),
+    autoRestore = variables.autoRestore(),
   } = options
-  const common = { ...options, dir, secret, acceptSecret, tls, archive }
+  const common = { ...options, dir, secret, acceptSecret, tls, archive, autoRestore }
   if (discover !== undefined)
     return instanceOptionsOf({ ...common, discover, peers, id }, variables)
+  for (const name of variables.setAmong(['advertise', 'founders', 'name', 'voters', 'zone']))
+    warnOnce(`${name} has no effect without VIVARIUM_DISCOVER or the option 'discover'`)
   const { listen = variables.listen(), size = variables.size() } = options
   const source = (name: string): string => variables.sourceOf(name)
   if (peers === undefined) {

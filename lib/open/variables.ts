@@ -33,6 +33,10 @@ export class Variables {
     return this.#read('archive', (text) => text)
   }
 
+  autoRestore(): boolean | undefined {
+    return this.#read('autoRestore', parseSwitch)
+  }
+
   connect(): string | undefined {
     return this.#read('connect', (text) => parseConnectString(text) && text)
   }
@@ -105,8 +109,12 @@ export class Variables {
 
   /** Returns the name of a variable that is set and has a meaning only for a replica. */
   ofReplicas(): string | undefined {
-    const options = ['dir', 'discover', 'peers', 'id', 'listen', 'size']
-    return options.map(variableOf).find((name) => this.#text(name) !== '')
+    return this.setAmong(['dir', 'discover', 'peers', 'id', 'listen', 'size'])[0]
+  }
+
+  /** Returns the names of the variables of these options that are set. */
+  setAmong(options: readonly string[]): string[] {
+    return options.map(variableOf).filter((name) => this.#text(name) !== '')
   }
 
   /** Names the option or its variable, for a message. */
@@ -150,7 +158,13 @@ export class Variables {
 }
 
 function variableOf(option: string): string {
-  return `VIVARIUM_${option.toUpperCase()}`
+  return `VIVARIUM_${option.replaceAll(/[A-Z]/g, '_$&').toUpperCase()}`
+}
+
+function parseSwitch(text: string): boolean {
+  if (/^(1|true|yes|on)$/i.test(text)) return true
+  if (/^(0|false|no|off)$/i.test(text)) return false
+  throw new Error(`expected true or false, not ${describe(text)}`)
 }
 
 function parseCount(text: string): number {

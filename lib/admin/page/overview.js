@@ -72,7 +72,7 @@ export const overview = {
     })
   },
 
-  async load({ filter }, { bytes, bytesLimit, established }) {
+  async load({ filter }, { archive, bytes, bytesLimit, established }) {
     const [report, { members, isFromLeader }] = await Promise.all([
       read('api/overview', { filter }),
       read('api/members'),
@@ -83,6 +83,7 @@ export const overview = {
     const used = bytes >= NEARLY_FULL * bytesLimit && percent(bytes / bytesLimit)
     return {
       ...report,
+      archive,
       filter,
       established,
       used,
@@ -124,15 +125,40 @@ export const overview = {
     const none = filter
       ? 'No name matches the filter.'
       : 'Queues, schedules, stores and limits appear here while they hold something.'
-    return [attention(report), panels.some(Boolean) ? panels : empty(none)]
+    return [attention(report), panels.some(Boolean) ? panels : empty(none), lastBackup(report)]
   },
 }
 
-function attention({ queues, schedules, stores, established, used, away, filter }) {
+function lastBackup({ archive, filter }) {
+  if (archive?.savedAt === undefined || filter) return undefined
+  const text = ['The last backup in the archive is from ', when(archive.savedAt), '.']
+  return element('p', { class: 'quiet' }, text)
+}
+
+function archiveProblems(archive) {
+  if (archive === undefined) return []
+  const { lastBackup: name, failure, kept } = archive
+  return [
+    failure !== undefined && ['bad', 'archive', `Backups fail: ${failure}`],
+    name === undefined && [
+      'warn',
+      'no backup',
+      'The archive has no known backup of this ensemble.',
+    ],
+    ...kept.map((each) => [
+      'warn',
+      'archive',
+      `The archive keeps ${each}, which may have writes that this ensemble lacks.`,
+    ]),
+  ]
+}
+
+function attention({ archive, queues, schedules, stores, established, used, away, filter }) {
   const ensemble = (text) => element('a', { href: address('ensemble') }, text)
   const all = [
     !established && ['bad', 'no leader', ensemble('The ensemble'), ' has no leader.'],
     used && ['bad', 'nearly full', ensemble('The state'), ` has used ${used} of its limit.`],
+    ...archiveProblems(archive),
     ...away.map((id) => ['warn', 'member', ensemble(`Member ${id}`), ' does not answer.']),
     ...[queues, schedules, stores].flatMap(({ rows }) =>
       rows.flatMap((row) => row.problems.map((problem) => PROBLEMS[problem](row))),

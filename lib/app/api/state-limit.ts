@@ -1,4 +1,5 @@
 /** Tells the application that the state is near its limit, or has reached it. */
+import { warn } from './warning.js'
 
 /** The warning comes above the first share of the limit, and again after the state was below the second. */
 const WARN_SHARE = 0.8
@@ -30,10 +31,9 @@ export class StateWarning {
     if (bytes < limitBytes * REARM_SHARE) this.#hasWarned = false
     if (this.#hasWarned || bytes < limitBytes * WARN_SHARE) return
     this.#hasWarned = true
-    process.emitWarning(
+    warn(
       `${this.#name} has ${mib(bytes)}, and this process has a limit of ${mib(limitBytes)}. ` +
         `A leader refuses writes that grow the state past its limit. ${ADVICE}`,
-      { type: 'VivariumWarning' },
     )
   }
 }

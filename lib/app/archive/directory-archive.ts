@@ -1,74 +1,107 @@
 /** An archive in a directory. It never creates that directory, because a missing mount would then look like an empty archive. */
 import { randomUUID } from 'node:crypto'
-import { link, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { wallMs } from '../../shell/time/real-time.js'
 import { awaitDespiteRefusals } from '../../shell/platform/files.js'
 import type { Archive } from './archive.js'
+import { FileCalls } from './file-calls.js'
+import type { FileCall } from './file-calls.js'
 
 const UNFINISHED = /^\.[\da-f-]{36}\.unfinished$/
 /** An unfinished file of this age belongs to a process that has died. */
 const ABANDONED_MS = 3_600_000
 const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS', 'EISDIR']
+const CHUNK_BYTES = 256 * 1024
 
 export class DirectoryArchive implements Archive {
   readonly #dir: string
+  readonly #calls: FileCalls
 
-  constructor(dir: string) {
+  constructor(dir: string, calls: FileCalls = new FileCalls()) {
     this.#dir = dir
+    this.#calls = calls
   }
 
-  async list(): Promise<string[]> {
-    const names = await readdir(this.#dir).catch((error: unknown) => {
+  async list(signal: AbortSignal): Promise<string[]> {
+    const call = await this.#calls.begin(signal)
+    const names = await call<string[]>('readdir', this.#dir).catch((error: unknown) => {
       if (codeOf(error) !== 'ENOENT') throw error
       throw new Error(`${this.#dir} does not exist. Mount it, or create it if the service is new`)
     })
     for (const name of names.filter((each) => UNFINISHED.test(each))) {
-      const found = await stat(join(this.#dir, name)).catch(() => undefined)
-      if (found !== undefined && wallMs() - found.mtimeMs > ABANDONED_MS) await this.delete(name)
+      const path = join(this.#dir, name)
+      const found = await call<{ mtimeMs: number }>('stat', path).catch(() => undefined)
+      if (found !== undefined && wallMs() - found.mtimeMs > ABANDONED_MS) await remove(call, path)
     }
     return names
   }
 
-  async get(name: string): Promise<AsyncIterable<Uint8Array>> {
-    const path = join(this.#dir, name)
-    return {
-      async *[Symbol.asyncIterator]() {
-        const file = await awaitDespiteRefusals(() => open(path))
-        yield* file.createReadStream()
-      },
-    }
+  async get(name: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
+    return chunksOf(await this.#calls.begin(signal), join(this.#dir, name))
   }
 
   async create(name: string, data: Blob, signal: AbortSignal): Promise<boolean> {
+    const call = await this.#calls.begin(signal)
     const unfinished = join(this.#dir, `.${randomUUID()}.unfinished`)
     try {
-      await writeFile(unfinished, data.stream(), { flag: 'wx', mode: 0o640, flush: true, signal })
-      if (!(await this.#publish(unfinished, name))) return false
+      await write(call, unfinished, data)
+      if (!(await this.#publish(call, unfinished, name))) return false
     } finally {
-      await awaitDespiteRefusals(() => rm(unfinished, { force: true }))
+      await remove(call, unfinished)
     }
-    const directory = await open(this.#dir)
+    const directory = await call<number>('open', this.#dir, 'r')
     // Some network file systems cannot sync a directory, and need not.
-    await directory.sync().catch(() => undefined)
-    await directory.close()
+    await call('fsync', directory).catch(() => undefined)
+    await call('close', directory)
     return true
   }
 
-  delete(name: string): Promise<void> {
-    return awaitDespiteRefusals(() => rm(join(this.#dir, name), { force: true }))
+  async delete(name: string, signal: AbortSignal): Promise<void> {
+    await remove(await this.#calls.begin(signal), join(this.#dir, name))
   }
 
-  async #publish(unfinished: string, name: string): Promise<boolean> {
+  /** Ends the process that makes the calls. */
+  close(): void {
+    this.#calls.close()
+  }
+
+  async #publish(call: FileCall, unfinished: string, name: string): Promise<boolean> {
     try {
-      await awaitDespiteRefusals(() => link(unfinished, join(this.#dir, name)))
+      await awaitDespiteRefusals(() => call('link', unfinished, join(this.#dir, name)))
     } catch (error) {
       if (codeOf(error) === 'EEXIST') return false
       if (!NO_HARD_LINKS.includes(codeOf(error) ?? '')) throw error
-      if ((await readdir(this.#dir)).includes(name)) return false
-      await awaitDespiteRefusals(() => rename(unfinished, join(this.#dir, name)))
+      if ((await call<string[]>('readdir', this.#dir)).includes(name)) return false
+      await awaitDespiteRefusals(() => call('rename', unfinished, join(this.#dir, name)))
     }
     return true
   }
+}
+
+async function* chunksOf(call: FileCall, path: string): AsyncGenerator<Uint8Array> {
+  const file = await awaitDespiteRefusals(() => call<number>('open', path, 'r'))
+  try {
+    for (;;) {
+      const chunk = await call<Uint8Array>('read', file, CHUNK_BYTES)
+      if (chunk.length === 0) return
+      yield chunk
+    }
+  } finally {
+    await call('close', file)
+  }
+}
+
+async function write(call: FileCall, path: string, data: Blob): Promise<void> {
+  const file = await call<number>('open', path, 'wx', 0o640)
+  try {
+    for await (const chunk of data.stream()) await call('writeFile', file, chunk)
+    await call('fsync', file)
+  } finally {
+    await call('close', file)
+  }
+}
+
+function remove(call: FileCall, path: string): Promise<void> {
+  return awaitDespiteRefusals(() => call('rm', path, { force: true }))
 }

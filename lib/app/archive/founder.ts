@@ -5,15 +5,23 @@ import { COUNTER_MAX, clockZxid, epochOf } from '../../core/protocol/zxid.js'
 import type { Epoch } from '../../core/protocol/zxid.js'
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import { describe } from '../api/arguments.js'
-import { Listing, createClaim, readClaim } from './listing.js'
+import { hasOtherSecret } from './fingerprint.js'
+import { Listing, createClaim, keepBackup, readClaim } from './listing.js'
 import type { ArchivedFile } from './listing.js'
-import { SILENCE_MS } from './saver.js'
-import type { Surroundings } from './saver.js'
+import { SILENCE_MS } from './surroundings.js'
+import type { Surroundings } from './surroundings.js'
 
 /** A start fails when the archive has been unreachable for this long. */
 const PATIENCE_MS = 10_000
 /** The former ensemble may have held this many elections that the archive does not show. A revival skips 100. */
 const SKIPPED_EPOCHS = { orderly: 10, crashed: 200 }
+/** After a crash, one more epoch is skipped for each minute since then, up to this many. */
+const MINUTES_MAX = 1000
+const MINUTE_MS = 60_000
+/** An instance that founds nothing may wait for long. After a failure it leaves the archive alone for this time. */
+const PAUSE_MS = 10_000
+const ONLY_JOINING = 'an ensemble to join: it has found none, and `founders` is 0'
+const RESTORING = { kind: 'wait', waitingFor: 'the restore from its archive' } as const
 const LASTING = ['DAMAGED', 'NEWER_FORMAT', 'OLDER_FORMAT', 'FOREIGN_CLUSTER'] as const
 
 /** The name under which an operator puts a backup into an empty archive. */
@@ -25,6 +33,14 @@ export interface Downloaded {
   readonly clusterId: string
   /** Reads the whole file, and returns the epoch with which `vivarium restore` would begin. */
   readonly manualEpoch: () => Epoch
+  /** The greatest epoch with which this data was restored into a directory nearby; 0 if there is none. */
+  readonly earlierEpoch: Epoch
+}
+
+interface Prepared extends Downloaded {
+  readonly name: string
+  /** The permanent copy of a backup that an ensemble with another secret has saved. */
+  readonly kept: string | undefined
 }
 
 /** Fetches and checks a backup. */
@@ -35,12 +51,16 @@ export class Founder {
   readonly #download: Download
   /** The last listing, and since when it has been the same. */
   #seen: { readonly names: string; readonly since: number } | undefined
-  #downloaded: (Downloaded & { readonly name: string }) | undefined
+  #downloaded: Prepared | undefined
   #failingSince: number | undefined
   /** True from the first download on. A listing that works then does not end a failure. */
   #isRestoring = false
+  readonly #onlyRestores: boolean
+  #paused: { readonly answer: ArchiveAnswer; readonly until: number } | undefined
 
-  constructor(around: Surroundings, download: Download) {
+  /** @param onlyRestores True with `founders: 0`. The answer is then never `empty` or `fail`. */
+  constructor(around: Surroundings, download: Download, onlyRestores: boolean = false) {
+    this.#onlyRestores = onlyRestores
     this.#around = around
     this.#download = download
   }
@@ -53,6 +73,7 @@ export class Founder {
   async answer(isFirst: boolean): Promise<ArchiveAnswer> {
     const { clock } = this.#around
     const begunAt = clock.mono()
+    if (this.#paused !== undefined && begunAt < this.#paused.until) return this.#paused.answer
     try {
       const answer = await this.#decide(isFirst)
       if (!this.#isRestoring) this.#failingSince = undefined
@@ -60,28 +81,39 @@ export class Founder {
     } catch (error) {
       // The heartbeats of a running ensemble may have failed too, so that silence proves nothing.
       this.#seen = undefined
+      if (this.#onlyRestores) return this.#pause(`It cannot use its archive: ${reasonOf(error)}`)
       this.#failingSince ??= begunAt
       const code = LASTING.find((each) => each === codeOf(error))
       if (code === undefined && clock.mono() - this.#failingSince < PATIENCE_MS)
         return { kind: 'wait', waitingFor: `its archive (${reasonOf(error)})` }
-      const reason = `this instance founds no ensemble, because it cannot use its archive: ${reasonOf(error)}`
+      const reason = `this process founds no ensemble, because it cannot use its archive: ${reasonOf(error)}`
       return { kind: 'fail', code: code ?? 'STORAGE', reason }
     }
   }
 
   async #decide(isFirst: boolean): Promise<ArchiveAnswer> {
-    const { files, service, clock } = this.#around
+    const { files } = this.#around
     const names = await files.list()
     const listing = new Listing(names)
     const { generation, newestBackup: backup, hasEndedInOrder } = listing
     const claimedEpoch = generation === 0 ? 0 : await this.#checkClaim(listing)
+    if (this.#onlyRestores && !listing.withoutIdleClaims.hasEndedInOrder) {
+      return this.#pause(
+        backup === undefined
+          ? 'Its archive has no backup of an ensemble'
+          : 'The ensemble of its archive has not ended in order. Only if all its instances and their disks are gone, raise `founders` to restore its last backup',
+      )
+    }
     if (generation > 0 && !this.#isSilent(listing) && !hasEndedInOrder) {
       const waitingFor = `its archive to stay unchanged for ${SILENCE_MS / 1000} s, because the ensemble that saves there may still run`
       return { kind: 'wait', waitingFor }
     }
     const name = backup?.name ?? firstBackupIn(names)
-    if (name === undefined) return { kind: 'empty' }
-    const restoring = { kind: 'wait', waitingFor: 'the restore from its archive' } as const
+    if (name === undefined) {
+      // A read-only archive must end the start now, before any data depends on it.
+      await files.create(this.#around.fingerprints[0], '')
+      return { kind: 'empty' }
+    }
     if (!isFirst) {
       const waitingFor =
         'the founder with the lowest id to restore from the archive. It needs that option too'
@@ -90,19 +122,55 @@ export class Founder {
     this.#isRestoring = true
     if (this.#downloaded?.name !== name) {
       this.#downloaded = undefined
-      this.#downloaded = { name, ...(await this.#download(name)) }
+      const downloaded = await this.#download(name)
+      const isDoubtful = backup !== undefined && hasOtherSecret(this.#around, names)
+      const kept = isDoubtful ? await keepBackup(files, backup) : undefined
+      this.#downloaded = { ...downloaded, name, kept }
       // A download takes time. The next question shows that this instance may still found.
-      return restoring
+      return RESTORING
     }
-    const { file, clusterId, manualEpoch } = this.#downloaded
-    const skipped = SKIPPED_EPOCHS[hasEndedInOrder ? 'orderly' : 'crashed']
-    const byClock = epochOf(clockZxid(clock.wall(), COUNTER_MAX))
-    const byArchive = Math.max(claimedEpoch, listing.lastEpoch) + skipped
-    const epoch = Math.max(byArchive, byClock, backup === undefined ? manualEpoch() : 0)
-    if (!(await createClaim(files, generation + 1, { service, clusterId, epoch }))) return restoring
+    return this.#claim(listing, claimedEpoch, this.#downloaded)
+  }
+
+  async #claim(listing: Listing, claimedEpoch: Epoch, prepared: Prepared): Promise<ArchiveAnswer> {
+    const { files, service, clock } = this.#around
+    const { generation, newestBackup: backup, newestSign: sign, hasEndedInOrder } = listing
+    const { file, clusterId, manualEpoch, earlierEpoch, kept } = prepared
+    const now = clock.wall()
+    const known = Math.max(claimedEpoch, listing.lastEpoch)
+    const minutes = Math.floor(Math.max(0, now - (sign?.time ?? now)) / MINUTE_MS)
+    const skipped = hasEndedInOrder
+      ? SKIPPED_EPOCHS.orderly
+      : SKIPPED_EPOCHS.crashed + Math.min(minutes, MINUTES_MAX)
+    const isOutdated = backup !== undefined && earlierEpoch > known
+    const epoch = Math.max(
+      known + skipped,
+      epochOf(clockZxid(now, COUNTER_MAX)),
+      backup === undefined ? manualEpoch() : 0,
+      earlierEpoch > known ? earlierEpoch + SKIPPED_EPOCHS.crashed : 0,
+    )
+    const claim = { service, clusterId, epoch, after: backup?.name }
+    if (!(await createClaim(files, generation + 1, claim))) return RESTORING
     this.#downloaded = undefined
-    const warning = hasEndedInOrder ? undefined : restoreWarning(backup, clock.wall())
-    return { kind: 'restore', file, clusterId, epoch, warning }
+    const warnings = [
+      !listing.withoutIdleClaims.hasEndedInOrder && restoreWarning(backup, now),
+      kept !== undefined && otherSecretWarning(kept),
+      isOutdated &&
+        'a directory nearby was restored later than the archive shows. If the archive was rolled back, the writes since then are missing',
+    ].filter(Boolean)
+    return {
+      kind: 'restore',
+      file,
+      clusterId,
+      epoch,
+      warning: warnings.join('. Also, ') || undefined,
+    }
+  }
+
+  #pause(reason: string): ArchiveAnswer {
+    const answer = { kind: 'wait', waitingFor: `${ONLY_JOINING}. ${reason}` } as const
+    this.#paused = { answer, until: this.#around.clock.mono() + PAUSE_MS }
+    return answer
   }
 
   /** Resolves with the epoch of the newest claim, if that is of this service. */
@@ -141,4 +209,8 @@ function restoreWarning(backup: ArchivedFile | undefined, now: number): string {
   const { name, time } = backup
   const age = `${Math.round((now - time) / 1000)} s old (${name})`
   return `the former ensemble has ended without a last save. The state that was restored from the archive is ${age}, and later writes are lost`
+}
+
+function otherSecretWarning(kept: string): string {
+  return `this ensemble has restored data that was saved with another secret. Unless you have changed the secret, another service or environment uses the same archive: give each its own archive and \`name\`. ${kept} has that data, and stays until you delete it`
 }

@@ -3,13 +3,15 @@ import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { epochOf } from '../../core/protocol/zxid.js'
 import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
 
-/** The calls of an archive that move no backup. */
+/** The calls of an archive that move no backup to or from a replica. */
 export interface ArchiveFiles {
   list(): Promise<readonly string[]>
   read(name: string): Promise<string>
   /** Resolves with false if the name exists. */
   create(name: string, text: string): Promise<boolean>
   delete(name: string): Promise<unknown>
+  /** Copies a backup, and reads the copy back. */
+  copy(from: string, to: string): Promise<void>
 }
 
 /** Says which ensemble writes a generation. */
@@ -19,6 +21,8 @@ export interface Claim {
   readonly clusterId: string
   /** That ensemble may have used this epoch. It never falls from one claim to the next. */
   readonly epoch: Epoch
+  /** Set by a takeover: the newest backup of the former owner, which this history contains or has kept. */
+  readonly after?: string | undefined
 }
 
 export interface ArchivedFile {
@@ -35,12 +39,16 @@ export interface ArchivedFile {
 
 const FORMAT = 1
 const NAME = /^(\d{8})(?:\.claim|-(\d{16})-(\d{13})\.(?:(backup|alive)|ended-(\d+)-of-(\d+)))$/
+const KEPT = /^\d{8}-\d{16}-\d{13}\.kept\.backup$/
 
 export class Listing {
   /** The oldest first. Files of other programs are left out. */
   readonly files: readonly ArchivedFile[]
+  /** All names, also those of other programs. */
+  readonly names: readonly string[]
 
   constructor(names: readonly string[]) {
+    this.names = names
     this.files = names.toSorted().flatMap((name) => parseName(name) ?? [])
   }
 
@@ -61,6 +69,17 @@ export class Listing {
   /** The newest file that only a running ensemble can have written. */
   get newestSign(): ArchivedFile | undefined {
     return this.files.findLast(({ kind }) => kind !== 'claim')
+  }
+
+  /** The names of the permanent copies. */
+  get kept(): string[] {
+    return this.names.filter((name) => KEPT.test(name)).sort()
+  }
+
+  /** The same archive without the claims of founders that have written nothing else. */
+  get withoutIdleClaims(): Listing {
+    const last = this.newestSign?.generation ?? 0
+    return new Listing(this.files.flatMap((file) => (file.generation <= last ? file.name : [])))
   }
 
   get lastEpoch(): Epoch {
@@ -89,26 +108,33 @@ export function nameOf(
   return `${padded(generation, 8)}-${padded(zxid, 16)}-${padded(time, 13)}.${ending}`
 }
 
+/** Makes a permanent copy of a backup, and resolves with its name. No release counts a file of that name as one of its own. */
+export async function keepBackup(files: ArchiveFiles, { name }: ArchivedFile): Promise<string> {
+  const kept = name.replace(/\.backup$/, '.kept.backup')
+  await files.copy(name, kept)
+  return kept
+}
+
 /** Resolves with false if another ensemble was faster. */
 export function createClaim(
   files: ArchiveFiles,
   generation: number,
-  { service, clusterId, epoch }: Claim,
+  { service, clusterId, epoch, after }: Claim,
 ): Promise<boolean> {
-  const text = JSON.stringify({ format: FORMAT, service, clusterId, epoch })
+  const text = JSON.stringify({ format: FORMAT, service, clusterId, epoch, after })
   return files.create(claimNameOf(generation), `${text}\n`)
 }
 
 /** @throws ZooKeeperError DAMAGED or NEWER_FORMAT if the claim cannot be used. */
 export async function readClaim(files: ArchiveFiles, generation: number): Promise<Claim> {
   const name = claimNameOf(generation)
-  const { format, service, clusterId, epoch } = fieldsIn(await files.read(name))
+  const { format, service, clusterId, epoch, after } = fieldsIn(await files.read(name))
   if (typeof format === 'number' && format > FORMAT) {
     const message = `${name} has format ${format}, but this version reads only format ${FORMAT}: upgrade Vivarium`
     throw new ZooKeeperError('NEWER_FORMAT', message)
   }
   if (typeof service === 'string' && typeof clusterId === 'string' && Number.isInteger(epoch))
-    return { service, clusterId, epoch: Number(epoch) }
+    return { service, clusterId, epoch: Number(epoch), ...(typeof after === 'string' && { after }) }
   const message = `${name} is damaged: expected JSON with a service, a cluster id and an epoch`
   throw new ZooKeeperError('DAMAGED', message)
 }

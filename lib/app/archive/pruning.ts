@@ -1,5 +1,6 @@
 /** Chooses the files that an archive no longer needs. */
-import type { ArchivedFile, Listing } from './listing.js'
+import { Listing } from './listing.js'
+import type { ArchivedFile, Claim } from './listing.js'
 
 const HOUR_MS = 3_600_000
 
@@ -13,6 +14,16 @@ const KEPT: readonly (readonly [count: number, groupOf: (file: ArchivedFile) => 
   [7, ({ time }) => Math.floor(time / (24 * HOUR_MS))],
   [3, ({ generation }) => generation],
 ]
+
+/** The backups that former owners have finished after this claim's takeover, the oldest first. The new owner lacks their last writes. */
+export function lateBackups(listing: Listing, own: number, { after }: Claim): ArchivedFile[] {
+  const last = new Listing([after ?? '']).newestBackup
+  if (last === undefined) return []
+  return listing.files.filter(({ kind, generation, zxid }) => {
+    const isNewer = generation === last.generation ? zxid > last.zxid : generation > last.generation
+    return kind === 'backup' && generation < own && isNewer
+  })
+}
 
 /** Call it only after a backup of the own generation was read back. Each claim comes after the files of its generation. */
 export function needlessFiles(listing: Listing, own: number): ArchivedFile[] {

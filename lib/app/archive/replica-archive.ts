@@ -8,6 +8,8 @@ import { epochOf } from '../../core/protocol/zxid.js'
 import type { Epoch } from '../../core/protocol/zxid.js'
 import { firstEpoch } from '../../core/replica/first-epoch.js'
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
+import type { ReplicaStatus } from '../../core/replica/view-message.js'
+import type { ThreadOptions } from '../../shell/thread/thread-options.js'
 import { readBackup } from '../../shell/storage/backup-file.js'
 import type { BackupOrigin } from '../../shell/storage/backup-format.js'
 import { SlotLock, isLocked } from '../../shell/storage/slot-lock.js'
@@ -16,15 +18,21 @@ import { systemClock } from '../../shell/time/system-clock.js'
 import { warn } from '../api/warning.js'
 import type { Status } from '../session/handle.js'
 import type { TimerHandle } from '../session/port.js'
-import { successorIdOf } from '../tools/restore-record.js'
+import { recordRestore, recordedEpochNear, successorIdOf } from '../tools/restore-record.js'
 import { backupDirectory } from '../tools/write-backup.js'
 import { awaitDespiteRefusals } from '../../shell/platform/files.js'
 import type { Archive } from './archive.js'
+import type { ArchiveReport } from './archive-report.js'
 import { DirectoryArchive } from './directory-archive.js'
+import { fingerprintsOf } from './fingerprint.js'
 import { Founder } from './founder.js'
 import type { Download } from './founder.js'
+import { ownDirectory } from './own-directory.js'
+import { Ownership } from './ownership.js'
+import { ReportPublication } from './report-publication.js'
 import { Saver } from './saver.js'
-import type { LocalBackup, Surroundings } from './saver.js'
+import type { LocalBackup } from './saver.js'
+import type { Surroundings } from './surroundings.js'
 import { Transfers } from './transfers.js'
 
 const TICK_MS = 1000
@@ -33,17 +41,25 @@ const LAST_SAVE_MS = 120_000
 /** An instance repeats a failed last save for this long. Other members keep their disks, and try once. */
 const RETRIES_MS = 20_000
 const RETRY_MS = 500
+const DOWNLOAD = 'archiving-restore'
 const WILL_SAVE = /^archiving-\d+\.lock$/
 
+type Member = Pick<ThreadOptions, 'dir' | 'ensemble' | 'secret' | 'otherSecrets'>
 type Around = Surroundings & { readonly files: Transfers }
 
 export class ReplicaArchive {
   readonly #archive: Archive
   readonly #dir: string
+  /** `undefined` for a member that is no instance. */
   readonly #service: string | undefined
+  readonly #fingerprints: Surroundings['fingerprints']
+  readonly #ownership: Ownership
+  readonly #publication: ReportPublication
   readonly #running = new AbortController()
   readonly #saver: Saver
   readonly #founder: Founder
+  /** The leader and the voters of which `#ownership` was last told. */
+  #told = ''
   /** The last status in which a leader served this process. */
   #served: Status | undefined
   #timer: TimerHandle
@@ -52,15 +68,21 @@ export class ReplicaArchive {
   /** Resolves when the folder for local backups is free. */
   #free: Promise<unknown> = Promise.resolve()
 
-  /** @param service `undefined` for a member that is no instance. */
-  constructor(given: string | Archive, dir: string, service: string | undefined) {
+  constructor(given: string | Archive, { dir, ensemble, secret, otherSecrets }: Member) {
+    const instance = ensemble.kind === 'instance' ? ensemble : undefined
     this.#archive = typeof given === 'string' ? new DirectoryArchive(given) : given
     this.#dir = dir
-    this.#service = service
+    this.#service = instance?.service
+    this.#fingerprints = fingerprintsOf(secret, otherSecrets)
+    this.#ownership = new Ownership(
+      ownDirectory(dir, typeof given === 'string' ? given : undefined),
+    )
     const { signal } = this.#running
     const around = this.#aroundUntil(signal)
-    this.#founder = new Founder(around, (name) => this.#download(around, name))
-    this.#saver = new Saver(around, (use) =>
+    this.#publication = new ReportPublication(dir, around)
+    const download: Download = (name) => this.#download(around, name)
+    this.#founder = new Founder(around, download, instance?.founders === 0)
+    this.#saver = new Saver(around, this.#ownership, (use) =>
       this.#inFolder(async (file) => {
         const { clusterId, leader: id } = this.#served!
         const { zxid } = await backupDirectory(dir, file, { id, signal })
@@ -69,7 +91,42 @@ export class ReplicaArchive {
     )
   }
 
-  readonly ask = (isFirst: boolean): Promise<ArchiveAnswer> => this.#founder.answer(isFirst)
+  readonly ask = async (isFirst: boolean): Promise<ArchiveAnswer> => {
+    const answer = await this.#founder.answer(isFirst)
+    try {
+      if (answer.kind === 'restore') recordRestore(this.#dir, answer.clusterId, answer.epoch)
+    } catch {
+      // The record only helps after a rollback of the archive. The replica reports a failing disk.
+    }
+    return answer
+  }
+
+  /** For the option `autoRestore`. Call it before the replica starts. */
+  async restoreIfEmpty(size: number, signal: AbortSignal | undefined): Promise<void> {
+    const { restoreIfEmpty } = await import('./auto-restore.js')
+    const place = { dir: this.#dir, download: join(this.#dir, DOWNLOAD), size }
+    await restoreIfEmpty(this.#founder, place, signal).finally(() => this.#closeArchive())
+  }
+
+  ownReport(): ArchiveReport | undefined {
+    return this.#saver.report()
+  }
+
+  look(): Promise<ArchiveReport> {
+    return this.#publication.look(this.#served?.clusterId)
+  }
+
+  /** Call it with each status of the replica's thread, so that even a process that ends at once records its leadership. */
+  onStatus({ id, clusterId, epoch, leader, epochBase, voters, peers }: ReplicaStatus): void {
+    if (leader === undefined) return
+    const leads = leader === id || peers.some((peer) => peer.id === leader && peer.adopter === id)
+    const facts = [clusterId, epoch, leads, voters].join()
+    if (facts === this.#told) return
+    this.#told = facts
+    const beginning = leads && epochBase !== undefined ? { leader, base: epochBase } : undefined
+    const hasAllVoters = voters.every((voter) => existsSync(join(this.#dir, `${voter}.db`)))
+    this.#ownership.onServed({ clusterId, epoch, beginning, hasAllVoters })
+  }
 
   metrics(): Record<string, number> {
     return this.#saver.metrics()
@@ -82,6 +139,7 @@ export class ReplicaArchive {
     const leads = established && zxid > 0 && [id, ...adopted].some((each) => each === leader)
     if (established) this.#onServed(status)
     this.#saver.tick(leads ? { clusterId, zxid } : undefined)
+    this.#publication.publish(status, this.#saver.report())
     if (status.error === undefined)
       this.#timer = systemClock.setTimer(TICK_MS, () => this.follow(statusNow))
     else this.#willSave?.release()
@@ -126,7 +184,13 @@ export class ReplicaArchive {
         warn(`this voter ends without a last save to its archive: ${reasonOf(error)}`)
     } finally {
       systemClock.clearTimer(timer)
+      this.#closeArchive()
+      await Promise.all([this.#ownership.written, this.#publication.written])
     }
+  }
+
+  #closeArchive(): void {
+    if (this.#archive instanceof DirectoryArchive) this.#archive.close()
   }
 
   async #saveFiles(around: Around, file: string, voter: number | undefined): Promise<void> {
@@ -138,7 +202,7 @@ export class ReplicaArchive {
       zxid,
       upload: (name) => around.files.upload(name, file),
     }
-    const saver = new Saver(around, (use) => use(backup))
+    const saver = new Saver(around, this.#ownership, (use) => use(backup))
     const endAt = systemClock.mono() + (this.#service === undefined ? 0 : RETRIES_MS)
     for (;;) {
       const beating = setInterval(() => saver.tick(backup), TICK_MS)
@@ -155,7 +219,7 @@ export class ReplicaArchive {
 
   /** The replica's thread deletes the file when it has read it. */
   async #download({ files }: Around, name: string): ReturnType<Download> {
-    const file = join(this.#dir, 'archiving-restore')
+    const file = join(this.#dir, DOWNLOAD)
     try {
       await files.download(name, file)
       const { clusterId, time } = originOf(file)
@@ -163,6 +227,7 @@ export class ReplicaArchive {
         file,
         clusterId: successorIdOf(clusterId),
         manualEpoch: () => manualEpochOf(file, time),
+        earlierEpoch: recordedEpochNear(this.#dir, clusterId),
       }
     } catch (error) {
       await awaitDespiteRefusals(() => rm(file, { force: true }))
@@ -189,8 +254,9 @@ export class ReplicaArchive {
   }
 
   #aroundUntil(stop: AbortSignal): Around {
-    const files = new Transfers(this.#archive, stop)
-    return { files, service: this.#service ?? '', clock: systemClock, warn }
+    const files = new Transfers(this.#archive, stop, this.#dir)
+    const fingerprints = this.#fingerprints
+    return { files, service: this.#service ?? '', fingerprints, clock: systemClock, warn }
   }
 }
 

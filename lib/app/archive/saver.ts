@@ -6,38 +6,20 @@
  * writer. docs/internals/archive.md has the rules.
  */
 import { reasonOf } from '../../core/base/kind.js'
-import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { epochOf } from '../../core/protocol/zxid.js'
-import type { Zxid } from '../../core/protocol/zxid.js'
-import { revivalOf } from '../../core/replica/instance/lineage.js'
-import type { Clock } from '../session/port.js'
-import { familyOf } from '../tools/restore-record.js'
-import { Listing, createClaim, nameOf, readClaim } from './listing.js'
-import type { ArchiveFiles } from './listing.js'
-import { needlessFiles } from './pruning.js'
+import type { ArchiveReport } from './archive-report.js'
+import { leaveFingerprint } from './fingerprint.js'
+import { Listing, keepBackup, nameOf } from './listing.js'
+import type { Claim } from './listing.js'
+import type { Ownership, Position } from './ownership.js'
+import { lateBackups, needlessFiles } from './pruning.js'
+import { BEAT_MS } from './surroundings.js'
+import type { Surroundings } from './surroundings.js'
 
-const BEAT_MS = 10_000
-/** An ensemble counts as gone when it has written nothing for this long. */
-export const SILENCE_MS: number = 3 * BEAT_MS
 const SAVE_MS = 60_000
 /** The pause after a save is at least this many times as long as the save. */
 const PAUSE_FACTOR = 10
 const WARN_AGAIN_MS = 600_000
-/** Voters that end together may all try to claim the same generation. */
-const CLAIMS_MAX = 3
-
-/** What the archive's code takes from a real or a simulated process. */
-export interface Surroundings {
-  readonly files: ArchiveFiles
-  readonly service: string
-  readonly clock: Pick<Clock, 'mono' | 'wall'>
-  readonly warn: (text: string) => void
-}
-
-export interface Position {
-  readonly clusterId: string
-  readonly zxid: Zxid
-}
 
 export interface LocalBackup extends Position {
   /** Stores the backup in the archive, and reads it back. */
@@ -49,6 +31,7 @@ export type WithBackup = (use: (backup: LocalBackup) => Promise<void>) => Promis
 
 export class Saver {
   readonly #around: Surroundings
+  readonly #ownership: Ownership
   readonly #withBackup: WithBackup
   /** `#nextBeatAt`, `#nextSaveAt` and `#warnedAt` are times of the monotonic clock. */
   #nextBeatAt = -Infinity
@@ -57,15 +40,18 @@ export class Saver {
   #isBeating = false
   #isSaving = false
   #hasStopped = false
-  /** The generation that belonged to this ensemble at the last successful check; 0 before the first. */
-  #generation = 0
   #failures = 0
+  /** The reasons of the last attempts, if they have failed. */
+  #failing: { beat?: string | undefined; save?: string | undefined } = {}
+  #lastBackup: string | undefined
+  #kept: readonly string[] = []
   /** The names in the archive at the last heartbeat. */
   #listed: readonly string[] = []
   /** Set while this process leads: when the last backup was made, and when the archive last had every txn, by the wall clock. */
   #times: { savedAt: number | undefined; completeAt: number } | undefined
 
-  constructor(around: Surroundings, withBackup: WithBackup) {
+  constructor(around: Surroundings, ownership: Ownership, withBackup: WithBackup) {
+    this.#ownership = ownership
     this.#around = around
     this.#withBackup = withBackup
   }
@@ -80,6 +66,19 @@ export class Saver {
     }
   }
 
+  /** Returns `undefined` unless this process runs the leader. */
+  report(): ArchiveReport | undefined {
+    if (this.#times === undefined) return undefined
+    const { savedAt } = this.#times
+    const lastBackup = savedAt === undefined ? undefined : this.#lastBackup
+    return {
+      lastBackup,
+      savedAt,
+      failure: this.#failing.beat ?? this.#failing.save,
+      kept: this.#kept,
+    }
+  }
+
   /** Call it about once a second, with a position while this process runs the established leader. */
   tick(position: Position | undefined): void {
     const { clock } = this.#around
@@ -89,7 +88,8 @@ export class Saver {
     this.#isBeating = true
     this.#nextBeatAt = clock.mono() + BEAT_MS
     void this.#beat(position)
-      .catch(this.#onFailure)
+      .then(() => (this.#failing.beat = undefined))
+      .catch((error: unknown) => this.#onFailure('beat', error))
       .finally(() => (this.#isBeating = false))
   }
 
@@ -98,7 +98,8 @@ export class Saver {
     const { files, clock } = this.#around
     this.#hasStopped = true
     this.#nextBeatAt = clock.mono() + BEAT_MS
-    const { generation, newestBackup: last } = await this.#ownListing(backup)
+    const { listing, claim } = await this.#ownership.own(this.#around, backup, false)
+    const { generation, newestBackup: last } = listing
     const isMissing = last?.generation !== generation || last.zxid < backup.zxid
     const name = isMissing ? nameOf(generation, backup.zxid, clock.wall(), 'backup') : last.name
     if (isMissing) await backup.upload(name)
@@ -111,24 +112,30 @@ export class Saver {
         `other instances have claimed the archive, and may lack the last save ${name}`,
       )
     // The data is safe, and the next save prunes again.
-    if (isMissing) await this.#prune(generation).catch(() => undefined)
+    await leaveFingerprint(this.#around, listing.names).catch(() => undefined)
+    if (isMissing) await this.#prune(generation, claim).catch(() => undefined)
   }
 
   async #beat(position: Position): Promise<void> {
     const { files, clock } = this.#around
-    const listing = await this.#ownListing(position)
+    const { listing, claim } = await this.#ownership.own(this.#around, position, !this.#hasStopped)
+    this.#kept = listing.kept
     const { generation, newestBackup } = listing
     const last = newestBackup?.generation === generation ? newestBackup : undefined
     const epoch = epochOf(position.zxid)
     if (last !== undefined && epochOf(last.zxid) > epoch)
       throw new Error(`${last.name} is newer than this ensemble's state`)
     const isComplete = last !== undefined && last.zxid >= position.zxid
-    if (last !== undefined) this.#noteSave(last.time, isComplete ? clock.wall() : last.time)
+    if (last !== undefined)
+      this.#noteSave(last.name, last.time, isComplete ? clock.wall() : last.time)
+    if (isComplete) this.#failing.save = undefined
     await files.create(nameOf(generation, position.zxid, clock.wall(), 'alive'), '')
     if (this.#hasStopped) return
     const isOld = Math.abs(clock.wall() - (last?.time ?? 0)) >= SAVE_MS - BEAT_MS / 2
     // Heartbeats go on during a long upload.
-    if (!isComplete && isOld) void this.#save(generation, position).catch(this.#onFailure)
+    if (!isComplete && isOld)
+      void this.#save(generation, claim).catch((error: unknown) => this.#onFailure('save', error))
+    await leaveFingerprint(this.#around, listing.names)
     // Deletes old heartbeats, and the `ended` files that the previous heartbeat has already listed. Such a file says
     // that a voter has stopped. But the ensemble has run on since then, and the voter may run again.
     const earlier = this.#listed
@@ -140,75 +147,57 @@ export class Saver {
     }
   }
 
-  async #save(generation: number, { clusterId }: Position): Promise<void> {
+  async #save(generation: number, claim: Claim): Promise<void> {
     const { clock } = this.#around
     const [begunAt, time] = [clock.mono(), clock.wall()]
     if (this.#isSaving || begunAt < this.#nextSaveAt) return
     this.#isSaving = true
     await this.#withBackup(async (backup) => {
-      if (backup.clusterId !== clusterId) throw new Error('the ensemble has changed meanwhile')
-      await backup.upload(nameOf(generation, backup.zxid, time, 'backup'))
+      if (backup.clusterId !== claim.clusterId)
+        throw new Error('the ensemble has changed meanwhile')
+      const name = nameOf(generation, backup.zxid, time, 'backup')
+      await backup.upload(name)
+      this.#noteSave(name, time, time)
     }).finally(() => (this.#isSaving = false))
     this.#nextSaveAt = clock.mono() + PAUSE_FACTOR * (clock.mono() - begunAt)
-    this.#noteSave(time, time)
-    await this.#prune(generation)
+    this.#failing.save = undefined
+    await this.#prune(generation, claim)
   }
 
-  #noteSave(savedAt: number, completeAt: number): void {
+  #noteSave(name: string, savedAt: number, completeAt: number): void {
     if (this.#times === undefined) return
+    this.#lastBackup = name
     const before = this.#times.savedAt === undefined ? 0 : this.#times.completeAt
     this.#times = { savedAt, completeAt: Math.max(before, completeAt) }
   }
 
-  async #prune(generation: number): Promise<void> {
+  async #prune(generation: number, claim: Claim): Promise<void> {
     const { files } = this.#around
     const listing = new Listing(await files.list())
+    if (listing.generation !== generation) return
+    await this.#keepLateBackups(listing, claim)
     for (const { name } of needlessFiles(listing, generation)) await files.delete(name)
   }
 
-  /** Returns a listing whose newest generation belongs to this ensemble. Claims one if that is allowed. */
-  async #ownListing(own: Position): Promise<Listing> {
-    const { files, service } = this.#around
-    for (let claims = 0; claims < CLAIMS_MAX; claims++) {
-      const listing = new Listing(await files.list())
-      const { generation, lacksClaim } = listing
-      if (lacksClaim && generation === this.#generation)
-        await createClaim(files, generation, { ...own, service, epoch: listing.lastEpoch })
-      const claim = generation === 0 ? undefined : await readClaim(files, generation)
-      if (claim?.clusterId === own.clusterId && claim.service === service) {
-        this.#generation = generation
-        return listing
-      }
-      await this.#checkOwner(listing, own)
-      const epoch = Math.max(epochOf(own.zxid), listing.lastEpoch, claim?.epoch ?? 0)
-      await createClaim(files, generation + 1, { service, clusterId: own.clusterId, epoch })
+  /** Replaces the late backups of each generation by a permanent copy of the newest one. */
+  async #keepLateBackups(listing: Listing, claim: Claim): Promise<void> {
+    const { files, warn } = this.#around
+    const late = lateBackups(listing, listing.generation, claim)
+    for (const backup of new Map(late.map((file) => [file.generation, file])).values()) {
+      const kept = await keepBackup(files, backup)
+      warn(
+        `the archive may have writes that this ensemble lacks: the former ensemble has saved after it was replaced. ${kept} stays until you delete it`,
+      )
     }
-    throw new Error("its listing does not show this ensemble's claim")
+    for (const { name } of late) await files.delete(name)
   }
 
-  async #checkOwner(listing: Listing, own: Position): Promise<void> {
-    const { newestBackup, newestSign, hasEndedInOrder } = listing
-    if (newestBackup === undefined || newestSign === undefined) return
-    const { clusterId, service } = await readClaim(this.#around.files, newestSign.generation)
-    if (clusterId === own.clusterId) return
-    const isRevival = revivalOf(own.clusterId, clusterId) !== undefined
-    const isRelated = isRevival || familyOf(clusterId) === familyOf(own.clusterId)
-    // An ensemble without `discover` has no service name. An ensemble with `discover` may take over its data.
-    const isSameService = service === '' || service === this.#around.service
-    if (!isRelated || !isSameService || own.zxid <= newestSign.zxid) {
-      const message = `it has the data of the ensemble ${clusterId}, which may be newer than that of this one, ${own.clusterId}. Keep that archive. Only if this ensemble has the right data, give it an empty one`
-      throw new ZooKeeperError('FOREIGN_CLUSTER', message)
-    }
-    // An ensemble that was restored only to test a backup must not take the archive from the running service.
-    if (!isRevival && !hasEndedInOrder && this.#around.clock.wall() - newestSign.time < SILENCE_MS)
-      throw new Error(`it waits until the ensemble ${clusterId} no longer writes there`)
-  }
-
-  readonly #onFailure = (error: unknown): void => {
+  #onFailure(task: 'beat' | 'save', error: unknown): void {
     const { clock, warn } = this.#around
     // The end of the leadership breaks a save off, and the next leader repeats it.
     if (this.#times === undefined || this.#hasStopped) return
     this.#failures += 1
+    this.#failing[task] = reasonOf(error)
     if (clock.mono() - this.#warnedAt < WARN_AGAIN_MS) return
     this.#warnedAt = clock.mono()
     warn(`the service goes on, but cannot save to its archive: ${reasonOf(error)}`)

@@ -1,7 +1,8 @@
 /** Calls the methods of an archive with time limits, checks their results, and moves backups between it and local files. */
-import { createHash } from 'node:crypto'
+import { createHash, randomUUID } from 'node:crypto'
 import { openAsBlob } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { explain } from '../../core/base/explanation.js'
 import { isBytes } from '../../core/base/kind.js'
 import { clearTimeout, setTimeout } from '../../shell/time/real-time.js'
@@ -12,13 +13,20 @@ import type { ArchiveFiles } from './listing.js'
 
 const CALL_MS = 10_000
 const TRANSFER_MS = 600_000
+/** Such as the `._name` that macOS puts beside each file on a foreign file system. `./name` is no such file. */
+const HIDDEN = /^\.[^/\\]*$/
 
 export class Transfers implements ArchiveFiles {
   readonly #archive: Archive
   readonly #stop: AbortSignal
+  readonly #dir: string
 
-  /** @param stop Ends all calls. */
-  constructor(archive: Archive, stop: AbortSignal) {
+  /**
+   * @param stop Ends all calls.
+   * @param dir The local directory through which copies pass.
+   */
+  constructor(archive: Archive, stop: AbortSignal, dir: string) {
+    this.#dir = dir
     this.#archive = archive
     this.#stop = stop
   }
@@ -29,9 +37,9 @@ export class Transfers implements ArchiveFiles {
       if (!Array.isArray(names)) throw new Error(`expected an array, not ${describe(names)}`)
       // A listing with the prefix of a bucket would otherwise look like an empty archive.
       const wrong = names.findIndex(
-        (name) => typeof name !== 'string' || /\D\d{8}\.claim$/.test(name),
+        (name) => typeof name !== 'string' || (/\D\d{8}\.claim$/.test(name) && !HIDDEN.test(name)),
       )
-      if (wrong < 0) return names as string[]
+      if (wrong < 0) return (names as string[]).filter((name) => !HIDDEN.test(name))
       throw new Error(`expected names as they were given to create, not ${describe(names[wrong])}`)
     })
   }
@@ -55,8 +63,24 @@ export class Transfers implements ArchiveFiles {
   /** Stores the file, and reads it back. Deletes a copy that differs, because it would stop the next founding. */
   async upload(name: string, file: string): Promise<void> {
     const data = await openAsBlob(file)
-    // Another voter has saved the same state at the same time.
-    if (!(await this.#create(name, data, TRANSFER_MS))) return
+    // Otherwise another voter has saved the same state at the same time.
+    if (await this.#create(name, data, TRANSFER_MS)) await this.#verify(name, data)
+  }
+
+  async copy(from: string, to: string): Promise<void> {
+    const file = join(this.#dir, `archiving-copy-${randomUUID()}`)
+    try {
+      await this.download(from, file)
+      const data = await openAsBlob(file)
+      // An earlier attempt may have stored the copy, and not have read it back.
+      await this.#create(to, data, TRANSFER_MS)
+      await this.#verify(to, data)
+    } finally {
+      await rm(file, { force: true })
+    }
+  }
+
+  async #verify(name: string, data: Blob): Promise<void> {
     const stored = await this.#call(`get ${name}`, TRANSFER_MS, (signal) =>
       hashOf(this.#chunksOf(name, signal)),
     )
@@ -67,7 +91,7 @@ export class Transfers implements ArchiveFiles {
 
   download(name: string, file: string): Promise<void> {
     return this.#call(`get ${name}`, TRANSFER_MS, (signal) =>
-      writeFile(file, this.#chunksOf(name, signal), { signal }),
+      writeFile(file, this.#chunksOf(name, signal), { signal, mode: 0o600 }),
     )
   }
 

@@ -90,6 +90,11 @@ export interface JoinOptions {
   readonly strictAddresses?: boolean | undefined
   /** An existing directory, or another place for files. The leader saves backups there, and empty instances restore from it. */
   readonly archive?: string | Archive | undefined
+  /**
+   * On one machine: if the directory has no data, restore the newest backup of `archive` before the start. The start then
+   * fails if the archive cannot be used. Default: false. Instances with `discover` always restore.
+   */
+  readonly autoRestore?: boolean | undefined
   /** @deprecated Has no effect. No process slows its writes for another. */
   readonly throttle?: boolean | undefined
   /**
@@ -125,6 +130,7 @@ export const JOIN_OPTIONS: readonly string[] = [
   'insecure',
   'strictAddresses',
   'archive',
+  'autoRestore',
   'throttle',
   'maxStateBytes',
   'replace',
@@ -157,6 +163,7 @@ export interface CheckedJoin extends CheckedSession {
   readonly insecure: boolean
   readonly strictAddresses: boolean
   readonly archive: string | Archive | undefined
+  readonly autoRestore: boolean
   readonly maxStateBytes: number | undefined
   readonly replace: string | undefined
 }
@@ -185,9 +192,20 @@ export function checkJoinOptions(options: unknown): CheckedJoin {
     insecure: given.insecure === true,
     strictAddresses: given.strictAddresses === true,
     archive: checkArchive(given.archive),
+    autoRestore: checkAutoRestore(given),
     maxStateBytes: checkMaxStateBytes(given.maxStateBytes),
     replace: checkReplace(given.replace),
   }
+}
+
+function checkAutoRestore({ autoRestore, archive, peers }: Given): boolean {
+  checkBoolean('autoRestore', autoRestore)
+  if (autoRestore !== true) return false
+  if (archive === undefined) throw badArguments("option 'autoRestore' needs option 'archive'")
+  if (peers === undefined) return true
+  throw badArguments(
+    "option 'autoRestore' does not go with 'peers': listed members are restored with `vivarium restore`",
+  )
 }
 
 function checkSessionOptions(given: Given): CheckedSession {

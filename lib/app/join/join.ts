@@ -196,6 +196,7 @@ async function start(
     tls,
     maxStateBytes: checked.maxStateBytes,
     strictAddresses: checked.strictAddresses,
+    autoRestore: checked.autoRestore,
     areViewsWaiting,
     bounds,
     timing,

@@ -14,6 +14,7 @@ import { PulseWatch } from '../../shell/thread/pulse.js'
 import type { ViewChannel } from '../../shell/thread/view-channel.js'
 import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
 import { decodeViewInputs, encodeViewOutputs } from '../../shell/wire/port.js'
+import { bindArchiveReport } from '../archive/archive-report.js'
 import type { ReplicaArchive } from '../archive/replica-archive.js'
 import { bindDirectory } from '../tools/backup.js'
 import type { Reconfiguration, ReplicaEvents, Status, Voter } from '../session/handle.js'
@@ -23,6 +24,7 @@ import type { Jobs } from '../session/jobs.js'
 import type { ViewPort } from '../session/port.js'
 import { reconfigure } from './reconfigure.js'
 import { CLOSED, refusalError, replicaFailed } from '../api/refusal.js'
+import { warningsDelivered } from '../api/warning.js'
 import { bindView } from '../view/gateway-sessions.js'
 import { ReplicaReports } from './replica-reports.js'
 import { CLOSE_TIMEOUT_MS } from '../session/session-chain.js'
@@ -102,6 +104,7 @@ export class OpenReplica implements ReplicaHandle {
     bindView(this, this.#view)
     bindThread(this, thread)
     bindDirectory(this, thread.dir)
+    bindArchiveReport(this, thread.dir, archive)
     if (port.failure !== undefined) this.#view.fail(port.failure)
     port.onFailure = (error) => this.#view.fail(error)
     port.onClosing = (timeoutMs) => void this.closeWithin(timeoutMs)
@@ -196,6 +199,7 @@ export class OpenReplica implements ReplicaHandle {
     this.#received = status
     this.#pulse.heard()
     this.#warnings?.onStalled(status.stalled ?? [])
+    this.#archive?.onStatus(status)
     this.#reports.onStatus(status)
   }
 
@@ -237,6 +241,7 @@ export class OpenReplica implements ReplicaHandle {
     await this.#thread.close(timeoutMs)
     await this.#archive?.saveLast()
     await this.#onEnd()
+    await warningsDelivered()
   }
 }
 

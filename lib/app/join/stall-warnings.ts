@@ -1,5 +1,6 @@
 /** Warns when the replica's thread or the process of a voter stands still, once for each incident. */
 import type { StalledVoter } from '../../core/replica/view-message.js'
+import { warn } from '../api/warning.js'
 
 export class StallWarnings {
   readonly #name: string
@@ -28,8 +29,4 @@ export class StallWarnings {
       `the thread of ${this.#name} does not answer: its disk may hang. Writes of this process wait`,
     )
   }
-}
-
-function warn(message: string): void {
-  process.emitWarning(message, { type: 'VivariumWarning' })
 }

@@ -11,6 +11,7 @@ import type { GivenEnsemble } from './join-options.js'
 type StartOptions = Omit<ThreadOptions, 'ensemble'> & {
   readonly ensemble: GivenEnsemble
   readonly archive: string | Archive | undefined
+  readonly autoRestore: boolean
   readonly signal: AbortSignal | undefined
 }
 
@@ -21,7 +22,7 @@ type StartOptions = Omit<ThreadOptions, 'ensemble'> & {
  * @throws ZooKeeperError when the replica cannot start. Its files and its thread are released then.
  */
 export async function startReplica(
-  { ensemble: given, archive: place, signal, ...others }: StartOptions,
+  { ensemble: given, archive: place, autoRestore, signal, ...others }: StartOptions,
   viewOptions: ReplicaViewOptions,
   onEnd: () => void,
 ): Promise<OpenReplica> {
@@ -29,15 +30,15 @@ export async function startReplica(
     given.kind === 'discover'
       ? await (await import('./start-instance.js')).prepareInstance(given, others, signal)
       : { ensemble: given, lookUp: undefined }
-  const service = ensemble.kind === 'instance' ? ensemble.service : undefined
   const archive =
     place === undefined
       ? undefined
-      : new (await import('../archive/replica-archive.js')).ReplicaArchive(
-          place,
-          others.dir,
-          service,
-        )
+      : new (await import('../archive/replica-archive.js')).ReplicaArchive(place, {
+          ...others,
+          ensemble,
+        })
+  if (autoRestore && ensemble.kind === 'shared')
+    await archive?.restoreIfEmpty(ensemble.size, signal)
   const options = { ...others, ensemble, hasArchive: archive !== undefined }
   const port = new ThreadPort(lookUp, archive?.ask)
   // The first election may be over before the View exists.

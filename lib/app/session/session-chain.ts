@@ -11,6 +11,7 @@ import { Jobs } from './jobs.js'
 import { Listeners } from '../api/listeners.js'
 import { callerFor } from './pending-sessions.js'
 import { CLOSED, refusalError } from '../api/refusal.js'
+import { warningsDelivered } from '../api/warning.js'
 import type { RequestQueue } from './request-queue.js'
 import { SessionCore } from './session-core.js'
 import type { ResumeHooks } from './session-core.js'
@@ -135,6 +136,7 @@ export class SessionChain {
       this.#options.onClose?.(timeoutMs),
     ])
     await Promise.all([own, this.#closed])
+    await warningsDelivered()
   }
 
   /** Requests the next session, with the identities of the expired one. */

@@ -7,7 +7,7 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { closeSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import type { Epoch } from '../../core/protocol/zxid.js'
+import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
 import { openNewFile } from '../../shell/storage/file-access.js'
 import { readText, rmSync } from '../../shell/platform/files.js'
 
@@ -21,14 +21,30 @@ export function successorIdOf(clusterId: string): string {
   return randomBytes((ID_DIGITS - FAMILY_DIGITS) / 2).toString('hex') + familyOf(clusterId)
 }
 
-export function recordRestore(dir: string, clusterId: string, epoch: Epoch): void {
+/** The state from which a restore has begun. */
+export interface Source {
+  readonly clusterId: string
+  readonly zxid: Zxid
+}
+
+export function recordRestore(dir: string, clusterId: string, epoch: Epoch, source?: Source): void {
   const path = join(dir, RESTORE_RECORD)
   rmSync(path, { force: true })
   const file = openNewFile(path)
   try {
-    writeFileSync(file, `${JSON.stringify({ clusterId, epoch })}\n`, { flush: true })
+    writeFileSync(file, `${JSON.stringify({ clusterId, epoch, source })}\n`, { flush: true })
   } finally {
     closeSync(file)
+  }
+}
+
+/** Returns the state from which the ensemble `clusterId` was restored into `dir`, if the record has it. */
+export function recordedSource(dir: string, clusterId: string): Source | undefined {
+  try {
+    const record = JSON.parse(readText(join(dir, RESTORE_RECORD))) as Record<string, unknown>
+    return record['clusterId'] === clusterId ? (record['source'] as Source | undefined) : undefined
+  } catch {
+    return undefined
   }
 }
 

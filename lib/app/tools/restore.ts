@@ -26,6 +26,7 @@ import {
   markIncomplete,
 } from '../../shell/directory/ensemble-file.js'
 import { recordRestore, recordedEpochNear, successorIdOf } from './restore-record.js'
+import type { Source } from './restore-record.js'
 import type { Unchecked } from '../session/compatible-types.js'
 import { INSTANCE_ID_MIN } from '../../core/protocol/card.js'
 import { isInstance } from '../../shell/directory/instance-file.js'
@@ -63,6 +64,7 @@ export interface Survivor {
 interface Beginning {
   readonly clusterId: string
   readonly epoch: Epoch
+  readonly source?: Source | undefined
 }
 
 /**
@@ -112,13 +114,30 @@ export async function restoreBackup(
     })
     restoration.endSessions(wall, epoch)
     const clusterId = successorIdOf(formerId)
-    await writeDatabases(real, voterIds, restoration.tree, { clusterId, epoch }, options.signal)
+    const beginning = { clusterId, epoch, source: { clusterId: formerId, zxid: checked.zxid } }
+    await writeDatabases(real, voterIds, restoration.tree, beginning, options.signal)
     return { ...checked, clusterId, voterIds, tokensAbove: makeZxid(epoch, 0) }
   } catch (error) {
     throw coded(error)
   } finally {
     release()
   }
+}
+
+/** Restores into a directory that this process has claimed, as an ensemble whose identity is already in an archive. */
+export async function restoreAs(
+  file: string,
+  dir: string,
+  beginning: Beginning,
+  { voterIds = [1], signal }: RestoreOptions,
+): Promise<void> {
+  const { restoration } = await load(file, { signal })
+  restoration.endSessions(wallMs(), beginning.epoch)
+  await writeDatabases(dir, voterIds, restoration.tree, beginning, signal).catch(
+    (error: unknown) => {
+      throw coded(error)
+    },
+  )
 }
 
 /** Throws NOT_EMPTY if the directory contains a database, unless an interrupted restore left that database. */
@@ -179,7 +198,7 @@ async function writeDatabases(
       removeDatabases(dir, ids)
       for (const id of voterIds) databases.push(createDatabase(dir, id, voterIds, locks.get(id)))
       await fill(databases, tree, beginning, signal)
-      recordRestore(dir, beginning.clusterId, beginning.epoch)
+      recordRestore(dir, beginning.clusterId, beginning.epoch, beginning.source)
       // Voters with the ids 1 to N can share the directory. N is then recorded as its size, so that a process with
       // another `size` option is refused.
       const areSlots = voterIds.every((id) => id <= voterIds.length)

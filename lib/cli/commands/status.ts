@@ -1,4 +1,6 @@
 /** `vivarium status`: shows the state of each server of a list, or of the replicas in a directory. */
+import { readArchiveReport } from '../../app/archive/archive-report.js'
+import type { ArchiveReport } from '../../app/archive/archive-report.js'
 import { isSet, textOf } from '../command.js'
 import type { Given } from '../command.js'
 import type { Server } from '../../client/link/connect-string.js'
@@ -52,9 +54,12 @@ async function directoryStatus(dir: string, given: Given, output: Output): Promi
     const statuses = await live.statuses()
     const silent = live.silent()
     for (const { reason } of silent) output.note(reason)
-    if (output.isJson) for (const each of statuses) output.result(each, () => '')
+    const served = statuses.find(({ established }) => established)
+    const archive = served && (await readArchiveReport(dir, served))
+    if (output.isJson) for (const each of statuses) output.result({ ...each, archive }, () => '')
     else output.result(undefined, () => memberTable(membersOf(statuses, silent)))
-    const leader = statuses.find(({ established }) => established)?.leader
+    if (!output.isJson) for (const line of linesOfArchive(archive)) output.note(line)
+    const leader = served?.leader
     if (!output.isJson && leader !== undefined && !statuses.some(({ id }) => id === leader))
       output.note(`member ${leader} leads. vivarium member list has its address`)
     const isWell = silent.length === 0 && statuses.every(({ established }) => established)
@@ -62,6 +67,21 @@ async function directoryStatus(dir: string, given: Given, output: Output): Promi
   } finally {
     live.close()
   }
+}
+
+function linesOfArchive(report: ArchiveReport | undefined): string[] {
+  if (report === undefined) return []
+  const { lastBackup, savedAt = 0, failure, kept } = report
+  const ageSeconds = Math.max(0, Math.round((Date.now() - savedAt) / 1000))
+  return [
+    lastBackup === undefined
+      ? 'the archive has no known backup of this ensemble'
+      : `the last backup in the archive is ${ageSeconds} s old (${lastBackup})`,
+    ...(failure === undefined ? [] : [`backups fail: ${failure}`]),
+    ...kept.map(
+      (name) => `the archive keeps ${name}, which may have writes that this ensemble lacks`,
+    ),
+  ]
 }
 
 function isServing({ error, mode }: ServerStatus): boolean {

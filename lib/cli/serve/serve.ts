@@ -17,6 +17,7 @@ import type { ExitCode } from '../failure.js'
 import type { Output } from '../output.js'
 import { bracketed, planFromFlags, planFromZooCfg } from './serve-plan.js'
 import type { ServeFlags, ServePlan } from './serve-plan.js'
+import { archiveOptionsIn, notesOnVariables } from './variables.js'
 import { durationOf } from '../times.js'
 
 /** If there is no leader for this long after the start, a note says which members are missing. */
@@ -39,7 +40,7 @@ export async function serve(
   for (const gateway of [plan.gateway, plan.secureGateway]) checkOptions(gateway)
   const text = textOf(given, 'timeout')
   const timeoutMs = text === undefined ? undefined : durationOf('--timeout', text)
-  for (const note of plan.notes) output.note(note)
+  for (const note of [...plan.notes, ...notesOnVariables(process.env)]) output.note(note)
   const interruption = new Interruption()
   try {
     return await run(plan, output, interruption, timeoutMs)
@@ -62,7 +63,12 @@ async function run(
   const loading = import('../../gateway/index.js')
   // With `readOnly`, `join` resolves when the files are read. The gateway is then open while the replica waits for the
   // other members.
-  const options = { ...plan.join, readOnly: true, signal: interruption.signal }
+  const options = {
+    ...plan.join,
+    ...archiveOptionsIn(process.env),
+    readOnly: true,
+    signal: interruption.signal,
+  }
   const session = await joinWith(options, plan.internals)
   try {
     const { serve: open } = await loading

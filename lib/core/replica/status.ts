@@ -165,6 +165,7 @@ class StatusReporter {
       voter: history.isVoter,
       lastLogged: history.lastZxid,
       lastCommitted: history.committed,
+      epochBase: leader === undefined ? undefined : history.lastBefore(history.meta.currentEpoch),
       connected: [...connected].filter((id) => id !== self).sort((a, b) => a - b),
       peers: peersOf(zab, connected),
       voters: zab.voterIds,

@@ -61,6 +61,8 @@ export interface ReplicaStatus {
   readonly voter: boolean
   readonly lastLogged: Zxid
   readonly lastCommitted: Zxid
+  /** The last zxid before the epoch of the leader; `undefined` without a leader, or if the log begins later. */
+  readonly epochBase?: Zxid | undefined
   /** Members with a link that is up, ascending, without this one. */
   readonly connected: readonly number[]
   /** This replica, all voters and all other members with a link, ascending by id. */

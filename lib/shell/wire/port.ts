@@ -97,6 +97,7 @@ const STATUS = record<ReplicaStatus>({
   voter: booleanOf,
   lastLogged: zxidOf,
   lastCommitted: zxidOf,
+  epochBase: optional(zxidOf),
   connected: list(uint32Of),
   peers: list(PEER),
   voters: list(uint32Of),

@@ -84,7 +84,10 @@ export class InstanceHost {
 
   /** Executes the effects that `Process` ignores. */
   execute(effect: Effect): void {
-    if (effect.kind === 'status') this.status = effect.status
+    if (effect.kind === 'status') {
+      this.status = effect.status
+      this.#platform.archive.onStatus(this)
+    }
     if (effect.kind === 'lookUp') this.#lookUp()
     if (effect.kind === 'probe') this.#probe(effect.address)
     if (effect.kind === 'askArchive') void this.#platform.archive.ask(this, effect.isFirst)

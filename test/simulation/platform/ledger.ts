@@ -21,6 +21,8 @@ export interface Ensemble {
 export class Ledger {
   /** By cluster id, oldest first. */
   readonly ensembles: Map<string, Ensemble> = new Map()
+  /** Also has the znodes that a disaster has taken from their ensemble. */
+  readonly everAcknowledged: Set<string> = new Set()
   /** The znodes that were acknowledged on each disk. No revival may take them from it. */
   readonly #witnessed = new WeakMap<Disk, Set<string>>()
   readonly #clusterIds = new WeakMap<Process, string>()
@@ -53,6 +55,18 @@ export class Ledger {
     this.ensembles.set(clusterId, { ...newEnsemble(machine.instance?.service), lastZxid })
   }
 
+  /** Returns a function that takes the record of this ensemble back to now, for disks that go back to snapshots. */
+  snapshot(clusterId: string): () => void {
+    const { decided, leaders, acknowledged, ...others } = this.ensembles.get(clusterId)!
+    const copy = {
+      ...others,
+      decided: new Map(decided),
+      leaders: new Map(leaders),
+      acknowledged: new Map(acknowledged),
+    }
+    return () => void this.ensembles.set(clusterId, copy)
+  }
+
   established(process: Process, epoch: Epoch): void {
     const { leaders } = this.#ensembleOf(process)
     const other = leaders.get(epoch)
@@ -75,6 +89,7 @@ export class Ledger {
 
   acknowledged(process: Process, path: string, zxid: Zxid): void {
     const { disk } = process.machine
+    this.everAcknowledged.add(path)
     this.#ensembleOf(process).acknowledged.set(path, zxid)
     this.#witnessed.set(disk, (this.#witnessed.get(disk) ?? new Set<string>()).add(path))
   }

@@ -86,4 +86,28 @@ export const PLANTED: readonly Mutant[] = [
     file: 'app/archive/saver.js',
     edits: [['|| last.zxid < backup.zxid', '']],
   },
+  {
+    name: 'trusts-cluster-id',
+    bug: 'a disk snapshot counts as the owner of the archive, because it has the same cluster id',
+    file: 'app/archive/ownership.js',
+    edits: [['file.zxid > unchecked.base', 'false']],
+  },
+  {
+    name: 'keeps-no-copy',
+    bug: 'another history takes the archive over without a permanent copy of the newest backup',
+    file: 'app/archive/ownership.js',
+    edits: [['await keepBackup(around.files, backup)', 'backup.name']],
+  },
+  {
+    name: 'drill-takes-over',
+    bug: 'a restored copy that has run beside the owner takes the archive when the owner pauses',
+    file: 'app/archive/ownership.js',
+    edits: [['firstSeen !== sign.name', 'false']],
+  },
+  {
+    name: 'founds-beside-read-only',
+    bug: 'an empty ensemble is founded beside an archive that it cannot write',
+    file: 'app/archive/founder.js',
+    edits: [["await files.create(this.#around.fingerprints[0], '')", '']],
+  },
 ]

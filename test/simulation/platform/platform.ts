@@ -32,6 +32,7 @@ export interface Start {
   /** False if `service` stands for a host name. Default: true. */
   readonly isNamed?: boolean
   readonly hasArchive?: boolean
+  readonly founders?: number
   readonly zone?: string
   readonly address?: string
 }
@@ -95,7 +96,7 @@ export class Platform {
 
   start(start: Start = {}): InstanceHost {
     const { random } = this
-    const { size, founders, zones } = this.options
+    const { size, zones } = this.options
     const {
       machine = this.#newMachine(),
       service = machine.instance?.service ?? SERVICE,
@@ -104,6 +105,7 @@ export class Platform {
         ADDRESSES.filter((each) => !this.#byAddress.has(each) && !this.#held.has(each)),
       ),
       isNamed = true,
+      founders = this.options.founders,
       hasArchive = service === SERVICE && this.options.hasArchive,
     } = start
     this.note(`${machine.id} of ${service} starts at ${address} in ${zone}`)

@@ -1,24 +1,44 @@
 /** An archive that is slow and can fail, and the real code that saves to it and restores from it. A backup is a copy of a disk. */
 import { Founder } from '../../../lib/app/archive/founder.js'
+import { fingerprintsOf } from '../../../lib/app/archive/fingerprint.js'
+import { Ownership } from '../../../lib/app/archive/ownership.js'
 import { Saver } from '../../../lib/app/archive/saver.js'
-import type { LocalBackup, Surroundings } from '../../../lib/app/archive/saver.js'
+import type { LocalBackup } from '../../../lib/app/archive/saver.js'
+import type { Remembered, Surroundings } from '../../../lib/app/archive/surroundings.js'
 import { familyOf } from '../../../lib/app/tools/restore-record.js'
 import type { Random } from '../../../lib/core/base/random.js'
+import { makeZxid } from '../../../lib/core/protocol/zxid.js'
 import type { Zxid } from '../../../lib/core/protocol/zxid.js'
 import { Restoration } from '../../../lib/core/replica/restoration.js'
 import type { Disk } from '../../../lib/testing/disk.js'
+import { demand } from '../sim/observation.js'
 import type { InstanceHost } from './instance-host.js'
 import type { Platform } from './platform.js'
+
+interface Parts {
+  readonly founder: Founder
+  readonly ownership: Ownership
+  readonly secret: string
+}
 
 export class SimulatedArchive {
   readonly files: Map<string, string | Disk> = new Map()
   /** The share of the calls that fail. Half of those still take effect. */
   fails = 0
+  isReadOnly = false
+  /** That of the instances that start from now on. */
+  secret = 'first'
+  /** What the directory of each disk remembers. */
+  readonly remembered: WeakMap<Disk, Remembered | undefined> = new WeakMap()
+  /** The warnings of all savers. */
+  readonly warnings: string[] = []
+  /** The first deletion that has taken the last copy of an acknowledged write from the archive. */
+  #loss: string | undefined
   /** The reasons with which starts have failed. */
   readonly refusals: string[] = []
   readonly #platform: Platform
   readonly #random: Random
-  readonly #founders = new WeakMap<InstanceHost, Founder>()
+  readonly #parts = new WeakMap<InstanceHost, Parts>()
 
   constructor(platform: Platform) {
     this.#platform = platform
@@ -27,14 +47,17 @@ export class SimulatedArchive {
 
   onStart(host: InstanceHost): void {
     const { process } = host
-    const around = this.#around(host, () => process.isAlive)
+    const around = this.#around(host, this.secret, () => process.isAlive)
     const download = async (file: string) => {
       const disk = await this.#call(() => this.files.get(file) as Disk)
       const own = this.#random.uint32().toString(16).padEnd(24, '0')
-      return { file, clusterId: own + familyOf(disk.meta.clusterId), manualEpoch: () => 0 }
+      const clusterId = own + familyOf(disk.meta.clusterId)
+      return { file, clusterId, manualEpoch: () => 0, earlierEpoch: 0 }
     }
-    this.#founders.set(host, new Founder(around, download))
-    const saver = new Saver(around, (use) => use(this.#backupOf(host, process.applied)))
+    const founder = new Founder(around, download, host.options.founders === 0)
+    const ownership = this.#ownershipOf(host.machine.disk)
+    this.#parts.set(host, { founder, ownership, secret: this.secret })
+    const saver = new Saver(around, ownership, (use) => use(this.#backupOf(host, process.applied)))
     const tick = (): void => {
       if (!process.isAlive) return
       const leads = host.status?.leader === host.id && process.applied > 0
@@ -44,9 +67,52 @@ export class SimulatedArchive {
     tick()
   }
 
+  onStatus(host: InstanceHost): void {
+    const { leader, clusterId = '', epoch = 0, epochBase: base, voters } = host.status ?? {}
+    if (leader === undefined) return
+    const beginning = leader === host.id && base !== undefined ? { leader, base } : undefined
+    const hasAllVoters = voters?.join() === String(host.id)
+    this.#parts.get(host)?.ownership.onServed({ clusterId, epoch, beginning, hasAllVoters })
+  }
+
+  /**
+   * Runs the saver of an ensemble that was restored by hand from this instance's present state, with the same settings.
+   *
+   * @returns A function that restarts its process, or ends it with a last save.
+   */
+  startDrill(host: InstanceHost): (goesOn: boolean) => void {
+    const disk = host.machine.disk.copy(this.#random)
+    const clusterId = 'd'.repeat(24) + familyOf(host.clusterId)
+    const zxid = disk.lastZxid + makeZxid(1000, 0)
+    const upload = (name: string): Promise<void> =>
+      this.#call(() => void this.files.set(name, disk))
+    const backup = { clusterId, zxid, upload }
+    const around = this.#around(host, this.secret, () => true)
+    const start = (): Saver => new Saver(around, this.#ownershipOf(disk), (use) => use(backup))
+    let saver: Saver | undefined = start()
+    const tick = (): void => {
+      saver?.tick(backup)
+      if (saver !== undefined) this.#platform.world.scheduler.after(1000, tick)
+    }
+    tick()
+    return (goesOn) => {
+      saver?.saveLast(backup, 1, 1).catch((error: unknown) => around.warn(String(error)))
+      saver = goesOn ? start() : undefined
+    }
+  }
+
+  /** The znodes that some backup has. */
+  paths(): Set<string> {
+    return new Set([...this.files.values()].flatMap(pathsIn))
+  }
+
+  checkPruning(): void {
+    demand(this.#loss === undefined, 'pruning', () => String(this.#loss))
+  }
+
   async ask(host: InstanceHost, isFirst: boolean): Promise<void> {
     const { process, machine } = host
-    const answer = await this.#founders.get(host)!.answer(isFirst)
+    const answer = await this.#parts.get(host)!.founder.answer(isFirst)
     if (!process.isAlive) return
     if (answer.kind === 'fail') {
       this.refusals.push(answer.reason)
@@ -70,11 +136,32 @@ export class SimulatedArchive {
     const { id, voterIds, hasData } = host
     if (!hasData || !voterIds.includes(id)) return
     const backup = this.#backupOf(host, Infinity)
-    const around = this.#around(host, () => true)
-    const saver = new Saver(around, (use) => use(backup))
+    const { ownership, secret } = this.#parts.get(host)!
+    const around = this.#around(host, secret, () => true)
+    const saver = new Saver(around, ownership, (use) => use(backup))
     saver
       .saveLast(backup, id, voterIds.length)
       .catch((error: unknown) => around.warn(String(error)))
+  }
+
+  #ownershipOf(disk: Disk): Ownership {
+    return new Ownership({
+      read: async () => this.remembered.get(disk),
+      write: async (remembered) => void this.remembered.set(disk, remembered),
+      sourceOf: () => undefined,
+      restoreCommand: (name) => `vivarium restore ${name}`,
+    })
+  }
+
+  #delete(name: string): void {
+    const paths = pathsIn(this.files.get(name))
+    this.files.delete(name)
+    if (paths.length === 0) return
+    const left = this.paths()
+    const lost = paths.find(
+      (path) => !left.has(path) && this.#platform.ledger.everAcknowledged.has(path),
+    )
+    if (lost !== undefined) this.#loss ??= `${name} was deleted with the only copy of ${lost}`
   }
 
   #backupOf({ machine }: InstanceHost, upTo: Zxid): LocalBackup {
@@ -85,21 +172,35 @@ export class SimulatedArchive {
     return { clusterId: disk.meta.clusterId, zxid: disk.lastZxid, upload }
   }
 
-  #around({ id, machine, options, warnings }: InstanceHost, runs: () => boolean): Surroundings {
+  #around(
+    { id, machine, options, warnings }: InstanceHost,
+    secret: string,
+    runs: () => boolean,
+  ): Surroundings {
     const [platform, { files }] = [this.#platform, this]
     const call = <T>(run: () => T): Promise<T> => (runs() ? this.#call(run) : new Promise(() => {}))
     return {
       service: options.service,
+      fingerprints: fingerprintsOf(Buffer.from(secret)),
       clock: { mono: () => machine.mono(platform.now), wall: () => machine.wall(platform.now) },
       warn: (text) => {
         platform.note(`${id} warns: ${text}`)
         warnings.push(text)
+        this.warnings.push(text)
       },
       files: {
         list: () => call(() => [...files.keys()]),
         read: (name) => call(() => files.get(name) as string),
-        create: (name, text) => call(() => !files.has(name) && files.set(name, text).has(name)),
-        delete: (name) => call(() => files.delete(name)),
+        create: (name, text) =>
+          this.isReadOnly
+            ? Promise.reject(new Error('read-only'))
+            : call(() => !files.has(name) && files.set(name, text).has(name)),
+        delete: (name) => call(() => this.#delete(name)),
+        copy: async (from, to) => {
+          const disk = await call(() => files.get(from))
+          if (disk === undefined) throw new Error(`${from} is missing`)
+          await call(() => files.set(to, disk))
+        },
       },
     }
   }
@@ -115,4 +216,10 @@ export class SimulatedArchive {
       })
     })
   }
+}
+
+function pathsIn(file: string | Disk | undefined): string[] {
+  if (typeof file !== 'object') return []
+  const logged = file.entries.flatMap(({ txn: { body } }) => ('path' in body ? body.path : []))
+  return [...logged, ...(file.snapshot?.nodes.flat().map(({ path }) => path) ?? [])]
 }

@@ -2,7 +2,7 @@
 import { Random } from '../../../lib/core/base/random.js'
 import { Trace } from '../../../lib/testing/trace.js'
 import { demand, Violation } from '../sim/observation.js'
-import { ARCHIVED } from './archive-episodes.js'
+import { ARCHIVED, beginReadOnly } from './archive-episodes.js'
 import { CARELESS } from './careless-episodes.js'
 import { BEARABLE, begin, DISASTERS, ORDERLY, storm } from './episodes.js'
 import type { Episode } from './episodes.js'
@@ -78,7 +78,8 @@ async function play(platform: Platform, report: Report): Promise<void> {
 /** The archive fails during ordinary episodes, which must not notice that. Then it is needed. */
 async function playWithArchive(platform: Platform, report: Report): Promise<void> {
   const { random, options, archive } = platform
-  await begin(platform, random.range(options.founders, 5), 0)
+  if (random.chance(0.2)) await beginReadOnly(platform, archive)
+  else await begin(platform, random.range(options.founders, 5), 0)
   for (let count = 0; count < 2; count += 1) {
     const ordinary = random.pick([...ORDERLY, ...BEARABLE, ...CARELESS])
     const archived = random.pick(ARCHIVED)
@@ -90,6 +91,13 @@ async function playWithArchive(platform: Platform, report: Report): Promise<void
     await bearable(platform, ordinary)
     archive.fails = 0
     await archived(platform, archive)
+    archive.checkPruning()
+    const alarm = archive.warnings.splice(0).find((text) => text.includes('older copy'))
+    demand(
+      alarm === undefined || archived.name === 'returnToSnapshots',
+      'warnings',
+      () => `${alarm}`,
+    )
   }
   await becomesTidy(platform)
 }

@@ -29,6 +29,12 @@ export class Founding {
     return this.#options.founders > 0 && this.#id === this.#options.mainId
   }
 
+  /** True if this instance may restore from its archive, but founds no empty ensemble. Other founders do not count it. */
+  get onlyRestores(): boolean {
+    const { founders, hasArchive, mainId } = this.#options
+    return founders === 0 && hasArchive === true && this.#id === mainId
+  }
+
   /** @param cards  Those of the other instances. */
   propose(now: number, roster: Roster, cards: readonly Card[]): Proposal {
     const { founders: least, size } = this.#options
@@ -41,8 +47,11 @@ export class Founding {
       return waiting(
         `an ensemble with its own name: the listed instance at ${alias.address} has another`,
       )
-    if (least === 0) return waiting('an ensemble to join: it has found none, and `founders` is 0')
     const doubt = roster.doubt(now, STEADY_MS)
+    if (least === 0) {
+      const founders = this.onlyRestores && doubt === undefined ? [this.#id] : []
+      return { ...waiting('an ensemble to join: it has found none, and `founders` is 0'), founders }
+    }
     if (doubt !== undefined) return waiting(doubt)
     const empty = cards.filter(({ founders }) => founders !== undefined)
     const ids = [...empty.map(({ id }) => id), ...(this.isAllowed ? [this.#id] : [])]

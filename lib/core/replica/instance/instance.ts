@@ -333,7 +333,9 @@ export class Instance {
 
   #found(now: Instant, zab: ZabMember<Txn>, own: Card, cards: readonly Card[]): void {
     const wanted = this.#founding.propose(now.mono, this.#roster, cards)
-    const proposal = (own.founders && this.gate?.pass(now.mono, wanted)) ?? wanted
+    const asks =
+      own.founders !== undefined || (this.#founding.onlyRestores && !this.#leave.hasBegun)
+    const proposal = (asks ? this.gate?.pass(now.mono, wanted) : undefined) ?? wanted
     const founders = proposal.isAgreed && own.founders !== undefined ? proposal.founders : []
     this.#proposal = proposal
     if (founders.join() === zab.founders.join()) return

@@ -1,0 +1,84 @@
+/** Tells `/status`, the console and `vivarium status` how the backups of an ensemble are doing. */
+import { join } from 'node:path'
+import type { Epoch } from '../../core/protocol/zxid.js'
+import { clearTimeout, setTimeout } from '../../shell/time/real-time.js'
+import type { Status } from '../session/handle.js'
+import { readJson, writeJson } from './own-directory.js'
+
+export interface ArchiveReport {
+  /** The name of this ensemble's newest backup, and its time in ms since 1970. Absent if there is none, or the archive has never answered. */
+  readonly lastBackup?: string | undefined
+  readonly savedAt?: number | undefined
+  /** Why the last attempt has failed. Absent if it has succeeded. */
+  readonly failure?: string | undefined
+  /** The permanent copies that wait for an operator's decision. */
+  readonly kept: readonly string[]
+}
+
+/** A report counts only during the leadership in which it was written. */
+interface Term {
+  readonly clusterId: string
+  readonly epoch: Epoch
+}
+
+interface Reporter {
+  /** The report of this process, if it runs the leader. */
+  ownReport(): ArchiveReport | undefined
+  /** Asks the archive itself. Never rejects. */
+  look(): Promise<ArchiveReport>
+}
+
+const FILE = 'archiving-report.json'
+/** A hanging disk or archive delays an answer by this long. */
+const ANSWER_MS_MAX = 1000
+
+const readers = new WeakMap<object, () => Promise<ArchiveReport | undefined>>()
+
+/** For the other processes of the leader's directory. Resolves with false if the file cannot be written. */
+export function writeArchiveReport(
+  dir: string,
+  { clusterId, epoch }: Term,
+  report: ArchiveReport,
+): Promise<boolean> {
+  return writeJson(join(dir, FILE), { clusterId, epoch, report })
+}
+
+/** Resolves with `undefined` unless the present leader runs in this directory, and has an archive. */
+export async function readArchiveReport(
+  dir: string,
+  now: Term,
+): Promise<ArchiveReport | undefined> {
+  const found: Partial<Term & { report: ArchiveReport }> = (await readJson(join(dir, FILE))) ?? {}
+  const isCurrent = found.clusterId === now.clusterId && found.epoch === now.epoch
+  return isCurrent && Array.isArray(found.report?.kept) ? found.report : undefined
+}
+
+/** @param reporter `undefined` without the option `archive`, and in an attached thread. */
+export function bindArchiveReport(
+  replica: { status(): Status },
+  dir: string,
+  reporter: Reporter | undefined,
+): void {
+  let last: ArchiveReport | undefined = reporter && { kept: [] }
+  let reading: Promise<void> | undefined
+  const read = async (): Promise<void> => {
+    last = (await readArchiveReport(dir, replica.status())) ?? (await reporter?.look())
+    reading = undefined
+  }
+  readers.set(replica, async () => {
+    const own = reporter?.ownReport()
+    if (own !== undefined) return own
+    // Requests share one read, so that a hanging disk cannot use up libuv's threads.
+    const shared = (reading ??= read())
+    await new Promise<void>((resolve) => {
+      const timer = setTimeout(resolve, ANSWER_MS_MAX)
+      void shared.then(resolve).finally(() => clearTimeout(timer))
+    })
+    return last
+  })
+}
+
+/** Resolves with `undefined` for a replica without an archive. */
+export async function archiveReportOf(replica: object): Promise<ArchiveReport | undefined> {
+  return readers.get(replica)?.()
+}

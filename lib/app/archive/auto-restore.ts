@@ -1,0 +1,63 @@
+/** The option `autoRestore`: fills the empty directory of one machine from its archive, before a replica starts there. */
+import { existsSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { incompleteIn } from '../../shell/directory/ensemble-file.js'
+import { rmSync } from '../../shell/platform/files.js'
+import { SlotLock } from '../../shell/storage/slot-lock.js'
+import { performance, setTimeout } from '../../shell/time/real-time.js'
+import { warn } from '../api/warning.js'
+import { restoreAs } from '../tools/restore.js'
+import { coded } from '../tools/write-backup.js'
+import type { Founder } from './founder.js'
+
+const ASK_MS = 500
+const WARN_AFTER_MS = 3000
+
+/**
+ * Processes that start together take turns, so the first one restores and the others find its data.
+ *
+ * @param download The path to which the founder downloads a backup.
+ * @throws ZooKeeperError with the codes of a founding, if the archive cannot be used.
+ */
+export async function restoreIfEmpty(
+  founder: Founder,
+  { dir, download, size }: { dir: string; download: string; size: number },
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const lock = new SlotLock(join(dir, 'archiving-restore.lock'))
+  let isLocked = false
+  let warnAt = performance.now() + WARN_AFTER_MS
+  try {
+    while (needsData(dir, download)) {
+      signal?.throwIfAborted()
+      if (!isLocked && (isLocked = lock.tryAcquire())) continue
+      const answer = isLocked ? await founder.answer(true) : undefined
+      if (answer?.kind === 'empty') return
+      if (answer?.kind === 'fail') throw new ZooKeeperError(answer.code, answer.reason)
+      if (answer?.kind === 'restore') {
+        const voterIds = Array.from({ length: size }, (_, index) => index + 1)
+        await restoreAs(download, dir, answer, { voterIds, signal })
+        rmSync(download, { force: true })
+        return warn(answer.warning ?? `${dir} was empty, and now has the data of its archive`)
+      }
+      if (performance.now() >= warnAt) {
+        warnAt = Infinity
+        warn(
+          `the replica in ${dir} waits for ${answer?.waitingFor ?? 'another process to restore'}`,
+        )
+      }
+      await new Promise((resolve) => void setTimeout(resolve, ASK_MS))
+    }
+  } catch (error) {
+    throw coded(error)
+  } finally {
+    lock.release()
+  }
+}
+
+/** The download shows that an unfinished restore is an automatic one. An operator's must be run again by hand. */
+function needsData(dir: string, download: string): boolean {
+  const hasDatabase = readdirSync(dir).some((name) => /^\d+\.db/.test(name))
+  return incompleteIn(dir).length > 0 ? existsSync(download) : !hasDatabase
+}

@@ -1,0 +1,226 @@
+/**
+ * Makes calls of the file system that may hang for good, as on a hard NFS mount whose server is down.
+ *
+ * Such a call cannot be cancelled. It keeps one of libuv's four threads, which all threads of a process share for files, name lookups
+ * and hashes, and `process.exit` waits for it. So the calls run in a child process. Where none can be started, they run in
+ * this process one at a time, which leaves three threads to the application.
+ */
+import { spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
+import fs from 'node:fs'
+import { basename, dirname } from 'node:path'
+import { clearTimeout, setTimeout } from '../../shell/time/real-time.js'
+import type { Timer } from '../../shell/time/real-time.js'
+import { onAbort } from '../api/abort.js'
+
+type Name =
+  | 'close'
+  | 'fsync'
+  | 'link'
+  | 'open'
+  | 'read'
+  | 'readdir'
+  | 'rename'
+  | 'rm'
+  | 'stat'
+  | 'writeFile'
+
+/** Calls that function of `node:fs`. `read` takes a descriptor and a length, and resolves with the bytes. */
+export type FileCall = <T = void>(name: Name, ...args: unknown[]) => Promise<T>
+
+interface Answer {
+  readonly error?: { readonly message: string; readonly code: string | undefined }
+  readonly value?: unknown
+}
+
+interface Executor {
+  /** True if it takes no further calls. Its descriptors are closed then. */
+  readonly hasEnded: boolean
+  /** Calls `done` once, unless the returned function is called first. */
+  send(name: Name, args: unknown[], done: (answer: Answer) => void): () => void
+  end(): void
+}
+
+/** A child that has no call for this long, or only abandoned ones, is ended. That is longer than the pause between two heartbeats. */
+const IDLE_MS = 15_000
+/** A child with this many abandoned calls is replaced at once, because it has no free thread. */
+const ABANDONED_MAX = 4
+/** In a single executable or in Electron, `execPath` would start the application. */
+const NODE = /^node(js)?[\d.-]*(\.exe)?$/i
+
+/** The child ignores the signals that stop a whole service, because the last save comes after them. It ends with its parent. */
+const PROGRAM = `// vivarium archive
+const fs = require('node:fs')
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {})
+process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
+process.on('message', ({ id, name, args }) => {
+  const done = (error, value, buffer) => process.send(
+    error ? { id, error: { message: error.message, code: error.code } }
+      : { id, value: name === 'read' ? buffer.subarray(0, value) : name === 'stat' ? { ...value } : value },
+    () => {})
+  try {
+    if (name === 'read') fs.read(args[0], Buffer.alloc(args[1]), done)
+    else fs[name](...args, done)
+  } catch (error) { done(error) }
+})
+process.send({}, () => {})`
+
+export class FileCalls {
+  #executor: Executor | undefined
+  readonly #canSpawn: boolean
+
+  constructor(canSpawn: boolean = NODE.test(basename(process.execPath))) {
+    this.#canSpawn = canSpawn
+  }
+
+  /**
+   * Returns a function whose calls all go to one process, so that they can share descriptors. After `signal` has aborted,
+   * it still makes the calls that clean up, but does not wait for them.
+   */
+  async begin(signal: AbortSignal): Promise<FileCall> {
+    const executor = await this.#running()
+    return <T>(name: Name, ...args: unknown[]) =>
+      new Promise<T>((resolve, reject) => {
+        if (signal.aborted) {
+          if (name === 'close' || name === 'rm') executor.send(name, args, () => undefined)()
+          return reject(signal.reason)
+        }
+        const off = onAbort(signal, () => {
+          abandon()
+          reject(signal.reason)
+        })
+        const abandon = executor.send(name, args, ({ error, value }) => {
+          off()
+          if (error === undefined) resolve(value as T)
+          else reject(Object.assign(new Error(error.message), { code: error.code }))
+        })
+      })
+  }
+
+  /** Ends the child process. A later call starts another one. */
+  close(): void {
+    this.#executor?.end()
+  }
+
+  async #running(): Promise<Executor> {
+    try {
+      if (this.#executor?.hasEnded !== false)
+        this.#executor = this.#canSpawn ? new ChildExecutor() : new OwnExecutor()
+      const executor = this.#executor
+      if (executor instanceof ChildExecutor) await executor.started
+      return executor
+    } catch {
+      // Node's permission model or a limit on processes forbids it.
+      if (this.#executor instanceof OwnExecutor) return this.#executor
+      return (this.#executor = new OwnExecutor())
+    }
+  }
+}
+
+class ChildExecutor implements Executor {
+  /** Rejects if the child cannot run. */
+  readonly started: Promise<void>
+  hasEnded = false
+  readonly #child: ChildProcess
+  readonly #waiting = new Map<number, (answer: Answer) => void>()
+  readonly #abandoned = new Set<number>()
+  #lastId = 0
+  #idle: Timer | undefined
+
+  constructor() {
+    const { NODE_OPTIONS: _, WATCH_REPORT_DEPENDENCIES: __, ...env } = process.env
+    const child = spawn(process.execPath, ['-e', PROGRAM], {
+      cwd: dirname(process.execPath),
+      env: { ...env, UV_THREADPOOL_SIZE: String(ABANDONED_MAX) },
+      stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+      serialization: 'advanced',
+      windowsHide: true,
+    })
+    this.#child = child
+    // The caller's time limit keeps this process alive during a call. A child that hangs in the kernel may outlast even SIGKILL.
+    child.unref()
+    child.channel?.unref()
+    this.started = new Promise((resolve, reject) => {
+      const onEnd = (): void => {
+        // A child that `end` has killed could have run.
+        if (this.hasEnded) resolve()
+        else reject(new Error('the process has not started'))
+        this.end()
+      }
+      child.on('error', onEnd).on('exit', onEnd)
+      child.on('message', ({ id = 0, ...answer }: Answer & { readonly id?: number }) => {
+        resolve()
+        this.#settle(id, answer)
+      })
+    })
+  }
+
+  send(name: Name, args: unknown[], done: (answer: Answer) => void): () => void {
+    const id = (this.#lastId += 1)
+    this.#waiting.set(id, done)
+    clearTimeout(this.#idle)
+    if (this.hasEnded) queueMicrotask(() => this.end())
+    else this.#child.send({ id, name, args }, (error) => error && this.end())
+    return () => {
+      if (!this.#waiting.delete(id)) return
+      if (name !== 'close' && name !== 'rm') this.#abandoned.add(id)
+      if (this.#abandoned.size >= ABANDONED_MAX) this.end()
+      else this.#awaitCalls()
+    }
+  }
+
+  end(): void {
+    this.hasEnded = true
+    clearTimeout(this.#idle)
+    this.#child.kill('SIGKILL')
+    const error = { message: 'the process that uses the directory has ended', code: undefined }
+    for (const id of this.#waiting.keys()) this.#settle(id, { error })
+  }
+
+  #settle(id: number, answer: Answer): void {
+    const done = this.#waiting.get(id)
+    this.#waiting.delete(id)
+    this.#abandoned.delete(id)
+    this.#awaitCalls()
+    done?.(answer)
+  }
+
+  #awaitCalls(): void {
+    clearTimeout(this.#idle)
+    if (this.hasEnded || this.#waiting.size > 0) return
+    this.#idle = setTimeout(() => this.end(), IDLE_MS).unref()
+  }
+}
+
+class OwnExecutor implements Executor {
+  readonly hasEnded = false
+  /** The first one runs. */
+  readonly #queue = new Set<() => void>()
+
+  send(name: Name, args: unknown[], done: (answer: Answer) => void): () => void {
+    const finish = (error: NodeJS.ErrnoException | null, value?: unknown, bytes?: Buffer): void => {
+      this.#queue.delete(run)
+      this.#first?.()
+      if (error) done({ error: { message: error.message, code: error.code } })
+      else done({ value: name === 'read' ? bytes?.subarray(0, Number(value)) : value })
+    }
+    const run = (): void => {
+      const given = name === 'read' ? [args[0], Buffer.alloc(Number(args[1]))] : args
+      try {
+        Reflect.apply(fs[name], fs, [...given, finish])
+      } catch (error) {
+        queueMicrotask(() => finish(error as Error))
+      }
+    }
+    if (this.#queue.add(run).size === 1) run()
+    return () => {
+      if (run !== this.#first && name !== 'close' && name !== 'rm') this.#queue.delete(run)
+    }
+  }
+
+  end(): void {}
+
+  get #first(): (() => void) | undefined {
+    return this.#queue.values().next().value
+  }
+}

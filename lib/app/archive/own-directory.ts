@@ -1,0 +1,46 @@
+/** The small files in which a member's directory records what concerns its archive. Each can be deleted, and is written again. */
+import { randomUUID } from 'node:crypto'
+import { readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { commandWord } from '../../core/base/command-word.js'
+import { awaitDespiteRefusals } from '../../shell/platform/files.js'
+import { recordedSource } from '../tools/restore-record.js'
+import type { OwnDirectory, Remembered } from './surroundings.js'
+
+/** @param archive The archive's directory, if it has one. */
+export function ownDirectory(dir: string, archive: string | undefined): OwnDirectory {
+  const path = join(dir, 'archiving-state.json')
+  /** Set while the disk refuses the file. */
+  let unwritten: Remembered | undefined
+  return {
+    read: async () => unwritten ?? ((await readJson(path)) as Remembered | undefined),
+    write: async (remembered) => {
+      unwritten = (await writeJson(path, remembered)) ? undefined : remembered
+    },
+    sourceOf: (clusterId) => recordedSource(dir, clusterId),
+    restoreCommand: (name) =>
+      `vivarium restore --dir ${commandWord(dir)} ${commandWord(join(archive ?? '', name))}`,
+  }
+}
+
+/** Resolves with `undefined` if the file is missing or damaged. */
+export async function readJson(path: string): Promise<object | undefined> {
+  try {
+    return { ...(JSON.parse(await readFile(path, 'utf8')) as object) }
+  } catch {
+    return undefined
+  }
+}
+
+/** Replaces the file as a whole. Resolves with false if that fails. */
+export async function writeJson(path: string, value: object): Promise<boolean> {
+  const unfinished = `${path}.${randomUUID()}`
+  try {
+    await writeFile(unfinished, `${JSON.stringify(value)}\n`, { flush: true })
+    await awaitDespiteRefusals(() => rename(unfinished, path))
+    return true
+  } catch {
+    await rm(unfinished, { force: true }).catch(() => undefined)
+    return false
+  }
+}

@@ -1,0 +1,58 @@
+/** Brings the report on backups to the processes that do not save: by a file in the leader's directory, and elsewhere by a look at the archive. */
+import { reasonOf } from '../../core/base/kind.js'
+import type { Status } from '../session/handle.js'
+import { writeArchiveReport } from './archive-report.js'
+import type { ArchiveReport } from './archive-report.js'
+import { Listing, readClaim } from './listing.js'
+import { BEAT_MS, SILENCE_MS } from './surroundings.js'
+import type { Surroundings } from './surroundings.js'
+
+export class ReportPublication {
+  /** Resolves when no write to the directory is on its way. */
+  written: Promise<unknown> = Promise.resolve()
+  readonly #dir: string
+  readonly #around: Surroundings
+  #published = ''
+  #isWriting = false
+  #looked: { readonly report: Promise<ArchiveReport>; readonly at: number } | undefined
+
+  constructor(dir: string, around: Surroundings) {
+    this.#dir = dir
+    this.#around = around
+  }
+
+  /** Writes the file if the report has changed. */
+  publish(status: Status, report: ArchiveReport | undefined): void {
+    const text = JSON.stringify([status.epoch, report])
+    if (report === undefined || this.#isWriting || text === this.#published) return
+    this.#isWriting = true
+    this.written = writeArchiveReport(this.#dir, status, report).then((isWritten) => {
+      this.#isWriting = false
+      if (isWritten) this.#published = text
+    })
+  }
+
+  /** Asks the archive at most once for each heartbeat of the leader. Never rejects. */
+  look(clusterId: string | undefined): Promise<ArchiveReport> {
+    const at = this.#around.clock.mono()
+    if (this.#looked === undefined || at - this.#looked.at >= BEAT_MS) {
+      const failed = (error: unknown): ArchiveReport => ({ failure: reasonOf(error), kept: [] })
+      this.#looked = { report: this.#reportOf(clusterId).catch(failed), at }
+    }
+    return this.#looked.report
+  }
+
+  async #reportOf(clusterId: string | undefined): Promise<ArchiveReport> {
+    const { files, clock } = this.#around
+    const { newestBackup: backup, newestSign: sign, kept } = new Listing(await files.list())
+    if (backup === undefined || sign === undefined) return { kept }
+    const owner = (await readClaim(files, sign.generation)).clusterId
+    if (owner !== clusterId) return { failure: `it has the data of the ensemble ${owner}`, kept }
+    const silentMs = clock.wall() - sign.time
+    const failure =
+      silentMs > 2 * SILENCE_MS
+        ? `the leader has written nothing there for ${Math.round(silentMs / 1000)} s`
+        : undefined
+    return { lastBackup: backup.name, savedAt: backup.time, failure, kept }
+  }
+}
