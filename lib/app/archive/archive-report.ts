@@ -1,7 +1,6 @@
 /** Tells `/status`, the console and `vivarium status` how the backups of an ensemble are doing. */
 import { join } from 'node:path'
-import type { Epoch } from '../../core/protocol/zxid.js'
-import { clearTimeout, setTimeout } from '../../shell/time/real-time.js'
+import { clearTimeout, setTimeout, wallMs } from '../../shell/time/real-time.js'
 import type { Status } from '../session/handle.js'
 import { readJson, writeJson } from './own-directory.js'
 
@@ -15,10 +14,10 @@ export interface ArchiveReport {
   readonly kept: readonly string[]
 }
 
-/** A report counts only during the leadership in which it was written. */
+/** A report counts only while the member that it describes leads. */
 interface Term {
   readonly clusterId: string
-  readonly epoch: Epoch
+  readonly leader: number | undefined
 }
 
 interface Reporter {
@@ -29,6 +28,8 @@ interface Reporter {
 }
 
 const FILE = 'archiving-report.json'
+/** The leader writes the file at least this often. An older one is from a start that had an archive. */
+export const RENEWAL_MS = 60_000
 /** A hanging disk or archive delays an answer by this long. */
 const ANSWER_MS_MAX = 1000
 
@@ -37,10 +38,10 @@ const readers = new WeakMap<object, () => Promise<ArchiveReport | undefined>>()
 /** For the other processes of the leader's directory. Resolves with false if the file cannot be written. */
 export function writeArchiveReport(
   dir: string,
-  { clusterId, epoch }: Term,
+  { clusterId, leader }: Term,
   report: ArchiveReport,
 ): Promise<boolean> {
-  return writeJson(join(dir, FILE), { clusterId, epoch, report })
+  return writeJson(join(dir, FILE), { clusterId, leader, at: wallMs(), report })
 }
 
 /** Resolves with `undefined` unless the present leader runs in this directory, and has an archive. */
@@ -48,8 +49,12 @@ export async function readArchiveReport(
   dir: string,
   now: Term,
 ): Promise<ArchiveReport | undefined> {
-  const found: Partial<Term & { report: ArchiveReport }> = (await readJson(join(dir, FILE))) ?? {}
-  const isCurrent = found.clusterId === now.clusterId && found.epoch === now.epoch
+  const found: Partial<Term & { at: number; report: ArchiveReport }> =
+    (await readJson(join(dir, FILE))) ?? {}
+  const isCurrent =
+    found.clusterId === now.clusterId &&
+    found.leader === now.leader &&
+    wallMs() - (found.at ?? 0) < 2 * RENEWAL_MS
   return isCurrent && Array.isArray(found.report?.kept) ? found.report : undefined
 }
 

@@ -6,7 +6,7 @@ import type { Epoch } from '../../core/protocol/zxid.js'
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import { describe } from '../api/arguments.js'
 import { hasOtherSecret } from './fingerprint.js'
-import { Listing, createClaim, keepBackup, readClaim } from './listing.js'
+import { FIRST_BACKUP, Listing, createClaim, keepBackup, readClaim } from './listing.js'
 import type { ArchivedFile } from './listing.js'
 import { SILENCE_MS } from './surroundings.js'
 import type { Surroundings } from './surroundings.js'
@@ -15,17 +15,13 @@ import type { Surroundings } from './surroundings.js'
 const PATIENCE_MS = 10_000
 /** The former ensemble may have held this many elections that the archive does not show. A revival skips 100. */
 const SKIPPED_EPOCHS = { orderly: 10, crashed: 200 }
-/** After a crash, one more epoch is skipped for each minute since then, up to this many. */
-const MINUTES_MAX = 1000
-const MINUTE_MS = 60_000
 /** An instance that founds nothing may wait for long. After a failure it leaves the archive alone for this time. */
 const PAUSE_MS = 10_000
+/** A warning names this many kept backups. */
+const NAMES_MAX = 3
 const ONLY_JOINING = 'an ensemble to join: it has found none, and `founders` is 0'
 const RESTORING = { kind: 'wait', waitingFor: 'the restore from its archive' } as const
 const LASTING = ['DAMAGED', 'NEWER_FORMAT', 'OLDER_FORMAT', 'FOREIGN_CLUSTER'] as const
-
-/** The name under which an operator puts a backup into an empty archive. */
-const FIRST_BACKUP = 'first.backup'
 
 export interface Downloaded {
   readonly file: string
@@ -35,6 +31,13 @@ export interface Downloaded {
   readonly manualEpoch: () => Epoch
   /** The greatest epoch with which this data was restored into a directory nearby; 0 if there is none. */
   readonly earlierEpoch: Epoch
+}
+
+export interface Rights {
+  /** False with `founders: 0`. The answer is then never `empty` or `fail`. */
+  readonly mayFound: boolean
+  /** False with `founders: 0`, unless `autoRestore` is set. */
+  readonly mayRestore: boolean
 }
 
 interface Prepared extends Downloaded {
@@ -55,12 +58,11 @@ export class Founder {
   #failingSince: number | undefined
   /** True from the first download on. A listing that works then does not end a failure. */
   #isRestoring = false
-  readonly #onlyRestores: boolean
+  readonly #rights: Rights
   #paused: { readonly answer: ArchiveAnswer; readonly until: number } | undefined
 
-  /** @param onlyRestores True with `founders: 0`. The answer is then never `empty` or `fail`. */
-  constructor(around: Surroundings, download: Download, onlyRestores: boolean = false) {
-    this.#onlyRestores = onlyRestores
+  constructor(around: Surroundings, download: Download, rights: Rights) {
+    this.#rights = rights
     this.#around = around
     this.#download = download
   }
@@ -81,7 +83,8 @@ export class Founder {
     } catch (error) {
       // The heartbeats of a running ensemble may have failed too, so that silence proves nothing.
       this.#seen = undefined
-      if (this.#onlyRestores) return this.#pause(`It cannot use its archive: ${reasonOf(error)}`)
+      if (!this.#rights.mayFound)
+        return this.#pause(`It cannot use its archive: ${reasonOf(error)}`)
       this.#failingSince ??= begunAt
       const code = LASTING.find((each) => each === codeOf(error))
       if (code === undefined && clock.mono() - this.#failingSince < PATIENCE_MS)
@@ -97,13 +100,12 @@ export class Founder {
     const listing = new Listing(names)
     const { generation, newestBackup: backup, hasEndedInOrder } = listing
     const claimedEpoch = generation === 0 ? 0 : await this.#checkClaim(listing)
-    if (this.#onlyRestores && !listing.withoutIdleClaims.hasEndedInOrder) {
+    if (!this.#rights.mayFound && backup === undefined && !names.includes(FIRST_BACKUP))
+      return this.#pause('Its archive has no backup')
+    if (!this.#rights.mayRestore)
       return this.#pause(
-        backup === undefined
-          ? 'Its archive has no backup of an ensemble'
-          : 'The ensemble of its archive has not ended in order. Only if all its instances and their disks are gone, raise `founders` to restore its last backup',
+        'Its archive has a backup. If no instance has a disk with newer data, set `autoRestore` (VIVARIUM_AUTO_RESTORE) to restore it',
       )
-    }
     if (generation > 0 && !this.#isSilent(listing) && !hasEndedInOrder) {
       const waitingFor = `its archive to stay unchanged for ${SILENCE_MS / 1000} s, because the ensemble that saves there may still run`
       return { kind: 'wait', waitingFor }
@@ -111,7 +113,7 @@ export class Founder {
     const name = backup?.name ?? firstBackupIn(names)
     if (name === undefined) {
       // A read-only archive must end the start now, before any data depends on it.
-      await files.create(this.#around.fingerprints[0], '')
+      await this.#probe()
       return { kind: 'empty' }
     }
     if (!isFirst) {
@@ -138,23 +140,26 @@ export class Founder {
     const { file, clusterId, manualEpoch, earlierEpoch, kept } = prepared
     const now = clock.wall()
     const known = Math.max(claimedEpoch, listing.lastEpoch)
-    const minutes = Math.floor(Math.max(0, now - (sign?.time ?? now)) / MINUTE_MS)
-    const skipped = hasEndedInOrder
-      ? SKIPPED_EPOCHS.orderly
-      : SKIPPED_EPOCHS.crashed + Math.min(minutes, MINUTES_MAX)
+    const clockEpochAt = (wall: number): Epoch => epochOf(clockZxid(wall, COUNTER_MAX))
+    // So a later restore of the same files begins later. At half the clock's rate, the clock still catches up.
+    const aged = Math.floor(Math.max(0, clockEpochAt(now) - clockEpochAt(sign?.time ?? now)) / 2)
+    const skipped = SKIPPED_EPOCHS[hasEndedInOrder ? 'orderly' : 'crashed']
     const isOutdated = backup !== undefined && earlierEpoch > known
     const epoch = Math.max(
-      known + skipped,
-      epochOf(clockZxid(now, COUNTER_MAX)),
+      known + aged + skipped,
+      clockEpochAt(now),
       backup === undefined ? manualEpoch() : 0,
       earlierEpoch > known ? earlierEpoch + SKIPPED_EPOCHS.crashed : 0,
     )
     const claim = { service, clusterId, epoch, after: backup?.name }
     if (!(await createClaim(files, generation + 1, claim))) return RESTORING
     this.#downloaded = undefined
+    const others = listing.kept.filter((name) => name !== kept)
     const warnings = [
-      !listing.withoutIdleClaims.hasEndedInOrder && restoreWarning(backup, now),
+      !hasEndedInOrder && restoreWarning(backup, now),
       kept !== undefined && otherSecretWarning(kept),
+      others.length > 0 &&
+        `the archive may have writes that this ensemble lacks, in ${others.slice(-NAMES_MAX).join(', ')}`,
       isOutdated &&
         'a directory nearby was restored later than the archive shows. If the archive was rolled back, the writes since then are missing',
     ].filter(Boolean)
@@ -165,6 +170,15 @@ export class Founder {
       epoch,
       warning: warnings.join('. Also, ') || undefined,
     }
+  }
+
+  /** The name is new each time, because an archive may say that a file exists without trying to write. */
+  async #probe(): Promise<void> {
+    const { files, clock } = this.#around
+    const name = `probe-${Math.floor(clock.wall())}-${Math.floor(clock.mono() * 1000)}`
+    await files.create(name, '')
+    // An archive that cannot delete still has all backups.
+    await files.delete(name).catch(() => undefined)
   }
 
   #pause(reason: string): ArchiveAnswer {

@@ -37,9 +37,12 @@ export interface ArchivedFile {
   readonly voters: number
 }
 
+/** The name under which an operator puts a backup into an empty archive. */
+export const FIRST_BACKUP = 'first.backup'
+
 const FORMAT = 1
 const NAME = /^(\d{8})(?:\.claim|-(\d{16})-(\d{13})\.(?:(backup|alive)|ended-(\d+)-of-(\d+)))$/
-const KEPT = /^\d{8}-\d{16}-\d{13}\.kept\.backup$/
+const KEPT = /^\d{8}-\d{16}-\d{13}\.(?:kept|(other-\w+))\.backup$/
 
 export class Listing {
   /** The oldest first. Files of other programs are left out. */
@@ -71,15 +74,10 @@ export class Listing {
     return this.files.findLast(({ kind }) => kind !== 'claim')
   }
 
-  /** The names of the permanent copies. */
+  /** The backups that no owner prunes: the permanent copies, and the newest one of each history that saves aside. */
   get kept(): string[] {
-    return this.names.filter((name) => KEPT.test(name)).sort()
-  }
-
-  /** The same archive without the claims of founders that have written nothing else. */
-  get withoutIdleClaims(): Listing {
-    const last = this.newestSign?.generation ?? 0
-    return new Listing(this.files.flatMap((file) => (file.generation <= last ? file.name : [])))
+    const names = this.names.filter((name) => KEPT.test(name)).sort()
+    return [...new Map(names.map((name) => [KEPT.exec(name)?.[1] ?? name, name])).values()]
   }
 
   get lastEpoch(): Epoch {
@@ -103,7 +101,7 @@ export function nameOf(
   generation: number,
   zxid: Zxid,
   time: number,
-  ending: 'backup' | 'alive' | `ended-${number}-of-${number}`,
+  ending: 'backup' | 'alive' | `ended-${number}-of-${number}` | `other-${string}.backup`,
 ): string {
   return `${padded(generation, 8)}-${padded(zxid, 16)}-${padded(time, 13)}.${ending}`
 }

@@ -2,18 +2,27 @@
  * Decides whether this ensemble owns its archive, and takes the archive over if it may. "The rule" in
  * docs/internals/archive.md explains each decision.
  */
-import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import { epochOf } from '../../core/protocol/zxid.js'
-import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
+import { COUNTER_MAX, epochOf, makeZxid } from '../../core/protocol/zxid.js'
+import type { Zxid } from '../../core/protocol/zxid.js'
 import { revivalOf } from '../../core/replica/instance/lineage.js'
 import { familyOf } from '../tools/restore-record.js'
-import { Listing, createClaim, keepBackup, readClaim } from './listing.js'
+import { isBeyond, lacks } from './ancestry.js'
+import type { Ancestry } from './ancestry.js'
+import { Refusal } from './aside.js'
+import { FIRST_BACKUP, Listing, createClaim, keepBackup, readClaim } from './listing.js'
 import type { ArchivedFile, Claim } from './listing.js'
 import { SILENCE_MS } from './surroundings.js'
 import type { Beginning, OwnDirectory, Remembered, Surroundings } from './surroundings.js'
 
 /** Voters that end together may all try to claim the same generation. */
 const CLAIMS_MAX = 3
+/** Old heartbeats are deleted at once, but an archive may refuse that for a day. */
+const HEARTBEATS_MAX = 10_000
+const LABEL_UNITS = 8
+const ADVICE = 'Keep that archive. Only if this ensemble has the right data, give it an empty one'
+const SHRUNK =
+  'the archive lacks files that this ensemble has saved there: it was emptied, replaced or rolled back. The ensemble saves again now'
+const UNUSED_FIRST = `this ensemble did not restore ${FIRST_BACKUP} from its archive. It saves there now, and that file no longer counts`
 
 export interface Position {
   readonly clusterId: string
@@ -21,9 +30,8 @@ export interface Position {
 }
 
 /** The leader that serves this process. */
-export interface Leadership {
+export interface Leadership extends Ancestry {
   readonly clusterId: string
-  readonly epoch: Epoch
   /** Set if this process runs that leader. */
   readonly beginning: Beginning | undefined
   /** True if this directory has all voters. Nobody else then writes for this history, so its memory is complete. */
@@ -47,9 +55,10 @@ interface Foreign {
 export class Ownership {
   readonly #directory: OwnDirectory
   #leadership: Leadership | undefined
-  #ledEpoch: Epoch | undefined
-  /** Takes the place of `Remembered.unchecked` while other directories have votes, and ends with its epoch. */
-  #unchecked: Beginning | undefined
+  /** True once the archive was found to be this history's during the present leadership. */
+  #isChecked = false
+  /** The heartbeats that this process has written, and that may still exist. */
+  readonly #heartbeats = new Set<string>()
   /** The generation that belonged to this ensemble at the last successful check; 0 before the first. */
   #generation = 0
   #updating: Promise<unknown> = Promise.resolve()
@@ -65,27 +74,29 @@ export class Ownership {
 
   /** Call it whenever the leader or the voters may have changed, and before `own`. */
   onServed(leadership: Leadership): void {
-    const { clusterId, epoch, beginning, hasAllVoters } = leadership
+    const { clusterId, beginning, hasAllVoters } = leadership
     const before = this.#leadership
     this.#leadership = leadership
-    if (epoch !== before?.epoch) this.#unchecked = undefined
     if (!hasAllVoters && before?.hasAllVoters !== false)
       void this.#update(clusterId, ({ firstSeen }) => ({ clusterId, firstSeen }))
-    if (beginning === undefined || epoch === this.#ledEpoch) return
-    this.#ledEpoch = epoch
-    this.#unchecked = beginning
-    if (hasAllVoters)
-      void this.#update(clusterId, (known) => ({
-        ...known,
-        unchecked: known.unchecked ?? beginning,
-      }))
+    if (isSameTerm(before, leadership)) return
+    this.#isChecked = false
+    if (beginning === undefined || !hasAllVoters) return
+    void this.#update(clusterId, (known) => ({ ...known, unchecked: known.unchecked ?? beginning }))
+  }
+
+  /** Call it before each heartbeat is written. */
+  onHeartbeat(name: string): void {
+    this.#heartbeats.add(name)
+    const [oldest = name] = this.#heartbeats
+    if (this.#heartbeats.size > HEARTBEATS_MAX) this.#heartbeats.delete(oldest)
   }
 
   /**
    * Lists the archive, and claims a generation if this ensemble has none and may take one.
    *
    * @param isLeading False for the last save of a voter that has stopped.
-   * @throws ZooKeeperError FOREIGN_CLUSTER if the archive stays another history's.
+   * @throws Refusal if the archive stays another history's.
    */
   async own(around: Surroundings, own: Position, isLeading: boolean): Promise<Owned> {
     const { files, service } = around
@@ -100,30 +111,31 @@ export class Ownership {
       const isClaimed = claim?.clusterId === clusterId && claim.service === service
       const ownerGeneration = isClaimed ? generation : (sign?.generation ?? 0)
       const known = await this.#update(clusterId)
+      // The listing must be at least as new as the leadership with which it is compared.
+      if (!isSameTerm(leadership, this.#leadership)) continue
       const isBehind = this.#isBehind(listing, ownerGeneration, known)
+      const hasRival = isClaimed && isLeading && !isBehind && this.#hasRival(listing)
       // The listing may also be an old one from a cache. The next claim then exists already.
       const hasShrunk = generation < Math.max(this.#generation, known.generation ?? 0)
-      if (isClaimed && !isBehind && !hasShrunk) {
-        if (this.#leadership?.epoch !== leadership?.epoch) continue
-        await this.#noteOwned(clusterId, generation)
+      if (isClaimed && !isBehind && !hasRival && !hasShrunk) {
+        await this.#noteOwned(clusterId, generation, leadership)
         return { listing, claim }
       }
       let after: string | undefined
       if (backup !== undefined && sign !== undefined) {
         const owner = isClaimed ? claim : await readClaim(files, ownerGeneration)
-        if (owner.clusterId !== clusterId || isBehind) {
+        const isForeign = owner.clusterId !== clusterId || isBehind
+        if (isForeign)
           await this.#takeOver(around, own, isLeading, { listing, owner, backup, sign })
-          after = backup.name
-        }
+        else if (hasRival) await keep(around, backup, 'a copy of its directory saves there too')
+        if (isForeign || hasRival) after = backup.name
       }
       const epoch = Math.max(epochOf(own.zxid), listing.lastEpoch, claim?.epoch ?? 0)
       if (!(await createClaim(files, generation + 1, { service, clusterId, epoch, after })))
         continue
-      if (hasShrunk)
-        around.warn(
-          'the archive lacks files that this ensemble has saved there: it was emptied, replaced or rolled back. The ensemble saves again now',
-        )
-      await this.#noteOwned(clusterId, generation + 1)
+      await this.#noteOwned(clusterId, generation + 1, leadership)
+      if (hasShrunk) around.warn(SHRUNK)
+      if (backup === undefined && listing.names.includes(FIRST_BACKUP)) around.warn(UNUSED_FIRST)
     }
     throw new Error("its listing does not show this ensemble's claim")
   }
@@ -131,14 +143,22 @@ export class Ownership {
   /** True if that generation shows what this history cannot have written, even if it has this cluster id. */
   #isBehind({ files }: Listing, generation: number, known: Remembered): boolean {
     if (generation > (known.generation ?? Infinity)) return true
-    const unchecked = this.#leadership?.hasAllVoters === true ? known.unchecked : this.#unchecked
-    if (unchecked === undefined) return false
-    return files.some(
-      (file) =>
-        file.generation === generation &&
-        file.zxid > unchecked.base &&
-        (file.kind === 'alive' || (file.kind === 'ended' && file.voter === unchecked.leader)),
-    )
+    const leadership = this.#leadership
+    if (leadership === undefined) return false
+    const unchecked = known.unchecked ?? (this.#isChecked ? undefined : leadership.beginning)
+    return files.some((file) => {
+      if (file.generation !== generation || this.#heartbeats.has(file.name)) return false
+      if (file.kind === 'alive' && lacks(leadership, file.zxid)) return true
+      return unchecked !== undefined && isBeyond(unchecked, file)
+    })
+  }
+
+  /** True if a clone has begun to write into this generation. The original meets the clone's heartbeat before the clone meets its own. */
+  #hasRival({ files, generation }: Listing): boolean {
+    const { beginning, hasAllVoters = false } = this.#leadership ?? {}
+    if (beginning === undefined || !hasAllVoters) return false
+    const others = files.filter(({ kind, name }) => kind === 'alive' && !this.#heartbeats.has(name))
+    return others.some((file) => file.generation === generation && isBeyond(beginning, file))
   }
 
   /** Resolves if this history may claim the next generation. Keeps a copy of the newest backup first, unless it contains that. */
@@ -148,49 +168,75 @@ export class Ownership {
     isLeading: boolean,
     foreign: Foreign,
   ): Promise<void> {
-    const { owner, backup, sign } = foreign
+    const { listing, owner, backup, sign } = foreign
     const isCopy = owner.clusterId === own.clusterId
     const isRevival = revivalOf(own.clusterId, owner.clusterId) !== undefined
     const isRelated = isRevival || familyOf(owner.clusterId) === familyOf(own.clusterId)
     // An ensemble without `discover` has no service name. An ensemble with `discover` may take over its data.
     const isSameService = owner.service === '' || owner.service === around.service
-    if (!isCopy && (!isRelated || !isSameService || own.zxid <= sign.zxid)) {
-      const reason = `it has the data of the ensemble ${owner.clusterId}, which may be newer than that of this one, ${own.clusterId}`
-      throw this.#refusal(reason, backup)
+    const reason = `it has the data of the ensemble ${owner.clusterId}, which may be newer than that of this one, ${own.clusterId}`
+    if (!isCopy && !isSameService) throw new Refusal(`${reason}. ${ADVICE}`)
+    if (!isRelated && revivalOf(owner.clusterId, own.clusterId) === undefined) {
+      const command = this.#directory.restoreCommand(backup.name)
+      const advice = `If this one began empty in place of that one, end all members, move their directories aside, and run \`${command}\``
+      throw new Refusal(`${reason}. ${advice}. ${ADVICE}`)
     }
+    if (!isCopy && (!isRelated || own.zxid <= sign.zxid))
+      throw new Refusal(`${reason}. ${ADVICE}`, labelOf(own))
     if (!isRevival) await this.#checkStopped(around, own, isLeading, foreign)
-    if (!isCopy && (await this.#contains(around, own, backup))) return
-    const kept = await keepBackup(around.files, backup)
-    const cause = isCopy
-      ? 'its directory is an older copy, as from a disk snapshot, so fencing tokens may repeat'
-      : 'it was restored or revived from other data'
-    around.warn(
-      `the archive may have writes that this ensemble lacks: ${cause}. This ensemble now saves there, and ${kept} stays until you delete it`,
+    if (isCopy) return this.#keepOriginal(around, listing, backup)
+    if (!(await this.#contains(around, own, backup)))
+      return keep(around, backup, 'it was restored or revived from other data')
+    if (!isRevival)
+      around.warn(
+        `this restored ensemble takes the archive over from ${owner.clusterId}. If it is only a test, end it, and give it no archive`,
+      )
+  }
+
+  async #keepOriginal(around: Surroundings, listing: Listing, newest: ArchivedFile): Promise<void> {
+    // A clone may have saved before it met a heartbeat of its original.
+    const leadership = this.#leadership
+    const lacked = listing.files.findLast(
+      ({ kind, generation, zxid }) =>
+        kind === 'backup' &&
+        generation === newest.generation &&
+        leadership &&
+        lacks(leadership, zxid),
     )
+    const token = makeZxid(listing.lastEpoch, COUNTER_MAX)
+    const cause = `its directory is an older copy, as from a disk snapshot, so it may repeat fencing tokens up to ${token}`
+    for (const backup of new Set([lacked ?? newest, newest])) await keep(around, backup, cause)
   }
 
   async #checkStopped(
     { clock }: Surroundings,
-    { clusterId }: Position,
+    own: Position,
     isLeading: boolean,
-    { listing, owner, backup, sign }: Foreign,
+    { listing, owner, sign }: Foreign,
   ): Promise<void> {
+    const isCopy = owner.clusterId === own.clusterId
     // With voters elsewhere, this member may only have missed an election. It then draws no lasting conclusion.
-    const mayBeDeposed = owner.clusterId === clusterId && this.#leadership?.hasAllVoters !== true
+    const mayBeDeposed = isCopy && this.#leadership?.hasAllVoters !== true
+    const firstSeen = mayBeDeposed ? sign.name : await this.#firstSeen(own, sign)
+    // Two copies of one directory differ only in the time at which they have met the archive.
+    const history = labelOf(own) + (isCopy && !mayBeDeposed ? firstSeen.split(/[-.]/)[2] : '')
     if (mayBeDeposed && !isLeading)
-      throw this.#refusal('it may have writes that this voter lacks', backup)
-    if (!mayBeDeposed) {
-      const { firstSeen } = await this.#update(clusterId, (known) => ({
-        ...known,
-        firstSeen: known.firstSeen ?? sign.name,
-      }))
-      if (firstSeen !== sign.name) {
-        const reason = `it has the data of the ensemble ${owner.clusterId}, which has written there while this copy of it ran`
-        throw this.#refusal(reason, backup)
-      }
+      throw new Refusal(`it may have writes that this voter lacks. ${ADVICE}`, history)
+    if (firstSeen !== sign.name) {
+      const reason = `it has the data of the ensemble ${owner.clusterId}, which has written there while this copy of it ran`
+      throw new Refusal(`${reason}. ${ADVICE}`, history)
     }
-    if (!listing.hasEndedInOrder && clock.wall() - sign.time < SILENCE_MS)
-      throw new Error(`it waits until the ensemble ${owner.clusterId} no longer writes there`)
+    if (listing.hasEndedInOrder || clock.wall() - sign.time >= SILENCE_MS) return
+    const waiting = `it waits until the ensemble ${owner.clusterId} no longer writes there`
+    throw isLeading && !mayBeDeposed ? new Error(waiting) : new Refusal(waiting, history)
+  }
+
+  async #firstSeen({ clusterId }: Position, sign: ArchivedFile): Promise<string> {
+    const known = await this.#update(clusterId, (before) => ({
+      ...before,
+      firstSeen: before.firstSeen ?? sign.name,
+    }))
+    return String(known.firstSeen)
   }
 
   async #contains({ files }: Surroundings, own: Position, backup: ArchivedFile): Promise<boolean> {
@@ -201,15 +247,9 @@ export class Ownership {
     return source?.clusterId === clusterId && source.zxid === backup.zxid
   }
 
-  #refusal(reason: string, { name }: ArchivedFile): ZooKeeperError {
-    const command = this.#directory.restoreCommand(name)
-    const message = `${reason}. Keep that archive. If it has the right data, end all members, move their directories aside, and run \`${command}\`. Only if this ensemble has the right data, give it an empty archive`
-    return new ZooKeeperError('FOREIGN_CLUSTER', message)
-  }
-
-  async #noteOwned(clusterId: string, owned: number): Promise<void> {
+  async #noteOwned(clusterId: string, owned: number, at: Leadership | undefined): Promise<void> {
     this.#generation = owned
-    this.#unchecked = undefined
+    if (isSameTerm(at, this.#leadership)) this.#isChecked = true
     const generation = this.#leadership?.hasAllVoters === true ? owned : undefined
     await this.#update(clusterId, () => ({ clusterId, generation }))
   }
@@ -229,4 +269,20 @@ export class Ownership {
     this.#updating = updating
     return updating
   }
+}
+
+/** An only voter may lead the same epoch several times. */
+function isSameTerm(a: Leadership | undefined, b: Leadership | undefined): boolean {
+  return a?.epoch === b?.epoch && a?.beginning?.base === b?.beginning?.base
+}
+
+function labelOf({ clusterId }: Position): string {
+  return clusterId.replaceAll(/\W/g, '').slice(0, LABEL_UNITS)
+}
+
+async function keep(around: Surroundings, backup: ArchivedFile, cause: string): Promise<void> {
+  const kept = await keepBackup(around.files, backup)
+  around.warn(
+    `the archive may have writes that this ensemble lacks: ${cause}. This ensemble saves there now, and ${kept} stays until you delete it`,
+  )
 }

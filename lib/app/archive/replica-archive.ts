@@ -44,7 +44,9 @@ const RETRY_MS = 500
 const DOWNLOAD = 'archiving-restore'
 const WILL_SAVE = /^archiving-\d+\.lock$/
 
-type Member = Pick<ThreadOptions, 'dir' | 'ensemble' | 'secret' | 'otherSecrets'>
+type Member = Pick<ThreadOptions, 'dir' | 'ensemble' | 'secret' | 'otherSecrets'> & {
+  readonly autoRestore: boolean
+}
 type Around = Surroundings & { readonly files: Transfers }
 
 export class ReplicaArchive {
@@ -68,7 +70,10 @@ export class ReplicaArchive {
   /** Resolves when the folder for local backups is free. */
   #free: Promise<unknown> = Promise.resolve()
 
-  constructor(given: string | Archive, { dir, ensemble, secret, otherSecrets }: Member) {
+  constructor(
+    given: string | Archive,
+    { dir, ensemble, secret, otherSecrets, autoRestore }: Member,
+  ) {
     const instance = ensemble.kind === 'instance' ? ensemble : undefined
     this.#archive = typeof given === 'string' ? new DirectoryArchive(given) : given
     this.#dir = dir
@@ -81,7 +86,8 @@ export class ReplicaArchive {
     const around = this.#aroundUntil(signal)
     this.#publication = new ReportPublication(dir, around)
     const download: Download = (name) => this.#download(around, name)
-    this.#founder = new Founder(around, download, instance?.founders === 0)
+    const mayFound = instance?.founders !== 0
+    this.#founder = new Founder(around, download, { mayFound, mayRestore: mayFound || autoRestore })
     this.#saver = new Saver(around, this.#ownership, (use) =>
       this.#inFolder(async (file) => {
         const { clusterId, leader: id } = this.#served!
@@ -117,15 +123,18 @@ export class ReplicaArchive {
   }
 
   /** Call it with each status of the replica's thread, so that even a process that ends at once records its leadership. */
-  onStatus({ id, clusterId, epoch, leader, epochBase, voters, peers }: ReplicaStatus): void {
+  onStatus(status: ReplicaStatus): void {
+    const { id, clusterId, epoch, leader, epochEnds = [], voters, peers } = status
     if (leader === undefined) return
-    const leads = leader === id || peers.some((peer) => peer.id === leader && peer.adopter === id)
-    const facts = [clusterId, epoch, leads, voters].join()
+    // The process that has adopted a leader knows only its epoch, and an only voter may keep its epoch.
+    const hasAdopted = peers.some((peer) => peer.id === leader && peer.adopter === id)
+    const base = hasAdopted && voters.length > 1 ? epochEnds.at(-1) : status.base
+    const facts = [clusterId, epoch, base, voters].join()
     if (facts === this.#told) return
     this.#told = facts
-    const beginning = leads && epochBase !== undefined ? { leader, base: epochBase } : undefined
+    const beginning = base === undefined ? undefined : { leader, base }
     const hasAllVoters = voters.every((voter) => existsSync(join(this.#dir, `${voter}.db`)))
-    this.#ownership.onServed({ clusterId, epoch, beginning, hasAllVoters })
+    this.#ownership.onServed({ clusterId, epoch, epochEnds, beginning, hasAllVoters })
   }
 
   metrics(): Record<string, number> {
@@ -204,8 +213,10 @@ export class ReplicaArchive {
     }
     const saver = new Saver(around, this.#ownership, (use) => use(backup))
     const endAt = systemClock.mono() + (this.#service === undefined ? 0 : RETRIES_MS)
+    // A heartbeat names a committed txn, but the log may end with others.
+    const committed = { clusterId, zxid: Math.min(zxid, this.#served?.lastZxid ?? 0) }
     for (;;) {
-      const beating = setInterval(() => saver.tick(backup), TICK_MS)
+      const beating = setInterval(() => saver.tick(committed), TICK_MS)
       try {
         return await saver
           .saveLast(backup, id, voterIds.length)

@@ -1,7 +1,7 @@
 /** Brings the report on backups to the processes that do not save: by a file in the leader's directory, and elsewhere by a look at the archive. */
 import { reasonOf } from '../../core/base/kind.js'
 import type { Status } from '../session/handle.js'
-import { writeArchiveReport } from './archive-report.js'
+import { RENEWAL_MS, writeArchiveReport } from './archive-report.js'
 import type { ArchiveReport } from './archive-report.js'
 import { Listing, readClaim } from './listing.js'
 import { BEAT_MS, SILENCE_MS } from './surroundings.js'
@@ -21,9 +21,10 @@ export class ReportPublication {
     this.#around = around
   }
 
-  /** Writes the file if the report has changed. */
+  /** Writes the file if the report has changed, or is about to expire. */
   publish(status: Status, report: ArchiveReport | undefined): void {
-    const text = JSON.stringify([status.epoch, report])
+    const period = Math.floor(this.#around.clock.mono() / RENEWAL_MS)
+    const text = JSON.stringify([status.leader, period, report])
     if (report === undefined || this.#isWriting || text === this.#published) return
     this.#isWriting = true
     this.written = writeArchiveReport(this.#dir, status, report).then((isWritten) => {

@@ -8,10 +8,11 @@
 import { reasonOf } from '../../core/base/kind.js'
 import { epochOf } from '../../core/protocol/zxid.js'
 import type { ArchiveReport } from './archive-report.js'
+import { Refusal, saveAside } from './aside.js'
 import { leaveFingerprint } from './fingerprint.js'
 import { Listing, keepBackup, nameOf } from './listing.js'
 import type { Claim } from './listing.js'
-import type { Ownership, Position } from './ownership.js'
+import type { Owned, Ownership, Position } from './ownership.js'
 import { lateBackups, needlessFiles } from './pruning.js'
 import { BEAT_MS } from './surroundings.js'
 import type { Surroundings } from './surroundings.js'
@@ -40,6 +41,8 @@ export class Saver {
   #isBeating = false
   #isSaving = false
   #hasStopped = false
+  /** The last state that was saved aside, and the earliest time for the next one. */
+  #aside = { zxid: 0, nextAt: -Infinity }
   #failures = 0
   /** The reasons of the last attempts, if they have failed. */
   #failing: { beat?: string | undefined; save?: string | undefined } = {}
@@ -98,7 +101,13 @@ export class Saver {
     const { files, clock } = this.#around
     this.#hasStopped = true
     this.#nextBeatAt = clock.mono() + BEAT_MS
-    const { listing, claim } = await this.#ownership.own(this.#around, backup, false)
+    const { listing, claim } = await this.#ownership
+      .own(this.#around, backup, false)
+      .catch(async (error: unknown) => {
+        if (error instanceof Refusal && error.ending !== undefined)
+          await saveAside(files, error.ending, backup, clock.wall())
+        throw error
+      })
     const { generation, newestBackup: last } = listing
     const isMissing = last?.generation !== generation || last.zxid < backup.zxid
     const name = isMissing ? nameOf(generation, backup.zxid, clock.wall(), 'backup') : last.name
@@ -118,18 +127,17 @@ export class Saver {
 
   async #beat(position: Position): Promise<void> {
     const { files, clock } = this.#around
-    const { listing, claim } = await this.#ownership.own(this.#around, position, !this.#hasStopped)
+    const { listing, claim } = await this.#own(position)
     this.#kept = listing.kept
     const { generation, newestBackup } = listing
     const last = newestBackup?.generation === generation ? newestBackup : undefined
-    const epoch = epochOf(position.zxid)
-    if (last !== undefined && epochOf(last.zxid) > epoch)
-      throw new Error(`${last.name} is newer than this ensemble's state`)
     const isComplete = last !== undefined && last.zxid >= position.zxid
     if (last !== undefined)
       this.#noteSave(last.name, last.time, isComplete ? clock.wall() : last.time)
     if (isComplete) this.#failing.save = undefined
-    await files.create(nameOf(generation, position.zxid, clock.wall(), 'alive'), '')
+    const heartbeat = nameOf(generation, position.zxid, clock.wall(), 'alive')
+    this.#ownership.onHeartbeat(heartbeat)
+    await files.create(heartbeat, '')
     if (this.#hasStopped) return
     const isOld = Math.abs(clock.wall() - (last?.time ?? 0)) >= SAVE_MS - BEAT_MS / 2
     // Heartbeats go on during a long upload.
@@ -145,6 +153,43 @@ export class Saver {
         kind === 'alive' ? zxid <= position.zxid : kind === 'ended' && earlier.includes(name)
       if (isPast && of === generation) await files.delete(name)
     }
+  }
+
+  /** If the archive is another history's, it starts a save aside, and rejects. */
+  async #own(position: Position): Promise<Owned> {
+    try {
+      const owned = await this.#ownership.own(this.#around, position, !this.#hasStopped)
+      const { generation, newestBackup: last } = owned.listing
+      if (
+        this.#hasStopped ||
+        last?.generation !== generation ||
+        epochOf(last.zxid) <= epochOf(position.zxid)
+      )
+        return owned
+      throw new Refusal(
+        `${last.name} is newer than this ensemble's state`,
+        `epoch${epochOf(position.zxid)}`,
+      )
+    } catch (error) {
+      if (error instanceof Refusal)
+        void this.#saveAside(error, position).catch((cause: unknown) =>
+          this.#onFailure('save', cause),
+        )
+      throw error
+    }
+  }
+
+  async #saveAside({ ending }: Refusal, { zxid }: Position): Promise<void> {
+    const { files, clock } = this.#around
+    const begunAt = clock.mono()
+    if (ending === undefined || this.#hasStopped || this.#isSaving) return
+    if (zxid === this.#aside.zxid || begunAt < this.#aside.nextAt) return
+    this.#isSaving = true
+    await this.#withBackup((backup) => saveAside(files, ending, backup, clock.wall())).finally(
+      () => (this.#isSaving = false),
+    )
+    const pauseMs = Math.max(SAVE_MS, PAUSE_FACTOR * (clock.mono() - begunAt))
+    this.#aside = { zxid, nextAt: begunAt + pauseMs }
   }
 
   async #save(generation: number, claim: Claim): Promise<void> {

@@ -92,7 +92,7 @@ export interface JoinOptions {
   readonly archive?: string | Archive | undefined
   /**
    * On one machine: if the directory has no data, restore the newest backup of `archive` before the start. The start then
-   * fails if the archive cannot be used. Default: false. Instances with `discover` always restore.
+   * fails if the archive cannot be used. Default: false. Instances with `discover` need it only with `founders: 0`.
    */
   readonly autoRestore?: boolean | undefined
   /** @deprecated Has no effect. No process slows its writes for another. */

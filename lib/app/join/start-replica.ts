@@ -36,6 +36,7 @@ export async function startReplica(
       : new (await import('../archive/replica-archive.js')).ReplicaArchive(place, {
           ...others,
           ensemble,
+          autoRestore,
         })
   if (autoRestore && ensemble.kind === 'shared')
     await archive?.restoreIfEmpty(ensemble.size, signal)

@@ -52,7 +52,13 @@ export function statusOf(
   error: Error | undefined,
 ): Status {
   const { localState, sessionCount, isOver } = view
-  const { counters, isSettled, epochBase: _, ...shown } = isOver ? stopped(reported) : reported
+  const {
+    counters,
+    isSettled,
+    epochEnds: _,
+    base: __,
+    ...shown
+  } = isOver ? stopped(reported) : reported
   const { lastZxid, digest, sessions, size: znodes, bytes } = localState.tree
   return {
     ...shown,

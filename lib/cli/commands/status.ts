@@ -56,7 +56,9 @@ async function directoryStatus(dir: string, given: Given, output: Output): Promi
     for (const { reason } of silent) output.note(reason)
     const served = statuses.find(({ established }) => established)
     const archive = served && (await readArchiveReport(dir, served))
-    if (output.isJson) for (const each of statuses) output.result({ ...each, archive }, () => '')
+    if (output.isJson)
+      for (const { epochEnds: _, base: __, ...each } of statuses)
+        output.result({ ...each, archive }, () => '')
     else output.result(undefined, () => memberTable(membersOf(statuses, silent)))
     if (!output.isJson) for (const line of linesOfArchive(archive)) output.note(line)
     const leader = served?.leader

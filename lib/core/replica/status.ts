@@ -129,6 +129,9 @@ interface ReportedFacts {
   readonly links: number
 }
 
+/** The length of `epochEnds`. */
+const REPORTED_EPOCHS = 16
+
 class StatusReporter {
   readonly #tickMs: number
   #reportedZxid: Zxid = 0
@@ -141,6 +144,7 @@ class StatusReporter {
   #isBusy = false
   #isStale = false
   #identity: OwnIdentity | undefined
+  #ends: { readonly epoch: number; readonly ends: readonly Zxid[] } | undefined
 
   constructor(tickMs: number) {
     this.#tickMs = tickMs
@@ -165,7 +169,8 @@ class StatusReporter {
       voter: history.isVoter,
       lastLogged: history.lastZxid,
       lastCommitted: history.committed,
-      epochBase: leader === undefined ? undefined : history.lastBefore(history.meta.currentEpoch),
+      epochEnds: leader === undefined ? undefined : this.#epochEndsOf(zab),
+      base: leader === self && zab.role instanceof Leading ? zab.role.base : undefined,
       connected: [...connected].filter((id) => id !== self).sort((a, b) => a - b),
       peers: peersOf(zab, connected),
       voters: zab.voterIds,
@@ -173,6 +178,15 @@ class StatusReporter {
       waitingFor: zab.isStarted ? zab.role.waitingFor() : 'its own start',
       counters: Object.fromEntries(counters),
     }
+  }
+
+  #epochEndsOf({ history }: ZabMember<Txn>): readonly Zxid[] {
+    const epoch = history.meta.currentEpoch
+    if (this.#ends?.epoch !== epoch) {
+      const ends = history.epochEnds().filter((end) => epochOf(end) < epoch)
+      this.#ends = { epoch, ends: ends.slice(-REPORTED_EPOCHS) }
+    }
+    return this.#ends.ends
   }
 
   isDue(now: number, zab: ZabMember<Txn>): boolean {

@@ -61,8 +61,10 @@ export interface ReplicaStatus {
   readonly voter: boolean
   readonly lastLogged: Zxid
   readonly lastCommitted: Zxid
-  /** The last zxid before the epoch of the leader; `undefined` without a leader, or if the log begins later. */
-  readonly epochBase?: Zxid | undefined
+  /** While there is a leader: the last zxid of each recent epoch before its own, ascending. The first one may be the start of the log. */
+  readonly epochEnds?: readonly Zxid[] | undefined
+  /** Only for an established leader: the last zxid of its log when it began to lead. */
+  readonly base?: Zxid | undefined
   /** Members with a link that is up, ascending, without this one. */
   readonly connected: readonly number[]
   /** This replica, all voters and all other members with a link, ascending by id. */

@@ -6,8 +6,8 @@
  */
 import { assert } from '../base/assert.js'
 import { EPOCH_ENDS_MAX } from '../base/limits.js'
-import { COUNTER_MAX, counterOf, epochOf, follows, makeZxid } from '../protocol/zxid.js'
-import type { Epoch, Zxid } from '../protocol/zxid.js'
+import { COUNTER_MAX, counterOf, epochOf, follows } from '../protocol/zxid.js'
+import type { Zxid } from '../protocol/zxid.js'
 import type { Entry, Meta, RecoveredLog } from './entry.js'
 import type { JournalWriter, Ticket, ZabWrite } from './journal.js'
 import { RegistryLog } from './registry-log.js'
@@ -289,12 +289,6 @@ export class History<T> {
       else high = middle
     }
     return low
-  }
-
-  /** The last zxid of the epochs before this one; `undefined` if the log begins later. */
-  lastBefore(epoch: Epoch): Zxid | undefined {
-    if (epochOf(this.#base) >= epoch) return undefined
-    return this.#entries[this.indexAfter(makeZxid(epoch, 0)) - 1]?.zxid ?? this.#base
   }
 
   /**

@@ -59,6 +59,7 @@ export class Leading<T> implements Role<T> {
   #pingedAt: number
   #pingAt: number
   #acks = 0
+  #base: Zxid = 0
 
   /** @param early  FOLLOWERINFOs that arrived before this member knew that it was elected. */
   constructor(zab: ZabMember<T>, early: ReadonlyMap<LinkNumber, FollowerInfoMessage>) {
@@ -73,6 +74,11 @@ export class Leading<T> implements Role<T> {
 
   get epoch(): Epoch {
     return this.#epoch
+  }
+
+  /** The last zxid of the log when this leader was established. */
+  get base(): Zxid {
+    return this.#base
   }
 
   get isEstablished(): boolean {
@@ -468,6 +474,7 @@ export class Leading<T> implements Role<T> {
     this.#phase = { kind: 'broadcast' }
     this.#isBootstrap = false
     assert(history.lastZxid === initial, 'a leader must not propose before it is established')
+    this.#base = initial
     this.#zab.count('establishments')
     this.#zab.deliver(initial)
     // This effect comes first, because it starts the part of the replica that serves learners (`LeaderState`).

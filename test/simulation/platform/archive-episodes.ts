@@ -51,10 +51,10 @@ export async function beginReadOnly(platform: Platform, archive: SimulatedArchiv
   archive.isReadOnly = false
 }
 
-/** All disks come back from snapshots. An only voter may restart before it reaches the archive. Three further generations then prune. */
+/** All disks come back from snapshots. An only instance may restart before it reaches the archive. Three further generations then prune. */
 async function returnToSnapshots(platform: Platform, archive: SimulatedArchive): Promise<void> {
   const { random, ledger } = platform
-  const { clusterId, voterIds } = await becomesHealthy(platform)
+  const { clusterId } = await becomesHealthy(platform)
   const rewindLedger = ledger.snapshot(clusterId)
   const snapshots = platform.instances.map(({ machine }) => {
     const { disk } = machine
@@ -65,7 +65,7 @@ async function returnToSnapshots(platform: Platform, archive: SimulatedArchive):
   await platform.pass(3000)
   const saved = archive.paths()
   rewindLedger()
-  const isCutOff = snapshots.length === 1 && voterIds.length === 1 && random.chance(0.7)
+  const isCutOff = snapshots.length === 1 && random.chance(0.7)
   archive.fails = Number(isCutOff)
   for (const { machine, disk, remembered } of snapshots) {
     machine.disk = disk
@@ -106,6 +106,8 @@ async function drill(platform: Platform, archive: SimulatedArchive): Promise<voi
   restart(false)
   await platform.pass(5000)
   await restores(platform, written)
+  const hasSaved = listingOf(archive).kept.some((name) => name.includes('.other-'))
+  demand(hasSaved, 'durability', () => 'the restored copy has no backup')
 }
 
 /** The successors may be another environment. */
@@ -120,18 +122,23 @@ async function changeSecret(platform: Platform, archive: SimulatedArchive): Prom
   demand(listingOf(archive).kept.length > before, 'pruning', () => 'no backup was kept')
 }
 
-/** Instances with `founders: 0` restore after an orderly end. Otherwise they wait for one that may found. */
+/** Instances with `founders: 0` name the archive's backup, and restore it only with `autoRestore`. */
 async function forbidFounding(platform: Platform, archive: SimulatedArchive): Promise<void> {
   const written = await endAll(platform, archive)
-  await platform.pass(10_000)
-  const isOrderly = listingOf(archive).hasEndedInOrder
+  archive.autoRestore = false
+  const waiting = platform.start({ founders: 0 })
+  await platform.pass(40_000)
+  demand(!waiting.hasData, 'founding', () => '`founders` is 0')
+  demand(
+    /autoRestore/.test(`${waiting.status?.waitingFor}`),
+    'warnings',
+    () => 'it names no backup',
+  )
+  platform.kill(waiting)
+  archive.autoRestore = true
   await restores(platform, written, async () => {
     for (let count = platform.random.range(1, 3); count > 0; count--)
       platform.start({ founders: 0 })
-    if (isOrderly) return
-    await platform.pass(45_000)
-    demand(leaderOf(platform) === undefined, 'founding', () => '`founders` is 0')
-    await begin(platform, platform.options.founders, 0)
   })
 }
 

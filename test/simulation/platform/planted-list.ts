@@ -90,7 +90,7 @@ export const PLANTED: readonly Mutant[] = [
     name: 'trusts-cluster-id',
     bug: 'a disk snapshot counts as the owner of the archive, because it has the same cluster id',
     file: 'app/archive/ownership.js',
-    edits: [['file.zxid > unchecked.base', 'false']],
+    edits: [['this.#isBehind(listing, ownerGeneration, known)', 'false']],
   },
   {
     name: 'keeps-no-copy',
@@ -108,6 +108,6 @@ export const PLANTED: readonly Mutant[] = [
     name: 'founds-beside-read-only',
     bug: 'an empty ensemble is founded beside an archive that it cannot write',
     file: 'app/archive/founder.js',
-    edits: [["await files.create(this.#around.fingerprints[0], '')", '']],
+    edits: [['await this.#probe()', '']],
   },
 ]

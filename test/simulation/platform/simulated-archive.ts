@@ -28,6 +28,7 @@ export class SimulatedArchive {
   isReadOnly = false
   /** That of the instances that start from now on. */
   secret = 'first'
+  autoRestore = false
   /** What the directory of each disk remembers. */
   readonly remembered: WeakMap<Disk, Remembered | undefined> = new WeakMap()
   /** The warnings of all savers. */
@@ -54,7 +55,11 @@ export class SimulatedArchive {
       const clusterId = own + familyOf(disk.meta.clusterId)
       return { file, clusterId, manualEpoch: () => 0, earlierEpoch: 0 }
     }
-    const founder = new Founder(around, download, host.options.founders === 0)
+    const rights = {
+      mayFound: host.options.founders > 0,
+      mayRestore: host.options.founders > 0 || this.autoRestore,
+    }
+    const founder = new Founder(around, download, rights)
     const ownership = this.#ownershipOf(host.machine.disk)
     this.#parts.set(host, { founder, ownership, secret: this.secret })
     const saver = new Saver(around, ownership, (use) => use(this.#backupOf(host, process.applied)))
@@ -68,11 +73,13 @@ export class SimulatedArchive {
   }
 
   onStatus(host: InstanceHost): void {
-    const { leader, clusterId = '', epoch = 0, epochBase: base, voters } = host.status ?? {}
+    const { leader, clusterId = '', epoch = 0, epochEnds = [], base, voters } = host.status ?? {}
     if (leader === undefined) return
-    const beginning = leader === host.id && base !== undefined ? { leader, base } : undefined
+    const beginning = base === undefined ? undefined : { leader, base }
     const hasAllVoters = voters?.join() === String(host.id)
-    this.#parts.get(host)?.ownership.onServed({ clusterId, epoch, beginning, hasAllVoters })
+    this.#parts
+      .get(host)
+      ?.ownership.onServed({ clusterId, epoch, epochEnds, beginning, hasAllVoters })
   }
 
   /**

@@ -92,7 +92,7 @@ async function playWithArchive(platform: Platform, report: Report): Promise<void
     archive.fails = 0
     await archived(platform, archive)
     archive.checkPruning()
-    const alarm = archive.warnings.splice(0).find((text) => text.includes('older copy'))
+    const alarm = archive.warnings.splice(0).find((text) => /older copy|saves there too/.test(text))
     demand(
       alarm === undefined || archived.name === 'returnToSnapshots',
       'warnings',

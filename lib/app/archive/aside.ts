@@ -1,0 +1,39 @@
+/**
+ * The backups of a history that may not take the archive over. They have names of their own, so the owner never prunes them, and no
+ * founder restores them. They sort before all other backups.
+ */
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import type { Zxid } from '../../core/protocol/zxid.js'
+import { nameOf } from './listing.js'
+import type { ArchiveFiles } from './listing.js'
+
+const KEPT = 3
+
+/** Says that the archive stays another history's. */
+export class Refusal extends ZooKeeperError {
+  /** The end of the names under which this history saves instead; `undefined` if its data is unrelated to the archive's. */
+  readonly ending: `other-${string}.backup` | undefined
+
+  /** @param history Letters and digits that tell this history from others. */
+  constructor(reason: string, history?: string) {
+    const ending = history === undefined ? undefined : (`other-${history}.backup` as const)
+    const instead =
+      ending &&
+      `. Until then, its backups are named *.${ending}, and are never restored automatically`
+    super('FOREIGN_CLUSTER', reason + (instead ?? ''))
+    this.ending = ending
+  }
+}
+
+/** Uploads the backup unless one with its zxid exists, and then deletes the older ones of the same history. */
+export async function saveAside(
+  files: ArchiveFiles,
+  ending: `other-${string}.backup`,
+  backup: { readonly zxid: Zxid; upload(name: string): Promise<void> },
+  time: number,
+): Promise<void> {
+  const own = (await files.list()).filter((name) => name.endsWith(`.${ending}`)).sort()
+  if (own.some((name) => Number(name.split('-')[1]) === backup.zxid)) return
+  await backup.upload(nameOf(0, backup.zxid, time, ending))
+  for (const name of own.slice(0, 1 - KEPT)) await files.delete(name)
+}
