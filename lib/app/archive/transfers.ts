@@ -1,11 +1,11 @@
 /** Calls the methods of an archive with time limits, checks their results, and moves backups between it and local files. */
 import { createHash, randomUUID } from 'node:crypto'
 import { openAsBlob } from 'node:fs'
-import { rm, writeFile } from 'node:fs/promises'
+import { readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { explain } from '../../core/base/explanation.js'
 import { isBytes } from '../../core/base/kind.js'
-import { clearTimeout, setTimeout } from '../../shell/time/real-time.js'
+import { clearTimeout, setTimeout, wallMs } from '../../shell/time/real-time.js'
 import { onAbort } from '../api/abort.js'
 import { describe } from '../api/arguments.js'
 import type { Archive } from './archive.js'
@@ -13,6 +13,7 @@ import type { ArchiveFiles } from './listing.js'
 
 const CALL_MS = 10_000
 const TRANSFER_MS = 600_000
+const COPY = 'archiving-copy-'
 /** Such as the `._name` that macOS puts beside each file on a foreign file system. `./name` is no such file. */
 const HIDDEN = /^\.[^/\\]*$/
 
@@ -68,7 +69,8 @@ export class Transfers implements ArchiveFiles {
   }
 
   async copy(from: string, to: string): Promise<void> {
-    const file = join(this.#dir, `archiving-copy-${randomUUID()}`)
+    await removeAbandonedCopies(this.#dir)
+    const file = join(this.#dir, `${COPY}${wallMs()}-${randomUUID()}`)
     try {
       await this.download(from, file)
       const data = await openAsBlob(file)
@@ -131,6 +133,14 @@ export class Transfers implements ArchiveFiles {
       clearTimeout(timer)
       off()
     }
+  }
+}
+
+/** A copy takes three transfers, so an older file belongs to a process that has died. */
+async function removeAbandonedCopies(dir: string): Promise<void> {
+  for (const name of await readdir(dir)) {
+    const begunAt = name.startsWith(COPY) ? parseInt(name.slice(COPY.length)) : Infinity
+    if (wallMs() - begunAt > 3 * TRANSFER_MS) await rm(join(dir, name), { force: true })
   }
 }
 

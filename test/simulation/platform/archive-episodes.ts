@@ -97,6 +97,8 @@ async function returnToSnapshots(platform: Platform, archive: SimulatedArchive):
 /** A restored copy runs beside the service with the same archive, and is still there while the service is scaled to zero. */
 async function drill(platform: Platform, archive: SimulatedArchive): Promise<void> {
   const leader = await becomesHealthy(platform)
+  // Beside an owner that has been silent for long, a drill looks like a real restore.
+  await platform.pass(15_000)
   await platform.until(SAVED_MS, () => listingOf(archive).newestBackup !== undefined)
   const restart = archive.startDrill(leader)
   await platform.pass(platform.random.pick([5000, 25_000]))

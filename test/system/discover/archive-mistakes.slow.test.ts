@@ -1,0 +1,234 @@
+/** An archive whose storage misbehaves, or whose operator makes a mistake, with real files and processes. */
+import { execFile, execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { cpSync, lstatSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { join as pathOf } from 'node:path'
+import { promisify } from 'node:util'
+import test from 'ava'
+import { admin, restore } from '../../../lib/admin/index.js'
+import type { ArchiveReport } from '../../../lib/app/archive/archive-report.js'
+import { Listing } from '../../../lib/app/archive/listing.js'
+import { join } from '../../../lib/index.js'
+import type { JoinOptions, Session } from '../../../lib/index.js'
+import { deploymentOf } from '../../../lib/open/open-options.js'
+import { Variables } from '../../../lib/open/variables.js'
+import { IS_WINDOWS } from '../../../lib/shell/platform/system.js'
+import { eventually, rootPath, temporaryDirectory, warningsLike } from '../../support.js'
+import type { Scope } from '../../support.js'
+import { Service } from './service.js'
+
+const execute = promisify(execFile)
+const CLI = rootPath('dist/module/cli.js')
+const listingOf = (archive: string): Listing => new Listing(readdirSync(archive))
+
+function runProgram(text: string): Promise<{ stdout: string; stderr: string }> {
+  const program = text.replaceAll("from '/", `from '${new URL('../../../', import.meta.url).href}`)
+  const options = { timeout: 100_000, killSignal: 'SIGKILL' } as const
+  return execute(process.execPath, ['--input-type=module', '-e', program], options)
+}
+
+async function write(options: JoinOptions, path: string): Promise<void> {
+  await using zk = await join(options)
+  await zk.create(path)
+}
+
+function copy(from: string, to: string): void {
+  cpSync(from, to, { recursive: true, filter: (file) => !lstatSync(file).isSocket() })
+}
+
+async function archiveStatusOf(scope: Scope, zk: Session): Promise<() => Promise<ArchiveReport>> {
+  const server = createServer(admin(zk)).listen(0, '127.0.0.1')
+  scope.teardown(() => server.close().closeAllConnections())
+  await once(server, 'listening')
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/status`
+  return async () => ((await (await fetch(url)).json()) as { archive: ArchiveReport }).archive
+}
+
+for (const canSpawn of IS_WINDOWS ? [] : [true, false]) {
+  const outcome = canSpawn ? 'and the process can exit' : 'also without a child process'
+  test(`a hanging directory leaves libuv's threads to the program, ${outcome}`, async (t) => {
+    const dir = temporaryDirectory(t)
+    // To open a FIFO blocks like a hard mount whose server is down.
+    execFileSync('mkfifo', [pathOf(dir, 'hangs')])
+    const { stdout } = await runProgram(`
+      import { openSync } from 'node:fs'
+      import { readdir } from 'node:fs/promises'
+      import { DirectoryArchive } from '/lib/app/archive/directory-archive.js'
+      import { FileCalls } from '/lib/app/archive/file-calls.js'
+      import { Transfers } from '/lib/app/archive/transfers.js'
+      const dir = ${JSON.stringify(dir)}
+      const archive = new DirectoryArchive(dir, new FileCalls(${canSpawn}))
+      const files = new Transfers(archive, new AbortController().signal, dir)
+      const hang = async () => {
+        await files.list().catch(() => {})
+        new Transfers(archive, AbortSignal.timeout(500), dir).read('hangs').catch(() => {})
+      }
+      await Promise.all(Array.from({ length: 9 }, hang))
+      await new Promise((resolve) => setTimeout(resolve, 1000))
+      console.log(...(await readdir(dir)))
+      if (!${canSpawn}) openSync(dir + '/hangs', 'r+')
+      await files.create('later', 'works')
+      console.log(await files.read('later'))
+      if (${canSpawn}) files.read('hangs').catch(() => {})
+      setTimeout(() => process.exit(), 200)`)
+    t.is(stdout, 'hangs\nworks\n')
+  })
+}
+
+test('the warning of a failed last save is printed before `drain` resolves', async (t) => {
+  const root = temporaryDirectory(t)
+  const { stderr } = await runProgram(`
+    import { open } from '/lib/index.js'
+    const shared = await open(${JSON.stringify({ dir: root, archive: pathOf(root, 'missing') })})
+    await shared.drain()
+    process.exit()`)
+  t.regex(stderr, /ends without a last save/)
+})
+
+test.serial('an empty archive that is read-only stops a founding', async (t) => {
+  const refuse = (): Promise<never> => Promise.reject(new Error('EACCES'))
+  const archive = { list: async () => [], get: refuse, create: refuse, delete: refuse }
+  const founding = new Service(t).start('a', { archive, founders: 1 })
+  await t.throwsAsync(founding, { code: 'STORAGE', message: /EACCES/ })
+})
+
+test.serial('a disk snapshot keeps a copy of the newer backup, and goes on saving', async (t) => {
+  const [archive, root] = [temporaryDirectory(t), temporaryDirectory(t)]
+  const [dir, snapshot] = [pathOf(root, 'data'), pathOf(root, 'snapshot')]
+  const warnings = warningsLike(t, /archive/)
+  await write({ dir, archive }, '/yesterday')
+  copy(dir, snapshot)
+  await write({ dir, archive }, '/today')
+  for (let run = 0; run < 6; run++) await write({ dir: snapshot, archive }, `/later${run}`)
+  t.deepEqual(
+    (await warnings()).map((text) => text.includes('older copy')),
+    [true],
+  )
+  const { kept, newestBackup } = listingOf(archive)
+  for (const [name, path] of [
+    [kept[0]!, '/today'],
+    [newestBackup!.name, '/later5'],
+  ] as const) {
+    await restore(pathOf(archive, name), pathOf(root, path))
+    await using zk = await join({ dir: pathOf(root, path) })
+    t.truthy(zk.existsSync(path))
+  }
+})
+
+test.serial('a restore of the newest backup takes over without a copy, and warns', async (t) => {
+  const [archive, root] = [temporaryDirectory(t), temporaryDirectory(t)]
+  await write({ dir: pathOf(root, 'old'), archive }, '/old')
+  await restore(pathOf(archive, listingOf(archive).newestBackup!.name), pathOf(root, 'new'))
+  const warnings = warningsLike(t, /takes the archive over/)
+  await write({ dir: pathOf(root, 'new'), archive }, '/new')
+  t.is((await warnings()).length, 1)
+  t.like(listingOf(archive), { generation: 2, kept: [], hasEndedInOrder: true })
+})
+
+test.serial(
+  'with `autoRestore`, processes of an empty directory begin with the data',
+  async (t) => {
+    const [archive, root] = [temporaryDirectory(t), temporaryDirectory(t)]
+    await write({ dir: pathOf(root, 'old'), archive, autoRestore: true }, '/old')
+    for (const name of ['._00000001.claim', '._x.backup']) writeFileSync(pathOf(archive, name), '')
+    const options = { dir: pathOf(root, 'new'), archive, autoRestore: true, size: 3 }
+    const program = `
+    import { join } from '/lib/index.js'
+    const zk = await join(${JSON.stringify(options)})
+    console.log(zk.existsSync('/old') !== null)
+    await zk.create('/new-', '', { sequential: true })
+    await zk.close()`
+    const results = await Promise.all([1, 2, 3].map(() => runProgram(program)))
+    t.is(results.map(({ stdout }) => stdout).join(''), 'true\n'.repeat(3))
+    t.like(listingOf(archive), { generation: 2, kept: [] })
+    await using again = await join(options)
+    t.is(again.getChildrenSync('/').children.filter((name) => name.startsWith('new-')).length, 3)
+    const listed = {
+      ...options,
+      size: undefined,
+      id: 1,
+      listen: 'tcp://a:1',
+      peers: { 1: 'tcp://a:1' },
+    }
+    for (const wrong of [listed, { ...options, archive: undefined }])
+      await t.throwsAsync(join(wrong), { code: 'BAD_ARGUMENTS', message: /autoRestore/ })
+  },
+)
+
+test.serial(
+  'tokens grow after a rollback of the archive, beside the former directory',
+  async (t) => {
+    const [archive, snapshot, service] = [
+      temporaryDirectory(t),
+      temporaryDirectory(t),
+      new Service(t),
+    ]
+    const tokenOf = async (name: string, more: Partial<JoinOptions>): Promise<number> => {
+      service.listed = []
+      const zk = await service.start(name, { archive, ...more })
+      const { stat } = await zk.create(`/${name}`, '', { stat: true })
+      await zk.drain()
+      return stat.czxid
+    }
+    await tokenOf('a', { founders: 1 })
+    copy(archive, snapshot)
+    const lost = await tokenOf('b', { founders: 0, autoRestore: true })
+    rmSync(archive, { recursive: true })
+    copy(snapshot, archive)
+    const warnings = warningsLike(t, /another secret.*rolled back/)
+    t.true((await tokenOf('c', { founders: 1, secret: 'another' })) > lost)
+    t.is((await warnings()).length, 1)
+  },
+)
+
+test.serial(
+  '`/status` and `vivarium status` show a failure, and then the last backup',
+  async (t) => {
+    const [archive, dir] = [pathOf(temporaryDirectory(t), 'late'), temporaryDirectory(t)]
+    await using zk = await join({ dir, archive })
+    const shown = await archiveStatusOf(t, zk)
+    const says = async (pattern: RegExp): Promise<boolean> =>
+      pattern.test((await execute(process.execPath, [CLI, 'status', '--dir', dir])).stderr)
+    await eventually(
+      'it fails',
+      () => says(/no known backup[^]*backups fail: .*does not exist/),
+      60_000,
+    )
+    t.regex((await shown()).failure!, /does not exist/)
+    mkdirSync(archive)
+    await eventually('it has saved', () => says(/last backup in the archive is \d+ s old/), 60_000)
+    t.like(await shown(), { lastBackup: listingOf(archive).newestBackup!.name, failure: undefined })
+  },
+)
+
+test.serial('an instance that does not lead shows the last backup too', async (t) => {
+  const archive = temporaryDirectory(t)
+  const all = await new Service(t).startAll('a b', { archive, founders: 2 })
+  await eventually('it has saved', () => listingOf(archive).newestBackup !== undefined, 60_000)
+  const shown = await archiveStatusOf(
+    t,
+    all.find((zk) => zk.replica.status().role !== 'leading')!,
+  )
+  await eventually('it has looked', async () => (await shown()).savedAt !== undefined)
+  t.is((await shown()).failure, undefined)
+})
+
+test.serial('`vivarium serve` saves, and settings that cannot apply get a warning', async (t) => {
+  const [archive, dir] = [temporaryDirectory(t), temporaryDirectory(t)]
+  const env = { VIVARIUM_ARCHIVE: archive, VIVARIUM_VOTERS: '3' }
+  const serving = execute(process.execPath, [CLI, 'serve', '--dir', dir, '--client-port', '0'], {
+    env,
+  })
+  await eventually(
+    'it has saved',
+    () => listingOf(archive).newestBackup !== undefined,
+    60_000,
+  ).finally(() => serving.child.kill())
+  const { stderr } = await serving.catch((ended: { stderr: string }) => ended)
+  t.regex(stderr, /VIVARIUM_VOTERS has no effect/)
+  const warnings = warningsLike(t, /^VIVARIUM_(ARCHIVE|VOTERS) has no effect/)
+  for (const options of [{ connect: '127.0.0.1:1' }, {}]) deploymentOf(options, new Variables(env))
+  t.is((await warnings()).length, 2)
+})
