@@ -142,6 +142,8 @@ export function status(random: Random): ReplicaStatus {
     clusterId: name(random),
     waitingFor: bool(random) ? undefined : 'replica 2',
     isSettled: bool(random) ? bool(random) : undefined,
+    epochEnds: bool(random) ? undefined : [count(random)],
+    base: bool(random) ? undefined : count(random),
     stalled: bool(random) ? undefined : [{ id: 2, pid: 4711, reason: 'it is stopped' }],
     counters: { proposals: count(random), 'link.bytes': count(random) },
   }
