@@ -105,8 +105,10 @@ export class Ownership {
       const leadership = this.#leadership
       const listing = new Listing(await files.list())
       const { generation, lacksClaim, newestBackup: backup, newestSign: sign } = listing
-      if (lacksClaim && generation === this.#generation)
-        await createClaim(files, generation, { clusterId, service, epoch: listing.lastEpoch })
+      if (lacksClaim && generation === this.#generation) {
+        const again = { clusterId, service, epoch: listing.lastEpoch }
+        if (await createClaim(files, generation, again)) around.warn(SHRUNK)
+      }
       const claim = generation === 0 ? undefined : await readClaim(files, generation)
       const isClaimed = claim?.clusterId === clusterId && claim.service === service
       const ownerGeneration = isClaimed ? generation : (sign?.generation ?? 0)
