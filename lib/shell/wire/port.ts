@@ -97,6 +97,8 @@ const STATUS = record<ReplicaStatus>({
   voter: booleanOf,
   lastLogged: zxidOf,
   lastCommitted: zxidOf,
+  epochEnds: optional(list(zxidOf)),
+  base: optional(zxidOf),
   connected: list(uint32Of),
   peers: list(PEER),
   voters: list(uint32Of),
