@@ -78,7 +78,7 @@ export class Process implements Endpoint {
   /** The inputs that the next `#runTurn` handles as one batch. */
   #inbox: Input[] = []
   #timerAt = Infinity
-  #establishedEpoch = 0
+  #establishedRole: unknown
   /** The value of `replica.loaded` that `#observe` last saw. A different value means that the replica has reloaded. */
   #loaded: LoadedReplica | undefined
 
@@ -302,8 +302,8 @@ export class Process implements Endpoint {
       listener.state(`replica ${this.id}`, tree)
     }
     const { role } = zab
-    if (role instanceof Leading && role.isEstablished && role.epoch !== this.#establishedEpoch) {
-      this.#establishedEpoch = role.epoch
+    if (role instanceof Leading && role.isEstablished && role !== this.#establishedRole) {
+      this.#establishedRole = role
       listener.established(this, role.epoch)
     }
   }

@@ -1,7 +1,7 @@
 /** Tells an empty instance whether it may found an empty ensemble, must wait, or restores. docs/internals/archive.md has the rules. */
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import { COUNTER_MAX, clockZxid, epochOf } from '../../core/protocol/zxid.js'
+import { epochAfterArchive } from '../../core/replica/first-epoch.js'
 import type { Epoch } from '../../core/protocol/zxid.js'
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import { describe } from '../api/arguments.js'
@@ -12,8 +12,6 @@ import type { Surroundings } from './saver.js'
 
 /** A start fails when the archive has been unreachable for this long. */
 const PATIENCE_MS = 10_000
-/** The former ensemble may have held this many elections that the archive does not show. A revival skips 100. */
-const SKIPPED_EPOCHS = { orderly: 10, crashed: 200 }
 const LASTING = ['DAMAGED', 'NEWER_FORMAT', 'OLDER_FORMAT', 'FOREIGN_CLUSTER'] as const
 
 /** The name under which an operator puts a backup into an empty archive. */
@@ -95,10 +93,12 @@ export class Founder {
       return restoring
     }
     const { file, clusterId, manualEpoch } = this.#downloaded
-    const skipped = SKIPPED_EPOCHS[hasEndedInOrder ? 'orderly' : 'crashed']
-    const byClock = epochOf(clockZxid(clock.wall(), COUNTER_MAX))
-    const byArchive = Math.max(claimedEpoch, listing.lastEpoch) + skipped
-    const epoch = Math.max(byArchive, byClock, backup === undefined ? manualEpoch() : 0)
+    const newest = Math.max(claimedEpoch, listing.lastEpoch)
+    const byArchive = epochAfterArchive(
+      { epoch: newest, generation, hasEndedInOrder },
+      clock.wall(),
+    )
+    const epoch = Math.max(byArchive, backup === undefined ? manualEpoch() : 0)
     if (!(await createClaim(files, generation + 1, { service, clusterId, epoch }))) return restoring
     this.#downloaded = undefined
     const warning = hasEndedInOrder ? undefined : restoreWarning(backup, clock.wall())

@@ -24,6 +24,7 @@ import type { ViewPort } from '../session/port.js'
 import { reconfigure } from './reconfigure.js'
 import { CLOSED, refusalError, replicaFailed } from '../api/refusal.js'
 import { bindView } from '../view/gateway-sessions.js'
+import { warnOfFewEpochs } from './epoch-warning.js'
 import { ReplicaReports } from './replica-reports.js'
 import { CLOSE_TIMEOUT_MS } from '../session/session-chain.js'
 import { StallWarnings } from './stall-warnings.js'
@@ -196,6 +197,7 @@ export class OpenReplica implements ReplicaHandle {
     this.#received = status
     this.#pulse.heard()
     this.#warnings?.onStalled(status.stalled ?? [])
+    if (this.#warnings !== undefined) warnOfFewEpochs(this.#thread.dir, status)
     this.#reports.onStatus(status)
   }
 

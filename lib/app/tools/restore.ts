@@ -113,7 +113,8 @@ export async function restoreBackup(
     restoration.endSessions(wall, epoch)
     const clusterId = successorIdOf(formerId)
     await writeDatabases(real, voterIds, restoration.tree, { clusterId, epoch }, options.signal)
-    return { ...checked, clusterId, voterIds, tokensAbove: makeZxid(epoch, 0) }
+    const tokensAbove = Math.max(makeZxid(epoch, 0), checked.zxid)
+    return { ...checked, clusterId, voterIds, tokensAbove }
   } catch (error) {
     throw coded(error)
   } finally {

@@ -18,15 +18,21 @@ const COUNTERS = 2 ** 32
 /** The first epoch whose zxids would not be safe integers. */
 export const EPOCH_MAX: Epoch = 2 ** 21
 
+/** With fewer epochs left, members warn, and the only voter keeps its epoch whenever it can. */
+export const EPOCHS_LOW = 200_000
+
 /** Last counter of an epoch; a leader that reaches it resigns instead of proposing. */
 export const COUNTER_MAX: number = COUNTERS - 1
 
 /** The greatest fencing token that a restored ensemble can exceed. It leaves about 65,000 epochs for elections. */
 export const TOKEN_MAX: Zxid = (EPOCH_MAX - 2 ** 16) * COUNTERS - 1
 
-/** The clock of `clockZxid`: an epoch stands for five minutes since 2026. */
+/** The clock of `clockZxid`: an epoch stands for five minutes since 2026, until half of the epochs are used in 2035. */
 const CLOCK_START_MS = 1_767_225_600_000
 const CLOCK_EPOCH_MS = 300_000
+/** From this epoch on, whatever is counted in time takes one epoch an hour. So the rest lasts for over a hundred years. */
+export const HOURLY_EPOCH_MIN: Epoch = EPOCH_MAX / 2
+export const HOURLY_EPOCH_MS = 3_600_000
 /** A log that begins with this epoch or a later one may begin with any counter. */
 const CLOCK_EPOCH_MIN: Epoch = 2 ** 16
 /** A clock that is far ahead must leave epochs for elections. */
@@ -34,10 +40,12 @@ const CLOCK_EPOCH_MAX: Epoch = EPOCH_MAX - 2 ** 17
 
 /**
  * The position after which a new ensemble of instances begins. So its fencing tokens are greater than those of a lost one,
- * unless that has held more than one election in five minutes. Half of each epoch's counters stay free for txns.
+ * unless that has used epochs faster than this clock. Half of each epoch's counters stay free for txns.
  */
 export function clockZxid(wall: number, counterMax: number): Zxid {
-  const epochs = Math.min(Math.max(0, wall - CLOCK_START_MS) / CLOCK_EPOCH_MS, CLOCK_EPOCH_MAX)
+  const elapsedMs = Math.max(0, wall - CLOCK_START_MS)
+  const hours = Math.max(0, elapsedMs - HOURLY_EPOCH_MIN * CLOCK_EPOCH_MS) / HOURLY_EPOCH_MS
+  const epochs = Math.min(elapsedMs / CLOCK_EPOCH_MS, HOURLY_EPOCH_MIN + hours, CLOCK_EPOCH_MAX)
   const part = epochs < CLOCK_EPOCH_MIN ? 0 : epochs % 1
   return makeZxid(Math.floor(epochs), Math.floor((part * counterMax) / 2))
 }

@@ -30,6 +30,7 @@ import type { RestoredState } from './instance/events.js'
 import { DiskBatches } from './disk-batches.js'
 import type { Effect, Write } from './effect.js'
 import { hasEnded } from './ended-session.js'
+import { prefersLastEpoch } from './frequent-starts.js'
 import type { Instant, LinkNumber, Ticket } from './input.js'
 import { LeaderState } from './leader/leader-state.js'
 import { ownerOf } from './leader/waiters.js'
@@ -94,6 +95,8 @@ export class LoadedReplica {
       journal,
       random.fork('zab'),
     )
+    const hasStartedOften = recovered.incarnation > bounds.startsWithNewEpoch
+    this.#zab.prefersLastEpoch = prefersLastEpoch(history, hasStartedOften, now.wall)
     this.#diskBatches = new DiskBatches(this.#zab, journal)
     this.#traces = new Traces(now, views)
     this.#snapshots = new Snapshots(

@@ -64,6 +64,8 @@ export interface ReplicaBounds {
   readonly learnerWindowBytes: number
   readonly largeRequestBytes: number
   readonly counterMax: number
+  /** The only voter takes a new epoch at each of this many starts. Later it may keep its epoch (frequent-starts.ts). */
+  readonly startsWithNewEpoch: number
   /** Interval at which a leader looks for empty containers to delete, ms. */
   readonly containerIntervalMs: number
 }
@@ -77,6 +79,7 @@ export const DEFAULT_BOUNDS: ReplicaBounds = {
   learnerWindowBytes: LEARNER_WINDOW_BYTES,
   largeRequestBytes: LARGE_REQUEST_BYTES,
   counterMax: COUNTER_MAX,
+  startsWithNewEpoch: 10_000,
   containerIntervalMs: CLEANER_INTERVAL_MS,
 }
 

@@ -17,6 +17,7 @@ import type { Random } from '../base/random.js'
 import { DivergenceError } from '../tree/divergence-error.js'
 import type { SessionState } from '../tree/session-state.js'
 import type { Zxid } from '../protocol/zxid.js'
+import { NoEpochLeftError } from '../zab/epoch-choice.js'
 import { voterIdsOf } from '../zab/registry-log.js'
 import { verifyUnappliedLog } from './apply-decided.js'
 import type { Effect } from './effect.js'
@@ -159,6 +160,7 @@ export class Replica {
 
   #onError(error: unknown): readonly Effect[] {
     if (error instanceof DivergenceError) return this.#diverged(error)
+    if (error instanceof NoEpochLeftError) return this.#fail(error.message)
     throw error
   }
 

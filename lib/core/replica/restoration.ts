@@ -52,7 +52,8 @@ export class Restoration {
     const { tree } = this
     assert(!tree.isFuzzy, 'the log of a backup must reach the end of its snapshot')
     const overlay = new Overlay(tree)
-    let zxid: Zxid = makeZxid(epoch, 0)
+    // A backup from the last of all epochs is restored into that epoch.
+    let zxid: Zxid = Math.max(makeZxid(epoch, 0), tree.lastZxid)
     for (const session of tree.sessions.keys()) {
       zxid += 1
       const txn = prepareCloseSession(overlay, session, zxid, wall)

@@ -3,6 +3,7 @@
  *
  * An elected leader has no authority until a quorum has promised it a new epoch. It is established when a quorum has
  * its whole history and the epoch on disk. It resigns as soon as its remaining links cannot make a quorum.
+ * The only voter may go on in its last epoch instead (epoch-choice.ts). It goes through the same phases.
  */
 import { assert } from '../base/assert.js'
 import { counterOf, EPOCH_MAX, epochOf, makeZxid } from '../protocol/zxid.js'
@@ -11,6 +12,7 @@ import { bootstrapCluster } from './bootstrap.js'
 import { Broadcast } from './broadcast.js'
 import { compareHistories, majorityOf } from './election.js'
 import type { Entry } from './entry.js'
+import { canKeepEpoch, NoEpochLeftError } from './epoch-choice.js'
 import type { Ticket } from './journal.js'
 import { Learner, Learners } from './learners.js'
 import type { LinkNumber, LinkState } from './links.js'
@@ -56,6 +58,8 @@ export class Leading<T> implements Role<T> {
   /** The position after which the txns of this epoch begin. */
   #start: Zxid = 0
   #isBootstrap = false
+  /** True if this member has led this epoch before. */
+  #isEpochKept = false
   #pingedAt: number
   #pingAt: number
   #acks = 0
@@ -380,6 +384,9 @@ export class Leading<T> implements Role<T> {
     // This learner may hold decided txns that this leader lacks, so this member must not lead.
     if (isNewer && this.#learners.counts(learner))
       return this.resign('a learner has a more recent history')
+    // This database is an old copy, and would issue zxids again that the original has used.
+    if (isNewer && this.#isEpochKept)
+      return this.resign('a learner has txns of this epoch that this replica lacks')
     learner.phase = 'epochAcked'
     this.#advance()
   }
@@ -437,8 +444,12 @@ export class Leading<T> implements Role<T> {
     const { history } = this.#zab
     const first = history.lastZxid === 0 ? this.#zab.firstZxid : 0
     const accepted = Math.max(history.meta.acceptedEpoch, this.#learners.acceptedEpoch)
-    this.#epoch = Math.max(accepted + 1, epochOf(first))
-    assert(this.#epoch < EPOCH_MAX, 'a new epoch must be below EPOCH_MAX')
+    this.#isEpochKept = this.#zab.prefersLastEpoch && canKeepEpoch(this.#zab)
+    this.#zab.prefersLastEpoch = false
+    this.#epoch = this.#isEpochKept
+      ? history.meta.currentEpoch
+      : Math.max(accepted + 1, epochOf(first))
+    if (this.#epoch >= EPOCH_MAX) throw new NoEpochLeftError()
     this.#start = Math.max(makeZxid(this.#epoch, 0), first)
     this.#isBootstrap = isBootstrap
     this.#phase = { kind: 'discovery', ticket: history.setMeta({ acceptedEpoch: this.#epoch }) }

@@ -11,8 +11,10 @@
  * itself, because the votes of other members may be old (ZOOKEEPER-1514 and similar issues). Discovery, not election,
  * keeps this safe.
  */
+import { EPOCH_MAX } from '../protocol/zxid.js'
 import { compareVotes, elects, majorityOf } from './election.js'
 import type { Ballot } from './election.js'
+import { NoEpochLeftError } from './epoch-choice.js'
 import type { LinkNumber, LinkState } from './links.js'
 import type { FollowerInfoMessage, NotificationMessage, Vote, ZabMessage } from './message.js'
 import type { ZabMember } from './member.js'
@@ -209,7 +211,7 @@ export class Looking<T> implements Role<T> {
     }
     // This member's candidate says that it has won, maybe in another round. Discovery verifies the claim.
     const isMine = message.vote.leader === sender && this.#vote.leader === sender
-    if (message.state === 'leading' && isMine) return this.#zab.follow(link)
+    if (message.state === 'leading' && isMine) return this.#followElected(link)
     this.#heard.add(sender)
     if (!message.empty) this.#hasHeardOfData = true
     const ballot = this.#ballotOf(link, message)
@@ -327,6 +329,14 @@ export class Looking<T> implements Role<T> {
     const link = links.of(leader)
     // Ballots are removed with their links, so the leader's link exists if its ballot does.
     if (link === undefined) return
+    this.#followElected(link)
+  }
+
+  /** Follows a leader that is not established yet. If no epoch is left for it, this member fails too, instead of waiting. */
+  #followElected(link: LinkState): void {
+    const { history, voterIds } = this.#zab
+    if (voterIds.length > 1 && history.meta.acceptedEpoch === EPOCH_MAX - 1)
+      throw new NoEpochLeftError()
     this.#zab.follow(link)
   }
 }

@@ -60,6 +60,8 @@ export class ZabMember<T> {
   isHeldBack = false
   /** The least zxid for the first txn of a new cluster. */
   firstZxid: Zxid = 0
+  /** True if this member's next leadership should go on in its current epoch, provided that this is safe. */
+  prefersLastEpoch = false
   #role: AnyRole<T> | undefined
   /** The newest epoch in which this leader has asked the replica to verify the digests of undecided log entries. */
   #logCheckEpoch: Epoch = 0

@@ -1,8 +1,8 @@
 /** The first epoch of an ensemble that was restored or recovered. */
 import test from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
-import { EPOCH_MAX, TOKEN_MAX, epochOf } from '../../../lib/core/protocol/zxid.js'
-import { firstEpoch } from '../../../lib/core/replica/first-epoch.js'
+import { EPOCH_MAX, EPOCHS_LOW, TOKEN_MAX, epochOf } from '../../../lib/core/protocol/zxid.js'
+import { epochAfterArchive, firstEpoch } from '../../../lib/core/replica/first-epoch.js'
 import type { Predecessors } from '../../../lib/core/replica/first-epoch.js'
 
 const MINUTE = 60_000
@@ -48,4 +48,28 @@ test('no sequence of restores and no token leaves an ensemble without epochs', (
 test('a restore begins after an earlier one that is nearby, also in the second half of the epochs', (t) => {
   for (const earlierEpoch of [EPOCH_MAX / 2, 1_500_000, epochOf(TOKEN_MAX)])
     t.is(epochAfter({ earlierEpoch }), earlierEpoch + 1000)
+})
+
+test('the epochs last for 300 recoveries, or for restores whose backups are 80 years old in sum', (t) => {
+  let recovered = 0
+  for (let round = 0; round < 300; round += 1)
+    recovered = epochAfter({ epoch: recovered, isRecovery: true })
+  t.true(recovered < EPOCH_MAX - EPOCHS_LOW)
+  let restored = 0
+  for (let round = 0; round < 80; round += 1)
+    restored = epochAfter({ epoch: restored, ageMs: YEAR })
+  t.true(restored < EPOCH_MAX - EPOCHS_LOW)
+})
+
+test('a restore from an archive skips fewer epochs only when restores have outrun the clock', (t) => {
+  const skipped = (epoch: number, generation: number): number[] =>
+    [true, false].map((hasEndedInOrder) => {
+      return epochAfterArchive({ epoch, generation, hasEndedInOrder }, Date.UTC(2027, 0)) - epoch
+    })
+  const byClock = 365 * 24 * 12
+  t.deepEqual(skipped(byClock - 500, 1), [500, 500])
+  t.deepEqual(skipped(byClock + 500, 999), [10, 200])
+  t.deepEqual(skipped(byClock - 1, 1000), [10, 200])
+  t.deepEqual(skipped(byClock + 500, 1000), [1, 5])
+  t.deepEqual(skipped(EPOCH_MAX - 2, 1), [1, 1])
 })

@@ -231,7 +231,7 @@ export class Experiment implements WorldListener {
   established(process: Process, epoch: number): void {
     const { id, incarnationKey, replica } = process
     // A paused leader may become established after later epochs have begun. It need not have their txns.
-    const last = this.decided.entries.findLast(({ zxid }) => epochOf(zxid) < epoch)
+    const last = this.decided.entries.findLast(({ zxid }) => epochOf(zxid) <= epoch)
     const holdsAllDecided = last === undefined || replica.loaded?.history.has(last.zxid) === true
     this.count('epochs', 1)
     this.marks.established(process, epoch)

@@ -16,6 +16,15 @@ export interface Appended {
   readonly entries: readonly Entry<Txn>[]
 }
 
+/** A replica is about to lead an epoch that has had an established leader. Its log ends at `lastZxid`. */
+export interface EpochKept {
+  readonly kind: 'epochKept'
+  readonly replica: number
+  readonly incarnationKey: number
+  readonly epoch: Epoch
+  readonly lastZxid: Zxid
+}
+
 /** An observer writes these entries to its disk. */
 export interface Informed {
   readonly kind: 'informed'
@@ -195,6 +204,7 @@ export type InsideObservation =
   | Claimed
   | Promised
   | EpochsSeen
+  | EpochKept
   | Loaded
   | LogSeen
   | SnapshotSeen

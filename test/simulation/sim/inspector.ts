@@ -49,6 +49,10 @@ export class Inspector {
   readonly #gauges: Gauges
   readonly #lives = new WeakMap<Process, Life>()
   readonly #disks = new WeakMap<Disk, number>()
+  /** The epochs that have had an established leader. */
+  readonly #ledEpochs = new Set<number>()
+  /** The leaders whose choice of an epoch has been looked at. */
+  readonly #seenLeaders = new WeakSet<object>()
   #diskCount = 0
   #snapshots = 0
   #advances = 0
@@ -70,6 +74,7 @@ export class Inspector {
     if (life.loaded !== loaded) this.#onLoaded(process, life, loaded)
     this.#lookAtPosition(process, life, loaded)
     this.#lookAtEpochs(process, life, loaded)
+    this.#lookAtLeader(process, loaded)
     if (input.kind === 'view' && input.output.kind === 'heartbeat')
       this.#onHeartbeat(loaded, input.output)
     if (input.kind === 'timeout') this.#onTimeout(life, loaded)
@@ -133,7 +138,8 @@ export class Inspector {
   established({ id, replica }: Process): void {
     const { loaded } = replica
     if (loaded === undefined) return
-    const { base, committed } = loaded.history
+    const { base, committed, meta } = loaded.history
+    this.#ledEpochs.add(meta.currentEpoch)
     const entries = loaded.history.between(base, committed)
     this.#observe({ kind: 'log', where: `the log of leader ${id}`, base, entries })
   }
@@ -240,6 +246,17 @@ export class Inspector {
     const { lastZxid: lastLogged, incarnation } = machine.disk
     const database = this.#nameOf(machine.disk)
     this.#observe({ kind: 'epochs', database, incarnation, memory, disk, lastLogged })
+  }
+
+  #lookAtLeader({ id: replica, incarnationKey }: Process, { zab, history }: LoadedReplica): void {
+    const { role } = zab
+    if (!(role instanceof Leading) || this.#seenLeaders.has(role)) return
+    // Two candidates may propose the same epoch, but only one of them can adopt it.
+    if (role.epoch === 0 || role.epoch !== history.meta.currentEpoch) return
+    this.#seenLeaders.add(role)
+    if (!this.#ledEpochs.has(role.epoch)) return
+    const { lastZxid } = history
+    this.#observe({ kind: 'epochKept', replica, incarnationKey, epoch: role.epoch, lastZxid })
   }
 
   #onSend(

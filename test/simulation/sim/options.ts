@@ -239,5 +239,6 @@ function drawBounds(random: Random): ReplicaBounds {
     counterMax: random.pick([20, 60, 300, COUNTER_MAX, COUNTER_MAX]),
     containerIntervalMs: CLEANER_INTERVAL_MS,
     largeRequestBytes: random.pick([140, 300, 20_000]),
+    startsWithNewEpoch: random.pick([0, 0, 2, 10_000]),
   }
 }

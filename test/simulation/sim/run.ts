@@ -4,7 +4,8 @@
  *   --seeds N [--from K]     seeds K … K+N−1 on all cores, and what they saw; `--until-red` ends with the first violation
  *   --minutes M [--from K]   fresh seeds for so long
  *   --brisk                  selects only short runs with many faults
- *   --needs KIND,KIND        selects only those with these kinds of faults, or `voterChanges`, `slots`, `reader`, `publishing`
+ *   --needs KIND,KIND        selects only those with these kinds of faults, or `voterChanges`, `slots`, `reader`, `publishing`,
+ *                            `alone` (one voter at first), `keptEpochs`
  *   --seed N [--quiet]       one seed, twice, with its trace
  *   --case FILE [--quiet]    a case that was written down, likewise
  *   --shrink N [--keep STORY] [--budget MINUTES]
@@ -138,9 +139,12 @@ function isWanted(options: SimOptions): boolean {
     slots: options.canVotersChange ? Infinity : 0,
     reader: options.syncEveryMs > 0 ? 0 : Infinity,
     publishing: options.size === 1 && options.publishes ? 0 : Infinity,
+    alone: options.size === 1 ? 0 : Infinity,
+    keptEpochs: options.bounds.startsWithNewEpoch === 0 ? 0 : Infinity,
   }
+  const mayBeAlone = needs.includes('publishing') || needs.includes('alone')
   if (!needs.every((kind) => (faults[kind] ?? Infinity) !== Infinity)) return false
-  return !values.brisk || (isBrisk(options) && (options.size > 1 || needs.includes('publishing')))
+  return !values.brisk || (isBrisk(options) && (options.size > 1 || mayBeAlone))
 }
 
 /** True for a short run of a small ensemble with several kinds of faults. */

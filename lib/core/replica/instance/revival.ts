@@ -1,4 +1,5 @@
 /** Decides whether a survivor may become the only voter, and makes it that. docs/internals/discovery.md has the rules. */
+import { EPOCH_MAX } from '../../protocol/zxid.js'
 import type { Card } from '../../protocol/card.js'
 import { majorityOf } from '../../zab/election.js'
 import type { Ticket } from '../../zab/journal.js'
@@ -63,10 +64,11 @@ export function revive<T>(zab: ZabMember<T>, own: Card): Ticket {
   const { history, random } = zab
   const hex = [0, 0].map(() => random.uint32().toString(16).padStart(8, '0')).join('')
   const row = { replica: own.id, ...zab.incarnation() }
+  const spareEpochs = Math.floor((EPOCH_MAX - 1 - history.meta.acceptedEpoch) / 2)
   const ticket = history.setMeta({
     clusterId: revivedClusterId(hex, own),
     voter: true,
-    acceptedEpoch: history.meta.acceptedEpoch + SKIPPED_EPOCHS,
+    acceptedEpoch: history.meta.acceptedEpoch + Math.min(SKIPPED_EPOCHS, spareEpochs),
     registry: { asOf: history.lastZxid, voters: [row], voterIds: [own.id] },
   })
   zab.restart('the ensemble is being revived')

@@ -28,7 +28,14 @@ const ROUNDING_MS = 2
 
 export class Silence implements Checker {
   readonly name = 'silence'
-  readonly sees = ['decided', 'appended', 'established', 'heardOf', 'expiring'] as const
+  readonly sees = [
+    'decided',
+    'appended',
+    'established',
+    'epochKept',
+    'heardOf',
+    'expiring',
+  ] as const
   readonly #now: () => number
   readonly #drift: number
   readonly #remote = new Map<SessionId, Heard>()
@@ -47,6 +54,14 @@ export class Silence implements Checker {
     switch (observation.kind) {
       case 'established':
         this.#established.set(observation.epoch, this.#now())
+        // A leader that has kept its epoch gives each session its full timeout again.
+        for (const heard of this.#remote.values())
+          if (heard.epoch === observation.epoch)
+            Object.assign(heard, { last: this.#now(), dueIn: -1 })
+        return
+      case 'epochKept':
+        for (const zxid of this.#proposed.keys())
+          if (zxid > observation.lastZxid) this.#proposed.delete(zxid)
         return
       case 'heardOf':
         this.#hear(observation.session, observation.epoch)

@@ -8,7 +8,7 @@ import { adopt, decline } from './adoption.js'
 import { ambush } from './ambush.js'
 import { loseMajority } from './majority-loss.js'
 import { Budget } from './budget.js'
-import { divideAtChange } from './changes.js'
+import { crashAtGrowth, divideAtChange } from './changes.js'
 import { wallFreeze, wallJump } from './clocks.js'
 import { oldCopy, rot, wipe } from './databases.js'
 import { failFsync, fillDisk, slowDisk, stallDisk } from './disks.js'
@@ -88,6 +88,9 @@ export class Faults {
     const changes = this.#random.fork('changes')
     const meanMs = voterChanges > 0 ? changes.pick([300, 1500, Infinity]) : Infinity
     this.#schedule('divideAtChange', divideAtChange, meanMs, changes, 1)
+    const growth = this.#random.fork('growth')
+    const growthMs = voterChanges > 0 ? growth.pick([300, 1500, Infinity]) : Infinity
+    this.#schedule('crashAtGrowth', crashAtGrowth, growthMs, growth, 1)
     if (!losesMajority) return
     const random = this.#random.fork('majority')
     this.#experiment.scheduler.after(faultMs * (0.3 + 0.6 * random.next()), () => {

@@ -54,6 +54,7 @@ export class LeaderMarks extends Watcher {
   override established(_process: Process, epoch: number): void {
     const { world, hit } = this.setting
     if (!this.#epochs.has(epoch) && world.voters.length > 1) this.#epochs.set(epoch, false)
+    if (epoch === this.#newestEpoch) hit('epoch-kept')
     this.#newestEpoch = Math.max(this.#newestEpoch, epoch)
     const established = world.processes.filter(({ replica }) => {
       const role = replica.loaded?.zab.role

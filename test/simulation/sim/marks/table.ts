@@ -52,6 +52,7 @@ export const MARKS = {
   'old-leader-proposes': 'a leader proposed after a later epoch had begun',
   'old-leader-steps-down': 'an established leader left after a later epoch had begun',
   'old-leader-wakes': 'an established leader slept through the beginning of a later epoch',
+  'epoch-kept': 'the only voter went on in its epoch after a start',
   rollover: 'the counter of an epoch was used up',
   'decided-before-own-disk': 'a leader knew decided what was not yet on its own disk',
   'follower-applies-before-own-disk': 'a follower applied what was not yet on its own disk',

@@ -8,6 +8,7 @@ export const SEEDS = 60
 /** Rarer marks, each with the number of seeds that must reach it. */
 export const RARER: ReadonlyMap<string, number> = new Map<string, number>([
   ['start-single-member', 500],
+  ['epoch-kept', 500],
   ['snap-cut-before-nodes', 2000],
   ['snap-cut-before-newleader', 3000],
   ['snapshot-void', 5000],

@@ -14,6 +14,17 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'epoch-kept-among-voters',
+    bug: 'a restarted leader keeps its epoch although there are other voters',
+    file: 'core/zab/epoch-choice.js',
+    edits: [['[...voterIds, ...holders].every((id) => id === options.id)', 'true']],
+    needs: ['crash', 'keptEpochs'],
+    also: {
+      file: 'core/zab/leading.js',
+      edits: [['each.history?.fresh === true', 'each.history !== undefined']],
+    },
+  },
+  {
     name: 'tree-kept-after-snap',
     bug: 'a replica keeps its old tree after it receives a snapshot',
     file: 'core/replica/loaded-replica.js',

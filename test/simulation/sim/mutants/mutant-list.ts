@@ -25,6 +25,8 @@ export interface Mutant {
     | 'slots'
     | 'reader'
     | 'publishing'
+    | 'alone'
+    | 'keptEpochs'
   )[]
   /** Edits of another file. They disable a second safeguard, or an assertion that would detect the bug first. */
   readonly also?: Pick<Mutant, 'file' | 'edits'>

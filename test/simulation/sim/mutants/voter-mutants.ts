@@ -27,6 +27,13 @@ export const VOTER_MUTANTS: readonly Mutant[] = [
     needs: ['voterChanges'],
   },
   {
+    name: 'epoch-kept-beside-newcomer',
+    bug: 'the only voter keeps its epoch although it has granted a vote to a second one',
+    file: 'core/zab/epoch-choice.js',
+    edits: [['[...voterIds, ...holders]', 'voterIds']],
+    needs: ['voterChanges', 'alone', 'keptEpochs'],
+  },
+  {
     name: 'own-removal',
     bug: 'a leader proposes its own removal',
     file: 'core/replica/leader/voter-change.js',

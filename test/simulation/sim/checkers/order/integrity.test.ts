@@ -42,3 +42,24 @@ test('a replica may deliver a txn again only after a reload', (t) => {
   isRed(t, make, logs(1, first), applied(2, 0, first), applied(2, 0, first))
   isGreen(t, make, logs(1, first), applied(2, 0, first), loads, applied(2, 0, first))
 })
+
+test('a leader that keeps its epoch may propose a zxid again only if nobody else has seen its txn', (t) => {
+  const other = entry(second.zxid, { kind: 'sync' })
+  const keeps = {
+    kind: 'epochKept',
+    replica: 1,
+    incarnationKey: 1,
+    epoch: 1,
+    lastZxid: first.zxid,
+  } as const
+  isGreen(t, make, logs(1, first, second), logs(2, first), keeps, logs(1, other))
+  isRed(t, make, logs(1, first, second), logs(2, first, second), keeps)
+  isRed(
+    t,
+    make,
+    logs(1, first, second),
+    applied(1, 0, first),
+    applied(1, first.zxid, second),
+    keeps,
+  )
+})

@@ -13,3 +13,11 @@ test('the checker rejects a second leader in one epoch, even another incarnation
   isRed(t, make, leads(1, 1), leads(2, 1))
   isRed(t, make, leads(1, 1), leads(1, 1, 77))
 })
+
+test('only the former leader of an epoch may keep it', (t) => {
+  const keeps = (replica: number): Observation => {
+    return { kind: 'epochKept', replica, epoch: 1, incarnationKey: 77, lastZxid: 0 }
+  }
+  isGreen(t, make, leads(1, 1), keeps(1), leads(1, 1, 77))
+  isRed(t, make, leads(1, 1), keeps(2))
+})

@@ -16,7 +16,7 @@ interface Reign {
 
 export class LocalPrimaryOrder implements Checker {
   readonly name = 'local primary order'
-  readonly sees = ['appended', 'decided'] as const
+  readonly sees = ['appended', 'decided', 'epochKept'] as const
   readonly #reigns = new Map<Epoch, Reign>()
 
   observe(observation: Observation): void {
@@ -24,6 +24,10 @@ export class LocalPrimaryOrder implements Checker {
       for (const { zxid } of observation.entries) this.#onProposed(zxid)
     }
     if (observation.kind === 'decided') this.#onDelivered(observation.entry.zxid)
+    if (observation.kind !== 'epochKept') return
+    // The leader has lost its later proposals.
+    const { proposed, seen } = this.#reignOf(observation.epoch)
+    while ((proposed.at(-1) ?? 0) > observation.lastZxid) seen.delete(proposed.pop() ?? 0)
   }
 
   #onProposed(zxid: Zxid): void {

@@ -1,0 +1,26 @@
+/** Warns while there is still time to act before an ensemble has used all its epochs. */
+import { EPOCH_MAX, EPOCHS_LOW } from '../../core/protocol/zxid.js'
+import type { ReplicaStatus } from '../../core/replica/view-message.js'
+import { warnOnce } from '../api/warning.js'
+
+/** The only voter needs a new epoch only for every 2³² txns. This many last for over a year at 100,000 writes a second. */
+const EPOCHS_LOW_ALONE = 1000
+
+export function warnOfFewEpochs(
+  dir: string,
+  { epoch, voters, isSettled }: Pick<ReplicaStatus, 'epoch' | 'voters' | 'isSettled'>,
+): void {
+  const left = EPOCH_MAX - 1 - epoch
+  // An instance that votes alone may be joined by others, or be restored from its archive.
+  const isAlone = voters.length === 1 && isSettled === undefined
+  if (left >= (isAlone ? EPOCHS_LOW_ALONE : EPOCHS_LOW)) return
+  const uses = isAlone
+    ? 'It uses one for every 4 billion writes.'
+    : 'Each election uses one, so find out why its members restart often. With a single voter, a restart uses none.'
+  warnOnce(
+    `the ensemble of the replica in ${dir} is running out of epochs (${left} left), and stops when it needs more. ${uses} ` +
+      'To get all epochs back, move the data into a new ensemble with `vivarium export` and `vivarium import`. Fencing tokens then begin again with small numbers',
+    // A process that runs for long warns again whenever the number has halved.
+    `epochs ${dir} ${Math.floor(Math.log2(left))}`,
+  )
+}
