@@ -15,20 +15,20 @@ export const divideAtChange: Inject = (context) => {
   experiment.ambushes.add(spring)
 }
 
-/** Kills the only voter when it has proposed a second one. Its own disk may lose the txn that the new voter has got. */
+/** Kills the only voter when a second one has got the txn that adds it, which the leader's own disk may still lose. */
 export const crashAtGrowth: Inject = (context) => {
-  const { random, experiment } = context
-  const ms = random.pick([0, 0.5, 5]) * random.next()
+  const { random, experiment, world } = context
   const downMs = random.integer(300)
-  const spring: Ambush = ({ machine, replica: { loaded } }) => {
-    if (loaded?.proposer === undefined || loaded.zab.voterIds.length !== 2) return
-    const { registry, committed, durableZxid } = loaded.history
-    const former = registry.snapshot(committed).voterIds ?? loaded.zab.options.voterIds
-    if (former.length > 1 || !registry.isChangedAfter(durableZxid)) return
+  const spring: Ambush = ({ id, replica: { loaded } }) => {
+    if (loaded === undefined || loaded.proposer !== undefined) return
+    const [leader, ...others] = loaded.zab.voterIds.filter((each) => each !== id)
+    if (leader === undefined || others.length > 0 || !loaded.zab.isConfiguredVoter) return
+    const machine = world.machine(leader)
+    if (!loaded.history.registry.isChangedAfter(machine.disk.lastZxid)) return
     experiment.ambushes.delete(spring)
-    context.after(ms, () => {
+    context.after(0, () => {
       if (!context.kill(machine)) return
-      context.tell(`crash ${machine.id} while it adds a second voter`)
+      context.tell(`crash ${leader} while it adds a second voter`)
       context.startAfter(machine, downMs)
     })
   }

@@ -89,7 +89,7 @@ export class Faults {
     const meanMs = voterChanges > 0 ? changes.pick([300, 1500, Infinity]) : Infinity
     this.#schedule('divideAtChange', divideAtChange, meanMs, changes, 1)
     const growth = this.#random.fork('growth')
-    const growthMs = voterChanges > 0 ? growth.pick([300, 1500, Infinity]) : Infinity
+    const growthMs = voterChanges > 0 ? growth.pick([300, 300, 1500, Infinity]) : Infinity
     this.#schedule('crashAtGrowth', crashAtGrowth, growthMs, growth, 1)
     if (!losesMajority) return
     const random = this.#random.fork('majority')
