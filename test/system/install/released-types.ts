@@ -127,8 +127,87 @@ export const literal: Promise<string> = queue.put('a', { id: 'a' })
 export const declared: Promise<string> = queue.put('a', once)
 `
 
+const FOR_MANAGING = `
+import type { Archive, JobContext, JoinOptions, ListedItem, OpenOptions, PutContext, Session, Shared } from 'vivarium'
+import type { Client } from 'vivarium/client'
+import type * as recipes from 'vivarium/recipes'
+import { Config, Store, fetchScheduleState, requestRun, schedule } from 'vivarium/recipes'
+declare const zk: Session
+declare const client: Client
+declare const shared: Shared
+declare const queue: recipes.Queue
+
+// An archive of the program's own, with and without the signals
+class Bucket implements Archive {
+  async list(signal: AbortSignal) { return signal.aborted ? [] : ['a'] }
+  async get(name: string) { return new TextEncoder().encode(name) }
+  async create(_name: string, data: Blob) { return data.size > 0 }
+  async delete() {}
+}
+export const streamed: Pick<Archive, 'get'> = { get: async () => (async function* () { yield new Uint8Array(1) })() }
+export const calls = (archive: Archive, signal: AbortSignal): [Promise<readonly string[]>, Promise<boolean>, Promise<unknown>] =>
+  [archive.list(signal), archive.create('a', new Blob([]), signal), archive.delete('a', signal)]
+export const joined: JoinOptions = { dir: 'data', archive: new Bucket(), secret: 'new', acceptSecret: new Uint8Array(1) }
+export const opened: OpenOptions = { archive: '/backups', acceptSecret: 'old' }
+
+// Test doubles
+export const item: ListedItem<number> = {
+  value: 1, data: Buffer.alloc(0), path: '/a', id: undefined, key: undefined, priority: 0, state: 'waiting', attempts: 0,
+  createdAt: undefined, dueAt: undefined, startedAt: undefined, failedAt: undefined, error: undefined, stack: undefined,
+}
+const put: PutContext = { queue: 'a', id: 'a', key: undefined, carrier: { traceparent: '' } }
+export const job: JobContext = { ...put, attempt: 1 }
+const started: recipes.StartedRun = { time: 0, startedAt: 0, byHand: false }
+const ended: recipes.EndedRun = { ...started, duration: 1, error: '', stack: '' }
+export const state: recipes.ScheduleState = {
+  expression: '@daily', timeZone: 'UTC', processes: 1, lastTime: 0, nextTime: undefined, running: started, lastRun: ended, failures: 0,
+}
+export const pausable: Pick<recipes.Queue, 'pause' | 'resume' | 'isPaused' | 'runNow' | 'retryAll' | 'clear'> = {
+  pause: async () => {}, resume: async () => {}, isPaused: async () => false, runNow: async () => true, retryAll: async () => 0, clear: async () => 0,
+}
+
+// Unions that a program covers completely
+export const labels: Record<recipes.QueueState, string> = { waiting: '', running: '', delayed: '', dead: '' }
+export function timeOf(answer: recipes.RunAnswer): number {
+  switch (answer.outcome) {
+    case 'started': case 'busy': return answer.time
+    case 'noProcess': case 'unsupported': return 0
+  }
+}
+
+// Queues
+const rate: recipes.JobRate = { limit: 1, interval: 1000 }
+const keepDead: recipes.KeepDead = { count: 1, age: 1000 }
+const page: recipes.ListOptions = { offset: 1, timeout: 1000 }
+const bulk: recipes.BulkOptions = { filter: async ({ value }) => value.length > 0, onProgress: (done, total) => void (done / total) }
+export const replaced: Promise<string | undefined> = queue.put('a', { id: 'a', replace: true, attempts: 2, retryDelay: 1 })
+export const found: Promise<recipes.ListedItem | undefined> = queue.get('a')
+export const listed: AsyncGenerator<recipes.ListedItem, void, undefined> = queue.list('dead', page)
+export const counts: Promise<number>[] = [queue.retryAll(bulk), queue.clear('delayed', bulk), queue.clear()]
+void queue.consume((_, { id, key }): (string | undefined)[] => [id, key], { rate, keepDead })
+export const details = (letter: recipes.DeadLetter): [Date | undefined, ...(string | undefined)[]] =>
+  [letter.createdAt, letter.id, letter.key, letter.stack]
+const mails = shared.queue<{ to: string }>('mails')
+mails.work(({ to }) => to, { rate, keepDead })
+export const to = async (): Promise<string | undefined> => (await mails.get('a'))?.value?.to
+export const retried: Promise<number> = mails.retryAll({ filter: ({ value }) => value?.to === 'a' })
+// @ts-expect-error running items cannot be cleared
+void queue.clear('running')
+
+// Schedules
+void schedule(zk, 'a', '@daily', () => {}, { timeout: 1000 })
+shared.schedule('a', '@daily', () => {}, { timeout: 1000 })
+export const answers: Promise<recipes.RunAnswer>[] = [requestRun(zk, '/a'), requestRun(client, '/a', { timeout: 1 }), shared.requestRun('a')]
+export const states: Promise<recipes.ScheduleState | undefined>[] = [fetchScheduleState(client, '/a'), shared.scheduleState('a')]
+
+// Fields that a newer version of the program has stored
+export const kept = [new Store(zk, '/a', { preserve: true }), new Config(zk, '/a', { validate: Number, preserve: true }),
+  shared.store('a', { preserve: true }), shared.settings('a', { initial: { n: 1 }, preserve: true })]
+`
+
 export const RELEASED_TYPES: Readonly<Record<string, string>> = {
   '0.1.0': FOR_SESSIONS,
   '0.2.0': FOR_CLIENTS,
   '0.3.0': FOR_IDS,
+  '0.4.0': FOR_MANAGING,
 }

@@ -8,7 +8,7 @@ import { eventually, temporaryDirectory } from '../../support.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { HANG_MS } from './member.js'
-import { LAST, RELEASED, SECOND, THIRD, UP_TO_THIRD, test } from './test.js'
+import { FOURTH, LAST, RELEASED, SECOND, THIRD, UP_TO_THIRD, test } from './test.js'
 
 async function start(
   t: ExecutionContext,
@@ -27,6 +27,8 @@ async function start(
 for (const builds of [
   [THIRD, TODAY],
   [TODAY, THIRD],
+  [FOURTH, TODAY],
+  [TODAY, FOURTH],
   [LAST, TODAY],
   [TODAY, LAST],
 ] as const) {
@@ -134,12 +136,14 @@ test('0.2.0 lists and deletes a dead letter with an id and a key, but cannot put
   t.deepEqual(await queue.deadLetters(), [])
 })
 
-test('the last release puts a dead letter back with its id, and takes it', async (t) => {
-  const [old, queue] = await withDeadLetter(t, LAST)
-  await (await old.deadLetters())[0]!.retry()
-  t.is(await queue.put('again', { id: 'a' }), undefined)
-  t.is(String(await old.take()), 'tagged')
-})
+for (const build of [FOURTH, LAST]) {
+  test(`${build.name} puts a dead letter back with its id, and takes it`, async (t) => {
+    const [old, queue] = await withDeadLetter(t, build)
+    await (await old.deadLetters())[0]!.retry()
+    t.is(await queue.put('again', { id: 'a' }), undefined)
+    t.is(String(await old.take()), 'tagged')
+  })
+}
 
 test('0.1.0 puts a dead letter back without its id and its key', async (t) => {
   const [old, queue] = await withDeadLetter(t, SECOND)
@@ -150,6 +154,8 @@ test('0.1.0 puts a dead letter back without its id and its key', async (t) => {
 })
 
 for (const builds of [
+  [FOURTH, TODAY],
+  [TODAY, FOURTH],
   [LAST, TODAY],
   [TODAY, LAST],
 ] as const) {
@@ -213,37 +219,45 @@ for (const builds of [
   })
 }
 
-test(`a schedule moves to ${LAST.name} and back, and no time has two runs`, async (t) => {
-  const base = temporaryDirectory(t)
-  const old = (await import(`${LAST.library}recipes/index.js`)) as typeof recipes
-  const [oldZk, zk] = [await start(t, LAST, base, 1), await start(t, TODAY, base, 2)]
-  const path = '/schedules/job'
-  const times: number[] = []
-  const job: recipes.ScheduledJob = (_, { time }) => times.push(time.getTime())
-  for (const isOld of [false, true, false]) {
-    const stopping = new AbortController()
-    const { signal } = stopping
-    const { schedule } = isOld ? old : recipes
-    const running = schedule(isOld ? oldZk : zk, 'job', '* * * * * *', job, { signal })
-    const count = times.length + 2
-    await eventually('it runs twice', () => times.length >= count)
-    t.regex((await recipes.requestRun(zk, path)).outcome, isOld ? /unsupported/ : /started|busy/)
-    t.is((await recipes.fetchScheduleState(zk, path))?.lastRun === undefined, isOld)
-    stopping.abort()
-    await running.catch(() => undefined)
-  }
-  t.is(new Set(times).size, times.length)
-})
+for (const build of [FOURTH, LAST]) {
+  test(`a schedule moves to ${build.name} and back, and no time has two runs`, async (t) => {
+    const base = temporaryDirectory(t)
+    const old = (await import(`${build.library}recipes/index.js`)) as typeof recipes
+    const [oldZk, zk] = [await start(t, build, base, 1), await start(t, TODAY, base, 2)]
+    const path = '/schedules/job'
+    const times: number[] = []
+    const job: recipes.ScheduledJob = (_, { time }) => times.push(time.getTime())
+    for (const isOld of [false, true, false]) {
+      const stopping = new AbortController()
+      const { signal } = stopping
+      const { schedule } = isOld ? old : recipes
+      const running = schedule(isOld ? oldZk : zk, 'job', '* * * * * *', job, { signal })
+      const count = times.length + 2
+      await eventually('it runs twice', () => times.length >= count)
+      const isRecorded = !isOld || build !== FOURTH
+      t.regex(
+        (await recipes.requestRun(zk, path)).outcome,
+        isRecorded ? /started|busy/ : /unsupported/,
+      )
+      t.is((await recipes.fetchScheduleState(zk, path))?.lastRun !== undefined, isRecorded)
+      stopping.abort()
+      await running.catch(() => undefined)
+    }
+    t.is(new Set(times).size, times.length)
+  })
+}
 
-test('a consumer of the last release runs items with their own options, and the replacement of its running one', async (t) => {
-  const [old, queue] = await withDeadLetter(t, LAST)
-  await queue.put('own options', { attempts: 9 })
-  await queue.put('first', { id: 'x' })
-  const runs: string[] = []
-  const job = async (data: Buffer): Promise<void> => {
-    if (runs.push(String(data)) === 2) await queue.put('second', { id: 'x', replace: true })
-  }
-  void old.consume(job, { attempts: 5, retryDelay: 1 })
-  await eventually('all have run', () => runs.length === 3, HANG_MS)
-  t.deepEqual(runs, ['own options', 'first', 'second'])
-})
+for (const build of [FOURTH, LAST]) {
+  test(`a consumer of ${build.name} runs items with their own options, and the replacement of its running one`, async (t) => {
+    const [old, queue] = await withDeadLetter(t, build)
+    await queue.put('own options', { attempts: 9 })
+    await queue.put('first', { id: 'x' })
+    const runs: string[] = []
+    const job = async (data: Buffer): Promise<void> => {
+      if (runs.push(String(data)) === 2) await queue.put('second', { id: 'x', replace: true })
+    }
+    void old.consume(job, { attempts: 5, retryDelay: 1 })
+    await eventually('all have run', () => runs.length === 3, HANG_MS)
+    t.deepEqual(runs, ['own options', 'first', 'second'])
+  })
+}

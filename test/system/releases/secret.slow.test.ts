@@ -7,11 +7,12 @@ import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { compare } from './ledger.js'
 import { HANG_MS, Member } from './member.js'
-import { LAST, test } from './test.js'
+import { FOURTH, test } from './test.js'
 
 type Version = { readonly build: Build } & Pick<JoinOptions, 'secret' | 'acceptSecret'>
 
-const OLD: Version = { build: LAST, secret: 'old' }
+/** The rollouts begin and end on a release that has no `acceptSecret`. */
+const OLD: Version = { build: FOURTH, secret: 'old' }
 const BOTH: Version = { build: TODAY, secret: 'new', acceptSecret: 'old\n' }
 const NEW: Version = { build: TODAY, secret: 'new' }
 

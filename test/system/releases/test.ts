@@ -15,6 +15,8 @@ export const FIRST: Build = builds[0] ?? TODAY
 export const SECOND: Build = builds[1] ?? TODAY
 /** 0.2.0. Its queue knows no ids and no keys. */
 export const THIRD: Build = builds[2] ?? TODAY
+/** 0.3.0. It has no `acceptSecret`, its schedules record no runs, and its leader knows no multi with parts. */
+export const FOURTH: Build = builds[3] ?? TODAY
 /** The releases before 0.3.0. */
 export const UP_TO_THIRD: readonly Build[] = builds.slice(0, 3)
 
