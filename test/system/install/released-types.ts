@@ -184,7 +184,7 @@ export const replaced: Promise<string | undefined> = queue.put('a', { id: 'a', r
 export const found: Promise<recipes.ListedItem | undefined> = queue.get('a')
 export const listed: AsyncGenerator<recipes.ListedItem, void, undefined> = queue.list('dead', page)
 export const counts: Promise<number>[] = [queue.retryAll(bulk), queue.clear('delayed', bulk), queue.clear()]
-void queue.consume((_, { id, key }): (string | undefined)[] => [id, key], { rate, keepDead })
+void queue.consume((_, { id, key }) => void [id?.length, key?.length], { rate, keepDead })
 export const details = (letter: recipes.DeadLetter): [Date | undefined, ...(string | undefined)[]] =>
   [letter.createdAt, letter.id, letter.key, letter.stack]
 const mails = shared.queue<{ to: string }>('mails')
