@@ -2,6 +2,7 @@
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { COUNTER_MAX, clockZxid, epochOf } from '../../core/protocol/zxid.js'
+import { UNSEEN_EPOCHS, epochAfterArchive } from '../../core/replica/first-epoch.js'
 import type { Epoch } from '../../core/protocol/zxid.js'
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import { describe } from '../api/arguments.js'
@@ -13,8 +14,6 @@ import type { Surroundings } from './surroundings.js'
 
 /** A start fails when the archive has been unreachable for this long. */
 const PATIENCE_MS = 10_000
-/** The former ensemble may have held this many elections that the archive does not show. A revival skips 100. */
-const SKIPPED_EPOCHS = { orderly: 10, crashed: 200 }
 /** An instance that founds nothing may wait for long. After a failure it leaves the archive alone for this time. */
 const PAUSE_MS = 10_000
 /** A warning names this many kept backups. */
@@ -143,13 +142,11 @@ export class Founder {
     const clockEpochAt = (wall: number): Epoch => epochOf(clockZxid(wall, COUNTER_MAX))
     // So a later restore of the same files begins later. At half the clock's rate, the clock still catches up.
     const aged = Math.floor(Math.max(0, clockEpochAt(now) - clockEpochAt(sign?.time ?? now)) / 2)
-    const skipped = SKIPPED_EPOCHS[hasEndedInOrder ? 'orderly' : 'crashed']
     const isOutdated = backup !== undefined && earlierEpoch > known
     const epoch = Math.max(
-      known + aged + skipped,
-      clockEpochAt(now),
+      epochAfterArchive({ epoch: known + aged, generation, hasEndedInOrder }, now),
       backup === undefined ? manualEpoch() : 0,
-      earlierEpoch > known ? earlierEpoch + SKIPPED_EPOCHS.crashed : 0,
+      earlierEpoch > known ? earlierEpoch + UNSEEN_EPOCHS.crashed : 0,
     )
     const claim = { service, clusterId, epoch, after: backup?.name }
     if (!(await createClaim(files, generation + 1, claim))) return RESTORING

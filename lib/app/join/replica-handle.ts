@@ -26,6 +26,7 @@ import { reconfigure } from './reconfigure.js'
 import { CLOSED, refusalError, replicaFailed } from '../api/refusal.js'
 import { warningsDelivered } from '../api/warning.js'
 import { bindView } from '../view/gateway-sessions.js'
+import { warnOfFewEpochs } from './epoch-warning.js'
 import { ReplicaReports } from './replica-reports.js'
 import { CLOSE_TIMEOUT_MS } from '../session/session-chain.js'
 import { StallWarnings } from './stall-warnings.js'
@@ -205,6 +206,7 @@ export class OpenReplica implements ReplicaHandle {
     this.#pulse.heard()
     this.#warnings?.onStalled(status.stalled ?? [])
     this.#archive?.onStatus(status)
+    if (this.#warnings !== undefined) warnOfFewEpochs(this.#thread.dir, status)
     this.#reports.onStatus(status)
   }
 

@@ -116,7 +116,8 @@ export async function restoreBackup(
     const clusterId = successorIdOf(formerId)
     const beginning = { clusterId, epoch, source: { clusterId: formerId, zxid: checked.zxid } }
     await writeDatabases(real, voterIds, restoration.tree, beginning, options.signal)
-    return { ...checked, clusterId, voterIds, tokensAbove: makeZxid(epoch, 0) }
+    const tokensAbove = Math.max(makeZxid(epoch, 0), checked.zxid)
+    return { ...checked, clusterId, voterIds, tokensAbove }
   } catch (error) {
     throw coded(error)
   } finally {
