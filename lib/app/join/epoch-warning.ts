@@ -1,5 +1,5 @@
 /** Warns while there is still time to act before an ensemble has used all its epochs. */
-import { EPOCH_MAX, EPOCHS_LOW } from '../../core/protocol/zxid.js'
+import { EPOCH_MAX, EPOCHS_LOW, epochOf } from '../../core/protocol/zxid.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
 import { warnOnce } from '../api/warning.js'
 
@@ -8,14 +8,21 @@ const EPOCHS_LOW_ALONE = 1000
 
 export function warnOfFewEpochs(
   dir: string,
-  { epoch, voters, isSettled }: Pick<ReplicaStatus, 'epoch' | 'voters' | 'isSettled'>,
+  {
+    epoch,
+    voters,
+    isSettled,
+    base,
+  }: Pick<ReplicaStatus, 'epoch' | 'voters' | 'isSettled' | 'base'>,
 ): void {
   const left = EPOCH_MAX - 1 - epoch
   // An instance that votes alone may be joined by others, or be restored from its archive.
   const isAlone = voters.length === 1 && isSettled === undefined
-  if (left >= (isAlone ? EPOCHS_LOW_ALONE : EPOCHS_LOW)) return
+  // After an interrupted addition of a voter, the only one cannot keep its epoch (epoch-choice.ts).
+  const hasNewEpoch = base !== undefined && epochOf(base) < epoch
+  if (left >= (isAlone && !hasNewEpoch ? EPOCHS_LOW_ALONE : EPOCHS_LOW)) return
   const uses = isAlone
-    ? 'It uses one for every 4 billion writes.'
+    ? 'It uses one for every 4 billion writes. If each start uses one too, the addition of a second voter was interrupted: add that voter, and remove it again.'
     : 'Each election uses one, so find out why its members restart often. With a single voter, a restart uses none.'
   warnOnce(
     `the ensemble of the replica in ${dir} is running out of epochs (${left} left), and stops when it needs more. ${uses} ` +

@@ -22,5 +22,7 @@ export function prefersLastEpoch(
   if (!hasStartedOften) return false
   // The last start has ended before its first txn.
   if (epochOf(lastZxid) < meta.currentEpoch) return true
-  return newest !== undefined && wall - newest.txn.time < PAUSE_MS
+  const ageMs = wall - (newest?.txn.time ?? -Infinity)
+  // After a step of the clock backwards, the age is unknown.
+  return ageMs >= 0 && ageMs < PAUSE_MS
 }

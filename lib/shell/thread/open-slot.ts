@@ -29,6 +29,12 @@ import type { ThreadOptions } from './thread-options.js'
 import { ZxidWriter } from '../directory/published-zxid.js'
 import { SlotFiles } from './slot-files.js'
 
+/**
+ * An observer in another directory may have txns that an old copy of the only voter lacks. Only a new epoch keeps those two
+ * histories apart. So such a voter keeps its epoch only when few are left (frequent-starts.ts).
+ */
+const ALWAYS_NEW_EPOCH = { startsWithNewEpoch: Infinity }
+
 export interface HostEvents {
   readonly toView: (view: number, inputs: readonly ViewInput[], isPreload?: boolean) => void
   /** Called with each status of the replica, before any View gets it. */
@@ -171,7 +177,11 @@ function replicaOptions(options: ThreadOptions, slot: Slot): ReplicaOptions {
     publishes: options.ensemble.kind === 'shared',
     process: ownProcess(),
     timing: { ...DEFAULT_REPLICA_TIMING, ...options.timing },
-    bounds: { ...DEFAULT_BOUNDS, ...options.bounds },
+    bounds: {
+      ...DEFAULT_BOUNDS,
+      ...(ensemble.kind === 'shared' ? {} : ALWAYS_NEW_EPOCH),
+      ...options.bounds,
+    },
   }
 }
 

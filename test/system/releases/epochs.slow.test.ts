@@ -1,10 +1,13 @@
 /** An epoch that the only voter has kept over a restart is an ordinary one for the last release. */
+import { EPOCH_MAX, EPOCHS_LOW } from '../../../lib/core/protocol/zxid.js'
 import type * as Library from '../../../lib/index.js'
 import { temporaryDirectory } from '../../support.js'
 import { ageDatabase } from '../disk/aged-database.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { LAST, test } from './test.js'
+
+const LATE = EPOCH_MAX - EPOCHS_LOW + 1
 
 test('the last release observes a voter that keeps its epoch, and takes over its directory', async (t) => {
   const base = temporaryDirectory(t)
@@ -19,15 +22,17 @@ test('the last release observes a voter that keeps its epoch, and takes over its
   let voter = await start(LAST, 1)
   const observer = await start(LAST, 2)
   const epochs = []
-  for (const [round, build] of [TODAY, TODAY, LAST, TODAY].entries()) {
+  for (const [round, build] of [TODAY, TODAY, TODAY, LAST, TODAY].entries()) {
     await voter.close()
     if (round === 0) ageDatabase(`${base}/1`, 1, { starts: 10_000 })
+    if (round === 1) ageDatabase(`${base}/1`, 1, { epoch: LATE })
     voter = await start(build, 1)
     await observer.create(`/${round}`)
     await voter.sync()
     t.truthy(voter.existsSync(`/${round}`))
     epochs.push(voter.replica.status().epoch)
   }
-  t.deepEqual([epochs[1], epochs[3]], [1, epochs[2]])
+  // Many starts alone do not make a listed voter keep its epoch.
+  t.deepEqual([epochs[0], epochs[2], epochs[4]], [2, LATE, epochs[3]])
   t.like(observer.replica.metrics(), { reloads: 0, snapshotsReceived: 0 })
 })

@@ -71,6 +71,8 @@ export function revive<T>(zab: ZabMember<T>, own: Card): Ticket {
     acceptedEpoch: history.meta.acceptedEpoch + Math.min(SKIPPED_EPOCHS, spareEpochs),
     registry: { asOf: history.lastZxid, voters: [row], voterIds: [own.id] },
   })
+  // The current epoch belongs to the former leader, which may have txns that this member lacks.
+  zab.prefersLastEpoch = false
   zab.restart('the ensemble is being revived')
   return ticket
 }
