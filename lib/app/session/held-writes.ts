@@ -4,14 +4,26 @@
  */
 import { microtask } from '../api/microtask.js'
 
+/** The postponed writes of all sessions of one replica or client. */
+const postponedByHost = new WeakMap<object, Set<() => void>>()
+
 export class HeldWrites {
   /** The write that collects the calls of this microtask. Its calls came after those of all writes in `#held`. */
   #collecting: (() => void) | undefined
   /** The writes that may wait for longer. They have no order among them. */
   #held = new Set<() => void>()
 
+  readonly #postponed: Set<() => void>
+
+  /** @param host The replica or client of the session. */
+  constructor(host: object) {
+    this.#postponed = postponedByHost.get(host) ?? new Set()
+    postponedByHost.set(host, this.#postponed)
+  }
+
+  /** True if a write must be submitted before the next read. */
   get isCollecting(): boolean {
-    return this.#collecting !== undefined
+    return this.#collecting !== undefined || this.#postponed.size > 0
   }
 
   /** Calls `submit` once: in a microtask, or before the session's next request, waiting read or end. */
@@ -27,14 +39,31 @@ export class HeldWrites {
     this.#held.add(submit)
   }
 
+  /**
+   * Like `hold`, for a write that the program takes for done, such as the removal of a finished job. So reads wait for it too,
+   * and so do the calls of the replica's other sessions.
+   */
+  postpone(submit: () => void): void {
+    if (this.#collecting !== undefined || this.#held.size > 0) this.submitAll()
+    this.#postponed.add(submit)
+  }
+
   release(submit: () => void): void {
     this.#held.delete(submit)
+    this.#postponed.delete(submit)
   }
 
   submitCollected(): void {
+    if (this.#postponed.size > 0) this.#submitPostponed()
     const submit = this.#collecting
     this.#collecting = undefined
     submit?.()
+  }
+
+  #submitPostponed(): void {
+    const submits = [...this.#postponed]
+    this.#postponed.clear()
+    for (const submit of submits) submit()
   }
 
   submitAll(): void {

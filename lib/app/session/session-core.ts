@@ -71,7 +71,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   lease: Lease
   readonly listeners: Listeners<EventsOf> = new Listeners<EventsOf>(SESSION_EVENTS)
   readonly watches: SessionWatches
-  readonly held: HeldWrites = new HeldWrites()
+  readonly held: HeldWrites
   /**
    * The session's identities, for the permission checks of all later requests and reads. The array is replaced, never
    * changed.
@@ -98,6 +98,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   /** @param queue The requests that an expired session has left to this one. */
   constructor(host: SessionHost, timeoutMs: number, hooks?: ResumeHooks, queue?: RequestQueue) {
     this.#host = host
+    this.held = new HeldWrites(host)
     this.#hooks = hooks
     this.#queue = queue ?? new RequestQueue(host)
     this.timeoutMs = timeoutMs

@@ -19,6 +19,8 @@ export type Write = (ops: readonly Op[]) => Promise<Results>
 export interface Part {
   /** At least one is not a check. */
   readonly ops: readonly Op[]
+  /** True if it must not share a whole multi. If another part failed that multi, it would be sent again after later requests. */
+  readonly mustKeepOrder?: boolean | undefined
   /** Gets the results of the operations that are not checks. */
   onApplied(results: Results): void
   /** Sends the part as a request of its own, which tells why it fails. Must not reject. */
@@ -42,12 +44,17 @@ export async function sendBatch(
 ): Promise<void> {
   const { state } = session.scope
   const hasParts = session.hasWholeTree && lackingEpochs.get(state) !== epochOf(state.lastZxid)
-  const requests = divide(session, writes)
   if (!hasParts || writes.length + choices.length === 1) {
+    const requests = divide(
+      session,
+      writes.filter((part) => part.mustKeepOrder !== true),
+    )
+    for (const part of writes) if (part.mustKeepOrder === true) requests.push([part])
     // Each choice needs a zxid of its own.
     requests.push(...choices.slice(0, wanted).map((choice) => [choice]))
     return void (await Promise.all(requests.map((parts) => sendWhole(session, parts))))
   }
+  const requests = divide(session, writes)
   const [offered = []] = divide(session, choices)
   const isShared = divide(session, [...(requests.at(-1) ?? []), ...offered]).length === 1
   const last = (isShared && requests.pop()) || []

@@ -4,6 +4,7 @@ import { isTraced, trace } from '../../../app/api/job-channels.js'
 import type { DefaultSession } from '../../../app/session/any-session.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { QueueItem } from '../taking/queue-item.js'
+import { textsIn } from '../znodes/queue-format.js'
 
 /** Processes an item. The item is removed when the returned promise has resolved. */
 export type Consumer<S extends Coordinator = DefaultSession> = (
@@ -18,7 +19,8 @@ export interface Job {
 
 export function callJob(job: Job, item: QueueItem<Coordinator>): Promise<void> | void {
   if (!isTraced('job')) return callInTime(job, item)
-  const { id, key, attempt, place } = item
+  const { attempt, place } = item
+  const { id, key } = textsIn(place.claim.item, place.rider)
   const queue = place.claim.session.scope.toTreePath(place.claim.queue)
   const context = { queue, id, key, attempt, carrier: { ...place.rider.carrier } }
   return trace('job', context, async () => callInTime(job, item))

@@ -157,10 +157,11 @@ export class ConsumeLoop {
   }
 
   /** Adds a write to the next batch. */
-  readonly #write = (ops: readonly Op[]): Promise<Results> =>
+  readonly #write = (ops: readonly Op[], mustKeepOrder?: boolean): Promise<Results> =>
     new Promise((resolve, reject) => {
       const part: Part = {
         ops,
+        mustKeepOrder,
         onApplied: (results) => {
           this.#unanswered.delete(part)
           resolve(results)
@@ -171,9 +172,15 @@ export class ConsumeLoop {
         },
       }
       this.#unanswered.add(part)
+      this.#session.scope.held.postpone(this.#sendWrites)
       this.#writes.push(part)
       this.#sendSoon()
     })
+
+  /** Called before any other request of the process, because a call that follows a job must see that job as finished. */
+  readonly #sendWrites = (): void => {
+    if (this.#writes.length > 0) void sendBatch(this.#session, this.#writes.splice(0))
+  }
 
   /** While a batch is on its way, the jobs that end in one turn of the event loop share the next. */
   #sendSoon(): void {
@@ -188,6 +195,7 @@ export class ConsumeLoop {
   }
 
   #send(): void {
+    this.#session.scope.held.release(this.#sendWrites)
     const [writes, leaving, ended] = [this.#writes.splice(0), this.#leaving.splice(0), this.#ended]
     this.#ended = 0
     if (ended > 0) this.#free(ended)
@@ -320,7 +328,9 @@ export class ConsumeLoop {
   #store(item: Item, failure: { readonly error: unknown } | undefined): Promise<unknown> {
     if (failure === undefined) {
       this.#leaving.push(item.place.claim.entry)
-      return item.settle(() => this.#write(completionOf(item.place)))
+      // A later put of the same id must come after this write.
+      const hasId = item.place.claim.item.idTag !== undefined
+      return item.settle(() => this.#write(completionOf(item.place), hasId))
     }
     const { rules } = this.#plan
     const attempts = item.place.rider.attempts ?? rules?.attempts

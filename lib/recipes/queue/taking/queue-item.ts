@@ -92,12 +92,22 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     return this.place.claim.path
   }
 
+  /** The `id` from `put`. A program may assign its own value, which changes nothing in the queue. */
   get id(): string | undefined {
     return textsIn(this.place.claim.item, this.place.rider).id
   }
 
+  set id(value: string | undefined) {
+    assign(this, 'id', value)
+  }
+
+  /** The `key` from `put`. It can be assigned like `id`. */
   get key(): string | undefined {
     return textsIn(this.place.claim.item, this.place.rider).key
+  }
+
+  set key(value: string | undefined) {
+    assign(this, 'key', value)
   }
 
   /** The session that has locked the item. It does not resume, so a write through it cannot outlive that session. */
@@ -246,6 +256,11 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     this.#stopping = stopping
     return stopping
   }
+}
+
+/** Up to 0.3.0 an item had no `id` and no `key`, so programs could add such properties. This makes an ordinary one. */
+function assign(item: object, name: string, value: unknown): void {
+  Object.defineProperty(item, name, { value, writable: true, enumerable: true, configurable: true })
 }
 
 type OwnLock = Pick<LockedPlace, 'claim' | 'lock' | 'lockZxid' | 'mark'>

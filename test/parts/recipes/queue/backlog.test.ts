@@ -135,6 +135,18 @@ for (const poisons of [1, 5]) {
   })
 }
 
+test('a consumer whose jobs all fail gives each five attempts in about 15 s beside a stuck one', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  await queue.put('long')
+  consume(sessions[1], () => new Promise(() => undefined), { attempts: 5 })
+  await world.advance(100)
+  consume(sessions[0], fail, { attempts: 5 })
+  await putMany(queue, 5)
+  await world.advance(18_000)
+  t.like(await queue.counts(), { dead: 5 })
+})
+
 test('rival consumers all get items, and need about one txn for each', async (t) => {
   const { world, sessions } = await scene(t)
   await putMany(new Queue(sessions[0], '/jobs'), 300)
