@@ -60,6 +60,10 @@ const RUNS = {
     'system/releases/filled-stores-run.js',
   ],
   wine: ['tests on a Windows Node, under wine', 'system/windows/run.js'],
+  compare: [
+    'the same random programs on this build and the last release',
+    'contracts/compare/run.js',
+  ],
   upgrade: ['upgrades and downgrades an ensemble under load', 'system/releases/upgrade.js'],
   'install-matrix': [
     'package managers, runtimes, tools and frameworks',
