@@ -65,10 +65,14 @@ export async function settings(step: Step): Promise<void> {
         `settings.update(append ${show(value)})`,
         () => own.update(step.watched('settings.update', (old) => [...old, value])),
       ],
-      ['settings.update(async)', () => own.update(async (old) => [...old, old.length])],
     )
   }
-  await rounds(step, call, ['settings.value', () => own.value])
+  // Other calls may overtake an asynchronous change, so it runs alone.
+  const alone: Call = [
+    'settings.update(async)',
+    () => own.update(async (old) => [...old, old.length]),
+  ]
+  await rounds(step, call, alone, ['settings.value', () => own.value])
   await listening.stop()
 }
 
