@@ -8,7 +8,7 @@ import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import { describe } from '../api/arguments.js'
 import { hasOtherSecret } from './fingerprint.js'
 import { FIRST_BACKUP, Listing, createClaim, keepBackup, readClaim } from './listing.js'
-import type { ArchivedFile } from './listing.js'
+import type { ArchivedFile, Claim } from './listing.js'
 import { SILENCE_MS } from './surroundings.js'
 import type { Surroundings } from './surroundings.js'
 
@@ -98,7 +98,7 @@ export class Founder {
     const names = await files.list()
     const listing = new Listing(names)
     const { generation, newestBackup: backup, hasEndedInOrder } = listing
-    const claimedEpoch = generation === 0 ? 0 : await this.#checkClaim(listing)
+    const former = generation === 0 ? undefined : await this.#checkClaim(listing)
     if (!this.#rights.mayFound && backup === undefined && !names.includes(FIRST_BACKUP))
       return this.#pause('Its archive has no backup')
     if (!this.#rights.mayRestore)
@@ -130,25 +130,30 @@ export class Founder {
       // A download takes time. The next question shows that this instance may still found.
       return RESTORING
     }
-    return this.#claim(listing, claimedEpoch, this.#downloaded)
+    return this.#claim(listing, former, this.#downloaded)
   }
 
-  async #claim(listing: Listing, claimedEpoch: Epoch, prepared: Prepared): Promise<ArchiveAnswer> {
+  async #claim(
+    listing: Listing,
+    former: Claim | undefined,
+    prepared: Prepared,
+  ): Promise<ArchiveAnswer> {
     const { files, service, clock } = this.#around
     const { generation, newestBackup: backup, newestSign: sign, hasEndedInOrder } = listing
     const { file, clusterId, manualEpoch, earlierEpoch, kept } = prepared
     const now = clock.wall()
-    const known = Math.max(claimedEpoch, listing.lastEpoch)
+    const known = Math.max(former?.epoch ?? 0, listing.lastEpoch)
     const clockEpochAt = (wall: number): Epoch => epochOf(clockZxid(wall, COUNTER_MAX))
     // So a later restore of the same files begins later. At half the clock's rate, the clock still catches up.
     const aged = Math.floor(Math.max(0, clockEpochAt(now) - clockEpochAt(sign?.time ?? now)) / 2)
     const isOutdated = backup !== undefined && earlierEpoch > known
+    const restoredAt = former?.restoredAt
     const epoch = Math.max(
-      epochAfterArchive({ epoch: known + aged, generation, hasEndedInOrder }, now),
+      epochAfterArchive({ epoch: known + aged, generation, hasEndedInOrder, restoredAt }, now),
       backup === undefined ? manualEpoch() : 0,
       earlierEpoch > known ? earlierEpoch + UNSEEN_EPOCHS.crashed : 0,
     )
-    const claim = { service, clusterId, epoch, after: backup?.name }
+    const claim = { service, clusterId, epoch, after: backup?.name, restoredAt: now }
     if (!(await createClaim(files, generation + 1, claim))) return RESTORING
     this.#downloaded = undefined
     const others = listing.kept.filter((name) => name !== kept)
@@ -184,15 +189,15 @@ export class Founder {
     return answer
   }
 
-  /** Resolves with the epoch of the newest claim, if that is of this service. */
-  async #checkClaim({ generation, lacksClaim }: Listing): Promise<Epoch> {
+  /** Resolves with the newest claim, if that is of this service. */
+  async #checkClaim({ generation, lacksClaim }: Listing): Promise<Claim> {
     const { files, service } = this.#around
     if (lacksClaim) {
       const message = `the claim of generation ${generation} is missing. Keep the archive, and begin an empty one with a copy of its last backup, named ${FIRST_BACKUP}`
       throw new ZooKeeperError('DAMAGED', message)
     }
     const claim = await readClaim(files, generation)
-    if (claim.service === service) return claim.epoch
+    if (claim.service === service) return claim
     const message = `it belongs to the service ${describe(claim.service)}, but the option 'name' of this one is ${describe(service)}`
     throw new ZooKeeperError('FOREIGN_CLUSTER', message)
   }

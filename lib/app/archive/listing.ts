@@ -23,6 +23,8 @@ export interface Claim {
   readonly epoch: Epoch
   /** Set by a takeover: the newest backup of the former owner, which this history contains or has kept. */
   readonly after?: string | undefined
+  /** Set by founders: the time of their restore. */
+  readonly restoredAt?: number | undefined
 }
 
 export interface ArchivedFile {
@@ -117,22 +119,28 @@ export async function keepBackup(files: ArchiveFiles, { name }: ArchivedFile): P
 export function createClaim(
   files: ArchiveFiles,
   generation: number,
-  { service, clusterId, epoch, after }: Claim,
+  { service, clusterId, epoch, after, restoredAt }: Claim,
 ): Promise<boolean> {
-  const text = JSON.stringify({ format: FORMAT, service, clusterId, epoch, after })
+  const text = JSON.stringify({ format: FORMAT, service, clusterId, epoch, after, restoredAt })
   return files.create(claimNameOf(generation), `${text}\n`)
 }
 
 /** @throws ZooKeeperError DAMAGED or NEWER_FORMAT if the claim cannot be used. */
 export async function readClaim(files: ArchiveFiles, generation: number): Promise<Claim> {
   const name = claimNameOf(generation)
-  const { format, service, clusterId, epoch, after } = fieldsIn(await files.read(name))
+  const { format, service, clusterId, epoch, after, restoredAt } = fieldsIn(await files.read(name))
   if (typeof format === 'number' && format > FORMAT) {
     const message = `${name} has format ${format}, but this version reads only format ${FORMAT}: upgrade Vivarium`
     throw new ZooKeeperError('NEWER_FORMAT', message)
   }
   if (typeof service === 'string' && typeof clusterId === 'string' && Number.isInteger(epoch))
-    return { service, clusterId, epoch: Number(epoch), ...(typeof after === 'string' && { after }) }
+    return {
+      service,
+      clusterId,
+      epoch: Number(epoch),
+      ...(typeof after === 'string' && { after }),
+      ...(typeof restoredAt === 'number' && { restoredAt }),
+    }
   const message = `${name} is damaged: expected JSON with a service, a cluster id and an epoch`
   throw new ZooKeeperError('DAMAGED', message)
 }

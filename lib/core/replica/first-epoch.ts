@@ -27,6 +27,8 @@ export const UNSEEN_EPOCHS = { orderly: 10, crashed: 200 } as const
 const UNSEEN_EPOCHS_IN_LOOP = { orderly: 1, crashed: 5 }
 /** A service counts as such from this generation of its archive on, while its epochs are ahead of the clock. */
 const LOOP_GENERATION_MIN = 1000
+/** Its last restore must also be this recent. Kubernetes pauses for up to five minutes between the starts of a crash loop. */
+const LOOP_RESTORE_AGE_MS_MAX = 10 * MINUTE_MS
 
 export interface Predecessors {
   /** The newest epoch of the backup or the survivor. */
@@ -59,15 +61,18 @@ export interface Archived {
   readonly epoch: Epoch
   readonly generation: number
   readonly hasEndedInOrder: boolean
+  /** When founders have claimed that generation; `undefined` if its claim does not say. */
+  readonly restoredAt: number | undefined
 }
 
 /** The epoch of an ensemble that restores itself from its archive. It is at least that of the clock. */
 export function epochAfterArchive(
-  { epoch, generation, hasEndedInOrder }: Archived,
+  { epoch, generation, hasEndedInOrder, restoredAt }: Archived,
   wall: number,
 ): Epoch {
   const byClock = epochOf(clockZxid(wall, COUNTER_MAX))
-  const isLoop = generation >= LOOP_GENERATION_MIN && epoch > byClock
+  const isRecent = Math.abs(wall - (restoredAt ?? Infinity)) <= LOOP_RESTORE_AGE_MS_MAX
+  const isLoop = generation >= LOOP_GENERATION_MIN && epoch > byClock && isRecent
   const unseen = isLoop ? UNSEEN_EPOCHS_IN_LOOP : UNSEEN_EPOCHS
   const byArchive = epoch + (hasEndedInOrder ? unseen.orderly : unseen.crashed)
   return Math.min(Math.max(byArchive, byClock), EPOCH_MAX - 1)

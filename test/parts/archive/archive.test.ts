@@ -3,9 +3,11 @@ import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { DirectoryArchive } from '../../../lib/app/archive/directory-archive.js'
-import { Listing, nameOf, readClaim } from '../../../lib/app/archive/listing.js'
+import { Founder } from '../../../lib/app/archive/founder.js'
+import { Listing, createClaim, nameOf, readClaim } from '../../../lib/app/archive/listing.js'
 import { needlessFiles } from '../../../lib/app/archive/pruning.js'
 import { Transfers } from '../../../lib/app/archive/transfers.js'
+import { makeZxid } from '../../../lib/core/protocol/zxid.js'
 import { temporaryDirectory } from '../../support.js'
 
 const AT = '00000002-0000004294967305-1798459200000'
@@ -35,6 +37,38 @@ test('a claim of the first format is read, and a later one is refused', async (t
   t.deepEqual(await readClaim(files, 1), { service: 's', clusterId: 'c', epoch: 5 })
   await files.create('00000002.claim', '{"format":2}')
   await t.throwsAsync(readClaim(files, 2), { code: 'NEWER_FORMAT' })
+})
+
+test('founders skip few epochs only soon after the restore of their predecessors', async (t) => {
+  const stored = new Map<string, string>()
+  const files = {
+    list: async () => [...stored.keys()],
+    read: async (name: string) => stored.get(name)!,
+    create: async (name: string, text: string) => stored.set(name, text).has(name),
+    delete: async () => undefined,
+    copy: async () => undefined,
+  }
+  let [now, generation, epoch] = [Date.UTC(2027, 0), 1000, 500_000]
+  const clock = { mono: () => now, wall: () => now }
+  const around = { files, service: '', fingerprints: ['none'] as const, clock, warn: t.fail }
+  const downloaded = { file: '', clusterId: 'c', manualEpoch: () => 0, earlierEpoch: 0 }
+  await createClaim(files, generation, { service: '', clusterId: 'c', epoch })
+  const skipped = []
+  for (const lifeMs of [60_000, 60_000, 3_600_000, 60_000]) {
+    now += lifeMs
+    for (const ending of ['backup', 'ended-1-of-1'] as const)
+      stored.set(nameOf(generation, makeZxid(epoch, 1), now, ending), '')
+    const founder = new Founder(around, async () => downloaded, {
+      mayFound: true,
+      mayRestore: true,
+    })
+    await founder.answer(true)
+    await founder.answer(true)
+    const claim = await readClaim(files, (generation += 1))
+    skipped.push(claim.epoch - epoch)
+    epoch = claim.epoch
+  }
+  t.deepEqual(skipped, [10, 1, 10, 1])
 })
 
 test('a month of backups and a crash loop leave few files, and those of earlier days', (t) => {

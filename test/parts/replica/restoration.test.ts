@@ -61,15 +61,22 @@ test('the epochs last for 300 recoveries, or for restores whose backups are 80 y
   t.true(restored < EPOCH_MAX - EPOCHS_LOW)
 })
 
-test('a restore from an archive skips fewer epochs only when restores have outrun the clock', (t) => {
-  const skipped = (epoch: number, generation: number): number[] =>
+test('a restore from an archive skips fewer epochs only in a loop that has outrun the clock', (t) => {
+  const now = Date.UTC(2027, 0)
+  const skipped = (
+    epoch: number,
+    generation: number,
+    former: { restoredAt: number | undefined } = { restoredAt: now - 300_000 },
+  ): number[] =>
     [true, false].map((hasEndedInOrder) => {
-      return epochAfterArchive({ epoch, generation, hasEndedInOrder }, Date.UTC(2027, 0)) - epoch
+      return epochAfterArchive({ epoch, generation, hasEndedInOrder, ...former }, now) - epoch
     })
   const byClock = 365 * 24 * 12
   t.deepEqual(skipped(byClock - 500, 1), [500, 500])
   t.deepEqual(skipped(byClock + 500, 999), [10, 200])
   t.deepEqual(skipped(byClock - 1, 1000), [10, 200])
   t.deepEqual(skipped(byClock + 500, 1000), [1, 5])
+  for (const restoredAt of [undefined, now - 660_000, now + 660_000])
+    t.deepEqual(skipped(byClock + 500, 1000, { restoredAt }), [10, 200])
   t.deepEqual(skipped(EPOCH_MAX - 2, 1), [1, 1])
 })
