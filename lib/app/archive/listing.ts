@@ -91,9 +91,12 @@ export class Listing {
     const { newestBackup: backup, generation } = this
     if (backup?.generation !== generation || backup.zxid !== this.newestSign?.zxid) return false
     const own = this.files.filter((each) => each.generation === generation)
-    // A voter that stopped in an earlier epoch may have started again.
-    const epoch = epochOf(own.findLast(({ kind }) => kind === 'alive')?.zxid ?? 0)
-    const ended = own.filter(({ kind, zxid }) => kind === 'ended' && epochOf(zxid) >= epoch)
+    // A voter that stopped in an earlier epoch may have started again. An only voter may have done that in the same epoch.
+    const beat = own.findLast(({ kind }) => kind === 'alive')?.zxid ?? 0
+    const ended = own.filter(
+      ({ kind, zxid, voters }) =>
+        kind === 'ended' && (voters === 1 ? zxid >= beat : epochOf(zxid) >= epochOf(beat)),
+    )
     return 2 * new Set(ended.map(({ voter }) => voter)).size > (ended.at(-1)?.voters ?? Infinity)
   }
 }

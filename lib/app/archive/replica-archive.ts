@@ -184,9 +184,7 @@ export class ReplicaArchive {
       const others = readdirSync(this.#dir).filter((name) => WILL_SAVE.test(name))
       if (own.length === 0 || others.some((name) => isLocked(join(this.#dir, name)))) return
       const around = this.#aroundUntil(ending.signal)
-      await this.#inFolder((file) =>
-        this.#saveFiles(around, file, own.length > 1 ? undefined : own[0]),
-      )
+      await this.#inFolder((file) => this.#saveFiles(around, file, own))
     } catch (error) {
       // A process that has started meanwhile saves in its turn.
       if (codeOf(error) !== 'SLOT_TAKEN')
@@ -202,8 +200,9 @@ export class ReplicaArchive {
     if (this.#archive instanceof DirectoryArchive) this.#archive.close()
   }
 
-  async #saveFiles(around: Around, file: string, voter: number | undefined): Promise<void> {
-    const { id, zxid, isStopped } = await backupDirectory(this.#dir, file, { id: voter })
+  async #saveFiles(around: Around, file: string, own: readonly number[]): Promise<void> {
+    const voter = own.length > 1 ? undefined : own[0]
+    const { id, zxid, decided, isStopped } = await backupDirectory(this.#dir, file, { id: voter })
     const { clusterId, voterIds } = originOf(file)
     if (!isStopped || !voterIds.includes(id)) return
     const backup: LocalBackup = {
@@ -215,11 +214,16 @@ export class ReplicaArchive {
     const endAt = systemClock.mono() + (this.#service === undefined ? 0 : RETRIES_MS)
     // A heartbeat names a committed txn, but the log may end with others.
     const committed = { clusterId, zxid: Math.min(zxid, this.#served?.lastZxid ?? 0) }
+    const shared = Math.max(decided, committed.zxid)
+    const others = new Map(
+      own.filter((each) => voterIds.includes(each)).map((each) => [each, shared]),
+    )
+    others.delete(id)
     for (;;) {
       const beating = setInterval(() => saver.tick(committed), TICK_MS)
       try {
         return await saver
-          .saveLast(backup, id, voterIds.length)
+          .saveLast(backup, id, voterIds.length, others)
           .finally(() => clearInterval(beating))
       } catch (error) {
         if (codeOf(error) === 'FOREIGN_CLUSTER' || systemClock.mono() >= endAt) throw error

@@ -7,11 +7,12 @@
  */
 import { reasonOf } from '../../core/base/kind.js'
 import { epochOf } from '../../core/protocol/zxid.js'
+import type { Zxid } from '../../core/protocol/zxid.js'
 import type { ArchiveReport } from './archive-report.js'
 import { Refusal, saveAside } from './aside.js'
 import { leaveFingerprint } from './fingerprint.js'
 import { Listing, keepBackup, nameOf } from './listing.js'
-import type { Claim } from './listing.js'
+import type { ArchivedFile, Claim } from './listing.js'
 import type { Owned, Ownership, Position } from './ownership.js'
 import { lateBackups, needlessFiles } from './pruning.js'
 import { BEAT_MS } from './surroundings.js'
@@ -21,6 +22,8 @@ const SAVE_MS = 60_000
 /** The pause after a save is at least this many times as long as the save. */
 const PAUSE_FACTOR = 10
 const WARN_AGAIN_MS = 600_000
+/** Release 0.4.0 may have left thousands of `ended` files, and neither a heartbeat nor `close` may wait for all. */
+const FILES_CHECKED_MAX = 30
 
 export interface LocalBackup extends Position {
   /** Stores the backup in the archive, and reads it back. */
@@ -96,8 +99,17 @@ export class Saver {
       .finally(() => (this.#isBeating = false))
   }
 
-  /** Saves the log of a voter that has stopped, unless the archive has it. Meanwhile `tick` only writes heartbeats. */
-  async saveLast(backup: LocalBackup, voter: number, voters: number): Promise<void> {
+  /**
+   * Saves the log of a voter that has stopped, unless the archive has it. Meanwhile `tick` only writes heartbeats.
+   *
+   * @param others The other stopped voters of its directory, whose logs are no newer, each with a committed zxid.
+   */
+  async saveLast(
+    backup: LocalBackup,
+    voter: number,
+    voters: number,
+    others: ReadonlyMap<number, Zxid> = new Map(),
+  ): Promise<void> {
     const { files, clock } = this.#around
     this.#hasStopped = true
     this.#nextBeatAt = clock.mono() + BEAT_MS
@@ -112,10 +124,9 @@ export class Saver {
     const isMissing = last?.generation !== generation || last.zxid < backup.zxid
     const name = isMissing ? nameOf(generation, backup.zxid, clock.wall(), 'backup') : last.name
     if (isMissing) await backup.upload(name)
-    await files.create(
-      nameOf(generation, backup.zxid, clock.wall(), `ended-${voter}-of-${voters}`),
-      '',
-    )
+    const ends = new Map([...others, [voter, backup.zxid]])
+    for (const [id, zxid] of ends)
+      await files.create(nameOf(generation, zxid, clock.wall(), `ended-${id}-of-${voters}`), '')
     if (new Listing(await files.list()).generation !== generation)
       this.#around.warn(
         `other instances have claimed the archive, and may lack the last save ${name}`,
@@ -123,6 +134,20 @@ export class Saver {
     // The data is safe, and the next save prunes again.
     await leaveFingerprint(this.#around, listing.names).catch(() => undefined)
     if (isMissing) await this.#prune(generation, claim).catch(() => undefined)
+    // A script that ends before its second heartbeat would otherwise leave files with each run.
+    await this.#deleteEnds(listing, (file) => file.zxid < (ends.get(file.voter) ?? 0))
+  }
+
+  /** Deletes those `ended` files of the newest generation. Never rejects, because a later heartbeat tries again. */
+  async #deleteEnds(
+    { files, generation }: Listing,
+    isPast: (file: ArchivedFile) => boolean,
+  ): Promise<void> {
+    try {
+      for (const file of files.toReversed().slice(0, FILES_CHECKED_MAX))
+        if (file.kind === 'ended' && file.generation === generation && isPast(file))
+          await this.#around.files.delete(file.name)
+    } catch {}
   }
 
   async #beat(position: Position): Promise<void> {
@@ -139,6 +164,9 @@ export class Saver {
     this.#ownership.onHeartbeat(heartbeat)
     await files.create(heartbeat, '')
     if (this.#hasStopped) return
+    // An only voter may keep its epoch. After the next backup, founders of 0.4.0 would take its former end for the last one.
+    // The heartbeat comes first, because one of the two files must show an older copy of the directory that it is behind.
+    await this.#deleteEnds(listing, ({ voters, zxid }) => voters === 1 && zxid <= position.zxid)
     const isOld = Math.abs(clock.wall() - (last?.time ?? 0)) >= SAVE_MS - BEAT_MS / 2
     // Heartbeats go on during a long upload.
     if (!isComplete && isOld)

@@ -19,6 +19,12 @@ test('an end is orderly only if a majority has saved, and nothing has run since'
   for (const names of [
     ENDED.slice(0, 3),
     [...ENDED, '00000003.claim'],
+    [
+      '00000002.claim',
+      '00000002-0000004294967304-1798459100000.ended-1-of-1',
+      `${AT}.alive`,
+      `${AT}.backup`,
+    ],
     [...ENDED, '00000002-0000004294967306-1798459200000.alive'],
     [
       ...ENDED,

@@ -187,6 +187,26 @@ for (const keepsEpoch of [false, true]) {
   })
 }
 
+test('a voter that keeps its epoch deletes its former end before its first backup', async (t) => {
+  const site = new Site()
+  const machine = await new Machine(site).run(true, 'first')
+  await site.pass(60)
+  machine.start(true).write('second')
+  await site.pass(1)
+  t.is(site.newest.at(-1), 'second')
+  // Founders of 0.4.0 would take any such file for an orderly end.
+  t.notRegex([...site.stored.keys()].join(), /ended/)
+})
+
+test('a script that ends before its first heartbeat leaves one `ended` file', async (t) => {
+  const site = new Site()
+  const machine = new Machine(site)
+  for (let run = 0; run < 5; run++) await machine.start(false).stop()
+  const listing = new Listing([...site.stored.keys()])
+  t.is(listing.files.filter(({ kind }) => kind === 'ended').length, 1)
+  t.true(listing.hasEndedInOrder)
+})
+
 test('a snapshot that has first run without the archive is noticed by its log', async (t) => {
   const site = new Site()
   const original = new Machine(site).start(false)
