@@ -147,7 +147,9 @@ export class Ownership {
     if (generation > (known.generation ?? Infinity)) return true
     const leadership = this.#leadership
     if (leadership === undefined) return false
-    const unchecked = known.unchecked ?? (this.#isChecked ? undefined : leadership.beginning)
+    // Another process of this directory may have taken the first look, and have written since.
+    const isChecked = this.#isChecked || (leadership.hasAllVoters && known.generation !== undefined)
+    const unchecked = known.unchecked ?? (isChecked ? undefined : leadership.beginning)
     return files.some((file) => {
       if (file.generation !== generation || this.#heartbeats.has(file.name)) return false
       if (file.kind === 'alive' && lacks(leadership, file.zxid)) return true

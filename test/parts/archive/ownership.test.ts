@@ -108,6 +108,11 @@ class Machine {
       .catch((error) => this.warnings.push(`${error}`))
   }
 
+  /** Another process of the same directory. */
+  sibling(): Machine {
+    return Object.assign(new Machine(this.#site), { disk: this.disk })
+  }
+
   /** A short life of its process. */
   async run(keepsEpoch: boolean, ...writes: string[]): Promise<this> {
     this.start(keepsEpoch)
@@ -149,6 +154,17 @@ for (const keepsEpoch of [false, true]) {
     t.deepEqual(machine.warnings, [])
     t.deepEqual(new Listing([...site.stored.keys()]).kept, [])
     t.is(site.newest.at(-1), 'write11')
+  })
+
+  test(`a slow last save ${how} does not take the next process for another history`, async (t) => {
+    const site = new Site()
+    const first = (await new Machine(site).run(keepsEpoch)).start(keepsEpoch)
+    site.running.delete(first)
+    await site.pass(1)
+    await first.sibling().run(keepsEpoch, 'next')
+    await first.stop()
+    t.deepEqual(first.warnings, [])
+    t.like(new Listing([...site.stored.keys()]), { generation: 1, kept: [] })
   })
 
   test(`a snapshot that overtakes the archive during an outage ${how} prunes no write`, async (t) => {
