@@ -5,21 +5,22 @@ import { join } from 'node:path'
 import { commandWord } from '../../core/base/command-word.js'
 import { awaitDespiteRefusals } from '../../shell/platform/files.js'
 import { recordedSource } from '../tools/restore-record.js'
+import type { Place } from './moving-directory.js'
 import type { OwnDirectory, Remembered } from './surroundings.js'
 
 /** @param archive The archive's directory, if it has one. */
-export function ownDirectory(dir: string, archive: string | undefined): OwnDirectory {
-  const path = join(dir, 'archiving-state.json')
+export function ownDirectory(dir: Place, archive: string | undefined): OwnDirectory {
+  const path = (): string => join(dir.path, 'archiving-state.json')
   /** Set while the disk refuses the file. */
   let unwritten: Remembered | undefined
   return {
-    read: async () => unwritten ?? ((await readJson(path)) as Remembered | undefined),
+    read: async () => unwritten ?? ((await readJson(path())) as Remembered | undefined),
     write: async (remembered) => {
-      unwritten = (await writeJson(path, remembered)) ? undefined : remembered
+      unwritten = (await writeJson(path(), remembered)) ? undefined : remembered
     },
-    sourceOf: (clusterId) => recordedSource(dir, clusterId),
+    sourceOf: (clusterId) => recordedSource(dir.path, clusterId),
     restoreCommand: (name) =>
-      `vivarium restore --dir ${commandWord(dir)} ${commandWord(join(archive ?? '', name))}`,
+      `vivarium restore --dir ${commandWord(dir.path)} ${commandWord(join(archive ?? '', name))}`,
   }
 }
 

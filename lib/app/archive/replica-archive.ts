@@ -27,6 +27,7 @@ import { DirectoryArchive } from './directory-archive.js'
 import { fingerprintsOf } from './fingerprint.js'
 import { Founder } from './founder.js'
 import type { Download } from './founder.js'
+import { MovingDirectory } from './moving-directory.js'
 import { ownDirectory } from './own-directory.js'
 import { Ownership } from './ownership.js'
 import { ReportPublication } from './report-publication.js'
@@ -51,7 +52,7 @@ type Around = Surroundings & { readonly files: Transfers }
 
 export class ReplicaArchive {
   readonly #archive: Archive
-  readonly #dir: string
+  readonly #dir: MovingDirectory
   /** `undefined` for a member that is no instance. */
   readonly #service: string | undefined
   readonly #fingerprints: Surroundings['fingerprints']
@@ -76,22 +77,22 @@ export class ReplicaArchive {
   ) {
     const instance = ensemble.kind === 'instance' ? ensemble : undefined
     this.#archive = typeof given === 'string' ? new DirectoryArchive(given) : given
-    this.#dir = dir
+    this.#dir = new MovingDirectory(dir)
     this.#service = instance?.service
     this.#fingerprints = fingerprintsOf(secret, otherSecrets)
     this.#ownership = new Ownership(
-      ownDirectory(dir, typeof given === 'string' ? given : undefined),
+      ownDirectory(this.#dir, typeof given === 'string' ? given : undefined),
     )
     const { signal } = this.#running
     const around = this.#aroundUntil(signal)
-    this.#publication = new ReportPublication(dir, around)
+    this.#publication = new ReportPublication(this.#dir, around)
     const download: Download = (name) => this.#download(around, name)
     const mayFound = instance?.founders !== 0
     this.#founder = new Founder(around, download, { mayFound, mayRestore: mayFound || autoRestore })
     this.#saver = new Saver(around, this.#ownership, (use) =>
       this.#inFolder(async (file) => {
         const { clusterId, leader: id } = this.#served!
-        const { zxid } = await backupDirectory(dir, file, { id, signal })
+        const { zxid } = await backupDirectory(this.#dir.path, file, { id, signal })
         await use({ clusterId, zxid, upload: (name) => around.files.upload(name, file) })
       }),
     )
@@ -100,7 +101,7 @@ export class ReplicaArchive {
   readonly ask = async (isFirst: boolean): Promise<ArchiveAnswer> => {
     const answer = await this.#founder.answer(isFirst)
     try {
-      if (answer.kind === 'restore') recordRestore(this.#dir, answer.clusterId, answer.epoch)
+      if (answer.kind === 'restore') recordRestore(this.#dir.path, answer.clusterId, answer.epoch)
     } catch {
       // The record only helps after a rollback of the archive. The replica reports a failing disk.
     }
@@ -110,7 +111,7 @@ export class ReplicaArchive {
   /** For the option `autoRestore`. Call it before the replica starts. */
   async restoreIfEmpty(size: number, signal: AbortSignal | undefined): Promise<void> {
     const { restoreIfEmpty } = await import('./auto-restore.js')
-    const place = { dir: this.#dir, download: join(this.#dir, DOWNLOAD), size }
+    const place = { dir: this.#dir.path, download: join(this.#dir.path, DOWNLOAD), size }
     await restoreIfEmpty(this.#founder, place, signal).finally(() => this.#closeArchive())
   }
 
@@ -133,7 +134,7 @@ export class ReplicaArchive {
     if (facts === this.#told) return
     this.#told = facts
     const beginning = base === undefined ? undefined : { leader, base }
-    const hasAllVoters = voters.every((voter) => existsSync(join(this.#dir, `${voter}.db`)))
+    const hasAllVoters = voters.every((voter) => existsSync(join(this.#dir.path, `${voter}.db`)))
     this.#ownership.onServed({ clusterId, epoch, epochEnds, beginning, hasAllVoters })
   }
 
@@ -143,6 +144,7 @@ export class ReplicaArchive {
 
   /** Saves while this process runs the leader, until `stop`. */
   follow(statusNow: () => Status): void {
+    this.#dir.open()
     const status = statusNow()
     const { id, leader, adopted, established, clusterId, lastZxid: zxid } = status
     const leads = established && zxid > 0 && [id, ...adopted].some((each) => each === leader)
@@ -156,9 +158,9 @@ export class ReplicaArchive {
 
   #onServed(status: Status): void {
     this.#served = status
-    if (this.#willSave !== undefined) return
     try {
-      const lock = new SlotLock(join(this.#dir, `archiving-${status.id}.lock`))
+      if (this.#willSave !== undefined) return this.#willSave.renewIn(this.#dir.path)
+      const lock = new SlotLock(join(this.#dir.path, `archiving-${status.id}.lock`))
       if (lock.tryAcquire()) this.#willSave = lock
     } catch {
       // Without the lock, another process makes one save too many.
@@ -179,10 +181,13 @@ export class ReplicaArchive {
     const late = (): void => ending.abort(new Error(`it took more than ${LAST_SAVE_MS / 1000} s`))
     const timer = systemClock.setTimer(LAST_SAVE_MS, late)
     try {
-      const own = this.#served?.voters.filter((id) => existsSync(join(this.#dir, `${id}.db`))) ?? []
+      // The process that saves must find this one's leadership in the directory.
+      await this.#ownership.written
+      const own =
+        this.#served?.voters.filter((id) => existsSync(join(this.#dir.path, `${id}.db`))) ?? []
       this.#willSave?.release()
-      const others = readdirSync(this.#dir).filter((name) => WILL_SAVE.test(name))
-      if (own.length === 0 || others.some((name) => isLocked(join(this.#dir, name)))) return
+      const others = readdirSync(this.#dir.path).filter((name) => WILL_SAVE.test(name))
+      if (own.length === 0 || others.some((name) => isLocked(join(this.#dir.path, name)))) return
       const around = this.#aroundUntil(ending.signal)
       await this.#inFolder((file) => this.#saveFiles(around, file, own))
     } catch (error) {
@@ -193,6 +198,7 @@ export class ReplicaArchive {
       systemClock.clearTimer(timer)
       this.#closeArchive()
       await Promise.all([this.#ownership.written, this.#publication.written])
+      this.#dir.close()
     }
   }
 
@@ -202,7 +208,9 @@ export class ReplicaArchive {
 
   async #saveFiles(around: Around, file: string, own: readonly number[]): Promise<void> {
     const voter = own.length > 1 ? undefined : own[0]
-    const { id, zxid, decided, isStopped } = await backupDirectory(this.#dir, file, { id: voter })
+    const { id, zxid, decided, isStopped } = await backupDirectory(this.#dir.path, file, {
+      id: voter,
+    })
     const { clusterId, voterIds } = originOf(file)
     if (!isStopped || !voterIds.includes(id)) return
     const backup: LocalBackup = {
@@ -234,7 +242,7 @@ export class ReplicaArchive {
 
   /** The replica's thread deletes the file when it has read it. */
   async #download({ files }: Around, name: string): ReturnType<Download> {
-    const file = join(this.#dir, DOWNLOAD)
+    const file = join(this.#dir.path, DOWNLOAD)
     try {
       await files.download(name, file)
       const { clusterId, time } = originOf(file)
@@ -242,7 +250,7 @@ export class ReplicaArchive {
         file,
         clusterId: successorIdOf(clusterId),
         manualEpoch: () => manualEpochOf(file, time),
-        earlierEpoch: recordedEpochNear(this.#dir, clusterId),
+        earlierEpoch: recordedEpochNear(this.#dir.path, clusterId),
       }
     } catch (error) {
       await awaitDespiteRefusals(() => rm(file, { force: true }))
@@ -253,7 +261,7 @@ export class ReplicaArchive {
 
   /** The folder has the slot's id, so the slot's next process removes what a killed one has left. */
   #inFolder(use: (file: string) => Promise<void>): Promise<void> {
-    const folder = join(this.#dir, `archiving-${this.#served?.id}`)
+    const folder = join(this.#dir.path, `archiving-${this.#served?.id}`)
     const remove = (): Promise<void> =>
       awaitDespiteRefusals(() => rm(folder, { recursive: true, force: true }))
     const using = this.#free.then(remove).then(async () => {

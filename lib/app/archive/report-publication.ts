@@ -4,19 +4,20 @@ import type { Status } from '../session/handle.js'
 import { RENEWAL_MS, writeArchiveReport } from './archive-report.js'
 import type { ArchiveReport } from './archive-report.js'
 import { Listing, readClaim } from './listing.js'
+import type { Place } from './moving-directory.js'
 import { BEAT_MS, SILENCE_MS } from './surroundings.js'
 import type { Surroundings } from './surroundings.js'
 
 export class ReportPublication {
   /** Resolves when no write to the directory is on its way. */
   written: Promise<unknown> = Promise.resolve()
-  readonly #dir: string
+  readonly #dir: Place
   readonly #around: Surroundings
   #published = ''
   #isWriting = false
   #looked: { readonly report: Promise<ArchiveReport>; readonly at: number } | undefined
 
-  constructor(dir: string, around: Surroundings) {
+  constructor(dir: Place, around: Surroundings) {
     this.#dir = dir
     this.#around = around
   }
@@ -27,7 +28,7 @@ export class ReportPublication {
     const text = JSON.stringify([status.leader, period, report])
     if (report === undefined || this.#isWriting || text === this.#published) return
     this.#isWriting = true
-    this.written = writeArchiveReport(this.#dir, status, report).then((isWritten) => {
+    this.written = writeArchiveReport(this.#dir.path, status, report).then((isWritten) => {
       this.#isWriting = false
       if (isWritten) this.#published = text
     })

@@ -10,6 +10,7 @@ import { onAbort } from '../api/abort.js'
 import { describe } from '../api/arguments.js'
 import type { Archive } from './archive.js'
 import type { ArchiveFiles } from './listing.js'
+import type { Place } from './moving-directory.js'
 
 const CALL_MS = 10_000
 const TRANSFER_MS = 600_000
@@ -20,13 +21,13 @@ const HIDDEN = /^\.[^/\\]*$/
 export class Transfers implements ArchiveFiles {
   readonly #archive: Archive
   readonly #stop: AbortSignal
-  readonly #dir: string
+  readonly #dir: Place
 
   /**
    * @param stop Ends all calls.
    * @param dir The local directory through which copies pass.
    */
-  constructor(archive: Archive, stop: AbortSignal, dir: string) {
+  constructor(archive: Archive, stop: AbortSignal, dir: Place) {
     this.#dir = dir
     this.#archive = archive
     this.#stop = stop
@@ -69,8 +70,8 @@ export class Transfers implements ArchiveFiles {
   }
 
   async copy(from: string, to: string): Promise<void> {
-    await removeAbandonedCopies(this.#dir)
-    const file = join(this.#dir, `${COPY}${wallMs()}-${randomUUID()}`)
+    await removeAbandonedCopies(this.#dir.path)
+    const file = join(this.#dir.path, `${COPY}${wallMs()}-${randomUUID()}`)
     try {
       await this.download(from, file)
       const data = await openAsBlob(file)

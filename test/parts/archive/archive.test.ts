@@ -35,7 +35,7 @@ test('an end is orderly only if a majority has saved, and nothing has run since'
 })
 
 test('a claim of the first format is read, and a later one is refused', async (t) => {
-  const files = new Transfers(new DirectoryArchive(temporaryDirectory(t)), never, '')
+  const files = new Transfers(new DirectoryArchive(temporaryDirectory(t)), never, { path: '' })
   t.true(
     await files.create('00000001.claim', '{"format":1,"service":"s","clusterId":"c","epoch":5}'),
   )
@@ -97,7 +97,7 @@ test('an upload that comes back changed is deleted', async (t) => {
   const archive = Object.assign(new DirectoryArchive(dir), {
     get: async () => Buffer.from('wrong'),
   })
-  await t.throwsAsync(new Transfers(archive, never, '').upload('a', file), {
+  await t.throwsAsync(new Transfers(archive, never, { path: '' }).upload('a', file), {
     message: /other bytes/,
   })
   t.deepEqual(readdirSync(dir), [])

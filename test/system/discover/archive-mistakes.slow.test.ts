@@ -1,7 +1,16 @@
 /** An archive whose storage misbehaves, or whose operator makes a mistake, with real files and processes. */
 import { execFile, execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, lstatSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join as pathOf } from 'node:path'
@@ -14,7 +23,7 @@ import { join } from '../../../lib/index.js'
 import type { JoinOptions, Session } from '../../../lib/index.js'
 import { deploymentOf } from '../../../lib/open/open-options.js'
 import { Variables } from '../../../lib/open/variables.js'
-import { IS_WINDOWS } from '../../../lib/shell/platform/system.js'
+import { HAS_PROC, IS_WINDOWS } from '../../../lib/shell/platform/system.js'
 import { eventually, rootPath, temporaryDirectory, warningsLike } from '../../support.js'
 import type { Scope } from '../../support.js'
 import { Service } from './service.js'
@@ -60,10 +69,10 @@ for (const canSpawn of IS_WINDOWS ? [] : [true, false]) {
       import { Transfers } from '/lib/app/archive/transfers.js'
       const dir = ${JSON.stringify(dir)}
       const archive = new DirectoryArchive(dir, new FileCalls(${canSpawn}))
-      const files = new Transfers(archive, new AbortController().signal, dir)
+      const files = new Transfers(archive, new AbortController().signal, { path: dir })
       const hang = async () => {
         await files.list().catch(() => {})
-        new Transfers(archive, AbortSignal.timeout(500), dir).read('hangs').catch(() => {})
+        new Transfers(archive, AbortSignal.timeout(500), { path: dir }).read('hangs').catch(() => {})
       }
       await Promise.all(Array.from({ length: 9 }, hang))
       await new Promise((resolve) => setTimeout(resolve, 1000))
@@ -116,6 +125,46 @@ test.serial('a disk snapshot keeps a copy of the newer backup, and goes on savin
     t.truthy(zk.existsSync(path))
   }
 })
+
+test.serial('three voters in one directory end in order', async (t) => {
+  const [archive, dir] = [temporaryDirectory(t), temporaryDirectory(t)]
+  for (const run of [1, 2]) {
+    const program = `
+      import { join } from '/lib/index.js'
+      const zk = await join(${JSON.stringify({ dir, archive, size: 3 })})
+      await zk.create('/run-', '', { sequential: true })
+      const count = () => zk.getChildrenSync('/').children.filter((name) => name.startsWith('run-')).length
+      while (count() < ${3 * run}) await new Promise((resolve) => setTimeout(resolve, 20))
+      await zk.close()`
+    const results = await Promise.all([1, 2, 3].map(() => runProgram(program)))
+    t.notRegex(results.map(({ stderr }) => stderr).join(), /archive/)
+    t.like(listingOf(archive), { generation: 1, kept: [], hasEndedInOrder: true })
+  }
+})
+
+if (HAS_PROC)
+  test.serial('a directory that is deleted, put back and moved is still saved', async (t) => {
+    const [archive, root] = [temporaryDirectory(t), temporaryDirectory(t)]
+    const dir = pathOf(root, 'data')
+    const warnings = warningsLike(t, /archive/)
+    const zk = await join({ dir, archive })
+    t.teardown(() => zk.close())
+    await eventually(
+      'it has saved',
+      () =>
+        zk.replica.metrics().archiveAgeMs !== undefined && !existsSync(pathOf(dir, 'archiving-1')),
+      60_000,
+    )
+    rmSync(dir, { recursive: true, maxRetries: 5 })
+    const isBack = (name: string): boolean => existsSync(pathOf(dir, name))
+    await eventually('it is back', () => ['1.db', 'archiving-1.lock'].every(isBack), 60_000)
+    await eventually('it serves', () => zk.replica.status().established, 60_000)
+    renameSync(dir, pathOf(root, 'moved'))
+    const { stat } = await zk.create('/moved', '', { stat: true })
+    await zk.close()
+    t.true(listingOf(archive).newestBackup!.zxid >= stat.czxid)
+    t.deepEqual(await warnings(), [])
+  })
 
 test.serial('a restore of the newest backup takes over without a copy, and warns', async (t) => {
   const [archive, root] = [temporaryDirectory(t), temporaryDirectory(t)]

@@ -1,0 +1,39 @@
+/** Knows where a member's directory is now. It may be moved while the member runs, or be deleted and put back. */
+import { SharedDirectory } from '../../shell/directory/shared-directory.js'
+
+export interface Place {
+  readonly path: string
+}
+
+export class MovingDirectory implements Place {
+  #path: string
+  #opened: SharedDirectory | undefined
+
+  constructor(path: string) {
+    this.#path = path
+  }
+
+  /** The last known path. It follows moves between `open` and `close`, on Linux. */
+  get path(): string {
+    try {
+      this.#opened?.reopen(this.#path)
+      if (this.#opened?.isDeleted === false) this.#path = this.#opened.path
+    } catch {
+      // The directory was deleted, and is not back yet.
+    }
+    return this.#path
+  }
+
+  open(): void {
+    try {
+      this.#opened ??= new SharedDirectory(this.#path)
+    } catch {
+      // The replica reports a directory that cannot be opened.
+    }
+  }
+
+  close(): void {
+    this.#opened?.close()
+    this.#opened = undefined
+  }
+}
