@@ -1,5 +1,6 @@
 /** An archive in a directory. It never creates that directory, because a missing mount would then look like an empty archive. */
 import { randomUUID } from 'node:crypto'
+import { constants } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { wallMs } from '../../shell/time/real-time.js'
@@ -13,6 +14,7 @@ const UNFINISHED = /^\.[\da-f-]{36}\.unfinished$/
 const ABANDONED_MS = 3_600_000
 const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS', 'EISDIR']
 const CHUNK_BYTES = 256 * 1024
+const CREATE_SYNCED = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_SYNC
 
 export class DirectoryArchive implements Archive {
   readonly #dir: string
@@ -93,10 +95,12 @@ async function* chunksOf(call: FileCall, path: string): AsyncGenerator<Uint8Arra
 }
 
 async function write(call: FileCall, path: string, data: Blob): Promise<void> {
-  const file = await call<number>('open', path, 'wx', 0o640)
+  // Node's permission model disables `fs.fsync`, so each write is synced then.
+  const canSync = Reflect.get(process, 'permission') === undefined
+  const file = await call<number>('open', path, canSync ? 'wx' : CREATE_SYNCED, 0o640)
   try {
     for await (const chunk of data.stream()) await call('writeFile', file, chunk)
-    await call('fsync', file)
+    if (canSync) await call('fsync', file)
   } finally {
     await call('close', file)
   }

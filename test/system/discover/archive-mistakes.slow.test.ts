@@ -32,10 +32,13 @@ const execute = promisify(execFile)
 const CLI = rootPath('dist/module/cli.js')
 const listingOf = (archive: string): Listing => new Listing(readdirSync(archive))
 
-function runProgram(text: string): Promise<{ stdout: string; stderr: string }> {
+function runProgram(
+  text: string,
+  flags: string[] = [],
+): Promise<{ stdout: string; stderr: string }> {
   const program = text.replaceAll("from '/", `from '${new URL('../../../', import.meta.url).href}`)
   const options = { timeout: 100_000, killSignal: 'SIGKILL' } as const
-  return execute(process.execPath, ['--input-type=module', '-e', program], options)
+  return execute(process.execPath, [...flags, '--input-type=module', '-e', program], options)
 }
 
 async function write(options: JoinOptions, path: string): Promise<void> {
@@ -85,6 +88,20 @@ for (const canSpawn of IS_WINDOWS ? [] : [true, false]) {
     t.is(stdout, 'hangs\nworks\n')
   })
 }
+
+test("a directory can be claimed under Node's permission model", async (t) => {
+  const dir = temporaryDirectory(t)
+  const isStable = process.allowedNodeEnvironmentFlags.has('--permission')
+  const flag = isStable ? '--permission' : '--experimental-permission'
+  const program = `
+    import { DirectoryArchive } from '/lib/app/archive/directory-archive.js'
+    import { Transfers } from '/lib/app/archive/transfers.js'
+    const path = ${JSON.stringify(dir)}
+    const files = new Transfers(new DirectoryArchive(path), new AbortController().signal, { path })
+    console.log(await files.create('claim', 'text'), await files.read('claim'))`
+  const { stdout } = await runProgram(program, [flag, '--allow-fs-read=*', '--allow-fs-write=*'])
+  t.is(stdout, 'true text\n')
+})
 
 test('the warning of a failed last save is printed before `drain` resolves', async (t) => {
   const root = temporaryDirectory(t)
