@@ -108,6 +108,11 @@ class Machine {
       .catch((error) => this.warnings.push(`${error}`))
   }
 
+  /** Another process of the same directory. */
+  sibling(): Machine {
+    return Object.assign(new Machine(this.#site), { disk: this.disk })
+  }
+
   /** A short life of its process. */
   async run(keepsEpoch: boolean, ...writes: string[]): Promise<this> {
     this.start(keepsEpoch)
@@ -151,6 +156,17 @@ for (const keepsEpoch of [false, true]) {
     t.is(site.newest.at(-1), 'write11')
   })
 
+  test(`a slow last save ${how} does not take the next process for another history`, async (t) => {
+    const site = new Site()
+    const first = (await new Machine(site).run(keepsEpoch)).start(keepsEpoch)
+    site.running.delete(first)
+    await site.pass(1)
+    await first.sibling().run(keepsEpoch, 'next')
+    await first.stop()
+    t.deepEqual(first.warnings, [])
+    t.like(new Listing([...site.stored.keys()]), { generation: 1, kept: [] })
+  })
+
   test(`a snapshot that overtakes the archive during an outage ${how} prunes no write`, async (t) => {
     const site = new Site()
     const original = await new Machine(site).run(keepsEpoch, 'yesterday')
@@ -186,6 +202,26 @@ for (const keepsEpoch of [false, true]) {
     t.regex(clone.warnings.join(), /cannot save/)
   })
 }
+
+test('a voter that keeps its epoch deletes its former end before its first backup', async (t) => {
+  const site = new Site()
+  const machine = await new Machine(site).run(true, 'first')
+  await site.pass(60)
+  machine.start(true).write('second')
+  await site.pass(1)
+  t.is(site.newest.at(-1), 'second')
+  // Founders of 0.4.0 would take any such file for an orderly end.
+  t.notRegex([...site.stored.keys()].join(), /ended/)
+})
+
+test('a script that ends before its first heartbeat leaves one `ended` file', async (t) => {
+  const site = new Site()
+  const machine = new Machine(site)
+  for (let run = 0; run < 5; run++) await machine.start(false).stop()
+  const listing = new Listing([...site.stored.keys()])
+  t.is(listing.files.filter(({ kind }) => kind === 'ended').length, 1)
+  t.true(listing.hasEndedInOrder)
+})
 
 test('a snapshot that has first run without the archive is noticed by its log', async (t) => {
   const site = new Site()
