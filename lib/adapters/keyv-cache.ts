@@ -6,6 +6,7 @@ import type { Store } from '../recipes/sharing/store.js'
 import { warn } from '../app/api/warning.js'
 import { Backend, isLostInOutage } from './backend.js'
 import type { BackendOptions, Opened } from './backend.js'
+import { originalKeyOf, originalValueOf, storedKeyOf, storedValueOf } from './keyv-keys.js'
 import { libraryNow } from './peer.js'
 import type { SessionSource } from './place.js'
 
@@ -18,7 +19,7 @@ export class KeyvCache {
   readonly #path: string
   readonly #backend: Backend<unknown>
   readonly #isFresh: boolean
-  /** The last write of each key, while it runs. */
+  /** The last write of each key, while it runs. Like `#stale`, it has the keys as they are stored. */
   readonly #writing = new Map<string, Promise<boolean>>()
   /** Keys whose old value must still be deleted. They count as absent for this object. */
   readonly #stale = new Set<string>()
@@ -40,14 +41,21 @@ export class KeyvCache {
 
   get(keys: readonly string[]): Promise<unknown[]> {
     return this.#read((store) =>
-      keys.map((key) => (this.#stale.has(key) ? undefined : store.get(key))),
+      keys
+        .map(storedKeyOf)
+        .map((key) => (this.#stale.has(key) ? undefined : originalValueOf(key, store.get(key)))),
     )
   }
 
   async entries(): Promise<[string, unknown][]> {
     try {
       return await this.#read((store) =>
-        [...store.entries()].filter(([key]) => !this.#stale.has(key)),
+        [...store.entries()]
+          .filter(([key]) => !this.#stale.has(key))
+          .map(([key, value]): [string, unknown] => [
+            originalKeyOf(store, key),
+            originalValueOf(key, value),
+          ]),
       )
     } catch (error) {
       // Keyv 6 clears a namespace by this call, and hides the error.
@@ -56,9 +64,10 @@ export class KeyvCache {
     }
   }
 
-  async set(key: string, value: unknown, ttl: number): Promise<boolean> {
+  async set(given: string, value: unknown, ttl: number): Promise<boolean> {
+    const key = storedKeyOf(given)
     try {
-      return await this.#write(key, (store) => store.set(key, value, { ttl }))
+      return await this.#write(key, (store) => store.set(key, storedValueOf(given, value), { ttl }))
     } catch (error) {
       this.#warn(error)
       // After a timeout, the caller must not wait for a second one. A later write replaces the old value itself.
@@ -68,7 +77,8 @@ export class KeyvCache {
     }
   }
 
-  async delete(key: string): Promise<boolean> {
+  async delete(given: string): Promise<boolean> {
+    const key = storedKeyOf(given)
     try {
       return await this.#write(key, (store) => store.delete(key))
     } catch (error) {
@@ -79,15 +89,15 @@ export class KeyvCache {
 
   /** Deletes the keys that match. */
   async clear(matches: (key: string) => boolean): Promise<void> {
+    const keysIn = (store: Store<unknown>): string[] =>
+      [...store.keys()].filter((key) => matches(originalKeyOf(store, key)))
     try {
       await this.#backend.runFresh(({ store }) =>
-        Promise.all([...store.keys()].filter(matches).map((key) => store.delete(key))),
+        Promise.all(keysIn(store).map((key) => store.delete(key))),
       )
     } catch (error) {
       this.#warn(error)
-      if (isLostInOutage(error))
-        for (const key of this.#peek((store) => [...store.keys()]) ?? [])
-          if (matches(key)) this.#noteStale(key)
+      if (isLostInOutage(error)) for (const key of this.#peek(keysIn) ?? []) this.#noteStale(key)
       throw error
     }
   }
@@ -161,6 +171,5 @@ export class KeyvCache {
 
 /** Some errors name the key, which may be a secret. */
 function withoutKey(error: unknown): string {
-  if (codeOf(error) === 'QUOTA_EXCEEDED') return 'it is full'
-  return reasonOf(error).replace(/^the key .* (has \d+ characters)/s, 'the key $1')
+  return codeOf(error) === 'QUOTA_EXCEEDED' ? 'it is full' : reasonOf(error)
 }

@@ -10,6 +10,7 @@ import { SessionStore } from '../../../lib/adapters/express-session.js'
 import { createStore } from '../../../lib/adapters/fastify-rate-limit.js'
 import { KeyvStore } from '../../../lib/adapters/keyv.js'
 import type { Session } from '../../../lib/index.js'
+import { Store } from '../../../lib/recipes/index.js'
 import { ensemble } from '../../../lib/testing/index.js'
 
 type World = Awaited<ReturnType<typeof ensemble>>
@@ -271,4 +272,34 @@ test('Keyv writes many keys and deletes one, and a rate limiter forgets all keys
   await limits.increment('key')
   await limits.resetAll()
   t.is((await limits.increment('key')).totalHits, 1)
+})
+
+test('Keyv takes keys of any length, and finds the keys that 0.4.0 has stored', async (t) => {
+  const [a, b] = await start(t)
+  const storeOf = (zk: Session, namespace: string): KeyvStore =>
+    Object.assign(new KeyvStore(zk, '/k'), { namespace })
+  const [writer, reader, other] = [storeOf(a, 'x'), storeOf(b, 'x'), storeOf(a, 'y')]
+  const longest = 'k'.repeat(1020)
+  await new Store(a, '/k').set(`"x" ${longest}`, 'old')
+  const entries: [string, unknown][] = [
+    [`${longest}a`, 'text'],
+    [`${longest}\uD800`, Buffer.of(1)],
+    [`${longest}\uD801`, null],
+    ['k'.repeat(100_000), { base64: 'a field' }],
+  ]
+  for (const [key, value] of entries) await writer.set(key, value)
+  await other.set(`${longest}a`, 'other')
+  entries.unshift([longest, 'old'])
+  t.deepEqual(
+    await reader.getMany(entries.map(([key]) => key)),
+    entries.map(([, value]) => value),
+  )
+  const listed: unknown[] = []
+  for await (const entry of reader.iterator()) listed.push(entry)
+  t.deepEqual(listed, entries)
+  t.deepEqual([await reader.delete(`${longest}a`), await reader.has(`${longest}a`)], [true, false])
+  await t.throwsAsync(writer.set(`${longest}a`, undefined), { code: 'BAD_ARGUMENTS' })
+  await reader.clear()
+  t.is((await new Store(a, '/k').ready()).size, 1)
+  t.is(await other.get(`${longest}a`), 'other')
 })

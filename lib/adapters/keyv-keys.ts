@@ -1,0 +1,46 @@
+/**
+ * How a key of any length and its value are kept in a store. This is a stored format.
+ *
+ * A key that a store accepts is stored as it is, and begins with the quotation mark of its namespace. A longer one becomes `#`
+ * and its hash, and the whole key is stored beside the value. So releases up to 0.4.0 find it in no namespace.
+ */
+import { createHash } from 'node:crypto'
+import { isBytes } from '../core/base/kind.js'
+import { KEY_UNITS_MAX } from '../core/base/limits.js'
+import { toJson } from '../recipes/common/requests.js'
+import type { Store } from '../recipes/sharing/store.js'
+
+const HASHED = '#'
+
+interface LongEntry {
+  readonly key: string
+  readonly value?: unknown
+  /** Takes the place of `value` for bytes. */
+  readonly base64?: string
+}
+
+export function storedKeyOf(key: string): string {
+  if (key.length <= KEY_UNITS_MAX) return key
+  return HASHED + createHash('sha256').update(key, 'utf16le').digest('base64url')
+}
+
+/** @throws TypeError (`BAD_ARGUMENTS`) if the value of a long key is neither JSON nor bytes. */
+export function storedValueOf(key: string, value: unknown): unknown {
+  if (key.length <= KEY_UNITS_MAX) return value
+  if (isBytes(value)) return { key, base64: Buffer.from(value).toString('base64') }
+  // As a field, `undefined` would be left out without an error.
+  toJson(value)
+  return { key, value }
+}
+
+export function originalKeyOf(store: Store, storedKey: string): string {
+  if (!storedKey.startsWith(HASHED)) return storedKey
+  const key = (store.get(storedKey) as Partial<LongEntry> | null | undefined)?.key
+  return typeof key === 'string' ? key : storedKey
+}
+
+export function originalValueOf(storedKey: string, stored: unknown): unknown {
+  if (!storedKey.startsWith(HASHED)) return stored
+  const { value, base64 } = (stored ?? {}) as Partial<LongEntry>
+  return typeof base64 === 'string' ? Buffer.from(base64, 'base64') : value
+}
