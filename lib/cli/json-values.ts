@@ -6,6 +6,8 @@ import { Failure, usageFailure } from './failure.js'
 
 /** Enough for the largest value, with indentation and in UTF-16. */
 const INPUT_BYTES_MAX: number = 16 * 2 ** 20
+/** An escape, a quotation mark, an integer (perhaps with `.0`), or another number. */
+const TOKEN = /\\.|"|(\d+)(?:\.0+)?(?![\d.eE])|\d[\d.eE+-]*/g
 
 /** @returns `undefined` if the data is not JSON. */
 export function jsonIn(data: Uint8Array): unknown {
@@ -16,16 +18,40 @@ export function jsonIn(data: Uint8Array): unknown {
   }
 }
 
+/** Returns the position of the first integer in valid JSON that parsing would change; `undefined` if there is none. */
+export function roundedIntegerIn(json: string): number | undefined {
+  let isInString = false
+  for (const { 0: token, 1: digits, index } of json.matchAll(TOKEN)) {
+    if (token === '"') isInString = !isInString
+    else if (!isInString && digits !== undefined && isRounded(digits)) return index
+  }
+  return undefined
+}
+
+/** A number prints as the shortest digits that identify it. Those count as exact too, so that an output can be stored again. */
+function isRounded(digits: string): boolean {
+  const number = Number(digits)
+  if (Number.isSafeInteger(number)) return false
+  if (number === Infinity) return true
+  const shortest = number.toExponential().replaceAll(/\.|e.*/g, '')
+  return BigInt(number) !== BigInt(digits) && shortest.padEnd(digits.length, '0') !== digits
+}
+
 /** Parses an argument, or standard input for `-`. */
 export async function typedJson(word: string): Promise<unknown> {
   const isInput = word === '-'
   const text = decodeTypedText(isInput ? await standardInput(INPUT_BYTES_MAX) : Buffer.from(word))
   if (text === undefined) throw usageFailure('the value is not text: expected JSON in UTF-8')
   try {
-    return JSON.parse(text, (_key, value: unknown) => {
+    const parsed: unknown = JSON.parse(text, (_key, value: unknown) => {
       if (value !== Infinity && value !== -Infinity) return value
       throw usageFailure('the value has a number that is too large for JSON')
     })
+    const position = roundedIntegerIn(text)
+    if (position === undefined) return parsed
+    throw usageFailure(
+      `the integer at position ${position} of the value is too large for JavaScript and would be rounded, so nothing was stored. Write it as a string, in double quotes`,
+    )
   } catch (error) {
     if (error instanceof Failure) throw error
     // The parser's message quotes the value, which may contain a secret.

@@ -6,7 +6,7 @@ import type { QueueCounts, QueueState } from '../../recipes/queue/index/queue-su
 import { Queue } from '../../recipes/queue/queue.js'
 import { isSet, textsOf } from '../command.js'
 import { usageFailure } from '../failure.js'
-import { jsonIn } from '../json-values.js'
+import { jsonIn, roundedIntegerIn } from '../json-values.js'
 import { confirmDeletion } from './confirm.js'
 import { ErrorGroups, hasText } from './error-groups.js'
 import { notFound } from './operate.js'
@@ -80,7 +80,12 @@ function list(target: Target, state: QueueState): Promise<void> {
 async function get(target: Target, id: string): Promise<void> {
   const item = await queueOf(target).get(id)
   if (item === undefined) throw notFound(`${titleOf(target)} has no item with the id ${quoted(id)}`)
-  printRecord(target.output, recordOf(item))
+  const record = recordOf(item)
+  printRecord(target.output, record)
+  if (record['value'] !== undefined && record['base64'] !== undefined)
+    target.output.note(
+      'an integer of the value is too large for JavaScript and is shown rounded. base64 has the exact data',
+    )
 }
 
 async function setPaused(target: Target, paused: boolean): Promise<void> {
@@ -175,11 +180,12 @@ async function noteIfPaused(target: Target): Promise<void> {
 
 function recordOf({ id, key, value: _value, path: _path, data, ...facts }: ListedItem): Facts {
   const value = jsonIn(data)
+  const isExact = value !== undefined && roundedIntegerIn(String(data)) === undefined
   return {
     id,
     key,
     value,
-    base64: value === undefined ? data.toString('base64') : undefined,
+    base64: isExact ? undefined : data.toString('base64'),
     ...facts,
   }
 }

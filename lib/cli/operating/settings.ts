@@ -2,7 +2,7 @@
 import { fetchZnode } from '../../recipes/common/reads.js'
 import { Config } from '../../recipes/state/config.js'
 import { EXIT, Failure } from '../failure.js'
-import { jsonIn } from '../json-values.js'
+import { jsonIn, roundedIntegerIn } from '../json-values.js'
 import { confirmDeletion } from './confirm.js'
 import { notFound } from './operate.js'
 import type { Kind, Target } from './operate.js'
@@ -22,10 +22,17 @@ export const SETTINGS: Kind = {
 }
 
 /** @returns `undefined` while the program's initial value counts. */
-async function read({ name, session, path }: Target): Promise<Facts | undefined> {
+async function read(
+  { name, session, path, output }: Target,
+  isShown = false,
+): Promise<Facts | undefined> {
   const found = await fetchZnode(session, path)
   if (found === undefined || found.data.length === 0) return undefined
   const value = jsonIn(found.data)
+  if (isShown && value !== undefined && roundedIntegerIn(String(found.data)) !== undefined)
+    output.note(
+      `an integer is too large for JavaScript, so this output and your program have it rounded. vivarium get ${path} shows the stored digits`,
+    )
   if (value !== undefined)
     return { value, version: found.stat.version, changedAt: new Date(found.stat.mtime) }
   const message = `the settings ${quoted(name)} are not JSON. vivarium get ${path} shows them, and the action set replaces them`
@@ -39,7 +46,7 @@ async function summary(target: Target): Promise<Facts> {
 
 async function show(target: Target): Promise<void> {
   const { name, output } = target
-  const stored = await read(target)
+  const stored = await read(target, true)
   if (stored === undefined)
     throw notFound(`the settings ${quoted(name)} are empty, so the initial value counts`)
   output.result({ name, ...stored }, () => `${JSON.stringify(stored['value'], undefined, 2)}\n`)

@@ -117,6 +117,7 @@ for (const flag of ['--dir', '--connect']) {
     const store = shared.store('carts', { ttl: 3_600_000 })
     await Promise.all([store.set('ann', 1), store.set('bob', Buffer.from('x'))])
     await json('store carts set ann [2]')
+    t.regex((await run('store carts set ann 9007199254740993')).stderr, /would be rounded/)
     t.deepEqual(await store.get('ann'), [2])
     t.not((await store.entry('ann'))?.ttl, Infinity)
     t.like(await json('store carts get bob'), [{ base64: 'eA==' }])
@@ -153,12 +154,14 @@ for (const flag of ['--dir', '--connect']) {
     t.regex((await run('settings flags set 1')).stderr, /NOT_FOUND.*--create/)
     await json('settings flags set 1 --create')
     const flags = await shared.settings<unknown>('flags', { initial: 0 })
-    for (const text of ['{on:true}', '', '1e999', 'hunter2']) {
+    for (const text of ['{on:true}', '', '1e999', '[9007199254740993]', 'hunter2']) {
       const { code, stderr } = await run('settings flags set', text)
       t.deepEqual([code, stderr.includes('hunter2')], [2, false])
     }
     t.like(await run('settings flags'), { stdout: '1\n' })
     t.like(await run('set /settings/flags 2'), { code: 0, stderr: '' })
+    await run('set /settings/flags 9007199254740993')
+    t.regex((await run('settings flags')).stderr, /rounded/)
     t.regex((await run('set /settings/flags {on:true}')).stderr, /not JSON/)
     t.regex((await run('create /settings/more {')).stderr, /not JSON/)
     t.like(await json('settings'), [{ name: 'flags', unreadable: 'BAD_DATA' }, { name: 'more' }])
