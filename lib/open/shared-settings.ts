@@ -10,7 +10,8 @@ import { peekStat } from '../recipes/common/reads.js'
 import { abortable, toJson } from '../recipes/common/requests.js'
 import { checkTimeoutOptions, withTimeout } from '../recipes/common/timeouts.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
-import { Config } from '../recipes/state/config.js'
+import { Config, shownValue } from '../recipes/state/config.js'
+import { Draft, checkWriteBack } from '../recipes/state/frozen-values.js'
 import { preserving } from '../recipes/state/hidden-data.js'
 import type { PreserveOptions } from '../recipes/state/hidden-data.js'
 import { listening, untilAborted } from './background.js'
@@ -116,7 +117,10 @@ export class SharedSettings<T = unknown, Input = T> {
     })
   }
 
-  /** The newest valid value that this process knows, deeply frozen. It comes from memory, also during an outage. */
+  /**
+   * The newest valid value that this process knows. It comes from memory, also during an outage.
+   * It is read-only (deeply frozen): use `update` to change it.
+   */
   get value(): T {
     const { config, initial, deleted } = this.#parts
     const { fault, value } = config
@@ -124,7 +128,10 @@ export class SharedSettings<T = unknown, Input = T> {
   }
 
   set(value: Input, options?: TimeoutOptions): Promise<void> {
-    const { service, config, check } = this.#parts
+    const { service, config, check, initial } = this.#parts
+    const given: unknown = value
+    if (given === shownValue(config)?.value || given === initial.value)
+      checkWriteBack(this.path, value, SharedSettings.prototype, 'set')
     return service.callWithSignal(this.path, options, async (signal) => {
       const checked = new Checked(value, check)
       const [{ session }, parent] = [service, parentOf(this.path)]
@@ -135,7 +142,10 @@ export class SharedSettings<T = unknown, Input = T> {
     })
   }
 
-  /** Replaces the value by the result of `change`, which may run more than once. Resolves with the new value. */
+  /**
+   * Replaces the value by the result of `change`, and resolves with the new value. `change` may run more than once. It gets a
+   * copy of the value, which it may change and return.
+   */
   update(change: (value: T) => Input | Promise<Input>, options?: TimeoutOptions): Promise<T> {
     const { service, config, initial, check, preserve } = this.#parts
     const place = { session: service.session, path: this.path, validate: check, preserve }
@@ -144,7 +154,7 @@ export class SharedSettings<T = unknown, Input = T> {
       checkFunction('the first argument of update', change)
       const [timed, limits] = service.limitChange(change, given)
       const limited = (old: Checked<T>, signal?: AbortSignal): Checked<T> | Promise<Checked<T>> => {
-        const { value } = old
+        const { value } = new Draft(old.value)
         checkSecondPass(check, value)
         const complete = preserving(place, old === initial ? undefined : old.toJSON(), value)
         const toChecked = (next: Input): Checked<T> => {

@@ -3,7 +3,7 @@ import { checkFunction } from '../app/api/arguments.js'
 import type { ErrorContext } from '../app/session/service.js'
 import { namedPath } from '../recipes/common/named-paths.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
-import { Store, syncBeforeUpdates } from '../recipes/sharing/store.js'
+import { Store, isReadValue, syncBeforeUpdates } from '../recipes/sharing/store.js'
 import type {
   StoreChange,
   StoreDeleteOptions,
@@ -12,6 +12,7 @@ import type {
   StoreSetOptions,
   StoreWriteOptions,
 } from '../recipes/sharing/store.js'
+import { checkWriteBack } from '../recipes/state/frozen-values.js'
 import { listening, repeat, untilAborted } from './background.js'
 import type { Running } from './background.js'
 import type { Check } from './named-objects.js'
@@ -42,7 +43,7 @@ export class SharedStore<T = unknown, Input = T> {
     this.#store.on('invalid', (error) => service.report(error, this.#context))
   }
 
-  /** A JSON value is deeply frozen. */
+  /** A JSON value is read-only (deeply frozen). To change it, use `update`, or change a copy from `structuredClone`. */
   get(key: string, options?: TimeoutOptions): Promise<T | undefined> {
     return this.#read(options, (store) => store.get(key))
   }
@@ -66,6 +67,8 @@ export class SharedStore<T = unknown, Input = T> {
 
   /** @returns false if `ifAbsent` or `ifVersion` has prevented the write. */
   set(key: string, value: Input, options?: StoreSetOptions): Promise<boolean> {
+    if (isReadValue(this.#store, key, value))
+      checkWriteBack(this.path, value, SharedStore.prototype, 'set')
     return this.#service.call(this.path, options, (given) =>
       this.#store.set(key, value as never, given),
     )
@@ -78,7 +81,7 @@ export class SharedStore<T = unknown, Input = T> {
 
   /**
    * Replaces the value by the result of `change`; `undefined` deletes the key. `change` sees all earlier writes, and may run
-   * more than once.
+   * more than once. It gets a copy of the value, which it may change and return.
    */
   update<Next extends Input | undefined>(
     key: string,

@@ -36,3 +36,8 @@ export function warnOnce(message: string, mistake: string = message): void {
   remembered.add(mistake)
   warn(message)
 }
+
+/** For tests: lets `warnOnce` warn of each mistake again. */
+export function forgetWarnings(): void {
+  remembered.clear()
+}

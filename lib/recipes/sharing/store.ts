@@ -16,12 +16,13 @@ import { attempt } from '../../app/api/deferred.js'
 import { Listeners } from '../../app/api/listeners.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { warn } from '../../app/api/warning.js'
+import { warn, warnOnce } from '../../app/api/warning.js'
 import { abortable } from '../common/requests.js'
 import type { Limits, TimeoutOptions } from '../common/timeouts.js'
 import { SharingCall, checkTimeout, checkTimeoutOptions } from '../common/timeouts.js'
 import { EXTENSION, withTimeout } from '../common/timeouts.js'
 import type { Validate } from '../state/config.js'
+import { Draft, checkWriteBack } from '../state/frozen-values.js'
 import { beforeReplacingInvalid, preserving } from '../state/hidden-data.js'
 import type { PreserveOptions } from '../state/hidden-data.js'
 import { checkPlace, quiet, writing } from '../common/endings.js'
@@ -64,6 +65,7 @@ export interface StoreSetOptions extends StoreWriteOptions, StoreDeleteOptions {
 }
 
 export interface StoreEntry<T> {
+  /** Read-only: a JSON value is deeply frozen. */
   readonly value: T
   /** Changes when the value is written. Only its equality has a meaning. */
   readonly version: string
@@ -73,7 +75,7 @@ export interface StoreEntry<T> {
 
 export interface StoreChange<T> {
   readonly key: string
-  /** `undefined` if the key was deleted, was evicted or has expired. */
+  /** Read-only, like `previous`. `undefined` if the key was deleted, was evicted or has expired. */
   readonly value: T | undefined
   readonly previous: T | undefined
 }
@@ -87,6 +89,17 @@ export type StoreEvents<T> = {
 const CALL_OPTIONS = ['signal', 'timeout']
 const WRITE_OPTIONS = ['ttl', ...CALL_OPTIONS]
 const SET_OPTIONS = [...WRITE_OPTIONS, 'ifAbsent', 'ifVersion']
+
+/** A store remembers this many invalid values. That is more than a set has whose copy is dropped while the store is in use. */
+const REPORTED_MAX = 2048
+
+/** The class sets this, because only it can read its private fields. */
+let compareWithRow: typeof isReadValue
+
+/** True if the value is the object that a read of the key has returned. Reads nothing. */
+export function isReadValue<T>(store: Store<T>, key: string, value: unknown): boolean {
+  return typeof value === 'object' && compareWithRow(store, key, value)
+}
 
 const syncing = new WeakSet<object>()
 
@@ -116,6 +129,13 @@ export class Store<T = unknown> {
   /** Keeps the copy of a client or of a large store, until `close`. */
   #readerCount: ReaderCount | undefined
   #isWarned = false
+  /** The version of each invalid value that was reported. The rows cannot tell that, because an unused copy is dropped. */
+  #reported: Map<string, string> | undefined
+
+  static {
+    compareWithRow = (store, key, value) =>
+      store.#shared.copy.table.rows.get(key)?.decoded?.value === value
+  }
 
   /**
    * A replica sends no request. Stores of one session and path share their memory, so a new object costs little.
@@ -149,7 +169,7 @@ export class Store<T = unknown> {
     return table.rows.size - table.expiredAt(copy.now()).length
   }
 
-  /** Reads from memory. A JSON value is deeply frozen, and bytes are a new Buffer. */
+  /** Reads from memory. A JSON value is read-only (deeply frozen): change a copy, or use `update`. Bytes are a new Buffer. */
   get(key: string): T | undefined {
     return this.#valueOf(this.#rowOf(key))
   }
@@ -202,6 +222,7 @@ export class Store<T = unknown> {
    * @returns false if `ifAbsent` or `ifVersion` has prevented the write.
    */
   set(key: string, value: T, options?: StoreSetOptions): Promise<boolean> {
+    if (isReadValue(this, key, value)) checkWriteBack(this.path, value, Store.prototype, 'set')
     return attempt(() => {
       checkOptions(options, SET_OPTIONS)
       const ttlMs = ttlOf(options?.ttl, this.#ttlMs)
@@ -230,6 +251,7 @@ export class Store<T = unknown> {
    * Replaces the value by the result of `change`; `undefined` deletes the key. If another write comes between, `change`
    * runs again. Without the option `ttl`, a present key keeps its expiry.
    *
+   * @param change Gets a copy of the value, which it may change and return.
    * @returns The result of `change` that was stored.
    */
   update<Next extends T | undefined>(
@@ -249,11 +271,12 @@ export class Store<T = unknown> {
         for (;;) {
           const row = this.#rowOf(key)
           const condition = row?.version ?? null
-          const value = this.#valueOf(row)
-          const complete = this.#preserving(row, value)
-          const changing = Promise.resolve(change(value))
+          const draft = new Draft(this.#valueOf(row))
+          const complete = this.#preserving(row, draft.value)
+          const changing = Promise.resolve(change(draft.value))
           const limited = abortable(changing, isWithdrawal(signal) ? signal : undefined)
-          const next = await (order?.changing(key, limited) ?? limited)
+          const next = draft.resolve(await (order?.changing(key, limited) ?? limited))
+          if (next === undefined && draft.isChanged) warnOfDeletion(this.path)
           const command: Command =
             next === undefined
               ? ['delete', key, condition]
@@ -484,6 +507,7 @@ export class Store<T = unknown> {
       return value
     } catch (error) {
       row.decoded = { value: undefined, by }
+      if (!this.#isFirstReport(row)) return undefined
       if (this.#listeners.emit('invalid', error, row.key) || this.#isWarned) return undefined
       this.#isWarned = true
       // The key may be a secret, such as the id of a login.
@@ -491,6 +515,23 @@ export class Store<T = unknown> {
       return undefined
     }
   }
+
+  #isFirstReport({ key, version }: Row): boolean {
+    // A row without a version stands for a value that was replaced during an iteration.
+    if (version === '' || !this.#listeners.has('invalid')) return true
+    const reported = (this.#reported ??= new Map<string, string>())
+    if (reported.get(key) === version) return false
+    reported.set(key, version)
+    if (reported.size > REPORTED_MAX) reported.delete(reported.keys().next().value!)
+    return true
+  }
+}
+
+function warnOfDeletion(path: string): void {
+  warnOnce(
+    `an update of ${path} deletes its key, because the function has returned undefined, although it has changed its argument. To store the change, return the argument`,
+    'an update changes its argument and returns undefined',
+  )
 }
 
 /** Converts the option to whole ms; 0 stands for ever. */

@@ -48,6 +48,11 @@ export class ConfigCopy {
     this.#unread = new UnreadChanges(layout.path)
   }
 
+  /** `values`, if somebody has read them since their last change. */
+  get builtValues(): ConfigValues | undefined {
+    return this.#values
+  }
+
   get values(): ConfigValues | undefined {
     if (this.#entries === undefined) return undefined
     return (this.#values ??= Object.freeze(

@@ -41,6 +41,7 @@ import { mirrored, notReady } from '../common/reads.js'
 import { checkPlace, quiet, writing } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
+import { checkWriteBack } from './frozen-values.js'
 import { LiveObject, LiveWatch } from './live-object.js'
 import { inTurns } from './turns.js'
 
@@ -133,7 +134,7 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
     this.#refresh()
   }
 
-  /** The values of one moment, frozen; `undefined` until this process has seen complete values. */
+  /** The values of one moment, read-only (deeply frozen); `undefined` until this process has seen complete values. */
   get values(): ConfigValues | undefined {
     this.#refresh()
     if (!this.#isLoaded) throw notReady(this.path)
@@ -187,6 +188,7 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
    *   after a process died during `replace`. Call `replace` then.
    */
   change(values: ConfigValues, options?: RequestOptions): Promise<void> {
+    checkWriteBack(this.path, this.#readPartOf(values), ConfigSet.prototype, 'change')
     const changing = mirrored(this.#session, this.path, EXTENT, (mirror) =>
       this.#change(mirror, values, options),
     )
@@ -269,6 +271,9 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
    * former values. A process that starts meanwhile waits. The call waits for other writers.
    */
   replace(values: ConfigValues, options?: RequestOptions): Promise<void> {
+    // A `replace` with a part of the present values is the usual way to remove the others.
+    if (values === this.#copy.builtValues)
+      checkWriteBack(this.path, values, ConfigSet.prototype, 'replace')
     return writing(this.#session, this.path, options?.signal, this.#replace(values, options))
   }
 
@@ -425,6 +430,17 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
     const isThere = this.#isThere(path)
     if (data === undefined) return isThere ? op.delete(path) : undefined
     return isThere ? op.setData(path, data) : op.create(path, data)
+  }
+
+  /** Returns one of the given objects, if they are all the very objects that this set has shown. */
+  #readPartOf(values: ConfigValues): unknown {
+    const shown = this.#copy.builtValues
+    if (shown === undefined || typeof values !== 'object' || values === null) return undefined
+    const names = Object.keys(values)
+    if (!names.every((name) => values[name] === shown[name])) return undefined
+    return values === shown
+      ? shown
+      : Object.values(values).find((value) => typeof value === 'object' && value !== null)
   }
 
   #encode(values: ConfigValues): Change[] {

@@ -28,6 +28,7 @@ import { mirrored, notReady } from '../common/reads.js'
 import { isLostWithSession } from '../common/session-life.js'
 import { checkPlace, quiet, writing } from '../common/endings.js'
 import type { Stat } from '../common/persistent-watch.js'
+import { Draft, checkWriteBack } from './frozen-values.js'
 import { preserving } from './hidden-data.js'
 import type { PreserveOptions } from './hidden-data.js'
 import { LiveObject, LiveWatch } from './live-object.js'
@@ -73,6 +74,14 @@ interface Shown<T> {
   readonly version: number
 }
 
+/** The class sets this, because only it can read its private fields. */
+let readShown: typeof shownValue
+
+/** Returns the value that the config has last shown. Unlike `value`, it reads nothing and never throws. */
+export function shownValue<T, S extends AnySession<S>>(config: Config<T, S>): T | undefined {
+  return readShown(config)
+}
+
 /**
  * Guarantees: `value` is always a result of `validate`. It is the newest value that this process knows. If the newest
  * is invalid, the last valid one stays, and `invalid` fires. Changes are reported in order, each before the next txn is
@@ -106,6 +115,10 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
   #hasWarned = false
   /** False on a client until it has read the znode. */
   #isLoaded = false
+
+  static {
+    readShown = (config) => config.#shown?.value
+  }
 
   /**
    * Starts to watch.
@@ -146,6 +159,8 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
+   * Read-only: all readers share the value, and the parts that `validate` passes on are frozen. Use `update` to change it.
+   *
    * @throws The error in `fault`, if there was no valid value since this object was made and no `initial` was given.
    */
   get value(): T {
@@ -226,6 +241,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
    * @throws ZooKeeperError `NO_NODE` if `version` is given and there is no znode.
    */
   set(value: T, options?: SetOptions): Promise<number> {
+    if (value === this.#shown?.value) checkWriteBack(this.path, value, Config.prototype, 'set')
     return writing(this.#session, this.path, options?.signal, this.#set(value, options))
   }
 
@@ -241,7 +257,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
    * Replaces the value by the result of `change`. If another process was faster, calls `change` again with the new
    * value.
    *
-   * @param change  Gets the stored value, or `initial` if there is no znode. Must not modify it.
+   * @param change  Gets a copy of the stored value, or of `initial` if there is no znode. It may change and return that copy.
    * @returns The new value.
    * @throws The error of `change` or `validate`, if one of them throws. `validate` checks the stored value too, so that
    *   an invalid one is not overwritten unseen.
@@ -294,8 +310,9 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
       validate: this.#validate,
       preserve: this.#preserve,
     }
-    const complete = preserving(place, stored, value)
-    const next = this.#validate(await change(value))
+    const draft = new Draft(value)
+    const complete = preserving(place, stored, draft.value)
+    const next = this.#validate(draft.resolve(await change(draft.value)))
     return (await this.#write(toJson(complete(next)), stat, signal)) ? { value: next } : undefined
   }
 

@@ -1,0 +1,99 @@
+/**
+ * Values of stores and settings are frozen, because all readers of a process share them. Outside strict mode, JavaScript
+ * ignores an assignment to a frozen object without an error. So the function of an `update` gets a copy, and a write that may
+ * have lost such an assignment causes a warning.
+ */
+import { warnOnce } from '../../app/api/warning.js'
+
+type Fields = Record<string, unknown>
+
+/** A copy of a value, which the function of an `update` may change. */
+export class Draft<T> {
+  /** Its arrays and plain objects are copies. Other objects, which only `validate` can have made, are the same. */
+  readonly value: T
+  readonly #original: T
+  /** The copy of each array and plain object. */
+  readonly #copies = new Map<unknown, Fields>()
+
+  constructor(original: T) {
+    this.#original = original
+    this.value = this.#copyOf(original) as T
+    // The loop also visits the copies that it adds. A recursion would fail on deeply nested values.
+    for (const copy of this.#copies.values())
+      for (const name of Object.keys(copy))
+        if (typeof copy[name] === 'object') copy[name] = this.#copyOf(copy[name])
+  }
+
+  get isChanged(): boolean {
+    for (const [part, copy] of this.#copies) {
+      const original = part as Fields
+      const [names, now] = [Object.keys(original), Object.keys(copy)]
+      const differs = (name: string, at: number): boolean =>
+        name !== now[at] ||
+        !Object.is(copy[name], this.#copies.get(original[name]) ?? original[name])
+      if (names.length !== now.length || names.some(differs)) return true
+      if (Array.isArray(copy) && copy.length !== original['length']) return true
+    }
+    return false
+  }
+
+  /** Returns the original if the function has returned the copy unchanged, and otherwise the function's result. */
+  resolve<Result>(result: Result): Result {
+    const isCopy = (result as unknown) === this.value
+    return isCopy && !this.isChanged ? (this.#original as unknown as Result) : result
+  }
+
+  #copyOf(part: unknown): unknown {
+    if (!isPlain(part)) return part
+    const copy = this.#copies.get(part) ?? (Array.isArray(part) ? part.slice() : { ...part })
+    this.#copies.set(part, copy as Fields)
+    return copy
+  }
+}
+
+/** True for an array or an object that a copy of its enumerable fields can replace. */
+function isPlain(value: unknown): value is object {
+  if (typeof value !== 'object' || value === null) return false
+  const isArray = Array.isArray(value)
+  if (Object.getPrototypeOf(value) !== (isArray ? Array.prototype : Object.prototype)) return false
+  return isArray || Reflect.ownKeys(value).length === Object.keys(value).length
+}
+
+/**
+ * Call it when a program writes the very object that it has read. In strict mode an assignment to that object would have
+ * thrown, so such a caller means to write the same value again, and gets no warning.
+ *
+ * @param method The name of the method of `prototype` that the program has called.
+ */
+export function checkWriteBack<Name extends string>(
+  path: string,
+  value: unknown,
+  prototype: Record<Name, (...args: never[]) => unknown>,
+  method: Name,
+): void {
+  if (typeof value !== 'object' || value === null || !Object.isFrozen(value)) return
+  if (!isCallerSloppy(prototype[method])) return
+  // Paths may come from data, so the warning comes only for the first one.
+  warnOnce(
+    `a write to ${path} stores the same read-only object that was read from there. Without 'use strict', assignments to it are ignored, so a change may be lost. Change a copy from structuredClone(), or use update(). To renew a time to live, use touch()`,
+    'a read-only value is written back',
+  )
+}
+
+/** V8's stack trace API shows the function of a frame only if that is not in strict mode. */
+function isCallerSloppy(method: (...args: never[]) => unknown): boolean {
+  const saved = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace')
+  const prepare = (_: Error, frames: NodeJS.CallSite[]): boolean =>
+    frames[0]?.getFunction() !== undefined
+  // This fails with --frozen-intrinsics.
+  if (!Reflect.defineProperty(Error, 'prepareStackTrace', { value: prepare, configurable: true }))
+    return false
+  try {
+    const holder: { stack?: unknown } = {}
+    Error.captureStackTrace(holder, method)
+    return holder.stack === true
+  } finally {
+    if (saved === undefined) Reflect.deleteProperty(Error, 'prepareStackTrace')
+    else Reflect.defineProperty(Error, 'prepareStackTrace', saved)
+  }
+}

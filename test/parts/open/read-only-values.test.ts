@@ -1,0 +1,139 @@
+// Values are frozen. An update may change its argument all the same, and a change that may be lost causes a warning.
+import { runInThisContext } from 'node:vm'
+import test from 'ava'
+import { forgetWarnings } from '../../../lib/app/api/warning.js'
+import { Config, ConfigSet, Store } from '../../../lib/recipes/index.js'
+import { warningsLike } from '../../support.js'
+import { inBoth } from './support.js'
+
+interface User {
+  credits: number
+  tags: { name: string }[]
+}
+
+const user = (): User => ({ credits: 10, tags: [{ name: 'new' }] })
+const CHANGED = { credits: 9, tags: [{ name: 'old' }, { name: 'paid' }] }
+const same = (value: unknown): User => value as User
+
+function change(given: User | undefined): User {
+  given!.credits -= 1
+  given!.tags[0]!.name = 'old'
+  given!.tags.push({ name: 'paid' })
+  return given!
+}
+
+/** Calls a method from code that is not in strict mode. */
+const callSloppy = runInThisContext('(object, method, ...args) => object[method](...args)') as (
+  object: object,
+  method: string,
+  ...args: unknown[]
+) => Promise<unknown>
+
+inBoth(test, 'update stores the changes to its argument', async (t, { one }) => {
+  const stores = [one.store<User>('plain'), one.store('checked', { validate: same })]
+  for (const store of [...stores, new Store<User>(one.zk, '/store')]) {
+    await store.set('ann', user())
+    const before = await store.get('ann')
+    t.deepEqual(await store.update('ann', change), CHANGED)
+    t.deepEqual([before, await store.get('ann')], [user(), CHANGED])
+  }
+  const initial = user()
+  const config = new Config(one.zk, '/config', { initial, validate: same })
+  for (const each of [await one.settings('s', { initial }), config]) {
+    t.deepEqual(await each.update(change), CHANGED)
+    t.like(await each.update(change), { credits: 8 })
+  }
+  t.deepEqual(initial, user())
+})
+
+inBoth(test, 'a repeated or failed update leaves no change behind', async (t, { one, two }) => {
+  const validate = (value: unknown): User => structuredClone(value) as User
+  const store = new Store(one.zk, '/stores/s', { validate })
+  await store.set('ann', user())
+  await t.throwsAsync(
+    store.update('ann', (value) => Promise.reject(new Error(`${change(value).credits}`))),
+  )
+  t.deepEqual(store.get('ann'), user())
+  let runs = 0
+  await store.update('ann', async (value) => {
+    if (++runs === 1) await two.store('s').set('ann', user())
+    return change(value)
+  })
+  t.deepEqual([runs, store.get('ann')], [2, CHANGED])
+})
+
+inBoth(
+  test,
+  'an update that returns its unchanged argument writes it, and resolves with the frozen value',
+  async (t, { one }) => {
+    const store = one.store<unknown>('s')
+    await store.set('k', JSON.parse('{"__proto__":{"a":null},"list":[[],0]}'))
+    const before = await store.entry('k')
+    t.is(await store.update('k', (value) => value), before?.value)
+    const after = await store.entry('k')
+    t.is(JSON.stringify(after?.value), JSON.stringify(before?.value))
+    t.not(after?.version, before?.version)
+  },
+)
+
+inBoth(
+  test,
+  'a change to the argument keeps the fields that `preserve` protects',
+  async (t, { one, two }) => {
+    const validate = (value: unknown): { n: number } => ({ n: (value as { n: number }).n })
+    await two.store('s').set('k', { n: 1, newer: true })
+    await one
+      .store('s', { validate, preserve: true })
+      .update('k', (value) => Object.assign(value!, { n: 2 }))
+    t.deepEqual(await two.store('s').get('k'), { n: 2, newer: true })
+  },
+)
+
+inBoth(
+  test.serial,
+  'an update that changes its argument and returns nothing warns',
+  async (t, { one }) => {
+    forgetWarnings()
+    const warnings = warningsLike(t, /although it has changed its argument/)
+    const store = one.store<User>('s')
+    await Promise.all([store.set('ann', user()), store.set('bob', user())])
+    await store.update('ann', () => undefined)
+    t.deepEqual(await warnings(), [])
+    await store.update('bob', (value) => void change(value))
+    t.deepEqual([(await warnings()).length, await store.keys()], [1, []])
+  },
+)
+
+inBoth(
+  test.serial,
+  'only code outside strict mode is warned when it writes back what it has read',
+  async (t, { one }) => {
+    const warnings = warningsLike(t, /stores the same read-only object/)
+    const [shared, store] = [one.store('s'), new Store(one.zk, '/store')]
+    const settings = await one.settings('s', { initial: user() })
+    const config = new Config(one.zk, '/config', { initial: user(), validate: same })
+    const set = new ConfigSet(one.zk, '/set', { ready: true })
+    await Promise.all([shared.set('k', user()), store.set('k', user()), set.change({ k: user() })])
+    const calls: [object, string, () => Promise<unknown[]>][] = [
+      [shared, 'set', async () => ['k', await shared.get('k')]],
+      [store, 'set', async () => ['k', store.get('k'), { ttl: 86_400_000 }]],
+      [settings, 'set', async () => [settings.value]],
+      [config, 'set', async () => [await config.ready()]],
+      [set, 'change', async () => [{ k: (await set.ready())['k'] }]],
+      [set, 'replace', async () => [await set.ready()]],
+    ]
+    for (const [index, [object, method, read]] of calls.entries()) {
+      forgetWarnings()
+      await Reflect.apply(Reflect.get(object, method), object, await read())
+      await callSloppy(object, method, ...structuredClone(await read()))
+      t.is((await warnings()).length, index)
+      for (let n = 0; n < 2; n++) await callSloppy(object, method, ...(await read()))
+      t.is((await warnings()).length, index + 1)
+    }
+    forgetWarnings()
+    await callSloppy(shared, 'set', 'another', await shared.get('k'))
+    await callSloppy(shared, 'set', 'k', Object.freeze(user()))
+    t.is((await warnings()).length, calls.length)
+    t.is(typeof new Error('a stack').stack, 'string')
+  },
+)
