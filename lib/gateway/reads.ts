@@ -47,7 +47,11 @@ export function evaluate(session: RemoteSession, request: ReadRequest): Answer {
     case 'getData': {
       const { path, watch } = request
       if (path === LEASE_PATH) {
-        const lease = encodeLease(session.leaseAgeMs, session.stateLimitBytes)
+        const lease = encodeLease(
+          session.leaseAgeMs,
+          session.stateLimitBytes,
+          session.oldestProtocol,
+        )
         return answer({ kind: 'getData', data: lease, stat: NO_STAT })
       }
       const { data, stat } = session.data(path)

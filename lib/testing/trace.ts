@@ -97,6 +97,8 @@ export function describeMessage(message: Message): string {
       return `PING ${message.number}`
     case 'pong':
       return `PING ${message.number} answered`
+    case 'oldestPeer':
+      return `OLDESTPEER ${message.protocol}`
     case 'standing':
       return `STANDING${message.isLeaving ? ' leaving' : ''}`
     case 'verdict':

@@ -36,6 +36,8 @@ export interface Origin<S = unknown> extends SessionOpener<S> {
   readonly identity: object
   /** The limit on the size of the state; `Infinity` if it is unknown. */
   stateLimitBytes(): number
+  /** The oldest protocol version among the members; `Infinity` if none is known to be older than this release. */
+  oldestProtocol(): number
   /** The size of the largest request. */
   readonly requestBytesMax: number
   /** Apache ZooKeeper by default refuses the option `ttl`, and its sequence numbers have 32 bits. */

@@ -102,6 +102,8 @@ export interface SessionHost {
   readonly isGone: boolean
   /** The limit on the size of the state; `Infinity` if it is unknown. */
   readonly stateLimitBytes: number
+  /** The oldest protocol version among the members; `Infinity` if none is known to be older than this release. */
+  readonly oldestProtocol: number
   /** Bytes of the unsettled requests of all sessions. */
   bytesInFlight: number
   /** The running jobs of all sessions. */

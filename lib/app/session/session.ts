@@ -147,6 +147,7 @@ export class Session extends Coordinator<SessionId> {
         return this.#prefix === '' ? opened : opened.namespace(this.#prefix)
       },
       stateLimitBytes: () => this.#target.core.stateLimitBytes,
+      oldestProtocol: () => this.#target.core.oldestProtocol,
       requestBytesMax: REQUEST_BYTES_MAX,
       isZooKeeper: () => false,
       position: () => localState.tree.lastZxid,

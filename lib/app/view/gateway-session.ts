@@ -111,6 +111,10 @@ export class RemoteCore implements ViewSession, RemoteSession {
     return this.#host.stateLimitBytes
   }
 
+  get oldestProtocol(): number {
+    return this.#host.oldestProtocol
+  }
+
   opened(id: SessionId, attached: Zxid): void {
     assert(this.#id === 0 && id > 0, 'a session must be opened only once, with a positive id')
     assert(attached >= id, 'a session must not be attached before it was created')

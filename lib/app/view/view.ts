@@ -183,6 +183,10 @@ export class View implements SessionHost {
     return this.#status?.counters['treeBytesLimit'] ?? Infinity
   }
 
+  get oldestProtocol(): number {
+    return this.#status?.oldestProtocol ?? Infinity
+  }
+
   status(): Status {
     return statusOf(this, this.#status, this.#statusAt, this.#error)
   }

@@ -49,6 +49,7 @@ export interface ServerKind {
   /** True if a `check` may name a zxid. */
   readonly checksZxids: boolean
   readonly stateLimitBytes: number | undefined
+  readonly oldestProtocol?: number | undefined
 }
 
 export const ZOOKEEPER: ServerKind = {
@@ -103,8 +104,13 @@ export class Renewal {
     this.#after(ASK, LEASE, (next, sent) => this.#onLease(next, sent))
     const lease = leaseIn(reply)
     if (lease === undefined) return
-    const { ageMs, stateLimitBytes } = lease
-    this.server = { isGateway: true, checksZxids: stateLimitBytes !== undefined, stateLimitBytes }
+    const { ageMs, stateLimitBytes, oldestProtocol } = lease
+    this.server = {
+      isGateway: true,
+      checksZxids: stateLimitBytes !== undefined,
+      stateLimitBytes,
+      oldestProtocol,
+    }
     if (ageMs !== Infinity) this.#options.confirm({ mono: mono - ageMs, wall: wall - ageMs })
   }
 

@@ -201,6 +201,7 @@ export class ClientCore extends SessionCore implements HostedSession {
   /** A server that tells no limit may be an older member of the same ensemble. So the last known one stays. */
   #takeStateLimit(): void {
     this.#host.stateLimitBytes = this.#link.server.stateLimitBytes ?? this.#host.stateLimitBytes
+    this.#host.oldestProtocol = this.#link.server.oldestProtocol ?? this.#host.oldestProtocol
   }
 
   #takeTimeout(): void {

@@ -51,6 +51,8 @@ export class ClientHost implements SessionHost {
   /** As of the latest connection. */
   isAtGateway = false
   stateLimitBytes: number = Infinity
+  /** The oldest protocol version among the members, as a gateway has last told it. */
+  oldestProtocol: number = Infinity
   #newest: HostedSession | undefined
 
   /** @param parent The host of the client from which this one is opened. */

@@ -112,6 +112,7 @@ export class Client extends Coordinator {
       identity,
       openSession: (options) => this.#openSession(options),
       stateLimitBytes: () => this.#host.stateLimitBytes,
+      oldestProtocol: () => this.#host.oldestProtocol,
       requestBytesMax,
       isZooKeeper: () => !this.#host.isAtGateway,
       position: nextPosition,

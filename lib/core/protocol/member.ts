@@ -58,7 +58,7 @@ export interface Member extends Incarnation {
 }
 
 /** Newest version of the members' protocol that this release supports. */
-export const PROTOCOL_VERSION = 10
+export const PROTOCOL_VERSION = 11
 /** Oldest supported protocol version. The previous release speaks it, so members can be upgraded one by one. */
 export const OLDEST_PROTOCOL_VERSION = 3
 
@@ -76,6 +76,10 @@ export const ZXID_CHECK_PROTOCOL = 7
 export const SYNC_PROTOCOL = 8
 /** From this version on, leaders understand a multi with parts. */
 export const PARTS_PROTOCOL = 10
+/** From this version on, members understand the message `oldestPeer`. */
+export const OLDEST_PEER_PROTOCOL = 11
+/** The version of release 0.3.0, which needs more memory for znodes and keys than later ones. */
+export const RELEASE_030_PROTOCOL = 9
 
 /** The versions that a member supports. */
 export type Versions = Pick<Member, 'protocol' | 'oldestProtocol'>

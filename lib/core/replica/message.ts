@@ -123,6 +123,12 @@ export interface VerdictMessage extends Verdict {
   readonly kind: 'verdict'
 }
 
+/** To any peer: the oldest protocol version among the members that are linked to the sender has changed. */
+export interface OldestPeerMessage {
+  readonly kind: 'oldestPeer'
+  readonly protocol: number
+}
+
 export type Message =
   | ZabMessage<Txn>
   | ForwardMessage
@@ -138,3 +144,4 @@ export type Message =
   | SyncedMessage
   | StandingMessage
   | VerdictMessage
+  | OldestPeerMessage

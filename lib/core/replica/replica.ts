@@ -253,6 +253,8 @@ export class Replica {
         return loaded.onSync(now, link, message.number)
       case 'synced':
         return loaded.onSynced(now, link, message)
+      case 'oldestPeer':
+        return loaded.onOldestPeer(link, message.protocol)
       case 'standing':
       case 'verdict':
         return this.#instance?.onMessage(now, loaded, link, message)

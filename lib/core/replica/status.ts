@@ -2,6 +2,7 @@
  * Builds the status of a replica, and decides when to report it: at once after an important change, otherwise at
  * intervals.
  */
+import { PROTOCOL_VERSION } from '../protocol/member.js'
 import { CONFIG_PATH, votersIn } from '../protocol/voter-list.js'
 import { epochOf } from '../protocol/zxid.js'
 import type { Zxid } from '../protocol/zxid.js'
@@ -16,6 +17,7 @@ import type { ZabMember } from '../zab/member.js'
 import { COUNTERS } from './counters.js'
 import type { ReplicaCounter } from './counters.js'
 import type { Effect } from './effect.js'
+import { OldestMember } from './oldest-member.js'
 import type { PendingRequests } from './pending-requests.js'
 import type { Snapshots } from './snapshots/snapshots.js'
 import type { PeerStatus, ReplicaStatus } from './view-message.js'
@@ -23,6 +25,7 @@ import type { Views } from './views.js'
 
 /** Reports of a replica to its Views and its host, and the counters in them. */
 export class Reports {
+  readonly oldestMember: OldestMember
   readonly #zab: ZabMember<Txn>
   readonly #views: Views
   readonly #pendingRequests: PendingRequests
@@ -43,6 +46,7 @@ export class Reports {
   ) {
     this.#explain = explain
     this.#zab = zab
+    this.oldestMember = new OldestMember(zab.links)
     this.#views = views
     this.#pendingRequests = pendingRequests
     this.#snapshots = snapshots
@@ -73,7 +77,9 @@ export class Reports {
     counters.set('requestsPending', this.#pendingRequests.size)
     counters.set('logBytes', history.logBytes)
     counters.set('logEntries', history.length)
-    return this.#explain(this.#reporter.of(this.#zab, counters))
+    const status = this.#reporter.of(this.#zab, counters)
+    const oldestProtocol = this.oldestMember.protocol
+    return this.#explain(oldestProtocol < PROTOCOL_VERSION ? { ...status, oldestProtocol } : status)
   }
 
   /** The first messages to a new View. */
@@ -97,6 +103,9 @@ export class Reports {
       // The list is empty in a restored ensemble whose voters have not changed yet.
       if (voters.length > 0) effects.push({ kind: 'voters', voters, decidedAt: config.mzxid })
     }
+    const { protocol } = this.oldestMember
+    this.oldestMember.update(now, effects)
+    if (this.oldestMember.protocol !== protocol) this.changed()
     const identity = this.#reporter.identityOf(this.#zab.history)
     if (identity !== undefined) effects.push({ kind: 'identity', ...identity })
     if (!this.#reporter.isDue(now, this.#zab)) return effects

@@ -78,6 +78,8 @@ export interface ReplicaStatus {
   readonly stalled?: readonly StalledVoter[] | undefined
   /** Only for an instance: true once the platform may stop another instance. It stays true. */
   readonly isSettled?: boolean | undefined
+  /** The oldest protocol version among the members (oldest-member.ts); absent if none is older than this replica. */
+  readonly oldestProtocol?: number | undefined
   /** Counters for metrics and tests, by name. docs/running/metrics.md describes them. */
   readonly counters: Readonly<Record<string, number>>
 }

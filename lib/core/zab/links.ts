@@ -12,18 +12,22 @@ export interface LinkState {
 }
 
 export class Links {
+  /** Counts how often a link has come or gone. */
+  changes = 0
   readonly #byNumber = new Map<LinkNumber, LinkState>()
 
   up(link: LinkNumber, member: Member, now: number): LinkState {
     assert(!this.#byNumber.has(link), 'a link number must not be used twice')
     const state = { link, member, heardAt: now }
     this.#byNumber.set(link, state)
+    this.changes += 1
     return state
   }
 
   down(link: LinkNumber): LinkState | undefined {
     const state = this.#byNumber.get(link)
     this.#byNumber.delete(link)
+    this.changes += 1
     return state
   }
 

@@ -5,10 +5,12 @@
  * All sets share a budget in the heap, and one in the state (budgets.ts). A set is full when the free part of a budget is
  * less than a quarter of its own size; a large set that evicts also leaves the last eighth free. A reserve of a further eighth
  * serves present keys, tiny stores and small rate limits. No set is full below its assured size (key-shares.ts).
+ * While a member of 0.3.0 runs, the limits of that release hold too (key-old-limits.ts).
  */
 import { refusalError } from '../../app/api/refusal.js'
 import { warn } from '../../app/api/warning.js'
 import { StateBudget, heapBudget } from '../common/budgets.js'
+import { OldLimits } from './key-old-limits.js'
 import { KeyShare } from './key-shares.js'
 import type { Pool } from './key-shares.js'
 import { growthOf, heapBytesOf } from './key-table.js'
@@ -99,6 +101,7 @@ export class KeyRoom {
   readonly #state: StateBudget
   readonly #stateShare: KeyShare
   readonly #heapShare = new KeyShare(heapPool)
+  readonly #oldLimits: OldLimits
   #table: KeyTable | undefined
   /** What this set has added to the budgets. */
   #counted: Size = { bytes: 0, heapBytes: 0 }
@@ -114,6 +117,7 @@ export class KeyRoom {
     const pool = statePools.get(this.#state) ?? { takenBytes: 0, keptBytes: 0 }
     statePools.set(this.#state, pool)
     this.#stateShare = new KeyShare(pool)
+    this.#oldLimits = new OldLimits(place.session)
     this.isLimit = place.kind === 'limits'
   }
 
@@ -153,6 +157,7 @@ export class KeyRoom {
     this.#stateShare.count(bytes, STATE_POOL_SHARE * this.#state.stateLimitBytes, this.evicts)
     const savedBytes = SAVED_BYTES_PER_KEY * (table?.rows.size ?? 0)
     this.#heapShare.count(heapBytes, heapBudget.leastBytesFor(session), this.evicts, savedBytes)
+    this.#oldLimits.count(table, this.evicts)
     this.#counted = { bytes, heapBytes }
     this.#table = table
     if (heapBytes > 0) thread.rooms.add(this)
@@ -358,15 +363,28 @@ export class KeyRoom {
       bytes: Math.min(this.#limitIn(ofState, this.#stateShare), ownBytesMax),
       heapBytes: this.#limitIn(ofHeap, this.#heapShare),
     }
+    const old = this.#oldLimits.areInForce ? this.#oldLimits : undefined
+    if (old !== undefined) {
+      limit.bytes = Math.min(limit.bytes, old.limitIn('bytes', ofState.poolBytes, this.evicts))
+      limit.heapBytes = Math.min(
+        limit.heapBytes,
+        old.limitIn('heapBytes', ofHeap.poolBytes, this.evicts),
+      )
+    }
     // The limits fall while other sets grow, so the room of the present keys does not depend on them.
     const hasReserve =
       own.bytes < Math.min(WITH_RESERVE * ownBytesMax, lastBytesOf(ofState)) &&
-      own.heapBytes < lastBytesOf(ofHeap)
+      own.heapBytes < lastBytesOf(ofHeap) &&
+      (old === undefined ||
+        (old.hasReserveIn('bytes', ofState.poolBytes) &&
+          old.hasReserveIn('heapBytes', ofHeap.poolBytes)))
     const [inState, inHeap] = [(own.bytes + 1) / limit.bytes, (own.heapBytes + 1) / limit.heapBytes]
+    const note =
+      old === undefined ? '' : '. The limits are lower while a member runs Vivarium 0.3.0'
     const describe = (): string =>
       inState >= inHeap
-        ? `the keys of ${path} take ${sizeText(own.bytes)} of the state; ${limitText(limit.bytes)}. A store gets at most a fifth of 'maxStateBytes'`
-        : `the keys of ${path} take ${sizeText(own.heapBytes)} of the heap; ${limitText(limit.heapBytes)} (flag --max-old-space-size)`
+        ? `the keys of ${path} take ${sizeText(own.bytes)} of the state; ${limitText(limit.bytes)}. A store gets at most a fifth of 'maxStateBytes'${note}`
+        : `the keys of ${path} take ${sizeText(own.heapBytes)} of the heap; ${limitText(limit.heapBytes)} (flag --max-old-space-size)${note}`
     const fullness = Math.max(inState, inHeap)
     const mayGrow = hasReserve || fullness < WITH_RESERVE
     return { limit, fullness, mayGrow, describe }

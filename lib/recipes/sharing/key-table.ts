@@ -84,6 +84,9 @@ const ROW_BYTES = 40
 const ROW_HEAP_BYTES = 112
 const EXPIRY_HEAP_BYTES = 32
 const STRING_HEAP_BYTES = 16
+/** Release 0.3.0 counts these bytes instead, and none for a string besides its text. */
+const OLD_ROW_HEAP_BYTES = 220
+const OLD_EXPIRY_HEAP_BYTES = 140
 /** A shorter text frees little more than its `Buffer` and its accessors take. */
 const MOVED_LENGTH_MIN = 2000
 /** The bytes of one further pair among the points of a key. */
@@ -103,6 +106,8 @@ export class KeyTable {
   /** The approximate size of a checkpoint. */
   bytes = 0
   heapBytes = 0
+  /** The heap that these keys take in a process of 0.3.0. */
+  oldHeapBytes = 0
   onChange: OnChange | undefined
   /** While this is true, commands replace rows and their points, so that the old ones stay as they were. */
   keepsRows = false
@@ -175,7 +180,9 @@ export class KeyTable {
 
   #count(row: Row, sign: 1 | -1): void {
     this.bytes += sign * row.bytes
-    this.heapBytes += sign * heapBytesOf(row)
+    const heapBytes = heapBytesOf(row)
+    this.heapBytes += sign * heapBytes
+    this.oldHeapBytes += sign * (heapBytes + savedBytesOf(row))
   }
 
   #run(command: Command): Result {
@@ -291,6 +298,13 @@ export function heapBytesOf({ key, value, expiresAt, bytes }: Row): number {
   // A `take` changes the points before their row is counted again, so only `bytes` has their counted size.
   // Six pairs always count, so that the first hits do not make a key larger.
   return own + 48 + Math.max(bytes - ROW_BYTES - key.length, 6 * PAIR_BYTES)
+}
+
+/** The bytes of heap that the row takes less than in 0.3.0. */
+function savedBytesOf({ value, expiresAt }: Row): number {
+  const ofExpiry = expiresAt === Infinity ? 0 : OLD_EXPIRY_HEAP_BYTES - EXPIRY_HEAP_BYTES
+  const strings = typeof value === 'string' ? 2 : 1
+  return OLD_ROW_HEAP_BYTES - ROW_HEAP_BYTES + ofExpiry - strings * STRING_HEAP_BYTES
 }
 
 function textBytesOf(text: string): number {

@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { STATE_BYTES_DEFAULT_MIN, STATE_HEAP_BYTES_MAX } from '../../core/base/limits.js'
+import { RELEASE_030_PROTOCOL } from '../../core/protocol/member.js'
 import type { ProcessIdentity } from '../../core/protocol/member.js'
 import type { LoadedReplica } from '../../core/replica/loaded-replica.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
@@ -87,12 +88,14 @@ export class MemoryLimit {
   /** Brings the limit up to date, and returns its metric. Called for each status. */
   report(
     tree: Tree,
-    { connected }: Pick<ReplicaStatus, 'connected'>,
+    { connected, oldestProtocol = Infinity }: Pick<ReplicaStatus, 'connected' | 'oldestProtocol'>,
     views: readonly number[],
   ): Record<string, number> {
     const threads = views.filter((view) => view < FIRST_BACKUP_VIEW).length
     if (this.#maxBytes === undefined) this.#count(tree.members, connected.length, threads)
-    const rowShare = (tree.size * ZNODE_BYTES) / (tree.bytes - tree.dataBytes)
+    // Up to release 0.3.0, a row takes all the bytes with which it counts.
+    const rowBytes = oldestProtocol > RELEASE_030_PROTOCOL ? tree.size * ZNODE_BYTES : 0
+    const rowShare = rowBytes / (tree.bytes - tree.dataBytes)
     this.#memory = { ...this.#memory, rowShare }
     return { treeBytesLimit: Math.min(this.of(tree), Number.MAX_SAFE_INTEGER) }
   }

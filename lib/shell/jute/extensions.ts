@@ -1,8 +1,8 @@
 /**
  * The gateway's additions to ZooKeeper's protocol. Both use paths that no znode can have.
  *
- * - A client reads `LEASE_PATH`, and gets the age of its lease and the limit on the state. Every other server answers
- *   `NO_NODE`, and a gateway of 0.2.0 tells only the age.
+ * - A client reads `LEASE_PATH`, and gets the age of its lease, the limit on the state and the oldest protocol version among
+ *   the members. Every other server answers `NO_NODE`, and a gateway of 0.2.0 tells only the age.
  * - A `check` can name a zxid before its path. A gateway that tells the limit understands that.
  *
  * The gateway also knows the names of our client's receipts.
@@ -27,6 +27,8 @@ export const NO_STAT: WireStat = {
 
 const AGE_BYTES = 4
 const LIMIT_BYTES = 8
+const PROTOCOL_AT: number = AGE_BYTES + LIMIT_BYTES
+const PROTOCOL_BYTES = 8
 const AGE_MS_MAX = 0xffff_ffff
 const ZXID_CHECK = /^vivarium:zxid:(\d{1,16})(\/.*)$/s
 const RECEIPT = /\/vivarium-receipt-[\da-f]+-\d+$/
@@ -40,12 +42,19 @@ export interface LeaseAnswer {
   /** The time since the newest confirmed heartbeat was sent; Infinity without one. */
   readonly ageMs: number
   readonly stateLimitBytes: number | undefined
+  /** The oldest protocol version among the members; Infinity if none is older than the gateway. Absent up to release 0.4.0. */
+  readonly oldestProtocol: number | undefined
 }
 
-export function encodeLease(ageMs: number, stateLimitBytes: number): Uint8Array {
-  const bytes = Buffer.allocUnsafe(AGE_BYTES + LIMIT_BYTES)
+export function encodeLease(
+  ageMs: number,
+  stateLimitBytes: number,
+  oldestProtocol: number,
+): Uint8Array {
+  const bytes = Buffer.allocUnsafe(PROTOCOL_AT + PROTOCOL_BYTES)
   bytes.writeUInt32BE(Math.min(Math.ceil(ageMs), AGE_MS_MAX))
   bytes.writeDoubleBE(stateLimitBytes, AGE_BYTES)
+  bytes.writeDoubleBE(oldestProtocol, PROTOCOL_AT)
   return bytes
 }
 
@@ -55,9 +64,11 @@ export function decodeLease(data: Uint8Array | undefined): LeaseAnswer | undefin
   const view = new DataView(data.buffer, data.byteOffset)
   const ageMs = view.getUint32(0)
   const hasLimit = data.length >= AGE_BYTES + LIMIT_BYTES
+  const hasProtocol = data.length >= PROTOCOL_AT + PROTOCOL_BYTES
   return {
     ageMs: ageMs === AGE_MS_MAX ? Infinity : ageMs,
     stateLimitBytes: hasLimit ? view.getFloat64(AGE_BYTES) : undefined,
+    oldestProtocol: hasProtocol ? view.getFloat64(PROTOCOL_AT) : undefined,
   }
 }
 

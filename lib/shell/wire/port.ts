@@ -106,6 +106,7 @@ const STATUS = record<ReplicaStatus>({
   waitingFor: optional(textOf),
   stalled: optional(list(STALLED)),
   isSettled: optional(booleanOf),
+  oldestProtocol: optional(uint32Of),
   counters: COUNTERS,
 })
 

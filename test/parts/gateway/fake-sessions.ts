@@ -18,6 +18,7 @@ interface Write {
 export class FakeSession implements RemoteSession {
   readonly leaseAgeMs = 0
   readonly stateLimitBytes: number = Infinity
+  readonly oldestProtocol: number = Infinity
   readonly id: number
   readonly password: Uint8Array = new Uint8Array(16).fill(7)
   readonly timeoutMs: number

@@ -29,6 +29,8 @@ interface Link {
 }
 
 export class Node {
+  /** The version that its peers see in the handshake. */
+  protocol: number = PROTOCOL_VERSION
   readonly id: number
   disk: Disk
   replica: Replica | undefined
@@ -73,6 +75,8 @@ export class Cluster {
   strictAddresses: boolean = false
   /** Likewise. */
   pace: Pace | undefined
+  /** False if observers link only to voters, as real ones do. */
+  linksObservers: boolean = true
 
   /**
    * @param observers  Further members, which follow without a vote.
@@ -301,6 +305,7 @@ export class Cluster {
 
   #connect(a: Node, b: Node): void {
     if (a.replica === undefined || b.replica === undefined) return
+    if (!this.linksObservers && ![a, b].some(({ id }) => this.#voterIds.includes(id))) return
     this.#newestLink += 1
     const link: Link = { number: this.#newestLink, ends: [a, b], isUp: true }
     this.#links.push(link)
@@ -314,7 +319,7 @@ export class Cluster {
           kind: 'linkUp',
           link: link.number,
           member: {
-            protocol: PROTOCOL_VERSION,
+            protocol: peer.protocol,
             clusterId: peer.identity.clusterId,
             databaseId: peer.identity.databaseId,
             empty: peer.identity.empty,

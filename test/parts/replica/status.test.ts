@@ -215,3 +215,29 @@ test('an empty replica considers a first start only after its linked voters have
   cluster.release(1)
   t.regex(statusOf(cluster.node(1)).waitingFor ?? '', /if the ensemble is new/)
 })
+
+test('all members know of an old observer, until a minute after it has left', (t) => {
+  const cluster = new Cluster(1, {}, 2)
+  const oldest = (): unknown[] => [1, 2].map((id) => statusOf(cluster.node(id)).oldestProtocol)
+  cluster.linksObservers = false
+  cluster.node(3).protocol = 9
+  cluster.start(1, 3)
+  cluster.run(1000)
+  cluster.start(2)
+  cluster.run(1000)
+  t.deepEqual(statusOf(cluster.node(2)).connected, [1])
+  t.deepEqual(oldest(), [9, 9])
+  for (let restarts = 0; restarts < 2; restarts++) {
+    cluster.kill(3)
+    cluster.run(55_000)
+    t.deepEqual(oldest(), [9, 9])
+    cluster.start(3)
+    cluster.run(1000)
+  }
+  cluster.kill(3)
+  cluster.run(61_000)
+  t.deepEqual(oldest(), [undefined, undefined])
+  cluster.start(3)
+  cluster.run(1000)
+  t.deepEqual(oldest(), [9, 9])
+})

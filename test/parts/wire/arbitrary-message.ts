@@ -112,6 +112,7 @@ export const MESSAGES: Makers<Message> = {
     isLeaving: bool(random),
   }),
   verdict: (random) => ({ kind: 'verdict', isSettled: bool(random), isReleased: bool(random) }),
+  oldestPeer: (random) => ({ kind: 'oldestPeer', protocol: bool(random) ? 9 : 10 }),
 }
 
 function watching(random: Random): Extract<Message, { kind: 'watching' }> {
@@ -142,6 +143,7 @@ export function status(random: Random): ReplicaStatus {
     clusterId: name(random),
     waitingFor: bool(random) ? undefined : 'replica 2',
     isSettled: bool(random) ? bool(random) : undefined,
+    oldestProtocol: bool(random) ? 9 : undefined,
     epochEnds: bool(random) ? undefined : [count(random)],
     base: bool(random) ? undefined : count(random),
     stalled: bool(random) ? undefined : [{ id: 2, pid: 4711, reason: 'it is stopped' }],

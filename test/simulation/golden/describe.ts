@@ -175,6 +175,7 @@ export function describeMessage(message: Message): string {
     case 'synced':
     case 'standing':
     case 'verdict':
+    case 'oldestPeer':
       return message.kind
     default:
       return unreachable(message)

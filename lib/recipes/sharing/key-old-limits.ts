@@ -1,0 +1,85 @@
+/**
+ * The limits that release 0.3.0 sets for keys. They hold while a member of that release runs. Such a process counts each key
+ * with about twice the heap, and has a smaller budget. If a newer writer filled one set beyond that, the old process would refuse
+ * new keys in all its other sets.
+ *
+ * In 0.3.0, all sets together have a *pool* in each memory. One set may take two thirds of what the others have left of it.
+ */
+import { RELEASE_030_PROTOCOL } from '../../core/protocol/member.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { KeyTable, Size } from './key-table.js'
+
+const OWN_SHARE = 2 / 3
+/** A set that evicts leaves the sets without `evict` room to grow by this share of their size. */
+const YIELDED_SHARE = 3 / 4
+/** The lowest limit of a set, in bytes or as a share of the pool if it evicts. */
+const BYTES_MIN = 64 * 1024
+const EVICTING_SHARE_MIN = 1 / 16
+/** The lowest limits hold, and the present keys may grow, until the pool is exceeded by this factor. */
+const WITH_RESERVE = 9 / 8
+
+/** The bytes of all sets in one memory, and of those without `evict`. */
+class Usage {
+  allBytes = 0
+  keptBytes = 0
+}
+
+const heapUsage = new Usage()
+const stateUsages = new WeakMap<object, Usage>()
+
+export class OldLimits {
+  readonly #session: Coordinator
+  readonly #usages: Record<keyof Size, Usage>
+  /** The size of this set as 0.3.0 counts it. */
+  #size: Size = { bytes: 0, heapBytes: 0 }
+  #evicts = false
+  /** The bytes of heap that this release counts for one byte of 0.3.0. */
+  #heapRatio = 1
+
+  constructor(session: Coordinator) {
+    const usage = stateUsages.get(session.scope.target) ?? new Usage()
+    stateUsages.set(session.scope.target, usage)
+    this.#session = session
+    this.#usages = { bytes: usage, heapBytes: heapUsage }
+  }
+
+  /** Releases before 0.3.0 have no limits on keys. */
+  get areInForce(): boolean {
+    return this.#session.origin.oldestProtocol() === RELEASE_030_PROTOCOL
+  }
+
+  /** Call it with each new size of the set. */
+  count(table: KeyTable | undefined, evicts: boolean): void {
+    const hasHeapLimit = this.#session.scope.state.heapBytes !== Infinity
+    const heapBytes = hasHeapLimit ? (table?.oldHeapBytes ?? 0) : 0
+    this.#addToUsages(-1)
+    this.#size = { bytes: table?.bytes ?? 0, heapBytes }
+    this.#evicts = evicts
+    this.#addToUsages(1)
+    this.#heapRatio = table === undefined || heapBytes === 0 ? 1 : table.heapBytes / heapBytes
+  }
+
+  /** Returns the size at which this set is full in that memory, as this release counts it. */
+  limitIn(memory: keyof Size, poolBytes: number, evicts: boolean): number {
+    const { allBytes, keptBytes } = this.#usages[memory]
+    const ownBytes = this.#size[memory]
+    const yieldedBytes = evicts ? YIELDED_SHARE * (keptBytes - (this.#evicts ? 0 : ownBytes)) : 0
+    const leastBytes = evicts ? EVICTING_SHARE_MIN * poolBytes : BYTES_MIN
+    const limit = Math.max(
+      OWN_SHARE * (poolBytes - (allBytes - ownBytes) - yieldedBytes),
+      this.hasReserveIn(memory, poolBytes) ? leastBytes : 1,
+    )
+    return memory === 'heapBytes' ? Math.max(this.#heapRatio * limit, 1) : limit
+  }
+
+  hasReserveIn(memory: keyof Size, poolBytes: number): boolean {
+    return this.#usages[memory].allBytes < WITH_RESERVE * poolBytes
+  }
+
+  #addToUsages(sign: 1 | -1): void {
+    for (const memory of ['bytes', 'heapBytes'] as const) {
+      this.#usages[memory].allBytes += sign * this.#size[memory]
+      if (!this.#evicts) this.#usages[memory].keptBytes += sign * this.#size[memory]
+    }
+  }
+}
