@@ -1,11 +1,9 @@
 /** A map with expiry that all processes share. shared-keys.ts has the keys; this file checks and converts values. */
 import { Withdrawal, isWithdrawal } from '../../app/api/abort.js'
 import { explain } from '../../core/base/explanation.js'
-import { TTL_MS_MAX } from '../../core/protocol/retention.js'
 import {
   badArguments,
   checkBoolean,
-  checkDuration,
   checkFunction,
   checkInteger,
   checkOptions,
@@ -16,23 +14,25 @@ import { attempt } from '../../app/api/deferred.js'
 import { Listeners } from '../../app/api/listeners.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { warn, warnOnce } from '../../app/api/warning.js'
+import { warn } from '../../app/api/warning.js'
 import { abortable } from '../common/requests.js'
 import type { Limits, TimeoutOptions } from '../common/timeouts.js'
 import { SharingCall, checkTimeout, checkTimeoutOptions } from '../common/timeouts.js'
 import { EXTENSION, withTimeout } from '../common/timeouts.js'
 import type { Validate } from '../state/config.js'
-import { Draft, checkWriteBack } from '../state/frozen-values.js'
+import { Draft, checkWriteBack, warnOfDeletion } from '../state/frozen-values.js'
 import { beforeReplacingInvalid, preserving } from '../state/hidden-data.js'
 import type { PreserveOptions } from '../state/hidden-data.js'
 import { checkPlace, quiet, writing } from '../common/endings.js'
 import type { ReaderCount } from './shared-keys.js'
 import { Row } from './key-table.js'
-import type { Command, Condition, OnChange, Result } from './key-table.js'
+import type { Command, OnChange, Result } from './key-table.js'
 import { SYNC } from './key-writes.js'
 import type { CallOptions, Convert } from './key-writes.js'
 import { inTurn } from '../common/per-path.js'
 import { SharedKeys, checkKey, readKeys } from './shared-keys.js'
+import { ReportedValues } from './reported-values.js'
+import { conditionOf, ttlOf } from './store-options.js'
 import { decodeValue, encodeValue, isEncodedBytes } from './store-values.js'
 import { ALL_KEYS, UpdateOrder, updateOrders } from './update-order.js'
 
@@ -90,9 +90,6 @@ const CALL_OPTIONS = ['signal', 'timeout']
 const WRITE_OPTIONS = ['ttl', ...CALL_OPTIONS]
 const SET_OPTIONS = [...WRITE_OPTIONS, 'ifAbsent', 'ifVersion']
 
-/** A store remembers this many invalid values. That is more than a set has whose copy is dropped while the store is in use. */
-const REPORTED_MAX = 2048
-
 /** The class sets this, because only it can read its private fields. */
 let compareWithRow: typeof isReadValue
 
@@ -129,8 +126,7 @@ export class Store<T = unknown> {
   /** Keeps the copy of a client or of a large store, until `close`. */
   #readerCount: ReaderCount | undefined
   #isWarned = false
-  /** The version of each invalid value that was reported. The rows cannot tell that, because an unused copy is dropped. */
-  #reported: Map<string, string> | undefined
+  #reported: ReportedValues | undefined
 
   static {
     compareWithRow = (store, key, value) =>
@@ -507,7 +503,8 @@ export class Store<T = unknown> {
       return value
     } catch (error) {
       row.decoded = { value: undefined, by }
-      if (!this.#isFirstReport(row)) return undefined
+      this.#reported ??= new ReportedValues()
+      if (this.#listeners.has('invalid') && !this.#reported.add(row)) return undefined
       if (this.#listeners.emit('invalid', error, row.key) || this.#isWarned) return undefined
       this.#isWarned = true
       // The key may be a secret, such as the id of a login.
@@ -515,40 +512,4 @@ export class Store<T = unknown> {
       return undefined
     }
   }
-
-  #isFirstReport({ key, version }: Row): boolean {
-    // A row without a version stands for a value that was replaced during an iteration.
-    if (version === '' || !this.#listeners.has('invalid')) return true
-    const reported = (this.#reported ??= new Map<string, string>())
-    if (reported.get(key) === version) return false
-    reported.set(key, version)
-    if (reported.size > REPORTED_MAX) reported.delete(reported.keys().next().value!)
-    return true
-  }
-}
-
-function warnOfDeletion(path: string): void {
-  warnOnce(
-    `an update of ${path} deletes its key, because the function has returned undefined, although it has changed its argument. To store the change, return the argument`,
-    'an update changes its argument and returns undefined',
-  )
-}
-
-/** Converts the option to whole ms; 0 stands for ever. */
-function ttlOf(ttl: number | undefined, defaultMs: number): number {
-  if (ttl === undefined) return defaultMs
-  if (ttl === Infinity) return 0
-  checkDuration('ttl', ttl, 1, TTL_MS_MAX)
-  return Math.ceil(ttl)
-}
-
-function conditionOf(options: StoreSetOptions | undefined): Condition {
-  const { ifAbsent, ifVersion } = options ?? {}
-  checkBoolean('ifAbsent', ifAbsent)
-  if (ifVersion === undefined) return ifAbsent === true ? null : 0
-  if (ifAbsent === true) throw badArguments("options 'ifAbsent' and 'ifVersion' exclude each other")
-  if (typeof ifVersion === 'string' && /^[\w-]{1,40}$/.test(ifVersion)) return ifVersion
-  throw badArguments(
-    `option 'ifVersion' must be a version from entry(), not ${describe(ifVersion)}`,
-  )
 }

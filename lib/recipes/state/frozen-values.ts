@@ -97,3 +97,11 @@ function isCallerSloppy(method: (...args: never[]) => unknown): boolean {
     else Reflect.defineProperty(Error, 'prepareStackTrace', saved)
   }
 }
+
+/** The function may have meant the deletion, or may only lack its `return`. */
+export function warnOfDeletion(path: string): void {
+  warnOnce(
+    `an update of ${path} deletes its key, because the function has returned undefined, although it has changed its argument. To store the change, return the argument`,
+    'an update changes its argument and returns undefined',
+  )
+}

@@ -1,0 +1,28 @@
+/** Checks the options of a store's writes, and converts them to the fields of a command. */
+import { TTL_MS_MAX } from '../../core/protocol/retention.js'
+import { badArguments, checkBoolean, checkDuration, describe } from '../../app/api/arguments.js'
+import type { Condition } from './key-table.js'
+
+interface ConditionOptions {
+  readonly ifAbsent?: boolean | undefined
+  readonly ifVersion?: string | undefined
+}
+
+/** Converts the option to whole ms; 0 stands for ever. */
+export function ttlOf(ttl: number | undefined, defaultMs: number): number {
+  if (ttl === undefined) return defaultMs
+  if (ttl === Infinity) return 0
+  checkDuration('ttl', ttl, 1, TTL_MS_MAX)
+  return Math.ceil(ttl)
+}
+
+export function conditionOf(options: ConditionOptions | undefined): Condition {
+  const { ifAbsent, ifVersion } = options ?? {}
+  checkBoolean('ifAbsent', ifAbsent)
+  if (ifVersion === undefined) return ifAbsent === true ? null : 0
+  if (ifAbsent === true) throw badArguments("options 'ifAbsent' and 'ifVersion' exclude each other")
+  if (typeof ifVersion === 'string' && /^[\w-]{1,40}$/.test(ifVersion)) return ifVersion
+  throw badArguments(
+    `option 'ifVersion' must be a version from entry(), not ${describe(ifVersion)}`,
+  )
+}
