@@ -1,11 +1,9 @@
 /** A map with expiry that all processes share. shared-keys.ts has the keys; this file checks and converts values. */
 import { Withdrawal, isWithdrawal } from '../../app/api/abort.js'
 import { explain } from '../../core/base/explanation.js'
-import { TTL_MS_MAX } from '../../core/protocol/retention.js'
 import {
   badArguments,
   checkBoolean,
-  checkDuration,
   checkFunction,
   checkInteger,
   checkOptions,
@@ -22,16 +20,19 @@ import type { Limits, TimeoutOptions } from '../common/timeouts.js'
 import { SharingCall, checkTimeout, checkTimeoutOptions } from '../common/timeouts.js'
 import { EXTENSION, withTimeout } from '../common/timeouts.js'
 import type { Validate } from '../state/config.js'
+import { Draft, checkWriteBack, warnOfDeletion } from '../state/frozen-values.js'
 import { beforeReplacingInvalid, preserving } from '../state/hidden-data.js'
 import type { PreserveOptions } from '../state/hidden-data.js'
 import { checkPlace, quiet, writing } from '../common/endings.js'
 import type { ReaderCount } from './shared-keys.js'
 import { Row } from './key-table.js'
-import type { Command, Condition, OnChange, Result } from './key-table.js'
+import type { Command, OnChange, Result } from './key-table.js'
 import { SYNC } from './key-writes.js'
 import type { CallOptions, Convert } from './key-writes.js'
 import { inTurn } from '../common/per-path.js'
 import { SharedKeys, checkKey, readKeys } from './shared-keys.js'
+import { ReportedValues } from './reported-values.js'
+import { conditionOf, ttlOf } from './store-options.js'
 import { decodeValue, encodeValue, isEncodedBytes } from './store-values.js'
 import { ALL_KEYS, UpdateOrder, updateOrders } from './update-order.js'
 
@@ -64,6 +65,7 @@ export interface StoreSetOptions extends StoreWriteOptions, StoreDeleteOptions {
 }
 
 export interface StoreEntry<T> {
+  /** Read-only: a JSON value is deeply frozen. */
   readonly value: T
   /** Changes when the value is written. Only its equality has a meaning. */
   readonly version: string
@@ -73,7 +75,7 @@ export interface StoreEntry<T> {
 
 export interface StoreChange<T> {
   readonly key: string
-  /** `undefined` if the key was deleted, was evicted or has expired. */
+  /** Read-only, like `previous`. `undefined` if the key was deleted, was evicted or has expired. */
   readonly value: T | undefined
   readonly previous: T | undefined
 }
@@ -87,6 +89,14 @@ export type StoreEvents<T> = {
 const CALL_OPTIONS = ['signal', 'timeout']
 const WRITE_OPTIONS = ['ttl', ...CALL_OPTIONS]
 const SET_OPTIONS = [...WRITE_OPTIONS, 'ifAbsent', 'ifVersion']
+
+/** The class sets this, because only it can read its private fields. */
+let compareWithRow: typeof isReadValue
+
+/** True if the value is the object that a read of the key has returned. Reads nothing. */
+export function isReadValue<T>(store: Store<T>, key: string, value: unknown): boolean {
+  return typeof value === 'object' && compareWithRow(store, key, value)
+}
 
 const syncing = new WeakSet<object>()
 
@@ -116,6 +126,12 @@ export class Store<T = unknown> {
   /** Keeps the copy of a client or of a large store, until `close`. */
   #readerCount: ReaderCount | undefined
   #isWarned = false
+  #reported: ReportedValues | undefined
+
+  static {
+    compareWithRow = (store, key, value) =>
+      store.#shared.copy.table.rows.get(key)?.decoded?.value === value
+  }
 
   /**
    * A replica sends no request. Stores of one session and path share their memory, so a new object costs little.
@@ -149,7 +165,7 @@ export class Store<T = unknown> {
     return table.rows.size - table.expiredAt(copy.now()).length
   }
 
-  /** Reads from memory. A JSON value is deeply frozen, and bytes are a new Buffer. */
+  /** Reads from memory. A JSON value is read-only (deeply frozen): change a copy, or use `update`. Bytes are a new Buffer. */
   get(key: string): T | undefined {
     return this.#valueOf(this.#rowOf(key))
   }
@@ -202,6 +218,7 @@ export class Store<T = unknown> {
    * @returns false if `ifAbsent` or `ifVersion` has prevented the write.
    */
   set(key: string, value: T, options?: StoreSetOptions): Promise<boolean> {
+    if (isReadValue(this, key, value)) checkWriteBack(this.path, value, Store.prototype, 'set')
     return attempt(() => {
       checkOptions(options, SET_OPTIONS)
       const ttlMs = ttlOf(options?.ttl, this.#ttlMs)
@@ -230,6 +247,7 @@ export class Store<T = unknown> {
    * Replaces the value by the result of `change`; `undefined` deletes the key. If another write comes between, `change`
    * runs again. Without the option `ttl`, a present key keeps its expiry.
    *
+   * @param change Gets a copy of the value, which it may change and return.
    * @returns The result of `change` that was stored.
    */
   update<Next extends T | undefined>(
@@ -249,11 +267,12 @@ export class Store<T = unknown> {
         for (;;) {
           const row = this.#rowOf(key)
           const condition = row?.version ?? null
-          const value = this.#valueOf(row)
-          const complete = this.#preserving(row, value)
-          const changing = Promise.resolve(change(value))
+          const draft = new Draft(this.#valueOf(row))
+          const complete = this.#preserving(row, draft.value)
+          const changing = Promise.resolve(change(draft.value))
           const limited = abortable(changing, isWithdrawal(signal) ? signal : undefined)
-          const next = await (order?.changing(key, limited) ?? limited)
+          const next = draft.resolve(await (order?.changing(key, limited) ?? limited))
+          if (next === undefined && draft.isChanged) warnOfDeletion(this.path)
           const command: Command =
             next === undefined
               ? ['delete', key, condition]
@@ -484,6 +503,8 @@ export class Store<T = unknown> {
       return value
     } catch (error) {
       row.decoded = { value: undefined, by }
+      this.#reported ??= new ReportedValues()
+      if (this.#listeners.has('invalid') && !this.#reported.add(row)) return undefined
       if (this.#listeners.emit('invalid', error, row.key) || this.#isWarned) return undefined
       this.#isWarned = true
       // The key may be a secret, such as the id of a login.
@@ -491,23 +512,4 @@ export class Store<T = unknown> {
       return undefined
     }
   }
-}
-
-/** Converts the option to whole ms; 0 stands for ever. */
-function ttlOf(ttl: number | undefined, defaultMs: number): number {
-  if (ttl === undefined) return defaultMs
-  if (ttl === Infinity) return 0
-  checkDuration('ttl', ttl, 1, TTL_MS_MAX)
-  return Math.ceil(ttl)
-}
-
-function conditionOf(options: StoreSetOptions | undefined): Condition {
-  const { ifAbsent, ifVersion } = options ?? {}
-  checkBoolean('ifAbsent', ifAbsent)
-  if (ifVersion === undefined) return ifAbsent === true ? null : 0
-  if (ifAbsent === true) throw badArguments("options 'ifAbsent' and 'ifVersion' exclude each other")
-  if (typeof ifVersion === 'string' && /^[\w-]{1,40}$/.test(ifVersion)) return ifVersion
-  throw badArguments(
-    `option 'ifVersion' must be a version from entry(), not ${describe(ifVersion)}`,
-  )
 }
