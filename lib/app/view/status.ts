@@ -57,6 +57,7 @@ export function statusOf(
     isSettled,
     epochEnds: _,
     base: __,
+    oldestProtocol: ___,
     ...shown
   } = isOver ? stopped(reported) : reported
   const { lastZxid, digest, sessions, size: znodes, bytes } = localState.tree

@@ -57,7 +57,7 @@ async function directoryStatus(dir: string, given: Given, output: Output): Promi
     const served = statuses.find(({ established }) => established)
     const archive = served && (await readArchiveReport(dir, served))
     if (output.isJson)
-      for (const { epochEnds: _, base: __, ...each } of statuses)
+      for (const { epochEnds: _, base: __, oldestProtocol: ___, ...each } of statuses)
         output.result({ ...each, archive }, () => '')
     else output.result(undefined, () => memberTable(membersOf(statuses, silent)))
     if (!output.isJson) for (const line of linesOfArchive(archive)) output.note(line)
