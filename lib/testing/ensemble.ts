@@ -5,6 +5,7 @@
 import { reasonOf } from '../core/base/kind.js'
 import { DEFAULT_BOUNDS } from '../core/replica/options.js'
 import { badArguments, describe } from '../app/api/arguments.js'
+import { bindContext } from '../app/api/caller-context.js'
 import { Session } from '../app/session/session.js'
 import { DEFAULT_TIMING } from '../core/zab/options.js'
 import { Disk } from './disk.js'
@@ -276,7 +277,7 @@ export class Ensemble {
         throw badArguments(`until() needs a function, not ${describe(condition)}`)
       }
       const ms = checkUntilOptions(options)
-      return this.#flow.until(condition, ms, () =>
+      return this.#flow.until(bindContext(condition), ms, () =>
         this.#error(`the condition did not hold within ${ms} ms`),
       )
     })
@@ -468,7 +469,7 @@ function makeWorld(options: CheckedEnsemble, listener: WorldListener): World {
       canVotersChange: false,
     },
     listener,
-    new Trace(false, options.trace),
+    new Trace(false, options.trace && bindContext(options.trace)),
     new Scheduler(time === 'real' ? clockFromNow() : undefined),
   )
   if (time === 'real') for (const machine of world.machines) machine.wallOffset = wallMs()

@@ -23,6 +23,7 @@ import type { Due } from './scheduler.js'
 import { describeViewInput, line } from './trace.js'
 import type { World } from './world.js'
 import { microtask } from '../app/api/microtask.js'
+import { bindContext } from '../app/api/caller-context.js'
 
 /** Receives the callbacks of a simulated View. In production the replica's handle, which owns the sessions, does so. */
 export interface ViewOwner {
@@ -93,12 +94,13 @@ export class ViewHost implements ViewPort, Clock, PublishedReader {
   }
 
   setTimer(delayMs: number, fire: () => void): TimerHandle {
+    const fireInContext = bindContext(fire)
     // The caller may send its request some microtasks later. Until then its timeout must not pass.
     this.#world.scheduler.isTouched = true
     const due: Due = this.#world.scheduler.after(delayMs / this.process.machine.rate, () => {
       this.actor.deliver(() => {
         if (due.isCancelled) return
-        fire()
+        fireInContext()
         this.#world.scheduler.isTouched = true
       }, true)
     })
@@ -111,7 +113,7 @@ export class ViewHost implements ViewPort, Clock, PublishedReader {
 
   afterTurn(run: () => void): void {
     if (this.view.isOver) return microtask(run)
-    const end = (): void => void (this.#turnEnds.delete(end) && run())
+    const end: () => void = bindContext(() => void (this.#turnEnds.delete(end) && run()))
     this.#turnEnds.add(end)
     this.setTimer(0, end)
     this.owner?.onTurn?.()

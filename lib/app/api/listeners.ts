@@ -1,8 +1,10 @@
 /**
  * Event listeners. Unlike an EventEmitter, this class has no event names with a special meaning such as `error`. If a
- * listener throws, the other listeners and the library are not affected.
+ * listener throws, the other listeners and the library are not affected. Each listener runs in the `AsyncLocalStorage` context
+ * in which it was added.
  */
 import { badArguments, checkListener, describe } from './arguments.js'
+import { CallerContext } from './caller-context.js'
 import { microtask } from './microtask.js'
 
 type Listener = (...args: never[]) => void
@@ -20,6 +22,7 @@ export function rethrowLater(error: unknown): void {
 interface Registration {
   readonly listener: Listener
   readonly once: boolean
+  readonly context: CallerContext
 }
 
 /** The listeners of one event. Adding and removing take constant time, because each waiting call has a listener. */
@@ -44,7 +47,7 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
     }
     this.#events.set(name, registrations)
     const { inOrder, byListener } = registrations
-    const registration = { listener, once }
+    const registration = { listener, once, context: new CallerContext() }
     inOrder.add(registration)
     byListener.set(listener, [...(byListener.get(listener) ?? []), registration])
   }
@@ -61,16 +64,21 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
    * @returns true if the event had at least one listener.
    */
   emit<Name extends keyof Events & string>(name: Name, ...args: Parameters<Events[Name]>): boolean {
-    const registered = [...(this.#of(name)?.inOrder ?? [])]
-    for (const registration of registered) {
-      if (registration.once) this.#drop(name, registration)
-      try {
-        Reflect.apply(registration.listener, undefined, args)
-      } catch (error) {
-        rethrowLater(error)
-      }
-    }
-    return registered.length > 0
+    return this.#emit(name, args, true)
+  }
+
+  /** Like `emit`, for an event that is a part of the present call. Its listeners run in the context of that call. */
+  emitInCall<Name extends keyof Events & string>(
+    name: Name,
+    ...args: Parameters<Events[Name]>
+  ): boolean {
+    return this.#emit(name, args, false)
+  }
+
+  /** Calls `run` in the context of the event's oldest listener. */
+  runInContextOf<R>(name: keyof Events & string, run: () => R): R {
+    const [oldest] = this.#of(name)?.inOrder ?? []
+    return oldest === undefined ? run() : oldest.context.run(run)
   }
 
   has(name: keyof Events & string): boolean {
@@ -83,6 +91,20 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
 
   clear(): void {
     this.#events.clear()
+  }
+
+  #emit(name: keyof Events & string, args: never[], isInOwnContext: boolean): boolean {
+    const registered = [...(this.#of(name)?.inOrder ?? [])]
+    for (const registration of registered) {
+      if (registration.once) this.#drop(name, registration)
+      try {
+        if (isInOwnContext) registration.context.run(registration.listener, ...args)
+        else Reflect.apply(registration.listener, undefined, args)
+      } catch (error) {
+        rethrowLater(error)
+      }
+    }
+    return registered.length > 0
   }
 
   #drop(name: keyof Events & string, registration: Registration): void {

@@ -16,6 +16,7 @@ import { SlotLock, isLocked } from '../../shell/storage/slot-lock.js'
 import { clearInterval, setInterval, setTimeout } from '../../shell/time/real-time.js'
 import { systemClock } from '../../shell/time/system-clock.js'
 import { warn } from '../api/warning.js'
+import { CallerContext } from '../api/caller-context.js'
 import type { Status } from '../session/handle.js'
 import type { TimerHandle } from '../session/port.js'
 import { recordRestore, recordedEpochNear, successorIdOf } from '../tools/restore-record.js'
@@ -52,6 +53,7 @@ type Around = Surroundings & { readonly files: Transfers }
 export class ReplicaArchive {
   readonly #archive: Archive
   readonly #dir: string
+  readonly #context = new CallerContext()
   /** `undefined` for a member that is no instance. */
   readonly #service: string | undefined
   readonly #fingerprints: Surroundings['fingerprints']
@@ -265,7 +267,7 @@ export class ReplicaArchive {
   }
 
   #aroundUntil(stop: AbortSignal): Around {
-    const files = new Transfers(this.#archive, stop, this.#dir)
+    const files = new Transfers(this.#archive, stop, this.#dir, this.#context)
     const fingerprints = this.#fingerprints
     return { files, service: this.#service ?? '', fingerprints, clock: systemClock, warn }
   }

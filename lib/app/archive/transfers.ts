@@ -7,6 +7,7 @@ import { explain } from '../../core/base/explanation.js'
 import { isBytes } from '../../core/base/kind.js'
 import { clearTimeout, setTimeout, wallMs } from '../../shell/time/real-time.js'
 import { onAbort } from '../api/abort.js'
+import { CallerContext } from '../api/caller-context.js'
 import { describe } from '../api/arguments.js'
 import type { Archive } from './archive.js'
 import type { ArchiveFiles } from './listing.js'
@@ -21,12 +22,20 @@ export class Transfers implements ArchiveFiles {
   readonly #archive: Archive
   readonly #stop: AbortSignal
   readonly #dir: string
+  readonly #context: CallerContext
 
   /**
    * @param stop Ends all calls.
    * @param dir The local directory through which copies pass.
+   * @param context That of the call which received the archive.
    */
-  constructor(archive: Archive, stop: AbortSignal, dir: string) {
+  constructor(
+    archive: Archive,
+    stop: AbortSignal,
+    dir: string,
+    context: CallerContext = new CallerContext(),
+  ) {
+    this.#context = context
     this.#dir = dir
     this.#archive = archive
     this.#stop = stop
@@ -125,7 +134,7 @@ export class Transfers implements ArchiveFiles {
     try {
       return await new Promise<T>((resolve, reject) => {
         onAbort(signal, () => reject(signal.reason))
-        run(signal).then(resolve, reject)
+        this.#context.run(run, signal).then(resolve, reject)
       })
     } catch (cause) {
       throw new Error(`${what}: ${explain(cause)}`, { cause })

@@ -3,6 +3,7 @@ import { isIP } from 'node:net'
 import { VOTERS_MAX } from '../../core/protocol/voter-list.js'
 import type { InstanceEnsemble } from '../../shell/directory/slots.js'
 import { badArguments, checkInteger, describe } from '../api/arguments.js'
+import { bindContext } from '../api/caller-context.js'
 
 export type Discover =
   | string
@@ -58,7 +59,7 @@ export function checkDiscover(given: Given): CheckedDiscover {
   }
   const source =
     typeof given.discover === 'function'
-      ? (given.discover as () => unknown)
+      ? bindContext(given.discover as () => unknown)
       : placesIn(given.discover)
   const places = typeof source === 'function' ? [] : source
   const [port, ...otherPorts] = new Set(places.map((place) => place.port))

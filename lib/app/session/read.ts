@@ -12,6 +12,7 @@ import { quotaStatsData } from '../../core/tree/quotas.js'
 import type { Tree } from '../../core/tree/tree.js'
 import type { Znode } from '../../core/tree/znode.js'
 import { badArguments, checkOptions, checkPath, checkSignal, describe } from '../api/arguments.js'
+import { CallerContext } from '../api/caller-context.js'
 import type { WatchListener } from '../api/arguments.js'
 import { checkEncoding, decodeData } from '../api/data.js'
 import type { Decoded, Encoding } from '../api/data.js'
@@ -65,6 +66,11 @@ export function checkReadOptions(options: ReadOptions | undefined): void {
   const watch: unknown = options.watch
   if (watch === undefined || watch === true || typeof watch === 'function') return
   throw badArguments(`option 'watch' must be true or a function, not ${describe(watch)}`)
+}
+
+/** Call it when a read is received, because the read may set its watch later, in the context of another call. */
+export function watchContextOf(options: ReadOptions | undefined): CallerContext | undefined {
+  return typeof options?.watch === 'function' ? new CallerContext() : undefined
 }
 
 /** A quick test. `checkOptions` is slower and runs only if this test fails, to name the wrong option. */
@@ -122,9 +128,10 @@ export function readStat(
   namespace: Namespace,
   { at, shown, auth }: ReadTarget,
   options: ReadOptions | undefined,
+  context?: CallerContext,
 ): Stat | null {
   const stat = statOf(namespace.core.localState.tree, at, auth, shown)
-  if (options?.watch !== undefined) namespace.watches.addOnce(at, 'data', options.watch)
+  if (options?.watch !== undefined) namespace.watches.addOnce(at, 'data', options.watch, context)
   return stat ?? null
 }
 
@@ -133,11 +140,12 @@ export function readData<E extends Encoding>(
   namespace: Namespace,
   { at, shown, auth }: ReadTarget,
   options: ReadOptions | undefined,
+  context?: CallerContext,
 ): { data: Decoded[E]; stat: Stat } {
   const { content, stat } = dataOf(namespace.core.localState.tree, at, auth, shown)
   // TypeScript cannot see that `decodeData` returns the type that belongs to the encoding.
   const data = decodeData(shown, content, options?.encoding) as Decoded[E]
-  if (options?.watch !== undefined) namespace.watches.addOnce(at, 'data', options.watch)
+  if (options?.watch !== undefined) namespace.watches.addOnce(at, 'data', options.watch, context)
   return { data, stat }
 }
 
@@ -146,9 +154,10 @@ export function readChildren(
   namespace: Namespace,
   { at, shown, auth }: ReadTarget,
   options: ReadOptions | undefined,
+  context?: CallerContext,
 ): { children: string[]; stat: Stat } {
   const result = childrenOf(namespace.core.localState.tree, at, auth, shown)
-  if (options?.watch !== undefined) namespace.watches.addOnce(at, 'child', options.watch)
+  if (options?.watch !== undefined) namespace.watches.addOnce(at, 'child', options.watch, context)
   return result
 }
 

@@ -14,10 +14,12 @@ import type { Zxid } from '../../core/protocol/zxid.js'
 import { mayDo } from '../../core/tree/access.js'
 import type { Firing, WatchTable } from '../../core/tree/watches.js'
 import { onAbort } from '../api/abort.js'
+import { CallerContext } from '../api/caller-context.js'
 import { badArguments, describe } from '../api/arguments.js'
 import type { RequestOptions, WatchListener } from '../api/arguments.js'
 import { rethrowLater } from '../api/listeners.js'
 import { WatchIterator } from '../api/watch-iterator.js'
+import { WatchContexts } from './watch-contexts.js'
 
 /** ZooKeeper's modes of addWatch. */
 export type WatchMode = 'persistent' | 'persistentRecursive'
@@ -46,7 +48,12 @@ export interface Watcher {
    * Called instead of `notify` if an ACL hides the event from this watcher. The hidden event still consumes a one-shot
    * watch. Must not throw.
    */
-  withhold?(): void
+  withhold?(event: WatchEvent): void
+}
+
+interface OwnWatcher extends Watcher {
+  /** Only the watcher of a listener has them. */
+  contexts: WatchContexts | undefined
 }
 
 /** The session or namespace through which watches were set. */
@@ -107,7 +114,7 @@ export function notifyWatchers(firings: readonly Firing<Watcher>[]): boolean {
 function notifyWatcher([watcher, event, readers]: Firing<Watcher>): boolean {
   const mayRead = readers === undefined || mayDo(readers, PERMS.READ, watcher.owner.auth)
   if (mayRead) watcher.notify(event)
-  else watcher.withhold?.()
+  else watcher.withhold?.(event)
   return mayRead
 }
 
@@ -118,7 +125,7 @@ export class SessionWatches {
   /** The watcher for `watch: true`: it emits the session's 'watch' event. */
   readonly #default: Watcher
   /** The watcher of each listener, kept while the listener has a watch. */
-  readonly #watchers = new Map<WatchListener, Watcher>()
+  readonly #watchers = new Map<WatchListener, OwnWatcher>()
   readonly #iterators = new Map<Watcher, WatchIterator>()
 
   constructor(table: WatchTable<Watcher>, owner: WatchOwner, shared?: SharedState) {
@@ -133,15 +140,22 @@ export class SessionWatches {
     return new SessionWatches(this.#table, owner, this.#shared)
   }
 
-  /** Adds a one-shot watch, for the session's 'watch' event or for a listener. */
-  addOnce(path: string, kind: 'data' | 'child', target: true | WatchListener): void {
+  /** Adds a one-shot watch, for the session's 'watch' event or for a listener. Default of `context`: the present one. */
+  addOnce(
+    path: string,
+    kind: 'data' | 'child',
+    target: true | WatchListener,
+    context?: CallerContext,
+  ): void {
     this.#table.checkRoom(path, target === true ? this.#default : this.#watchers.get(target))
-    this.#add(path, kind, target === true ? this.#default : this.#watcherFor(target))
+    if (target === true) this.#add(path, kind, this.#default)
+    else this.#addListener(path, kind, target, context ?? new CallerContext())
   }
 
-  add(path: string, mode: WatchMode, listener: WatchListener): void {
+  /** @param context The library's own listeners need none. */
+  add(path: string, mode: WatchMode, listener: WatchListener, context?: CallerContext): void {
     this.#table.checkRoom(path, this.#watchers.get(listener))
-    this.#add(path, mode, this.#watcherFor(listener))
+    this.#addListener(path, mode, listener, context)
   }
 
   iterate(path: string, mode: WatchMode, signal: AbortSignal | undefined): WatchIterator {
@@ -202,6 +216,25 @@ export class SessionWatches {
     this.#table.add(path, kind, watcher)
   }
 
+  /** A watch that is set again keeps its first context. */
+  #addListener(
+    path: string,
+    kind: WatchKind,
+    listener: WatchListener,
+    context: CallerContext | undefined,
+  ): void {
+    const watcher = this.#watcherFor(listener)
+    if (context !== undefined && !this.#table.has(path, kind, watcher)) {
+      watcher.contexts ??= new WatchContexts()
+      watcher.contexts.set(path, kind, context)
+    }
+    this.#add(path, kind, watcher)
+  }
+
+  #takeContext(watcher: OwnWatcher, event: WatchEvent): CallerContext | undefined {
+    return watcher.contexts?.take(event, (path, kind) => this.#table.has(path, kind, watcher))
+  }
+
   #watchersOf(listener: WatchListener | undefined): Watcher[] {
     if (listener === undefined) {
       return [this.#default, ...this.#watchers.values(), ...this.#iterators.keys()]
@@ -219,7 +252,7 @@ export class SessionWatches {
     return events
   }
 
-  #watcherFor(listener: WatchListener): Watcher {
+  #watcherFor(listener: WatchListener): OwnWatcher {
     const known = this.#watchers.get(listener)
     if (known !== undefined) return known
     const call = (event: WatchEvent): void => {
@@ -238,18 +271,25 @@ export class SessionWatches {
     isBuffer: boolean,
     hear: (event: WatchEvent) => void,
     listener: WatchListener | undefined,
-  ): Watcher {
+  ): OwnWatcher {
     const owner = this.#owner
-    const watcher: Watcher = {
+    const watcher: OwnWatcher = {
       isBuffer,
       owner,
+      contexts: undefined,
       notify: (event) => {
         if (this.#shared.ended) return
         const path = owner.toClientPath(event.path)
-        hear(path === event.path ? event : Object.freeze({ ...event, path }))
+        const shown = path === event.path ? event : Object.freeze({ ...event, path })
+        const context = this.#takeContext(watcher, event)
+        if (context === undefined) hear(shown)
+        else context.run(hear, shown)
         this.#forgetIfIdle(watcher, listener)
       },
-      withhold: () => this.#forgetIfIdle(watcher, listener),
+      withhold: (event) => {
+        this.#takeContext(watcher, event)
+        this.#forgetIfIdle(watcher, listener)
+      },
     }
     return watcher
   }

@@ -41,6 +41,7 @@ import {
   readData,
   readEphemerals,
   readStat,
+  watchContextOf,
 } from './read.js'
 import type { ReadTarget, ReadOptions, ReadResults } from './read.js'
 import { refusalError } from '../api/refusal.js'
@@ -206,8 +207,9 @@ export class Session extends Coordinator<SessionId> {
   exists(path: string, options?: ReadOptions): Promise<Stat | null> {
     const znode = options === undefined ? plainZnode(this.#namespace, path) : undefined
     if (znode !== undefined) return Promise.resolve(znode.stat)
+    const context = watchContextOf(options)
     return this.#read('exists', path, options, checkReadOptions, (place) =>
-      readStat(this.#namespace, place, options),
+      readStat(this.#namespace, place, options, context),
     )
   }
 
@@ -225,15 +227,17 @@ export class Session extends Coordinator<SessionId> {
         return Promise.reject(error)
       }
     }
+    const context = watchContextOf(options)
     return this.#read('getData', path, options, checkReadOptions, (place) =>
-      readData<E>(this.#namespace, place, options),
+      readData<E>(this.#namespace, place, options, context),
     )
   }
 
   /** Lists the children in the order in which this replica created them. The order can differ between replicas. */
   getChildren(path: string, options?: ReadOptions): Promise<{ children: string[]; stat: Stat }> {
+    const context = watchContextOf(options)
     return this.#read('getChildren', path, options, checkReadOptions, (place) =>
-      readChildren(this.#namespace, place, options),
+      readChildren(this.#namespace, place, options, context),
     )
   }
 

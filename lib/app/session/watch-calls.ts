@@ -2,6 +2,7 @@
 import type { WatchEvent } from '../../core/protocol/watch-event.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { checkListener, checkOptions, checkSignal } from '../api/arguments.js'
+import { CallerContext } from '../api/caller-context.js'
 import type { WatchListener } from '../api/arguments.js'
 import type { Namespace } from './namespace.js'
 import { checkWatchMode, checkWatchType } from './session-watches.js'
@@ -31,7 +32,7 @@ export function addWatch(
   checkWatchMode(mode)
   checkListener(listener)
   namespace.checkOpen()
-  namespace.watches.add(at, mode, listener)
+  namespace.watches.add(at, mode, listener, new CallerContext())
 }
 
 export function removeWatches(

@@ -9,6 +9,7 @@ import type { Encoding } from '../../app/api/data.js'
 import type { ReadOp } from '../../app/api/op.js'
 import { checkCount } from '../../app/api/request-body.js'
 import type { Namespace } from '../../app/session/namespace.js'
+import { watchContextOf } from '../../app/session/read.js'
 import type { ReadOptions, ReadResult } from '../../app/session/read.js'
 import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { ReadOperation } from '../../shell/jute/operations.js'
@@ -35,12 +36,12 @@ export function exists(
   watches: ClientWatches,
 ): Read<Stat | null> {
   const path = namespace.toTreePath(shown)
-  const watch = options?.watch
+  const [watch, context] = [options?.watch, watchContextOf(options)]
   const convert = (reply: Reply): Stat | null => {
     const isAbsent = reply.err === WIRE_ERROR.NO_NODE
     const stat = isAbsent ? null : statOf(bodyOf(reply, 'exists', shown).stat)
     if (watch === undefined) return stat
-    namespace.watches.addOnce(path, 'data', watch)
+    namespace.watches.addOnce(path, 'data', watch, context)
     watches.noteAbsent(path, isAbsent)
     return stat
   }
@@ -54,11 +55,11 @@ export function getData(
   options: ReadOptions | undefined,
 ): Read<{ data: unknown; stat: Stat }> {
   const path = namespace.toTreePath(shown)
-  const [watch, encoding] = [options?.watch, options?.encoding]
+  const [watch, encoding, context] = [options?.watch, options?.encoding, watchContextOf(options)]
   const convert = (reply: Reply): { data: unknown; stat: Stat } => {
     const body = bodyOf(reply, 'getData', shown)
     const data = decode(shown, body.data, encoding)
-    if (watch !== undefined) namespace.watches.addOnce(path, 'data', watch)
+    if (watch !== undefined) namespace.watches.addOnce(path, 'data', watch, context)
     return { data, stat: statOf(body.stat) }
   }
   const request = { kind: 'getData', path, watch: watch !== undefined } as const
@@ -71,10 +72,10 @@ export function getChildren(
   options: ReadOptions | undefined,
 ): Read<{ children: string[]; stat: Stat }> {
   const path = namespace.toTreePath(shown)
-  const watch = options?.watch
+  const [watch, context] = [options?.watch, watchContextOf(options)]
   const convert = (reply: Reply): { children: string[]; stat: Stat } => {
     const { children, stat } = bodyOf(reply, 'getChildren2', shown)
-    if (watch !== undefined) namespace.watches.addOnce(path, 'child', watch)
+    if (watch !== undefined) namespace.watches.addOnce(path, 'child', watch, context)
     return { children: children as string[], stat: statOf(stat) }
   }
   const request = { kind: 'getChildren2', path, watch: watch !== undefined } as const

@@ -9,6 +9,7 @@
 import { codeOf } from '../../core/base/kind.js'
 import { nameOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
+import { CallerContext } from '../../app/api/caller-context.js'
 import { badArguments, checkOptions, describe } from '../../app/api/arguments.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -154,6 +155,8 @@ class OwnShards {
   #position: { readonly rank: number; readonly members: number } | undefined
   readonly #jobs = new Set<Promise<void>>()
   readonly #ending = new AbortController()
+  /** That of the call of `shards`. */
+  readonly #context = new CallerContext()
   #isBalanceScheduled = false
   #isJoining = false
 
@@ -268,7 +271,8 @@ class OwnShards {
     this.#own.add(shard)
     this.#staying.set(shard, ending)
     ending.signal.addEventListener('abort', () => this.#staying.delete(shard))
-    const owning = this.#ownOne(this.#membership.session, shard, ending)
+    const owning = this.#context
+      .run(() => this.#ownOne(this.#membership.session, shard, ending))
       .catch((error: unknown) => this.#ending.abort(error))
       .then(() => {
         this.#own.delete(shard)

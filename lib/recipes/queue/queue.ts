@@ -12,6 +12,7 @@ import {
   checkOptions,
   checkRequestOptions,
 } from '../../app/api/arguments.js'
+import { CallerContext } from '../../app/api/caller-context.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { attempt } from '../../app/api/deferred.js'
 import { isTraced, trace } from '../../app/api/job-channels.js'
@@ -385,6 +386,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
       const plan = {
         queue: this.path,
         ...checked,
+        context: new CallerContext(),
         late: new LateResults(this.#session),
         resumes,
         signals,

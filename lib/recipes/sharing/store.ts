@@ -1,5 +1,6 @@
 /** A map with expiry that all processes share. shared-keys.ts has the keys; this file checks and converts values. */
 import { Withdrawal, isWithdrawal } from '../../app/api/abort.js'
+import { CallerContext } from '../../app/api/caller-context.js'
 import { explain } from '../../core/base/explanation.js'
 import { TTL_MS_MAX } from '../../core/protocol/retention.js'
 import {
@@ -263,9 +264,10 @@ export class Store<T = unknown> {
       }
       const { path } = this
       const session = this.#session
+      const context = new CallerContext()
       return this.#withTimeout(options, (signal) => {
         const inOrder = (order?: UpdateOrder): Promise<Next> =>
-          inTurn(session, path, signal, () => run(signal, order), `${key}\0`)
+          inTurn(session, path, signal, () => context.run(run, signal, order), `${key}\0`)
         if (!syncing.has(this)) return writing(session, path, signal, inOrder())
         const order = updateOrders.ensure(
           session,
@@ -337,7 +339,10 @@ export class Store<T = unknown> {
   }
 
   readonly #onChange: OnChange = (before, after) => {
-    const [previous, value] = [this.#valueOf(before), this.#valueOf(after)]
+    const [previous, value] = this.#listeners.runInContextOf('change', () => [
+      this.#valueOf(before),
+      this.#valueOf(after),
+    ])
     if (previous === undefined && value === undefined) return
     this.#listeners.emit('change', { key: (after ?? before)!.key, value, previous })
   }
@@ -484,7 +489,7 @@ export class Store<T = unknown> {
       return value
     } catch (error) {
       row.decoded = { value: undefined, by }
-      if (this.#listeners.emit('invalid', error, row.key) || this.#isWarned) return undefined
+      if (this.#listeners.emitInCall('invalid', error, row.key) || this.#isWarned) return undefined
       this.#isWarned = true
       // The key may be a secret, such as the id of a login.
       warn(`a value of the store ${this.path} is invalid and counts as absent: ${explain(error)}`)

@@ -1,5 +1,6 @@
 /** The messages of a topic as an async iterator. They wait in a buffer as text, and each subscriber decodes its own values. */
 import { BufferedIterator } from '../../app/api/buffered-iterator.js'
+import { bindContext } from '../../app/api/caller-context.js'
 import { Fifo } from '../../core/base/fifo.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -58,7 +59,7 @@ export class TopicSubscription<T> extends BufferedIterator<T> implements Subscri
     super()
     const { signal, onMissed, maxBufferBytes = BUFFER_BYTES } = options
     this.#topic = parentOf(path)
-    this.#onMissed = onMissed
+    this.#onMissed = onMissed && bindContext(onMissed.bind(this))
     this.#bytesMax = maxBufferBytes
     const reason: unknown =
       signal?.aborted === true ? signal.reason : (session.endReason ?? refusalOf(session, path))

@@ -14,6 +14,7 @@ import {
   checkSignal,
   describe,
 } from '../../app/api/arguments.js'
+import { bindContext } from '../../app/api/caller-context.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { warn } from '../../app/api/warning.js'
@@ -132,7 +133,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
       extent: 'znode',
       events: ['change', 'invalid'],
       latest,
-      onChange: () => this.#notify(),
+      onChange: bindContext(() => this.#notify()),
       close: () => this.close(),
     })
     super(watch)

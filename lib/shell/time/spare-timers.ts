@@ -2,6 +2,7 @@
  * Timers that need nothing of `node:timers`, for a process that has replaced them before it loads this package. They
  * wait with `Atomics.waitAsync`, which does not keep a process running. So a message port does that for them.
  */
+import { AsyncResource } from 'node:async_hooks'
 import type { MessagePort } from 'node:worker_threads'
 
 // In Bun, a port has the method `on` only after this module was loaded.
@@ -46,7 +47,8 @@ class Turns {
 
   next(fire: () => void): void {
     this.hold(1)
-    this.#due.push(fire)
+    // Like Node's timers, these keep the `AsyncLocalStorage` context of their caller.
+    this.#due.push(AsyncResource.bind(fire))
     this.#channel.port2.postMessage(0)
   }
 

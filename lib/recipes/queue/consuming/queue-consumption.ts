@@ -4,6 +4,7 @@
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { onAbort } from '../../../app/api/abort.js'
+import type { CallerContext } from '../../../app/api/caller-context.js'
 import { microtask } from '../../../app/api/microtask.js'
 import type { Op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
@@ -49,6 +50,8 @@ export interface ConsumePlan extends Job {
   readonly keepDead: KeepDead | undefined
   /** Must not throw. */
   readonly onError: (error: unknown, item: QueueItem<Coordinator>) => void
+  /** That of the call of `consume`. A batch is started by whatever has made an item free. */
+  readonly context: CallerContext
   readonly late: LateResults
   /** True if the call goes on in the next session. */
   readonly resumes: boolean
@@ -255,7 +258,7 @@ export class ConsumeLoop {
     const kept = signal.aborted ? 0 : items.length - this.#overtaken(items)
     for (const item of items.splice(kept)) this.#start(item.requeue())
     if (kept < wanted) this.#free(wanted - kept)
-    for (const item of items) this.#start(this.#work(item, isAlone))
+    for (const item of items) this.#start(this.#plan.context.run(() => this.#work(item, isAlone)))
   }
 
   /** Running items make room for further locks. Without any, the refusal soon ends the call. */
