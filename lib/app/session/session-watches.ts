@@ -225,8 +225,8 @@ export class SessionWatches {
   ): void {
     const watcher = this.#watcherFor(listener)
     if (context !== undefined && !this.#table.has(path, kind, watcher)) {
-      watcher.contexts ??= new WatchContexts()
-      watcher.contexts.set(path, kind, context)
+      if (watcher.contexts === undefined) watcher.contexts = new WatchContexts(path, kind, context)
+      else watcher.contexts.set(path, kind, context)
     }
     this.#add(path, kind, watcher)
   }

@@ -15,15 +15,23 @@ const KINDS_OF: Readonly<Record<WatchEventType, readonly WatchKind[]>> = {
 }
 
 export class WatchContexts {
-  readonly #byKind: Record<WatchKind, Map<string, CallerContext> | undefined> = {
-    data: undefined,
-    child: undefined,
-    persistent: undefined,
-    persistentRecursive: undefined,
+  /** Most listeners have one watch, and need no map. */
+  readonly #firstPath: string
+  readonly #firstKind: WatchKind
+  #first: CallerContext | undefined
+  #others: Partial<Record<WatchKind, Map<string, CallerContext>>> | undefined
+
+  constructor(path: string, kind: WatchKind, context: CallerContext) {
+    this.#firstPath = path
+    this.#firstKind = kind
+    this.#first = context
   }
 
-  set(path: string, kind: WatchKind, context: CallerContext): void {
-    ;(this.#byKind[kind] ??= new Map()).set(path, context)
+  /** `undefined` forgets the context. */
+  set(path: string, kind: WatchKind, context: CallerContext | undefined): void {
+    if (kind === this.#firstKind && path === this.#firstPath) this.#first = context
+    else if (context === undefined) this.#others?.[kind]?.delete(path)
+    else ((this.#others ??= {})[kind] ??= new Map()).set(path, context)
   }
 
   /**
@@ -36,19 +44,21 @@ export class WatchContexts {
   ): CallerContext | undefined {
     let found: CallerContext | undefined
     for (const kind of KINDS_OF[type]) {
-      const contexts = this.#byKind[kind]
-      if (contexts === undefined) continue
-      found ??= contexts.get(path)
-      if (!isSet(path, kind)) contexts.delete(path)
+      const context = this.#get(path, kind)
+      if (context === undefined) continue
+      found ??= context
+      if (!isSet(path, kind)) this.set(path, kind, undefined)
     }
-    return type.endsWith('Removed') ? undefined : (found ?? this.#recursiveFor(path))
+    if (type.endsWith('Removed')) return undefined
+    for (let at = path; found === undefined; at = parentOf(at)) {
+      found = this.#get(at, 'persistentRecursive')
+      if (at === '/') break
+    }
+    return found
   }
 
-  #recursiveFor(path: string): CallerContext | undefined {
-    const contexts = this.#byKind.persistentRecursive
-    if (contexts === undefined) return undefined
-    let at = path
-    while (at !== '/' && !contexts.has(at)) at = parentOf(at)
-    return contexts.get(at)
+  #get(path: string, kind: WatchKind): CallerContext | undefined {
+    const isFirst = kind === this.#firstKind && path === this.#firstPath
+    return isFirst ? this.#first : this.#others?.[kind]?.get(path)
   }
 }

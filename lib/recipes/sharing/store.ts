@@ -262,9 +262,7 @@ export class Store<T = unknown> {
           if (await this.#send(command, this.#isDone, step)) return next
         }
       }
-      const { path } = this
-      const session = this.#session
-      const context = new CallerContext()
+      const [{ path }, session, context] = [this, this.#session, new CallerContext()]
       return this.#withTimeout(options, (signal) => {
         const inOrder = (order?: UpdateOrder): Promise<Next> =>
           inTurn(session, path, signal, () => context.run(run, signal, order), `${key}\0`)
@@ -339,10 +337,8 @@ export class Store<T = unknown> {
   }
 
   readonly #onChange: OnChange = (before, after) => {
-    const [previous, value] = this.#listeners.runInContextOf('change', () => [
-      this.#valueOf(before),
-      this.#valueOf(after),
-    ])
+    const decode = (): (T | undefined)[] => [this.#valueOf(before), this.#valueOf(after)]
+    const [previous, value] = this.#listeners.runInContextOf('change', decode)
     if (previous === undefined && value === undefined) return
     this.#listeners.emit('change', { key: (after ?? before)!.key, value, previous })
   }
