@@ -6,12 +6,14 @@ import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Server } from 'socket.io'
+import type { Foreign } from '../../lib/adapters/peer.js'
 import type { Session } from '../../lib/index.js'
+import type * as Recipes from '../../lib/recipes/index.js'
 import { freePorts } from '../support.js'
 import { BUILD, load, tenant, vivarium } from './context-scene.js'
 import type { Kind, RealScene, VirtualScene } from './context-scene.js'
 
-const recipes: typeof import('../../lib/recipes/index.js') = await load('lib/recipes/index')
+const recipes: typeof Recipes = await load('lib/recipes/index')
 const { Cache, Config, ConfigSet, GroupMembership, PersistentEphemeral, Queue, Store } = recipes
 // Virtual time would not wait for an import inside a row.
 const { SessionStore } = await load('lib/adapters/express-session')
@@ -61,8 +63,8 @@ const asIs = (value: unknown): unknown => value
 /** A validator that refuses the value 'bad'. */
 const strict = (see: See) => (value: unknown) => see() ?? (value === 'bad' ? fail() : value)
 /** Like the query of a database library, it starts its work only when it is awaited. */
-// oxlint-disable-next-line unicorn/no-thenable
-const lazy = (see: See): any => ({
+const lazy = (see: See): Foreign => ({
+  // oxlint-disable-next-line unicorn/no-thenable
   then: (resolve: (value: number) => void) => resolve(see() ?? 1),
 })
 
@@ -89,9 +91,9 @@ async function writeTwice({ other, pass }: VirtualScene, path: string): Promise<
 }
 
 /** Lets one function watch a path for each tenant. */
-const sharedListeners = new WeakMap<object, Map<string, See> & { hear?: any }>()
+const sharedListeners = new WeakMap<object, Map<string, See> & { hear?: Foreign }>()
 function oneListener(scene: object, name: string, see: See) {
-  const sees: Map<string, See> & { hear?: any } = sharedListeners.get(scene) ?? new Map()
+  const sees: Map<string, See> & { hear?: Foreign } = sharedListeners.get(scene) ?? new Map()
   sharedListeners.set(scene, sees.set(name, see))
   return (sees.hear ??= ({ path }: { path: string }) => sees.get(path.split('/')[1]!)!())
 }
@@ -110,10 +112,10 @@ const bulk = (method: 'clear' | 'retryAll'): Row<VirtualScene> => ({
 })
 
 const locks = {
-  Lock: (zk: any) => new recipes.Lock(zk, '/lock'),
-  SimpleLock: (zk: any) => new recipes.SimpleLock(zk, '/lock'),
-  Semaphore: (zk: any) => new recipes.Semaphore(zk, '/lock', 1),
-  ReadWriteLock: (zk: any) => new recipes.ReadWriteLock(zk, '/lock').write,
+  Lock: (zk: Foreign) => new recipes.Lock(zk, '/lock'),
+  SimpleLock: (zk: Foreign) => new recipes.SimpleLock(zk, '/lock'),
+  Semaphore: (zk: Foreign) => new recipes.Semaphore(zk, '/lock', 1),
+  ReadWriteLock: (zk: Foreign) => new recipes.ReadWriteLock(zk, '/lock').write,
 }
 
 export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
@@ -154,8 +156,8 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
     of: 'SharedQueue.work:channel',
     give({ t, shared }, name, job) {
       // A store that is bound to the channel takes precedence over the context of `work`.
-      const { start } = tracingChannel<unknown, any>('vivarium:job')
-      start.bindStore(tenant, ({ queue }: any) => queue.split('/').at(-1))
+      const { start } = tracingChannel<unknown, Foreign>('vivarium:job')
+      start.bindStore(tenant, ({ queue }: Foreign) => queue.split('/').at(-1))
       start.subscribe(asIs)
       t.teardown(() => void [start.unbindStore(tenant), start.unsubscribe(asIs)])
       tenant.run('worker', () => shared.queue(name).work(job))

@@ -3,6 +3,8 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { ExecutionContext } from 'ava'
+import type { Foreign } from '../../lib/adapters/peer.js'
+import type * as Vivarium from '../../lib/index.js'
 import type { Coordinator, Session, Shared } from '../../lib/index.js'
 import type { Ensemble } from '../../lib/testing/index.js'
 import { pause, rootPath, temporaryDirectory } from '../support.js'
@@ -11,11 +13,11 @@ export const BUILD: string = process.env.VIVARIUM_BUILD ?? rootPath()
 export const tenant: AsyncLocalStorage<string> = new AsyncLocalStorage()
 
 /** Loads a module of that build. Its types may differ from today's. */
-export function load(path: string): Promise<any> {
+export function load(path: string): Promise<Foreign> {
   return import(pathToFileURL(join(BUILD, 'dist', `${path}.js`)).href)
 }
 
-export const vivarium: typeof import('../../lib/index.js') = await load('lib/index')
+export const vivarium: typeof Vivarium = await load('lib/index')
 const { connectFrom, simulated } = await load('test/parts/client/simulated')
 
 export type Kind = 'replica' | 'client'

@@ -114,10 +114,8 @@ for (const kind of KINDS) {
     const { shared, world } = await virtualScene(t, kind)
     const found: unknown[] = []
     const job = () => [found.push(tenant.getStore()), tenant.enterWith('entered')]
-    tenant.run('ann', () => [
-      shared.queue('one').work(job),
-      shared.zk.addWatch('/a', 'persistent', job),
-    ])
+    tenant.run('ann', () => shared.queue('one').work(job))
+    await tenant.run('ann', () => shared.zk.addWatch('/a', 'persistent', job))
     await Promise.all([shared.queue('one').put(1), shared.queue('one').put(2)])
     await shared.zk.create('/a').then(() => shared.zk.delete('/a'))
     await world.until(() => found.length === 4)
