@@ -1,5 +1,6 @@
 /** A map with expiry that all processes share. shared-keys.ts has the keys; this file checks and converts values. */
 import { Withdrawal, isWithdrawal } from '../../app/api/abort.js'
+import { CallerContext } from '../../app/api/caller-context.js'
 import { explain } from '../../core/base/explanation.js'
 import {
   badArguments,
@@ -280,11 +281,10 @@ export class Store<T = unknown> {
           if (await this.#send(command, this.#isDone, step)) return next
         }
       }
-      const { path } = this
-      const session = this.#session
+      const [{ path }, session, context] = [this, this.#session, new CallerContext()]
       return this.#withTimeout(options, (signal) => {
         const inOrder = (order?: UpdateOrder): Promise<Next> =>
-          inTurn(session, path, signal, () => run(signal, order), `${key}\0`)
+          inTurn(session, path, signal, () => context.run(run, signal, order), `${key}\0`)
         if (!syncing.has(this)) return writing(session, path, signal, inOrder())
         const order = updateOrders.ensure(
           session,
@@ -356,7 +356,8 @@ export class Store<T = unknown> {
   }
 
   readonly #onChange: OnChange = (before, after) => {
-    const [previous, value] = [this.#valueOf(before), this.#valueOf(after)]
+    const decode = (): (T | undefined)[] => [this.#valueOf(before), this.#valueOf(after)]
+    const [previous, value] = this.#listeners.runInContextOf('change', decode)
     if (previous === undefined && value === undefined) return
     this.#listeners.emit('change', { key: (after ?? before)!.key, value, previous })
   }
@@ -505,7 +506,7 @@ export class Store<T = unknown> {
       row.decoded = { value: undefined, by }
       this.#reported ??= new ReportedValues()
       if (this.#listeners.has('invalid') && !this.#reported.add(row)) return undefined
-      if (this.#listeners.emit('invalid', error, row.key) || this.#isWarned) return undefined
+      if (this.#listeners.emitInCall('invalid', error, row.key) || this.#isWarned) return undefined
       this.#isWarned = true
       // The key may be a secret, such as the id of a login.
       warn(`a value of the store ${this.path} is invalid and counts as absent: ${explain(error)}`)
