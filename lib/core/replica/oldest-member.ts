@@ -8,6 +8,8 @@ import type { Effect } from './effect.js'
 
 /** An old member counts for this long after its links have ended, because it may only be restarting. */
 const ABSENCE_MS = 60_000
+/** A command joins as an observer. So an old observer that comes later counts only once it has stayed for this long. */
+const VISIT_MS = 10_000
 
 export class OldestMember {
   /** The oldest version of a member that runs, or that has left less than `ABSENCE_MS` ago. */
@@ -20,6 +22,10 @@ export class OldestMember {
   #running: number = PROTOCOL_VERSION
   #risesAt = Infinity
   #checkedChanges = 0
+  #startedAt: number | undefined
+  /** The time from which the member on each link counts, and the next such time. */
+  readonly #countsAt = new WeakMap<LinkState, number>()
+  #checkAt = Infinity
 
   constructor(links: Links) {
     this.#links = links
@@ -34,17 +40,35 @@ export class OldestMember {
 
   /** Brings `protocol` up to date, and adds the messages that are due to `effects`. */
   update(now: number, effects: Effect[]): void {
-    if (this.#checkedChanges !== this.#links.changes) this.#checkLinks(effects)
+    this.#startedAt ??= now
+    if (this.#checkedChanges !== this.#links.changes || now >= this.#checkAt)
+      this.#checkLinks(now, effects)
     if (this.#running <= this.protocol || now >= this.#risesAt) {
       this.protocol = this.#running
       this.#risesAt = Infinity
     } else this.#risesAt = Math.min(this.#risesAt, now + ABSENCE_MS)
   }
 
-  #checkLinks(effects: Effect[]): void {
+  #timeToCount(state: LinkState, now: number): number {
+    const { role, protocol } = state.member
+    // A replica that has just started cannot know how long its peers have been running.
+    const mayBeCommand =
+      role === 'observer' && protocol < this.protocol && now >= this.#startedAt! + VISIT_MS
+    const time = this.#countsAt.get(state) ?? (mayBeCommand ? now + VISIT_MS : now)
+    this.#countsAt.set(state, time)
+    return time
+  }
+
+  #checkLinks(now: number, effects: Effect[]): void {
     this.#checkedChanges = this.#links.changes
     const links = this.#links.all()
-    const protocol = Math.min(PROTOCOL_VERSION, ...links.map(({ member }) => member.protocol))
+    let protocol = PROTOCOL_VERSION
+    this.#checkAt = Infinity
+    for (const state of links) {
+      const time = this.#timeToCount(state, now)
+      if (time <= now) protocol = Math.min(protocol, state.member.protocol)
+      else this.#checkAt = Math.min(this.#checkAt, time)
+    }
     this.#running = Math.min(protocol, ...links.map((each) => this.#received.get(each) ?? protocol))
     for (const state of links) {
       const isKnown = (this.#sent.get(state) ?? PROTOCOL_VERSION) === protocol

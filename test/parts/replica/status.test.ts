@@ -238,6 +238,22 @@ test('all members know of an old observer, until a minute after it has left', (t
   cluster.run(61_000)
   t.deepEqual(oldest(), [undefined, undefined])
   cluster.start(3)
-  cluster.run(1000)
+  cluster.run(11_000)
   t.deepEqual(oldest(), [9, 9])
+})
+
+test('the short visit of an old command lowers no limit', (t) => {
+  const cluster = new Cluster(1, {}, 2)
+  const oldest = (): unknown[] => [1, 2].map((id) => statusOf(cluster.node(id)).oldestProtocol)
+  cluster.node(3).protocol = 9
+  cluster.start(1, 2)
+  cluster.run(11_000)
+  for (let visits = 0; visits < 3; visits++) {
+    cluster.start(3)
+    cluster.run(5000)
+    t.true(statusOf(cluster.node(1)).connected.includes(3))
+    t.deepEqual(oldest(), [undefined, undefined])
+    cluster.kill(3)
+    cluster.run(1000)
+  }
 })
