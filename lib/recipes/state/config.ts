@@ -258,7 +258,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
    * Replaces the value by the result of `change`. If another process was faster, calls `change` again with the new
    * value.
    *
-   * @param change  Gets a copy of the stored value, or of `initial` if there is no znode. It may change and return that copy.
+   * @param change  Gets a copy of the stored value, which it may change and return. If there is no znode, it gets `initial` itself.
    * @returns The new value.
    * @throws The error of `change` or `validate`, if one of them throws. `validate` checks the stored value too, so that
    *   an invalid one is not overwritten unseen.
@@ -311,9 +311,12 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
       validate: this.#validate,
       preserve: this.#preserve,
     }
-    const draft = new Draft(value)
-    const complete = preserving(place, stored, draft.value)
-    const next = this.#validate(draft.resolve(await change(draft.value)))
+    // Programs may recognize `initial` by its identity, and this class does not freeze it.
+    const draft = stored === undefined ? undefined : new Draft(value)
+    const shown = draft === undefined ? value : draft.value
+    const complete = preserving(place, stored, shown)
+    const result = await change(shown)
+    const next = this.#validate(draft === undefined ? result : draft.resolve(result))
     return (await this.#write(toJson(complete(next)), stat, signal)) ? { value: next } : undefined
   }
 

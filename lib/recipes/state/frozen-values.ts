@@ -56,7 +56,12 @@ function isPlain(value: unknown): value is object {
   if (typeof value !== 'object' || value === null) return false
   const isArray = Array.isArray(value)
   if (Object.getPrototypeOf(value) !== (isArray ? Array.prototype : Object.prototype)) return false
-  return isArray || Reflect.ownKeys(value).length === Object.keys(value).length
+  if (isArray) return true
+  const names = Object.keys(value)
+  if (Reflect.ownKeys(value).length !== names.length) return false
+  // `validate` may have added accessors, which must follow a change of the other fields.
+  const isData = (name: string): boolean => 'value' in Object.getOwnPropertyDescriptor(value, name)!
+  return Object.isFrozen(value) || names.every(isData)
 }
 
 /**
@@ -88,11 +93,15 @@ function isCallerSloppy(method: (...args: never[]) => unknown): boolean {
   // This fails with --frozen-intrinsics.
   if (!Reflect.defineProperty(Error, 'prepareStackTrace', { value: prepare, configurable: true }))
     return false
+  // Each further frame would cost several microseconds.
+  const { stackTraceLimit } = Error
+  Reflect.set(Error, 'stackTraceLimit', 1)
   try {
     const holder: { stack?: unknown } = {}
     Error.captureStackTrace(holder, method)
     return holder.stack === true
   } finally {
+    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
     if (saved === undefined) Reflect.deleteProperty(Error, 'prepareStackTrace')
     else Reflect.defineProperty(Error, 'prepareStackTrace', saved)
   }

@@ -38,13 +38,50 @@ inBoth(test, 'update stores the changes to its argument', async (t, { one }) => 
     t.deepEqual([before, await store.get('ann')], [user(), CHANGED])
   }
   const initial = user()
-  const config = new Config(one.zk, '/config', { initial, validate: same })
+  const config = new Config(one.zk, '/config', { initial: user(), validate: same })
   for (const each of [await one.settings('s', { initial }), config]) {
     t.deepEqual(await each.update(change), CHANGED)
     t.like(await each.update(change), { credits: 8 })
   }
   t.deepEqual(initial, user())
 })
+
+inBoth(test, 'the first update of a Config gets `initial` itself', async (t, { one }) => {
+  const initial = user()
+  const config = new Config(one.zk, '/config', { initial, validate: same })
+  t.deepEqual(await config.update((value) => (value === initial ? CHANGED : value)), CHANGED)
+})
+
+inBoth(test, 'a getter from `validate` follows a change in an update', async (t, { one }) => {
+  const validate = (value: unknown) => ({
+    net: (value as { net: number }).net,
+    get gross(): number {
+      return 2 * this.net
+    },
+  })
+  const store = new Store(one.zk, '/store', { validate })
+  await store.set('k', validate({ net: 1 }))
+  await store.update('k', (value) => Object.assign(value!, { net: 2 }))
+  t.deepEqual(new Store(one.zk, '/store').get('k'), { net: 2, gross: 4 })
+})
+
+inBoth(
+  test.serial,
+  'the check of a write-back neither needs nor changes Error.stackTraceLimit',
+  async (t, { one }) => {
+    forgetWarnings()
+    const warnings = warningsLike(t, /stores the same read-only object/)
+    const store = new Store(one.zk, '/store')
+    await store.set('k', user())
+    const { stackTraceLimit } = Error
+    Error.stackTraceLimit = 0
+    const writing = callSloppy(store, 'set', 'k', store.get('k'))
+    const limit = Error.stackTraceLimit
+    Error.stackTraceLimit = stackTraceLimit
+    await writing
+    t.deepEqual([limit, (await warnings()).length], [0, 1])
+  },
+)
 
 inBoth(test, 'a repeated or failed update leaves no change behind', async (t, { one, two }) => {
   const validate = (value: unknown): User => structuredClone(value) as User
