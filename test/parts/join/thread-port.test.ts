@@ -26,6 +26,7 @@ test('a replica whose first batch came before its handle opens as usual', async 
     send: () => undefined,
     free: () => undefined,
     leave: () => undefined,
+    beginShutdown: () => undefined,
     close: () => Promise.resolve(),
   }
   const replica = new OpenReplica(thread as unknown as ViewChannel, port, {}, () => undefined)
