@@ -5,6 +5,7 @@
  * Each change is one multi. It also writes `/zookeeper/quota` itself, on condition that its version is still the one
  * that was read. So if two sessions set quotas at the same time, one of the multis fails and is repeated.
  */
+import { PATH_BYTES_MAX } from '../../core/base/limits.js'
 import { assert } from '../../core/base/assert.js'
 import { parentOf } from '../../core/protocol/path.js'
 import type { Operation } from '../../core/protocol/request.js'
@@ -69,6 +70,7 @@ export async function setQuota(
 ): Promise<void> {
   const at = toQuotaTarget(namespace, path)
   const given = checkLimits(limits)
+  checkQuotaPath(at)
   await commit(namespace, path, signal, read, (tree) => {
     refuseNested(tree, at, path)
     return [{ kind: 'check', path: at, version: -1 }, ...settingOf(tree, at, given)]
@@ -231,6 +233,14 @@ function toQuotaTarget(namespace: Namespace, path: string): string {
   throw badArguments(
     `${path} cannot have a quota: quotas are not allowed on the root or in ${RESERVED}`,
   )
+}
+
+/** The znodes of a quota have longer paths than the znode that it limits. */
+function checkQuotaPath(at: string): void {
+  const bytesMax = PATH_BYTES_MAX - Buffer.byteLength(limitsPath(''))
+  const bytes = Buffer.byteLength(at)
+  if (bytes > bytesMax)
+    throw badArguments(`a path with a quota may have at most ${bytesMax} bytes, not ${bytes}`)
 }
 
 function checkLimits(limits: unknown): QuotaLimits {
