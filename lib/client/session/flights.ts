@@ -35,6 +35,8 @@ export interface Flight {
   bytes: number
   /** The number of connections that broke while it was the largest unanswered request. */
   breaks: number
+  /** True for a write that is too large to be sent while another one is unanswered. */
+  isAlone?: boolean
   /** `undefined` for a request that was rejected out of turn. */
   outcome: Outcome | Error | undefined
   /** What has arrived after its answer, and before the next one. */

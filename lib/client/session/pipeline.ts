@@ -206,7 +206,7 @@ export class Pipeline {
     const operations = isPatient ? operationsOf(body) : undefined
     const fits =
       operations !== undefined && operations.length + RECEIPT_OPERATIONS <= MULTI_OPERATIONS_MAX
-    if (fits && this.#unanswered >= this.#window) return false
+    if (fits && this.#unanswered >= (flight.isAlone === true ? 1 : this.#window)) return false
     const receipt = fits ? this.#receipts.take(operations[0]?.path ?? '/') : 'none'
     if (receipt === 'later') return false
     if (receipt !== 'none') return this.#startWithReceipt(flight, operations!, receipt)
@@ -217,17 +217,21 @@ export class Pipeline {
   #startWithReceipt(flight: Flight, own: readonly Operation[], receipt: Receipt): boolean {
     const wired = own.map((operation) => wireOperation(operation, this.#link))
     const operations = withReceipt(wired, receipt, this.#unanswered > 0 ? this.#latest : undefined)
-    this.#transmit(flight, { kind: 'multi', operations })
+    const isHandled = this.#transmit(flight, { kind: 'multi', operations }, this.#unanswered > 0)
     if (flight.state !== 'sent') this.#receipts.giveBack(receipt, receipt.version)
     else {
       flight.receipt = receipt
       this.#latest = receipt
       this.#unanswered += 1
     }
-    return true
+    return isHandled
   }
 
-  #transmit(flight: Flight, request: Askable): true {
+  /**
+   * @param hasCheck True if the request checks the receipt of an unanswered write.
+   * @returns false if the request must wait.
+   */
+  #transmit(flight: Flight, request: Askable, hasCheck = false): boolean {
     flight.state = 'sent'
     const tries = ++flight.tries
     let onCounted: ReturnType<Ephemerals['count']>
@@ -245,7 +249,12 @@ export class Pipeline {
       onCounted = this.#ephemerals.count(operationsOf(flight.request.body) ?? [])
       return true
     } catch (error) {
-      return this.#refuse(flight, reasonOf(error))
+      if (!hasCheck) return this.#refuse(flight, reasonOf(error))
+      // The request may fit without the check, which it no longer needs once the earlier writes are answered.
+      flight.state = 'unsent'
+      flight.tries -= 1
+      flight.isAlone = true
+      return false
     }
   }
 
