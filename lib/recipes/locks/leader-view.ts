@@ -53,6 +53,8 @@ class TreeView implements LeaderView {
   readonly #session: Coordinator
   readonly #path: string
   readonly #rule: Rule
+  /** The name of the first candidate, and the state of the candidates in which it was read. */
+  #known: { readonly state: string; readonly name: string | undefined } | undefined
 
   constructor(session: Coordinator, path: string, rule: Rule) {
     this.#session = session
@@ -61,13 +63,21 @@ class TreeView implements LeaderView {
   }
 
   first(): First | undefined {
+    const { local, scope } = this.#session
+    // The repair of a diverged replica can change the candidates without changing `pzxid`.
+    const state = `${scope.core.localState.generation} ${local.existsSync(this.#path)?.pzxid}`
+    if (this.#known?.state !== state) this.#known = { state, name: this.#readFirstName() }
+    if (this.#known.name === undefined) return undefined
+    const path = joinPath(this.#path, this.#known.name)
+    return firstAt(path, local.getDataSync(path))
+  }
+
+  /** Reads all candidates, unless a campaign or an iterator of this session follows them. */
+  #readFirstName(): string | undefined {
     const line = LocalLine.of(this.#session, this.#path, this.#rule)
     const release = line.users.add()
     try {
-      const name = line.current().first
-      if (name === undefined) return undefined
-      const path = joinPath(this.#path, name)
-      return firstAt(path, this.#session.local.getDataSync(path))
+      return line.current().first
     } finally {
       release()
     }
@@ -82,6 +92,8 @@ class TreeView implements LeaderView {
       if (watched.delete(event.path)) onChange()
     }
     const read = (): First | undefined => {
+      // `first` reads the line only after a change, but the line must be loaded before it can follow one.
+      this.#known = undefined
       const first = this.first()
       const path = first?.path ?? this.#path
       watched.add(path)
