@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import type { WireStat } from '../../shell/jute/records.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { CONTAINER, KEPT, SCAFFOLD } from '../../core/protocol/retention.js'
+import { parseKeysName } from '../../recipes/sharing/key-znodes.js'
 import { OPEN_ACL_TEXT, aclTexts } from '../acl-text.js'
 import { isSet, textOf } from '../command.js'
 import type { Given } from '../command.js'
@@ -22,11 +23,15 @@ import type { ZnodeReader } from '../source/znode-reader.js'
 
 /** The path of ZooKeeper's own znodes. They are not exported, because they cannot be created. */
 const SYSTEM = '/zookeeper'
+/** The znodes of a store are read at most this often. */
+const STORE_READS_MAX = 50
 
 interface Listing {
   readonly path: string
   readonly children: readonly string[]
   readonly stat: WireStat
+  /** Set if it has been read already. */
+  readonly content?: Content
 }
 
 /** A znode with the fields of its line that do not depend on its children. */
@@ -102,12 +107,46 @@ class Export {
     for (const some of chunksOf(listings)) {
       for (const content of await Promise.all(some.map((each) => unlessGone(this.#read(each))))) {
         if (content === undefined) continue
-        const children = await this.#childrenOf(content.listing)
-        const line = this.#lineOf(content, children)
+        const store = await this.#readStore(content.listing)
+        const children = store?.children ?? (await this.#childrenOf(content.listing))
+        const line = this.#lineOf(
+          { ...content, listing: store?.listing ?? content.listing },
+          children,
+        )
         this.#output.result(line, () => `${JSON.stringify(line)}\n`)
         await this.#print(children)
       }
     }
+  }
+
+  /**
+   * Reads the znodes of a store or of a rate limiter as of one moment. They never change, but a compaction replaces them,
+   * also while the application does not write. The remaining znodes of an earlier listing would lack the old keys.
+   *
+   * @returns `undefined` for any other znode.
+   */
+  async #readStore(
+    first: Listing,
+  ): Promise<{ listing: Listing; children: readonly Listing[] } | undefined> {
+    if (!first.children.some(hasKeys)) return undefined
+    const { path } = first
+    const { ephemerals } = this
+    for (let reads = 1; reads <= STORE_READS_MAX; reads++) {
+      const found = await unlessGone(this.#reader.children(path))
+      if (found === undefined) return undefined
+      const listing = { path, ...found }
+      const children: Listing[] = []
+      for (const some of chunksOf(await this.#childrenOf(listing))) {
+        for (const content of await Promise.all(some.map((each) => unlessGone(this.#read(each)))))
+          if (content !== undefined) children.push({ ...content.listing, content })
+      }
+      const read = new Set(children.map((child) => nameOf(child.path)))
+      if (listing.children.every((name) => read.has(name) || !hasKeys(name)))
+        return { listing, children }
+      this.ephemerals = ephemerals
+    }
+    this.#output.note(`keys of ${path} may be missing, because it was compacted during each read`)
+    return undefined
   }
 
   async #childrenOf({ path: parent, children }: Listing): Promise<readonly Listing[]> {
@@ -130,6 +169,7 @@ class Export {
   }
 
   async #read(listing: Listing): Promise<Content> {
+    if (listing.content !== undefined) return listing.content
     const { path } = listing
     const [{ data, stat }, { acl, retention = KEPT }] = await Promise.all([
       this.#reader.data(path),
@@ -170,6 +210,10 @@ class Export {
     const due = dueOf(listing)
     return { path, ...fields, ...(isScaffold ? { scaffold: true } : {}), ...numbers, quota, due }
   }
+}
+
+function hasKeys(name: string): boolean {
+  return (parseKeysName(name)?.role ?? 'lock') !== 'lock'
 }
 
 function numbersOf(
