@@ -1,0 +1,81 @@
+/**
+ * The cost table. A call about one item or key does the same work with 1,000 and with 10,000 others, a call about all of
+ * them grows linearly, and no request or answer grows without bound. The rows are in cost/.
+ */
+import test from 'ava'
+import { gapsIn } from './calls.js'
+import * as keys from './cost/keys.js'
+import * as queues from './cost/queues.js'
+import { compare } from './cost/scenario.js'
+import * as znodes from './cost/znodes.js'
+import { KINDS } from './stage.js'
+
+const EXEMPT = {
+  'It starts or administers a process, and has no item or key.':
+    'admin backup checkBackup restore connect ensemble join ready serve startWorkers SessionOpener.openSession Coordinator.nextSession',
+  'It converts its arguments, and reads no state.':
+    'decodeName encodeName AclBuilders.{world,digest,ip} OpBuilders.{create,delete,setData,check,getData,getChildren} Coordinator.[Symbol.hasInstance]',
+  'It adds or removes a listener in memory.':
+    'Coordinator.{on,once,off} PersistentEphemeral.{on,off}',
+  'It returns a field of the object.': `Coordinator.{id,timeout,state,alive,endReason,draining,resumes,current,patient,clock}
+    LiveObject.live Config.{version,fault} GroupMembership.live
+    Membership.{session,token,held,lost} PersistentEphemeral.{session,token}
+    QueueItem.{path,id,key,session,token,attempt,held,lost,signal}`,
+}
+
+/** Each pattern is matched against `<kind> <rule> <title of the row>`, and must match a violation. */
+const FAULTS_OF_THE_QUEUE = [
+  // An id does not lead to its item, so these calls list a folder.
+  /^\w+ \w+ (Shared)?Queue\.get: failed id/,
+  /^\w+ \w+ (Shared)?Queue\.get: dead id/,
+  /^\w+ \w+ (Shared)?Queue\.get: absent id/,
+  /^\w+ \w+ (Shared)?Queue\.runNow: failed id/,
+  /^\w+ \w+ (Shared)?Queue\.put: replace waiting id, in a producer/,
+  // The reads grow faster than the items.
+  /^replica work Queue\.clear: (delayed|waiting)/,
+  // One answer has all names of a folder, or of the whole queue.
+  /^client message (Shared)?Queue\.counts/,
+  /^client message (Shared)?Queue\.list/,
+  /^client message (Shared)?Queue\.clear/,
+  /^client message (Shared)?Queue\.(retryAll|deadLetters)/,
+]
+
+/** Like `FAULTS_OF_THE_QUEUE`, for what follows from ZooKeeper's protocol. */
+const UNAVOIDABLE = [
+  // The protocol has no paging, so one answer has all children of a znode, or all ephemerals of a session.
+  /^client message Coordinator\.(getChildren|deleteRecursive): of their parent/,
+  /^client message Coordinator\.getEphemerals/,
+  /^client message (Cache|ConfigSet|GroupMembership|LeaderElection)\.\{constructor,ready\}/,
+  /^client message (Locks\.query|Queue\.takeLocked: the first)/,
+  // Only a listing shows the contender before one's own, or the first one. Curator and kazoo share this layout. A replica
+  // lists once, and follows the contenders while one of its calls waits.
+  /^client \w+ .*LockBase\.(acquire|tryAcquire): /,
+  /^replica work .*LockBase\.(acquire|tryAcquire): \w+ with waiters/,
+  /^client \w+ (Leadership\.resign|LeaderElection\.(campaign|observe: the next))/,
+  // One answer has a whole batch or part of a checkpoint. Their limits are above the size of 1,000 keys of a limiter.
+  /^client message RateLimiter\.\{constructor,ready\}/,
+]
+
+test('each call costs as much as its subject, however many others exist', async (t) => {
+  t.timeout(900_000)
+  const titles: string[] = []
+  const found = new Map<string, string>()
+  for (const scenario of Object.values({ ...queues, ...keys, ...znodes })) {
+    for (const kind of KINDS) {
+      const result = await compare(scenario, kind)
+      titles.push(...result.titles)
+      for (const { rule, title, figures } of result.violations)
+        found.set(`${kind} ${rule} ${title}`, figures)
+    }
+  }
+  const known = [...FAULTS_OF_THE_QUEUE, ...UNAVOIDABLE]
+  t.log(`${new Set(titles).size} rows`)
+  t.deepEqual(
+    {
+      gaps: gapsIn(titles, EXEMPT),
+      violations: [...found].filter(([name]) => !known.some((pattern) => pattern.test(name))),
+      repaired: known.filter((pattern) => ![...found.keys()].some((name) => pattern.test(name))),
+    },
+    { gaps: [], violations: [], repaired: [] },
+  )
+})

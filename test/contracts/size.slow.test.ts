@@ -1,0 +1,109 @@
+/**
+ * The size table. The largest value, id, key and name that a call accepts survives every later step: failure, burial,
+ * retry, listing, export and import, backup and restore. The rows are in size/.
+ */
+import { inspect } from 'node:util'
+import test from 'ava'
+import { temporaryDirectory } from '../support.js'
+import { gapsIn } from './calls.js'
+import { move } from './size/moving.js'
+import type { Sample } from './size/moving.js'
+import { largestText, simulateSteps } from './size/probe.js'
+import { ROWS } from './size/rows.js'
+import { KINDS } from './stage.js'
+
+/** A quote is escaped in JSON, and the euro sign has three bytes. Only the first one goes through real directories. */
+const CHARACTERS = ['x', '"', '€']
+
+const EXEMPT = {
+  'It starts or administers a process. Backups and restores are steps of each row.':
+    'admin backup checkBackup restore connect ensemble join open ready serve startWorkers SessionOpener.openSession',
+  'It converts its arguments, and stores nothing.': `decodeName encodeName AclBuilders.{world,digest,ip}
+    OpBuilders.{create,delete,setData,check,getData,getChildren} Coordinator.{transaction,addAuth,[Symbol.hasInstance]}
+    SessionStore.createSession RateLimitStore.init FastifyStore.child`,
+  'It reads, listens or waits, and stores nothing.': `
+    Coordinator.{id,timeout,state,alive,on,once,off,nextSession,sync,watch,addWatch,removeWatches,whoAmI,exists,existsSync,
+      getData,getDataSync,getChildren,getChildrenSync,multiRead,getACL,getQuota,getEphemerals,getAllChildrenNumber}
+    Coordinator.{endReason,draining,resumes,current,patient,clock} LiveObject.live
+    Transaction.check Barrier.wait Rendezvous.wait LiveObject.{on,off} Locks.query LeaderElection.{ready,leader,observe}
+    Cache.{constructor,ready,size,get,has,keys,values,entries,forEach,[Symbol.iterator]}
+    Config.{ready,value,version,fault,[Symbol.asyncIterator]} ConfigSet.{ready,values,[Symbol.asyncIterator]} Counter.{ready,value}
+    GroupMembership.{ready,members,live,on,off} Membership.{session,token,held,lost} PersistentEphemeral.{ready,session,token,on,off}
+    Queue.{counts,get,list,isPaused,deadLetters} SharedQueue.{counts,get,list,isPaused,deadLetters}
+    QueueItem.{path,id,key,session,token,attempt,held,lost,signal}
+    Store.{ready,size,get,has,entry,keys,values,entries,on,off,[Symbol.iterator]} SharedStore.{get,has,entry,keys,entries,onChange}
+    RateLimiter.{ready,peek} SharedLimit.peek SharedSettings.{value,onChange} Shared.scheduleState fetchScheduleState
+    Topic.subscribe SharedTopic.subscribe Subscription.ready RunningSubscription.ready
+    KeyvStore.{get,getMany,has,hasMany,iterator} SessionStore.{get,all,length} RateLimitStore.get FastifyStore.read`,
+  'It changes or removes what another call has accepted, and brings no text of its own.': `
+    Coordinator.{delete,deleteRecursive,removeQuota} Transaction.delete Barrier.{open,close} DoubleBarrier.{enter,leave}
+    Counter.{add,set} LockBase.{acquire,tryAcquire,with} Lockable.{acquire,tryAcquire,with} WriteHandle.downgrade
+    Queue.{cancel,runNow,pause,resume,retryAll,clear,take,takeLocked,consume,items,[Symbol.asyncIterator]}
+    SharedQueue.{cancel,runNow,pause,resume,retryAll,clear,work} QueueItem.{done,requeue}
+    DeadLetter.{retry,delete} SharedDeadLetter.{retry,delete} Store.{touch,delete,clear} SharedStore.{touch,delete,clear}
+    RateLimiter.{acquire,tryAcquire,refund,reset} SharedLimit.{refund,reset} Shared.requestRun requestRun
+    KeyvStore.{delete,clear} SessionStore.{touch,destroy,clear} RateLimitStore.{decrement,resetKey,resetAll} FastifyStore.decr`,
+  'It ends something.': `
+    Coordinator.{close,drain,[Symbol.asyncDispose]} Shared.{close,drain,[Symbol.asyncDispose]} Running.stop Subscription.return
+    Cache.close LiveObject.{close,[Symbol.asyncDispose]} Counter.{close,[Symbol.asyncDispose]} DoubleBarrier.[Symbol.asyncDispose]
+    GroupMembership.{close,[Symbol.asyncDispose]} Membership.{leave,[Symbol.asyncDispose]} Leadership.resign
+    LeaderElection.{close,[Symbol.dispose]} LockBase.[Symbol.asyncDispose] LockHandle.release ReadWriteLock.[Symbol.asyncDispose]
+    PersistentEphemeral.{close,[Symbol.asyncDispose]} Queue.{close,[Symbol.asyncDispose]} QueueItem.[Symbol.asyncDispose]
+    Store.{close,[Symbol.asyncDispose]}`,
+  'It passes its path to a Store or a Topic, which have rows. The adapter for socket.io divides a packet of any size.':
+    'KeyvStore.constructor SessionStore.constructor RateLimitStore.constructor createStore createAdapter',
+}
+
+/** Each pattern is matched against `<kind> <title of the row>`, and must match a violation. */
+const FAULTS_OF_THE_QUEUE = [
+  // The request that moves a failed item has its data and its error, and is larger than the one that put it.
+  /^client Queue\.put: value/,
+  /^client SharedQueue\.put: value/,
+]
+
+/** Like `FAULTS_OF_THE_QUEUE`, for limits that are not this library's to raise. */
+const UNAVOIDABLE = [
+  // The names of an item's locks and errors are longer than its own, and all releases refuse a path of over 4,096 bytes.
+  // The names of `open` leave room for them.
+  /^\w+ Queue\.constructor: path/,
+  // `update` must send a condition with the value. So the last 19 bytes that `set` fits into a server's buffer are too many.
+  /^client (Config|SharedSettings)\.set: value/,
+]
+
+test('the largest text that a call accepts survives every later step', async (t) => {
+  t.timeout(900_000)
+  const found = new Map<string, string>()
+  for (const kind of KINDS) {
+    const note = (title: string, error: unknown): unknown =>
+      found.set(
+        `${kind} ${title}`,
+        inspect(error)
+          .replace(/(.)\1{20,}/g, '$1…')
+          .slice(0, 2000),
+      )
+    const samples: Sample[] = []
+    for (const [title, row] of Object.entries(ROWS)) {
+      try {
+        const texts: string[] = []
+        for (const character of CHARACTERS) {
+          texts.push(await largestText(row, kind, character))
+          await simulateSteps(row, kind, texts.at(-1)!)
+        }
+        if (row.verify !== undefined) samples.push({ title, row, text: texts[0]! })
+      } catch (error) {
+        note(title, error)
+      }
+    }
+    for (const [title, error] of await move(samples, kind, temporaryDirectory(t)))
+      note(title, error)
+  }
+  const known = [...FAULTS_OF_THE_QUEUE, ...UNAVOIDABLE]
+  t.deepEqual(
+    {
+      gaps: gapsIn(Object.keys(ROWS), EXEMPT),
+      violations: [...found].filter(([name]) => !known.some((pattern) => pattern.test(name))),
+      repaired: known.filter((pattern) => ![...found.keys()].some((name) => pattern.test(name))),
+    },
+    { gaps: [], violations: [], repaired: [] },
+  )
+})
