@@ -14,6 +14,8 @@ import { KINDS } from './stage.js'
 
 /** A quote is escaped in JSON, and the euro sign has three bytes. Only the first one goes through real directories. */
 const CHARACTERS = ['x', '"', '€']
+/** The limits above this length count bytes, so the euro sign would only take time. */
+const LONG = 100_000
 
 const EXEMPT = {
   'It starts or administers a process. Backups and restores are steps of each row.':
@@ -66,6 +68,8 @@ const UNAVOIDABLE = [
   // The names of an item's locks and errors are longer than its own, and all releases refuse a path of over 4,096 bytes.
   // The names of `open` leave room for them.
   /^\w+ Queue\.constructor: path/,
+  // The same holds for the znode with which a client subscribes.
+  /^client Topic\.constructor: path/,
   // `update` must send a condition with the value. So the last 19 bytes that `set` fits into a server's buffer are too many.
   /^client (Config|SharedSettings)\.set: value/,
 ]
@@ -86,6 +90,7 @@ test('the largest text that a call accepts survives every later step', async (t)
       try {
         const texts: string[] = []
         for (const character of CHARACTERS) {
+          if (character === '€' && texts[0]!.length > LONG) break
           texts.push(await largestText(row, kind, character))
           await simulateSteps(row, kind, texts.at(-1)!)
         }

@@ -65,7 +65,7 @@ class TreeView implements LeaderView {
   first(): First | undefined {
     const { local, scope } = this.#session
     // The repair of a diverged replica can change the candidates without changing `pzxid`.
-    const state = `${scope.core.localState.generation} ${local.existsSync(this.#path)?.pzxid}`
+    const state = `${scope.state.generation} ${local.existsSync(this.#path)?.pzxid}`
     if (this.#known?.state !== state) this.#known = { state, name: this.#readFirstName() }
     if (this.#known.name === undefined) return undefined
     const path = joinPath(this.#path, this.#known.name)

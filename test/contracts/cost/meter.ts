@@ -2,6 +2,7 @@
 import { Namespace } from '../../../lib/app/session/namespace.js'
 import { Session } from '../../../lib/app/session/session.js'
 import { CopyReads } from '../../../lib/client/copy/copy-reads.js'
+import type { RequestBody } from '../../../lib/core/protocol/request.js'
 import { Replica } from '../../../lib/core/replica/replica.js'
 import { payloadBytes } from '../../../lib/core/tree/size.js'
 import type { ClientMachine } from '../../simulation/clients/client-machine.js'
@@ -19,7 +20,7 @@ export interface Cost {
   largest: number
 }
 
-type Method = (...args: any[]) => any
+type Method = (...args: unknown[]) => unknown
 
 const SYNC_READS = ['existsSync', 'getDataSync', 'getChildrenSync']
 const READS = ['exists', 'getData', 'getChildren', 'getACL', 'multiRead']
@@ -27,19 +28,23 @@ const READS = ['exists', 'getData', 'getChildren', 'getACL', 'multiRead']
 export async function costOf(machine: ClientMachine, run: () => Promise<unknown>): Promise<Cost> {
   const cost: Cost = { reads: 0, steps: 0, requests: 0, bytes: 0, largest: 0 }
   const originals: [object, string, Method][] = []
-  const observe = (owner: object, name: string, see: (result: any, first: any) => void): void => {
+  const observe = (
+    owner: object,
+    name: string,
+    see: (result: unknown, first: never) => void,
+  ): void => {
     const original: Method = Reflect.get(owner, name)
     originals.push([owner, name, original])
     Reflect.set(owner, name, function (this: unknown, ...args: unknown[]) {
       const result = original.apply(this, args)
-      see.call(this, result, args[0])
+      see.call(this, result, args[0] as never)
       return result
     })
   }
-  const countRead = (result: any): void => {
+  const countRead = (result: unknown): void => {
     if (result instanceof Promise) result.then(countRead, () => (cost.reads += 1))
     else if (Array.isArray(result)) result.forEach(countRead)
-    else cost.reads += 1 + (result?.children?.length ?? 0)
+    else cost.reads += 1 + ((result as { children?: string[] } | null)?.children?.length ?? 0)
   }
   const countMessage = (bytes: number, isRequest: boolean): void => {
     cost.requests += Number(isRequest)
@@ -49,7 +54,7 @@ export async function costOf(machine: ClientMachine, run: () => Promise<unknown>
 
   for (const name of SYNC_READS) observe(CopyReads.prototype, name, countRead)
   for (const name of [...SYNC_READS, ...READS]) observe(Session.prototype, name, countRead)
-  observe(Namespace.prototype, 'submit', (_, body) => {
+  observe(Namespace.prototype, 'submit', (_, body: RequestBody) => {
     countMessage(body.kind === 'sync' ? 0 : payloadBytes(body), true)
   })
   for (const collection of [new Map(), new Set()]) {
@@ -63,9 +68,9 @@ export async function costOf(machine: ClientMachine, run: () => Promise<unknown>
   originals.push([Replica.prototype, 'step', step])
   Replica.prototype.step = function (...args) {
     const { steps } = cost
-    const effects = step.apply(this, args)
+    const effects = Reflect.apply(step, this, args)
     cost.steps = steps
-    return effects
+    return effects as ReturnType<Replica['step']>
   }
   // A message begins with its length, and may go on in the next chunk.
   const rest = { up: 0, down: 0 }

@@ -4,6 +4,7 @@ import { Deferred } from '../../../lib/app/api/deferred.js'
 import type { Coordinator } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import type { ListedItem, PutOnceOptions, QueueState } from '../../../lib/recipes/index.js'
+import { TICK_MS } from '../../../lib/recipes/queue/index/due-timer.js'
 import { collect, finished } from '../stage.js'
 import type { Bench } from './scenario.js'
 
@@ -47,7 +48,10 @@ async function fillQueue({ world, other, names, fill }: Bench): Promise<void> {
   await fill(() => queue.takeLocked(), SHARE)
   await put('waiting')
   await put('blocked', { key: 'one key' })
-  await put('delayed', { delay: HOUR_MS })
+  // A producer looks at each delayed item again at its next tick, which would count against whichever call runs then.
+  await using producer = await other.replica.openSession()
+  const delaying = new Queue(producer, PATH)
+  await fill((name) => delaying.put('0', { id: `delayed${name}`, ...LAST, delay: HOUR_MS }), SHARE)
 }
 
 function untilAborted(signal: AbortSignal): Promise<unknown> {
@@ -102,6 +106,8 @@ export async function queue(bench: Bench): Promise<void> {
 
   // A process that takes items loads an index once.
   const held = await all('Queue.takeLocked: the first', () => jobs.takeLocked())
+  // Its next tick looks at each delayed item that it has loaded.
+  await world.advance(2 * TICK_MS)
   await aboutOne('in a consumer')
   await one('QueueItem.done', () => held.done())
   await one('Queue.take', () => jobs.take())

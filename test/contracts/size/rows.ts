@@ -54,11 +54,17 @@ function queueRow(api: 'Queue' | 'SharedQueue', part: Part): SizeRow {
   const verify: Step = async (place, text) => {
     const queue = queueOf(place, text)
     const { value, id, key } = itemOf(text)
-    const listed = [await queue.get(id), ...(await collect<any>(queue.list('dead')))]
+    const listed = [
+      await queue.get(id),
+      ...(await collect<recipes.ListedItem<unknown>>(queue.list('dead'))),
+    ]
     const items = [...listed, ...(await queue.deadLetters())]
     assert.equal(items.length, 3)
     for (const item of items)
-      same([item.value ?? item.data, item.id, item.key], String([value, id, key]))
+      same(
+        [(item as { value?: unknown }).value ?? item?.data, item?.id, item?.key],
+        String([value, id, key]),
+      )
   }
   return {
     accept: (place, text) => {
@@ -211,8 +217,11 @@ function loginRow(entryOf: (text: string) => { id: string; name: string }): Size
       called((done) => new SessionStore(zk, path).touch(entryOf(text).id, loginOf(text), done)),
     verify: async ({ zk, path }, text) => {
       const [store, { id, name }] = [new SessionStore(zk, path), entryOf(text)]
-      same((await called<any>((done) => store.get(id, done))).name, name)
-      same((await called<any>((done) => store.all(done)))[id].name, name)
+      same((await called<{ name: string }>((done) => store.get(id, done))).name, name)
+      same(
+        (await called<Record<string, { name: string }>>((done) => store.all(done)))[id]?.name,
+        name,
+      )
     },
   }
 }
@@ -222,7 +231,7 @@ function dataRow(accept: Step): SizeRow {
     accept,
     verify: async ({ zk, path }, text) => {
       same((await zk.getData(path)).data, text)
-      same(((await zk.multiRead([op.getData(path)]))[0] as any).data, text)
+      same(((await zk.multiRead([op.getData(path)]))[0] as { data: Buffer }).data, text)
       const cache = await new recipes.Cache(zk, path).ready()
       same(cache.get(path)?.data, text)
       cache.close()
@@ -354,7 +363,10 @@ export const ROWS: Readonly<Record<string, SizeRow>> = {
   'FastifyStore.incr: key': {
     accept: (place, key) => called((done) => fastifyOf(place).incr(key, done, HOUR_MS, RATE.limit)),
     verify: async (place, key) =>
-      assert.equal((await called<any>((done) => fastifyOf(place).read(key, done))).current, 1),
+      assert.equal(
+        (await called<{ current: number }>((done) => fastifyOf(place).read(key, done))).current,
+        1,
+      ),
   },
 
   'Topic.publish SharedTopic.publish: value': topicRow('value'),

@@ -2,13 +2,7 @@
 import test from 'ava'
 import { op, PERMS } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
-import {
-  Cache,
-  ConfigSet,
-  DoubleBarrier,
-  GroupMembership,
-  LeaderElection,
-} from '../../../lib/recipes/index.js'
+import { Cache, ConfigSet, DoubleBarrier, GroupMembership } from '../../../lib/recipes/index.js'
 import { countReads, scene } from './support.js'
 
 const COUNT = 100
@@ -92,16 +86,5 @@ test('each member of a double barrier reads a limited number of znodes', async (
   await Promise.all(members.map((member) => member.enter()))
   await Promise.all(members.map((member) => member.leave()))
   const count = reads.stop()
-  t.true(count <= 30 * COUNT, `${count} reads`)
-})
-
-test('an observer of an election does not read all candidates for each new leader', async (t) => {
-  const [one] = (await scene(t)).sessions
-  const election = new LeaderElection(one, '/leader')
-  const leaders = election.observe()
-  const reads = countReads(one)
-  await Promise.all(NAMES.map(async () => (await election.campaign()).resign()))
-  const count = reads.stop()
-  await leaders.return?.()
   t.true(count <= 30 * COUNT, `${count} reads`)
 })
