@@ -70,7 +70,7 @@ const UNAVOIDABLE = [
   /^\w+ Queue\.constructor: path/,
   // The same holds for the znode with which a client subscribes.
   /^client Topic\.constructor: path/,
-  // `update` must send a condition with the value. So the last 19 bytes that `set` fits into a server's buffer are too many.
+  // `update` must send a condition with the value. So the last few bytes that `set` fits into a server's buffer are too many.
   /^client (Config|SharedSettings)\.set: value/,
 ]
 
