@@ -9,6 +9,7 @@ import type { Place, SizeRow } from './rows.js'
 const LENGTH_MAX = 1_200_000
 /** Most limits of names are below this, and a short text is much quicker to try. */
 const LENGTH_SHORT = 4200
+const OVERSHOOT = 20
 const REFUSALS: readonly unknown[] = ['BAD_ARGUMENTS', 'DATA_TOO_LARGE']
 
 /** The lengths on both sides of the limits that were found so far. Many rows share a limit, so these are tried first. */
@@ -44,6 +45,8 @@ export function largestText(row: SizeRow, kind: Kind, character: string): Promis
       if (await accepts(length)) accepted = length
       else refused = length
     }
+    // Such a text passes the call's own checks, but not those of what the call makes of it. It must be refused just as well.
+    if (refused < LENGTH_SHORT) await accepts(refused + OVERSHOOT)
     likelyLengths.add(accepted).add(refused)
     return character.repeat(accepted)
   })
