@@ -12,6 +12,9 @@ import { largestText, simulateSteps } from './size/probe.js'
 import { ROWS } from './size/rows.js'
 import { KINDS } from './stage.js'
 
+// The search for a limit makes the cache adapters warn of each refused value.
+process.removeAllListeners('warning')
+
 /** A quote is escaped in JSON, and the euro sign has three bytes. Only the first one goes through real directories. */
 const CHARACTERS = ['x', '"', '€']
 /** The limits above this length count bytes, so the euro sign would only take time. */
