@@ -44,7 +44,7 @@ export interface NamesListener {
   readonly known: (folder: string) => Iterable<string>
   /** Called after the names of one or more changes, unless further ones are being loaded. */
   readonly onUpdate?: () => void
-  /** The session has ended, or it may not list a folder. */
+  /** The session has ended, or it cannot list a folder. */
   readonly onEnd: (error: Error) => void
 }
 
@@ -167,14 +167,19 @@ class TreeFollowing extends Following {
     try {
       for (const folder of listener.folders) {
         const read = (name: string): void => this.#read(folder, name)
-        await inSlices(session, listener.known(folder), read)
+        // In the other folder, the path of an item could be too long to be read.
+        const reread = (name: string): void =>
+          hasItems(folder) && folderOfName(name) !== folder ? undefined : read(name)
+        await inSlices(session, listener.known(folder), reread)
         const path = joinPath(queue, folder)
         session.scope.checkReadable()
         if (peekFacts(session, path)) await inSlices(session, listingOf(session, path), read)
       }
       this.isLoading = false
       this.update()
-    } catch {
+    } catch (error) {
+      // The queue's path leaves no room for the name of a folder.
+      if (codeOf(error) === 'BAD_ARGUMENTS') return listener.onEnd(error as Error)
       // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
       this.#generation = undefined
     }

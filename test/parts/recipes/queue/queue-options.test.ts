@@ -139,3 +139,14 @@ test('wrong options of a queue are refused with their names', async (t) => {
     await t.throwsAsync(call, { code: 'BAD_ARGUMENTS', message: pattern })
   }
 })
+
+test('a queue with a path near the limit gives its item or a coded error', async (t) => {
+  const { sessions } = await scene(t)
+  const queueOf = (bytes: number): Queue => new Queue(sessions[0], '/'.padEnd(bytes, 'x'))
+  await queueOf(4068).put('fits')
+  t.is(String(await queueOf(4068).take()), 'fits')
+  const consume = (bytes: number): Promise<unknown> =>
+    queueOf(bytes).consume(() => undefined, { attempts: 2 })
+  await queueOf(4069).put('has no room for its mark')
+  for (const bytes of [4069, 4090]) await t.throwsAsync(consume(bytes), { code: 'BAD_ARGUMENTS' })
+})
