@@ -5,7 +5,7 @@
  * Each change is one multi. It also writes `/zookeeper/quota` itself, on condition that its version is still the one
  * that was read. So if two sessions set quotas at the same time, one of the multis fails and is repeated.
  */
-import { PATH_BYTES_MAX } from '../../core/base/limits.js'
+import { MULTI_OPERATIONS_MAX, PATH_BYTES_MAX } from '../../core/base/limits.js'
 import { assert } from '../../core/base/assert.js'
 import { parentOf } from '../../core/protocol/path.js'
 import type { Operation } from '../../core/protocol/request.js'
@@ -141,6 +141,11 @@ async function commit(
     // A replica sends its multi before the call returns, so the multi keeps its place among the session's requests.
     const tree = 'roots' in reading ? reading : await reading
     const operations = [...plan(tree), guard(tree)]
+    // A replica cannot decode a longer multi. A client's server decides for itself.
+    if (read === fromLocalTree && operations.length > MULTI_OPERATIONS_MAX)
+      throw badArguments(
+        `a quota may need at most ${MULTI_OPERATIONS_MAX} operations, not ${operations.length}: its path has too many components`,
+      )
     try {
       return await whole.submit({ kind: 'multi', operations }, signal, nothing)
     } catch (error) {
@@ -188,6 +193,8 @@ function removalOf(tree: QuotaZnodes, at: string): Operation[] {
   if (tree.get(statsPath(at)) !== undefined) operations.push(remove(statsPath(at)))
   let left = (tree.get(QUOTA_PATH + at)?.numChildren ?? 0) - operations.length
   for (let path = QUOTA_PATH + at; path !== QUOTA_PATH && left === 0;) {
+    // The guard must still fit into the multi. The remaining ancestors are empty, and limit nothing.
+    if (operations.length === MULTI_OPERATIONS_MAX - 1) break
     operations.push(remove(path))
     path = parentOf(path)
     left = (tree.get(path)?.numChildren ?? 0) - 1

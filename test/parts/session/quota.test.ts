@@ -1,5 +1,6 @@
 /** Setting and reading quotas through a session. Counting and refusing are tested with the tree. */
 import test from 'ava'
+import { ensemble } from '../../../lib/testing/index.js'
 import { openScene, turn } from './fake-replica.js'
 
 test('a quota can be set, read with its usage, changed in part and removed', async (t) => {
@@ -124,4 +125,17 @@ test('limits are copied before setQuota returns', async (t) => {
   await Promise.all([created, set])
   await turn()
   t.like(await session.getQuota('/a'), { count: 1 })
+})
+
+test('a quota on a path with a thousand components does not stop the replica', async (t) => {
+  await using world = await ensemble({ seed: 1, size: 1 })
+  const session = await world.join(1)
+  const [sibling, deep] = [`${'/a'.repeat(600)}/b`, '/a'.repeat(1100)]
+  await Promise.all(Array.from({ length: 1100 }, (_, at) => session.create('/a'.repeat(at + 1))))
+  await session.create(sibling)
+  await t.throwsAsync(session.setQuota(deep, { count: 5 }), { code: 'BAD_ARGUMENTS' })
+  // The quota of the sibling creates the first 600 of the znodes, and leaves them to the other one.
+  for (const path of [sibling, deep]) await session.setQuota(path, { count: 5 })
+  for (const path of [sibling, deep]) await session.removeQuota(path)
+  t.is(await session.getQuota(deep), undefined)
 })
