@@ -5,19 +5,24 @@
 import { existsSync, lstatSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
+import { fileIdentityOf, isAt } from '../storage/file-identity.js'
 
 export class DirectoryLink {
   readonly path: string
-  /** `undefined` as long as `path` has not been seen as a link. */
+  readonly #ownDir: () => string
+  /** `undefined` as long as `path` has not been seen as a link, and after the directory was moved there. */
   #target: string | undefined
 
-  constructor(path: string) {
+  /** @param ownDir Returns a path that leads to the replica's directory, also after a move. */
+  constructor(path: string, ownDir: () => string) {
     this.path = path
+    this.#ownDir = ownDir
   }
 
   /** A link that somebody has redirected is left alone, like a directory that was moved. */
   remember(): void {
     if (this.#entry()?.isSymbolicLink() === true) this.#target = readlinkSync(this.path)
+    else if (this.#target !== undefined && this.#leadsToOwnDir) this.#target = undefined
   }
 
   /** False if the link's own folder is gone too, as when a deployment removes an old release. */
@@ -27,10 +32,10 @@ export class DirectoryLink {
     )
   }
 
-  /** True if a directory with a database has taken the place of the link. */
+  /** True if another directory with a database has taken the place of the link. */
   get isTaken(): boolean {
     if (this.#target === undefined || this.#entry()?.isDirectory() !== true) return false
-    return readdirSync(this.path).some((name) => /^\d+\.db$/.test(name))
+    return !this.#leadsToOwnDir && readdirSync(this.path).some((name) => /^\d+\.db$/.test(name))
   }
 
   putBack(): void {
@@ -40,6 +45,10 @@ export class DirectoryLink {
       // Another process of the directory was faster.
       if (codeOf(error) !== 'EEXIST') throw error
     }
+  }
+
+  get #leadsToOwnDir(): boolean {
+    return isAt(this.path, fileIdentityOf(this.#ownDir()))
   }
 
   #entry(): ReturnType<typeof lstatSync> {

@@ -73,7 +73,8 @@ export class FileWatch {
     givenDir: string | undefined,
     events: FileWatchEvents,
   ) {
-    this.#link = givenDir === undefined ? undefined : new DirectoryLink(givenDir)
+    const ownDir = (): string => replica.slots.directory.stableName
+    this.#link = givenDir === undefined ? undefined : new DirectoryLink(givenDir, ownDir)
     this.#replica = replica
     this.#queryServer = queryServer
     this.#events = events

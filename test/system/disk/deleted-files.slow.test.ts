@@ -310,6 +310,21 @@ serial(
   },
 )
 
+serial('a directory that is moved to the place of its link stays in use', async (t) => {
+  const root = temporaryDirectory(t)
+  const dir = pathOf(root, 'data')
+  mkdirSync(pathOf(root, 'real'))
+  symlinkSync('real', dir)
+  const remote = await Remote.join(t, { dir })
+  remote.stop()
+  rmSync(dir)
+  renameSync(pathOf(root, 'real'), dir)
+  remote.continue()
+  await pause(NOTICED_MS)
+  await remote.call('create', '/order', 'paid')
+  t.notRegex(remote.output, /deleted/)
+})
+
 for (const [deleted, ending] of [
   ['.', 'drain'],
   ['1.db', 'close'],
