@@ -301,6 +301,8 @@ serial(
     rmSync(dir)
     await warned(remote, /created again \(the link /)
     t.is(readlinkSync(dir), 'real')
+    // Until the next check, a further loss is repaired without delay, and so maybe before the signal has stopped the process.
+    await pause(NOTICED_MS)
     remote.stop()
     rmSync(dir)
     await Remote.join(t, { dir })
