@@ -301,6 +301,8 @@ serial(
     rmSync(dir)
     await warned(remote, /created again \(the link /)
     t.is(readlinkSync(dir), 'real')
+    // Until the next check, a further loss is repaired without delay, and so maybe before the signal has stopped the process.
+    await pause(NOTICED_MS)
     remote.stop()
     rmSync(dir)
     await Remote.join(t, { dir })
@@ -309,6 +311,21 @@ serial(
     t.regex((await remote.call('status')).error?.message ?? '', /other data has taken their place/)
   },
 )
+
+serial('a directory that is moved to the place of its link stays in use', async (t) => {
+  const root = temporaryDirectory(t)
+  const dir = pathOf(root, 'data')
+  mkdirSync(pathOf(root, 'real'))
+  symlinkSync('real', dir)
+  const remote = await Remote.join(t, { dir })
+  remote.stop()
+  rmSync(dir)
+  renameSync(pathOf(root, 'real'), dir)
+  remote.continue()
+  await pause(NOTICED_MS)
+  await remote.call('create', '/order', 'paid')
+  t.notRegex(remote.output, /deleted/)
+})
 
 for (const [deleted, ending] of [
   ['.', 'drain'],
