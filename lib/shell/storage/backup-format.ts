@@ -17,8 +17,6 @@ import { packSnapshotTail, packZnodes, unpackSnapshotTail, unpackZnodes } from '
 import type { Entry } from '../../core/zab/entry.js'
 import { checksumOf } from './checksum.js'
 import { FORMAT_VERSION } from './database-file.js'
-import { votersIn } from './recovery.js'
-import type { Contents } from './recovery.js'
 
 const NAME = 'vivarium backup, format '
 
@@ -53,19 +51,6 @@ export type BackupPart =
   | { readonly kind: 'tail'; readonly tail: SnapshotTail }
   | { readonly kind: 'log'; readonly entries: readonly Entry<Txn>[] }
   | { readonly kind: 'end'; readonly end: BackupEnd }
-
-/** Returns the parts of a backup of a database. `time` is the present, in ms since 1970. */
-export function* backupPartsOf(contents: Contents, time: number): Generator<BackupPart> {
-  const { meta, snapshot, entries, position } = contents
-  const { clusterId } = meta.meta
-  yield { kind: 'about', origin: { clusterId, voterIds: votersIn(contents), time } }
-  for (const nodes of snapshot?.nodes ?? []) yield { kind: 'znodes', nodes }
-  if (snapshot !== undefined) yield { kind: 'tail', tail: snapshot.tail }
-  const start = snapshot?.tail.start ?? 0
-  for (const entry of entries) if (entry.zxid > start) yield { kind: 'log', entries: [entry] }
-  const digest = entries.at(-1)?.txn.digest ?? snapshot?.tail.digest ?? 0
-  yield { kind: 'end', end: { zxid: position.last, digest } }
-}
 
 const KINDS = ['about', 'znodes', 'tail', 'log', 'end'] as const
 

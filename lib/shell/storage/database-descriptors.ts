@@ -8,7 +8,7 @@
 import { closeSync, fstatSync, fsyncSync, mkdtempSync, readSync, writeSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { openSync, renameSync, rmSync, syncDirectory } from '../platform/files.js'
-import { backupPartsOf } from './backup-format.js'
+import { backupPartsOf } from './database-backup.js'
 import { writeBackupSync } from './backup-file.js'
 import type { WrittenBackup } from './backup-file.js'
 import { damagedPathOf, isThere, openDatabase } from './database-file.js'
