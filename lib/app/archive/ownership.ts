@@ -219,7 +219,7 @@ export class Ownership {
     { listing, owner, sign }: Foreign,
   ): Promise<void> {
     const isCopy = owner.clusterId === own.clusterId
-    // With voters elsewhere, this member may only have missed an election. It then draws no lasting conclusion.
+    // With voters elsewhere, this member may only have missed an election. So it stores nothing about the owner.
     const mayBeDeposed = isCopy && this.#leadership?.hasAllVoters !== true
     const firstSeen = mayBeDeposed ? sign.name : await this.#firstSeen(own, sign)
     // Two copies of one directory differ only in the time at which they have met the archive.
