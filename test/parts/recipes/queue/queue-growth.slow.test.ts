@@ -1,10 +1,12 @@
-// Costs of a long queue that the cost table in test/contracts does not measure.
+// An item with an id or a key costs the same work in a long queue as in a short one.
 import test from 'ava'
 import type { Coordinator } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { IS_THOROUGH } from '../../../thorough.js'
 import { simulated } from '../../client/simulated.js'
 import { countReads } from '../support.js'
+
+type Work = (queue: Queue<Coordinator>, names: readonly string[]) => Promise<unknown>
 
 const FEW = IS_THOROUGH ? 200 : 20
 
@@ -17,23 +19,45 @@ async function consumeAll(queue: Queue<Coordinator>, count: number): Promise<voi
   })
 }
 
-for (const kind of ['replica', 'client']) {
-  const unit = kind === 'client' ? 'bytes' : 'reads'
-  test(`ten times the items behind one key cost a ${kind} ten times the ${unit}`, async (t) => {
-    const { machine, client, other } = await simulated(t)
-    const costOfOne = async (path: string, count: number): Promise<number> => {
-      const queue = new Queue<Coordinator>(kind === 'client' ? client : other, path)
-      const reads = countReads(other)
-      let bytes = 0
-      machine.onWrite = (_, chunk) => (bytes += chunk.length)
-      await Promise.all(Array.from({ length: count }, () => queue.put('', { key: 'one' })))
-      await consumeAll(queue, count)
-      queue.close()
-      return { bytes, reads: reads.stop() }[unit] / count
-    }
-    const [few, many] = [await costOfOne('/a', FEW), await costOfOne('/b', 10 * FEW)]
-    t.true(few > 0 && many < 1.25 * few, `${few} and ${many} ${unit} for each item`)
-  })
+const WORKS: Readonly<Record<string, Work>> = {
+  keys: async (queue, names) => {
+    await Promise.all(names.map((key) => queue.put('', { key })))
+    await consumeAll(queue, names.length)
+  },
+  'items behind one key': async (queue, names) => {
+    await Promise.all(names.map(() => queue.put('', { key: 'one' })))
+    await consumeAll(queue, names.length)
+  },
+  'cancels at once': async (queue, names) => {
+    await Promise.all(names.map((id) => queue.put('', { id })))
+    await Promise.all(names.map((id) => queue.cancel(id)))
+  },
+  'replacements of delayed items in turn': async (queue, names) => {
+    const delay = 3_600_000
+    await Promise.all(names.map((id) => queue.put('', { id, delay })))
+    for (const id of names) await Promise.all([queue.cancel(id), queue.put('', { id, delay })])
+  },
+}
+
+for (const [title, work] of Object.entries(WORKS)) {
+  for (const kind of ['replica', 'client']) {
+    const unit = kind === 'client' ? 'bytes' : 'reads'
+    test(`ten times the ${title} cost a ${kind} ten times the ${unit}`, async (t) => {
+      const { machine, client, other } = await simulated(t)
+      const costOfOne = async (path: string, count: number): Promise<number> => {
+        const queue = new Queue<Coordinator>(kind === 'client' ? client : other, path)
+        const names = Array.from({ length: count }, (_, index) => String(10_000 + index))
+        const reads = countReads(other)
+        let bytes = 0
+        machine.onWrite = (_, chunk) => (bytes += chunk.length)
+        await work(queue, names)
+        queue.close()
+        return { bytes, reads: reads.stop() }[unit] / count
+      }
+      const [few, many] = [await costOfOne('/a', FEW), await costOfOne('/b', 10 * FEW)]
+      t.true(few > 0 && many < 1.25 * few, `${few} and ${many} ${unit} for each item`)
+    })
+  }
 }
 
 test('a taker of a long queue counts like any other process, without a listing', async (t) => {
