@@ -352,7 +352,6 @@ export class QueueIndex {
       else this.#locked.delete(name)
       const entry = this.#entries.get(itemOf(name))
       if (entry === undefined) return this.attachments.doubt(name)
-      if (folder === LOCKS && isThere && entry.claims === 0) this.retries.onOtherLock()
       this.place(entry)
       const isSuspect = !this.session.hasWholeTree && entry.claims === 0
       if (isSuspect && this.attachments.showsFailure(entry.name)) this.#suspects.add(entry)

@@ -66,8 +66,6 @@ export class RetryWaits {
   /** When this session has last had a success, and when another has last finished a failed item. */
   #ownEndAt = -Infinity
   #otherEndAt = -Infinity
-  /** When another session has last locked an item. */
-  #otherStartAt = -Infinity
   /** The names of the first items that this session has failed with since its last success. */
   readonly #failedInRow = new Set<string>()
   #notice: string | undefined
@@ -120,10 +118,6 @@ export class RetryWaits {
   onOwnSuccess(): void {
     if (this.#failedInRow.size > 0) this.#failedInRow.clear()
     if (this.#failed > 0) this.#ownEndAt = this.#timer.now
-  }
-
-  onOtherLock(): void {
-    this.#otherStartAt = this.#timer.now
   }
 
   forget(entry: Entry, wasLocked: boolean): void {
@@ -194,10 +188,7 @@ export class RetryWaits {
     if (!seemsBroken || now < failedAt + usualMs) return usualMs
     // While only the others get items done, they may need long to reach this one.
     const othersMs = this.#otherEndAt > failedAt ? this.#otherEndAt + YIELD_MS_MAX - failedAt : 0
-    // Consumers that have begun no job for a while are stuck in long ones. To wait for them would only delay the retry.
-    const activeMs = this.#otherStartAt + YIELD_MS_MAX - failedAt
-    const yieldMs = Math.min(waitMs + within(waitMs, YIELD_MS_MIN, YIELD_MS_MAX), activeMs)
-    return Math.max(usualMs, yieldMs, othersMs)
+    return Math.max(waitMs + within(waitMs, YIELD_MS_MIN, YIELD_MS_MAX), othersMs)
   }
 
   #retryOf(entry: Entry, write?: Write): Retry {

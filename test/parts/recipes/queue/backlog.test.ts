@@ -135,17 +135,24 @@ for (const poisons of [1, 5]) {
   })
 }
 
-test('a consumer whose jobs all fail gives each five attempts in about 15 s beside a stuck one', async (t) => {
-  const { world, sessions } = await scene(t)
-  const queue = new Queue(sessions[0], '/jobs')
-  await queue.put('long')
-  consume(sessions[1], () => new Promise(() => undefined), { attempts: 5 })
-  await world.advance(100)
-  consume(sessions[0], fail, { attempts: 5 })
-  await putMany(queue, 5)
-  await world.advance(18_000)
-  t.like(await queue.counts(), { dead: 5 })
-})
+for (const [items, seconds] of [
+  [1, 15],
+  [5, 27],
+] as const) {
+  test(`beside a busy consumer, five attempts of ${items} failing items take about ${seconds} s`, async (t) => {
+    const { world, sessions } = await scene(t)
+    const queue = new Queue(sessions[0], '/jobs')
+    await queue.put('long')
+    consume(sessions[1], () => new Promise(() => undefined), { attempts: 5 })
+    await world.advance(100)
+    consume(sessions[0], fail, { attempts: 5 })
+    await putMany(queue, items)
+    await world.advance((seconds - 1) * 1000)
+    t.like(await queue.counts(), { dead: 0 })
+    await world.advance(3000)
+    t.like(await queue.counts(), { dead: items })
+  })
+}
 
 test('rival consumers all get items, and need about one txn for each', async (t) => {
   const { world, sessions } = await scene(t)
