@@ -11,7 +11,7 @@ import { abortable, toJson } from '../recipes/common/requests.js'
 import { checkTimeoutOptions, withTimeout } from '../recipes/common/timeouts.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import { Config, shownValue } from '../recipes/state/config.js'
-import { Draft, checkWriteBack } from '../recipes/state/frozen-values.js'
+import { allowingChanges, checkWriteBack } from '../recipes/state/frozen-values.js'
 import { preserving } from '../recipes/state/hidden-data.js'
 import type { PreserveOptions } from '../recipes/state/hidden-data.js'
 import { listening, untilAborted } from './background.js'
@@ -143,18 +143,19 @@ export class SharedSettings<T = unknown, Input = T> {
   }
 
   /**
-   * Replaces the value by the result of `change`, and resolves with the new value. `change` may run more than once. It gets a
-   * copy of the value, which it may change and return.
+   * Replaces the value by the result of `change`, and resolves with the new value. `change` may run more than once. It gets the
+   * read-only value. If it changes that value and returns it, it runs again with a copy.
    */
   update(change: (value: T) => Input | Promise<Input>, options?: TimeoutOptions): Promise<T> {
     const { service, config, initial, check, preserve } = this.#parts
     const place = { session: service.session, path: this.path, validate: check, preserve }
+    const changeValue = allowingChanges(change, SharedSettings.prototype, 'update')
     return service.call(this.path, options, async (given) => {
       checkTimeoutOptions(given)
       checkFunction('the first argument of update', change)
-      const [timed, limits] = service.limitChange(change, given)
+      const [timed, limits] = service.limitChange(changeValue, given)
       const limited = (old: Checked<T>, signal?: AbortSignal): Checked<T> | Promise<Checked<T>> => {
-        const { value } = new Draft(old.value)
+        const { value } = old
         checkSecondPass(check, value)
         const complete = preserving(place, old === initial ? undefined : old.toJSON(), value)
         const toChecked = (next: Input): Checked<T> => {

@@ -12,7 +12,7 @@ import type {
   StoreSetOptions,
   StoreWriteOptions,
 } from '../recipes/sharing/store.js'
-import { checkWriteBack } from '../recipes/state/frozen-values.js'
+import { allowingChanges, checkWriteBack } from '../recipes/state/frozen-values.js'
 import { listening, repeat, untilAborted } from './background.js'
 import type { Running } from './background.js'
 import type { Check } from './named-objects.js'
@@ -81,17 +81,18 @@ export class SharedStore<T = unknown, Input = T> {
 
   /**
    * Replaces the value by the result of `change`; `undefined` deletes the key. `change` sees all earlier writes, and may run
-   * more than once. It gets a copy of the value, which it may change and return.
+   * more than once. It gets the read-only value. If it changes that value and returns it, it runs again with a copy.
    */
   update<Next extends Input | undefined>(
     key: string,
     change: (value: T | undefined) => Next | PromiseLike<Next>,
     options?: StoreWriteOptions,
   ): Promise<Next> {
+    const changeValue = allowingChanges(change, SharedStore.prototype, 'update')
     return this.#service.call(this.path, options, (given) => {
       checkFunction('the second argument of update', change)
       const check = this.#check
-      const [timed, limits] = this.#service.limitChange(change, given)
+      const [timed, limits] = this.#service.limitChange(changeValue, given)
       if (check === undefined) return this.#store.update<never>(key, timed as never, limits)
       const checked = async (value: T | undefined): Promise<never> => {
         if (value !== undefined) checkSecondPass(check, value)

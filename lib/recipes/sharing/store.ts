@@ -21,7 +21,7 @@ import type { Limits, TimeoutOptions } from '../common/timeouts.js'
 import { SharingCall, checkTimeout, checkTimeoutOptions } from '../common/timeouts.js'
 import { EXTENSION, withTimeout } from '../common/timeouts.js'
 import type { Validate } from '../state/config.js'
-import { Draft, checkWriteBack, warnOfDeletion } from '../state/frozen-values.js'
+import { allowingChanges, checkWriteBack } from '../state/frozen-values.js'
 import { beforeReplacingInvalid, preserving } from '../state/hidden-data.js'
 import type { PreserveOptions } from '../state/hidden-data.js'
 import { checkPlace, quiet, writing } from '../common/endings.js'
@@ -248,7 +248,7 @@ export class Store<T = unknown> {
    * Replaces the value by the result of `change`; `undefined` deletes the key. If another write comes between, `change`
    * runs again. Without the option `ttl`, a present key keeps its expiry.
    *
-   * @param change Gets a copy of the value, which it may change and return.
+   * @param change Gets the read-only value. If it changes that value and returns it, it runs again with a copy.
    * @returns The result of `change` that was stored.
    */
   update<Next extends T | undefined>(
@@ -256,6 +256,7 @@ export class Store<T = unknown> {
     change: (value: T | undefined) => Next | PromiseLike<Next>,
     options?: StoreWriteOptions,
   ): Promise<Next> {
+    const changeValue = allowingChanges(change, Store.prototype, 'update')
     return attempt(() => {
       checkKey(key)
       checkFunction('the second argument of update', change)
@@ -268,12 +269,11 @@ export class Store<T = unknown> {
         for (;;) {
           const row = this.#rowOf(key)
           const condition = row?.version ?? null
-          const draft = new Draft(this.#valueOf(row))
-          const complete = this.#preserving(row, draft.value)
-          const changing = Promise.resolve(change(draft.value))
+          const value = this.#valueOf(row)
+          const complete = this.#preserving(row, value)
+          const changing = Promise.resolve(changeValue(value))
           const limited = abortable(changing, isWithdrawal(signal) ? signal : undefined)
-          const next = draft.resolve(await (order?.changing(key, limited) ?? limited))
-          if (next === undefined && draft.isChanged) warnOfDeletion(this.path)
+          const next = await (order?.changing(key, limited) ?? limited)
           const command: Command =
             next === undefined
               ? ['delete', key, condition]

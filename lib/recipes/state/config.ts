@@ -29,7 +29,7 @@ import { mirrored, notReady } from '../common/reads.js'
 import { isLostWithSession } from '../common/session-life.js'
 import { checkPlace, quiet, writing } from '../common/endings.js'
 import type { Stat } from '../common/persistent-watch.js'
-import { Draft, checkWriteBack } from './frozen-values.js'
+import { allowingChanges, checkWriteBack } from './frozen-values.js'
 import { preserving } from './hidden-data.js'
 import type { PreserveOptions } from './hidden-data.js'
 import { LiveObject, LiveWatch } from './live-object.js'
@@ -258,7 +258,8 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
    * Replaces the value by the result of `change`. If another process was faster, calls `change` again with the new
    * value.
    *
-   * @param change  Gets a copy of the stored value, which it may change and return. If there is no znode, it gets `initial` itself.
+   * @param change  Gets the stored value, or `initial` if there is no znode. If it changes a frozen part, it runs again
+   *   with a copy. It must not modify `initial`, or an object that `validate` has built.
    * @returns The new value.
    * @throws The error of `change` or `validate`, if one of them throws. `validate` checks the stored value too, so that
    *   an invalid one is not overwritten unseen.
@@ -266,8 +267,9 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
    * @throws ZooKeeperError `NO_NODE` if there is no znode and no `initial`.
    */
   update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
+    const changeValue = allowingChanges(change, Config.prototype, 'update')
     const updating = mirrored(this.#session, this.path, 'znode', () =>
-      this.#update(change, options),
+      this.#update(changeValue, options),
     )
     return writing(this.#session, this.path, options?.signal, updating)
   }
@@ -311,12 +313,8 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
       validate: this.#validate,
       preserve: this.#preserve,
     }
-    // Programs may recognize `initial` by its identity, and this class does not freeze it.
-    const draft = stored === undefined ? undefined : new Draft(value)
-    const shown = draft === undefined ? value : draft.value
-    const complete = preserving(place, stored, shown)
-    const result = await change(shown)
-    const next = this.#validate(draft === undefined ? result : draft.resolve(result))
+    const complete = preserving(place, stored, value)
+    const next = this.#validate(await change(value))
     return (await this.#write(toJson(complete(next)), stat, signal)) ? { value: next } : undefined
   }
 

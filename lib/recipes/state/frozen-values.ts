@@ -1,22 +1,85 @@
 /**
  * Values of stores and settings are frozen, because all readers of a process share them. Outside strict mode, JavaScript
- * ignores an assignment to a frozen object without an error. So the function of an `update` gets a copy, and a write that may
- * have lost such an assignment causes a warning.
+ * ignores an assignment to a frozen object without an error. So an `update` whose function changes its argument is repeated with
+ * a copy, and a write that may have lost such an assignment causes a warning.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { warnOnce } from '../../app/api/warning.js'
 
 type Fields = Record<string, unknown>
 
+/** How V8 and JavaScriptCore refuse to change a frozen object. */
+const FROZEN_MESSAGE =
+  /read.?only property|not extensible|(cannot|unable to) (delete|redefine|remove) prop/i
+
+/**
+ * Lets the function of an `update` change its argument. It first gets the frozen value, because programs compare its parts
+ * with those of earlier reads. If it may have tried to change that value, it runs again with a copy.
+ *
+ * @param method The name of the method of `prototype` that the program has called.
+ */
+export function allowingChanges<T, Result, Name extends string>(
+  change: (value: T) => Result,
+  prototype: Record<Name, (...args: never[]) => unknown>,
+  method: Name,
+): (value: T) => Result {
+  if (typeof change !== 'function') return change
+  const isSloppy = isCallerSloppy(prototype[method])
+  return (value) => {
+    if (!isPlain(value)) return change(value)
+    // A result of `validate` may be frozen only in parts, so the first run can change the rest.
+    const early = Object.isFrozen(value) ? undefined : new Draft(value)
+    const repeat = (first: () => unknown): unknown => {
+      const draft = early ?? new Draft(value)
+      return settle(
+        () => change(draft.value),
+        // `undefined` would delete a key, although the function has probably forgotten its `return`.
+        (result) => (draft.isChanged && result !== undefined ? result : first()),
+        (error) => (draft.isChanged ? raise(error) : first()),
+      )
+    }
+    return settle(
+      () => change(value),
+      (result) => (isSloppy && isDeepStrictEqual(result, value) ? repeat(() => result) : result),
+      (error) => (isFrozenError(error) ? repeat(() => raise(error)) : raise(error)),
+    ) as Result
+  }
+}
+
+/** Like `then`, but synchronous if `run` is. */
+function settle(
+  run: () => unknown,
+  onResult: (result: unknown) => unknown,
+  onError: (error: unknown) => unknown,
+): unknown {
+  let result: unknown
+  try {
+    result = run()
+  } catch (error) {
+    return onError(error)
+  }
+  const isThenable = typeof (result as Partial<PromiseLike<unknown>> | null)?.then === 'function'
+  return isThenable ? Promise.resolve(result).then(onResult, onError) : onResult(result)
+}
+
+function raise(error: unknown): never {
+  throw error
+}
+
+/** Under Jest, the error belongs to another realm, so `instanceof` fails. */
+function isFrozenError(error: unknown): boolean {
+  const { name, message } = Object(error) as Partial<Error>
+  return name === 'TypeError' && FROZEN_MESSAGE.test(String(message))
+}
+
 /** A copy of a value, which the function of an `update` may change. */
-export class Draft<T> {
+class Draft<T> {
   /** Its arrays and plain objects are copies. Other objects, which only `validate` can have made, are the same. */
   readonly value: T
-  readonly #original: T
   /** The copy of each array and plain object. */
   readonly #copies = new Map<unknown, Fields>()
 
   constructor(original: T) {
-    this.#original = original
     this.value = this.#copyOf(original) as T
     // The loop also visits the copies that it adds. A recursion would fail on deeply nested values.
     for (const copy of this.#copies.values())
@@ -35,12 +98,6 @@ export class Draft<T> {
       if (Array.isArray(copy) && copy.length !== original['length']) return true
     }
     return false
-  }
-
-  /** Returns the original if the function has returned the copy unchanged, and otherwise the function's result. */
-  resolve<Result>(result: Result): Result {
-    const isCopy = (result as unknown) === this.value
-    return isCopy && !this.isChanged ? (this.#original as unknown as Result) : result
   }
 
   #copyOf(part: unknown): unknown {
@@ -105,12 +162,4 @@ function isCallerSloppy(method: (...args: never[]) => unknown): boolean {
     if (saved === undefined) Reflect.deleteProperty(Error, 'prepareStackTrace')
     else Reflect.defineProperty(Error, 'prepareStackTrace', saved)
   }
-}
-
-/** The function may have meant the deletion, or may only lack its `return`. */
-export function warnOfDeletion(path: string): void {
-  warnOnce(
-    `an update of ${path} deletes its key, because the function has returned undefined, although it has changed its argument. To store the change, return the argument`,
-    'an update changes its argument and returns undefined',
-  )
 }

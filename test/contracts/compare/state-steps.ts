@@ -87,6 +87,13 @@ export async function changedArgument(step: Step): Promise<void> {
     ['store.update(changing its argument)', () => own.update('a', raise)],
     ['settings.update(changing its argument)', () => flags.update(raise)],
   )
+  const lists = shared.store<object[]>(`${step.name}-lists`)
+  await lists.set('a', [{ n: 1 }, { n: 2 }])
+  const [first] = (await lists.get('a'))!
+  await step.together([
+    'store.update(without a part that was read)',
+    () => lists.update('a', (list) => list!.filter((part) => part !== first)),
+  ])
 }
 
 export async function limit(step: Step): Promise<void> {

@@ -2,6 +2,7 @@
 import { runInThisContext } from 'node:vm'
 import test from 'ava'
 import { forgetWarnings } from '../../../lib/app/api/warning.js'
+import type { Shared } from '../../../lib/index.js'
 import { Config, ConfigSet, Store } from '../../../lib/recipes/index.js'
 import { warningsLike } from '../../support.js'
 import { inBoth } from './support.js'
@@ -85,18 +86,18 @@ inBoth(
 
 inBoth(test, 'a repeated or failed update leaves no change behind', async (t, { one, two }) => {
   const validate = (value: unknown): User => structuredClone(value) as User
-  const store = new Store(one.zk, '/stores/s', { validate })
+  const store = one.store('s', { validate })
   await store.set('ann', user())
   await t.throwsAsync(
     store.update('ann', (value) => Promise.reject(new Error(`${change(value).credits}`))),
   )
-  t.deepEqual(store.get('ann'), user())
+  t.deepEqual(await store.get('ann'), user())
   let runs = 0
   await store.update('ann', async (value) => {
     if (++runs === 1) await two.store('s').set('ann', user())
     return change(value)
   })
-  t.deepEqual([runs, store.get('ann')], [2, CHANGED])
+  t.deepEqual(await store.get('ann'), CHANGED)
 })
 
 inBoth(
@@ -126,20 +127,98 @@ inBoth(
   },
 )
 
-inBoth(
-  test.serial,
-  'an update that changes its argument and returns nothing warns',
-  async (t, { one }) => {
-    forgetWarnings()
-    const warnings = warningsLike(t, /although it has changed its argument/)
-    const store = one.store<User>('s')
-    await Promise.all([store.set('ann', user()), store.set('bob', user())])
-    await store.update('ann', () => undefined)
-    t.deepEqual(await warnings(), [])
-    await store.update('bob', (value) => void change(value))
-    t.deepEqual([(await warnings()).length, await store.keys()], [1, []])
-  },
-)
+inBoth(test, 'an update that forgets to return its changes deletes nothing', async (t, { one }) => {
+  const store = one.store<User>('s')
+  await store.set('ann', user())
+  await t.throwsAsync(
+    store.update('ann', (value) => void change(value)),
+    { name: 'TypeError' },
+  )
+  t.deepEqual(await store.get('ann'), user())
+})
+
+/** The four classes that have `update`, each with the value of `user()`. */
+async function updaters(one: Shared) {
+  const [shared, store] = [one.store<User>('s'), new Store<User>(one.zk, '/store')]
+  const settings = await one.settings('s', { initial: user() })
+  const config = new Config(one.zk, '/config', { validate: same })
+  await Promise.all([shared.set('k', user()), store.set('k', user()), config.set(user())])
+  return [
+    { object: shared, args: ['k'], read: async () => (await shared.get('k'))! },
+    { object: store, args: ['k'], read: async () => store.get('k')! },
+    { object: settings, args: [], read: async () => settings.value },
+    { object: config, args: [], read: () => config.ready() },
+  ]
+}
+
+const callStrict: typeof callSloppy = (object, method, ...args) =>
+  Reflect.apply(Reflect.get(object, method), object, args)
+
+for (const [mode, call] of [
+  ['strict', callStrict],
+  ['sloppy', callSloppy],
+] as const) {
+  inBoth(
+    test,
+    `an update in ${mode} mode runs once, with the parts that were read`,
+    async (t, { one }) => {
+      for (const { object, args, read } of await updaters(one)) {
+        const [tag] = (await read()).tags
+        let runs = 0
+        await call(object, 'update', ...args, (value: User) => {
+          runs += 1
+          return { ...value, tags: value.tags.filter((each) => each !== tag) }
+        })
+        t.deepEqual([runs, await read()], [1, { credits: 10, tags: [] }])
+      }
+    },
+  )
+
+  inBoth(
+    test,
+    `an update in ${mode} mode can keep the very value that was read`,
+    async (t, { one }) => {
+      for (const { object, args, read } of await updaters(one)) {
+        const seen = await read()
+        let runs = 0
+        await call(
+          object,
+          'update',
+          ...args,
+          (value: User) => (runs++, value === seen ? value : CHANGED),
+        )
+        t.deepEqual([runs, await read()], [mode === 'strict' ? 1 : 2, user()])
+      }
+    },
+  )
+}
+
+inBoth(test, 'an update stores assignments that sloppy mode has ignored', async (t, { one }) => {
+  const changes = runInThisContext(`[
+    (user) => (user.credits--, user),
+    async (user) => (await null, user.credits--, { ...user }),
+    (user) => (user.credits--, user.tags.push({ name: 'paid' }), user),
+  ]`) as unknown[]
+  for (const { object, args, read } of await updaters(one)) {
+    for (const each of changes) await callSloppy(object, 'update', ...args, each)
+    t.deepEqual(await read(), { credits: 7, tags: [{ name: 'new' }, { name: 'paid' }] })
+  }
+})
+
+inBoth(test, 'a value that is frozen in parts is changed once', async (t, { one }) => {
+  const store = new Store(one.zk, '/store', { validate: (value) => ({ ...same(value) }) })
+  await store.set('k', user())
+  t.deepEqual(await store.update('k', change), CHANGED)
+})
+
+inBoth(test, 'another TypeError does not repeat an update', async (t, { one }) => {
+  for (const { object, args } of await updaters(one)) {
+    let runs = 0
+    const failing = (value: User) => (runs++, value.tags[1]!.name)
+    await t.throwsAsync(callStrict(object, 'update', ...args, failing), { name: 'TypeError' })
+    t.is(runs, 1)
+  }
+})
 
 inBoth(
   test.serial,
