@@ -1,4 +1,5 @@
 /** The properties of all recipes by name. */
+import { queueProperty } from '../queue-model/property.js'
 import { ANSWER_PROPERTIES } from './answers.js'
 import type { Property } from './frame.js'
 import { COORDINATION_PROPERTIES } from './coordination.js'
@@ -26,6 +27,7 @@ export const PROPERTIES: readonly Property[] = [
   ...ANSWER_PROPERTIES,
   foundation,
   nextSession,
+  queueProperty,
   rateLimiterProperty,
   scheduleProperty,
   shardsProperty,

@@ -37,6 +37,8 @@ export interface Property<Kind extends Coordinator = Session> {
   readonly clients?: boolean
   /** An operator deletes these subtrees now and then. There are also lulls, in which they clean themselves up. */
   readonly paths?: readonly string[]
+  /** Replaces the default options for one seed. */
+  optionsOf?(seed: number): Partial<Options>
   start(trial: Trial): Subject<Kind>
 }
 
@@ -48,8 +50,10 @@ export interface Subject<Kind extends Coordinator = Session> {
   violation(): string | undefined
   /** Called before one of the `paths` is deleted. Returns the function to call if that has succeeded. */
   onDelete?(path: string): () => void
-  /** Called at a backup. Returns the function to call at its restore. Without this method, no restore loses a write. */
-  onBackup?(): () => void
+  /** Called at a backup. Returns the function to call at its restore. Without one, the restore follows at once, and loses no write. */
+  onBackup?(): (() => void) | undefined
+  /** Called when all faults are over, and the sessions that they have hit have ended. Needs the option `steadyMs`. */
+  onCalm?(): void
   /** After the faults, every user must make progress. If this is true, one user is enough. */
   readonly isUnfair?: boolean
   /** Called when the users have stopped, for a recipe that needs requests or time to end. */
@@ -59,6 +63,8 @@ export interface Subject<Kind extends Coordinator = Session> {
    * left behind, in words. The session is that of a replica.
    */
   leftover(session: Session): string | undefined
+  /** Called when the run has ended, also after a violation. Returns a violation in its history, which may be the cause of the other. */
+  explain?(): string | undefined
 }
 
 /** The part of the run that a recipe's users need. */
@@ -68,6 +74,8 @@ export interface Trial {
   readonly now: () => number
   /** True if some users are clients. The replicas then also have the watches of those. */
   readonly hasClients: boolean
+  /** Missing in a run with real servers. */
+  readonly ensemble?: Ensemble
   /**
    * True if the code of that process can react to an event now. A process that is paused or blocked, or has just
    * continued, cannot. Only `held` can be read there.
@@ -157,13 +165,17 @@ export interface Options {
   readonly faultMs: number
   /** The virtual time in ms after the faults in which every user must make progress. */
   readonly calmMs: number
+  /** The virtual time in ms for which the users go on without any fault. */
+  readonly steadyMs: number
+  readonly replicas: number
+  readonly networkLatencyMs: number
   /** The sessions resume. Then a user outlives an expiry, and no call may be refused because of it. */
   readonly resume: boolean
   /** Clients take the place of the second session of each replica. */
   readonly clients: boolean
 }
 
-const OPTIONS = { faultMs: 12_000, calmMs: 30_000, resume: false }
+const OPTIONS = { faultMs: 12_000, calmMs: 30_000, steadyMs: 0, networkLatencyMs: 1, resume: false }
 const SESSION_TIMEOUT_MS = 1500
 const TICK_MS = 25
 
@@ -181,15 +193,18 @@ export async function runProperty(
   options: Partial<Options> = {},
 ): Promise<Report> {
   const dice = new Random(seed)
+  const clients = property.clients === true && seed % 3 !== 0
+  const replicas = dice.pick([3, 3, 3, 1, 5])
+  const all = { ...OPTIONS, clients, replicas, ...property.optionsOf?.(seed), ...options }
   const checked = checkEnsembleOptions({
     seed,
-    size: [3, 3, 3, 1, 5][dice.integer(5)],
+    size: all.replicas,
     sessionTimeout: SESSION_TIMEOUT_MS,
     sameMachine: dice.integer(2) === 0,
+    networkLatency: all.networkLatencyMs,
   })
   const world = await startEnsemble({ ...checked, bounds: property.bounds })
-  const clients = property.clients === true && seed % 3 !== 0
-  const run = new Run(property, world, dice, { ...OPTIONS, clients, ...options })
+  const run = new Run(property, world, dice, all)
   let violation: string | undefined
   try {
     violation = await run.all()
@@ -197,6 +212,7 @@ export async function runProperty(
     violation =
       run.violation ?? `the run failed: ${error instanceof Error ? error.stack : String(error)}`
   }
+  violation = run.explain() ?? violation
   await world.close().catch((error: unknown) => {
     violation ??= String(error)
   })
@@ -248,7 +264,15 @@ class Run implements Trial {
     return [...this.#users].filter((user) => !user.isOver).map(({ session }) => session)
   }
 
+  get ensemble(): Ensemble {
+    return this.#world
+  }
+
   readonly now = (): number => this.#world.now
+
+  explain(): string | undefined {
+    return this.#subject.explain?.()
+  }
 
   isAwake(process: number): boolean {
     return this.faults.isAwake(process) && this.#clients.isAwake(process)
@@ -377,6 +401,7 @@ class Run implements Trial {
       if (this.#check()) return true
       return this.#world.now >= until || this.#areAllConnected()
     })
+    if (this.#options.steadyMs > 0) await this.#goOnSteadily()
     const before = new Map([...this.#users].map((user) => [user, user.achieved]))
     const hasNothing = (user: User<Coordinator>): boolean =>
       user.achieved <= (before.get(user) ?? 0)
@@ -394,6 +419,16 @@ class Run implements Trial {
     if (first === undefined) return
     const { process, session } = first
     this.fail(`progress: session ${session.id} of process ${process} got nothing any more`)
+  }
+
+  async #goOnSteadily(): Promise<void> {
+    const pass = (ms: number): Promise<void> => {
+      const end = this.#world.now + ms
+      return this.#world.until(() => this.#check() || this.#world.now >= end)
+    }
+    await pass(this.#options.faultMs > 0 ? 2 * SESSION_TIMEOUT_MS : SESSION_TIMEOUT_MS / 2)
+    this.#subject.onCalm?.()
+    await pass(this.#options.steadyMs)
   }
 
   #areAllConnected(): boolean {

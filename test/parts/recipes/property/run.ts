@@ -20,7 +20,7 @@ const { values } = parseArgs({
     seeds: { type: 'string', default: '20' },
     from: { type: 'string', default: '1' },
     seed: { type: 'string' },
-    'fault-ms': { type: 'string', default: '12000' },
+    'fault-ms': { type: 'string' },
     resume: { type: 'boolean', default: false },
     clients: { type: 'boolean', default: false },
     replicas: { type: 'boolean', default: false },
@@ -51,9 +51,9 @@ async function runAll(property: Property): Promise<void> {
   let seed = first
   for (; seed < first + count; seed += 1) {
     const report = await runProperty(property, seed, {
-      resume: values.resume,
+      ...(values.resume ? { resume: true } : {}),
       ...(values.clients || values.replicas ? { clients: values.clients } : {}),
-      faultMs: Number(values['fault-ms']),
+      ...(values['fault-ms'] === undefined ? {} : { faultMs: Number(values['fault-ms']) }),
     })
     const violation = report.violation ?? outsideError()
     achieved += report.achieved

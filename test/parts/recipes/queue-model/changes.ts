@@ -1,0 +1,178 @@
+/**
+ * Translates the committed txns of a simulated ensemble into changes of a queue's items. It knows only the stored format
+ * (docs/internals/queue.md), which all releases share. Whether a change was allowed is for replay.ts to decide.
+ */
+import type { OperationTxn, Txn, TxnBody } from '../../../../lib/core/tree/txn.js'
+import {
+  parseItemName,
+  parseNotice,
+  textsIn,
+} from '../../../../lib/recipes/queue/znodes/queue-format.js'
+
+/** What the name of a new znode tells of its item. */
+export interface Stored {
+  readonly path: string
+  readonly id: string | undefined
+  readonly key: string | undefined
+  readonly priority: number
+  readonly isTemporary: boolean
+  readonly delayMs: number
+}
+
+/** `data` names the item, as it is after the change. */
+export type Change =
+  /** A put. It has no `stored` if it has written an item in place. */
+  | { readonly kind: 'write'; readonly data: string; readonly stored?: Stored }
+  | { readonly kind: 'move' | 'revive'; readonly data: string; readonly stored: Stored }
+  | { readonly kind: 'lock'; readonly data: string; readonly path: string }
+  | { readonly kind: 'unlock' | 'death' | 'fail' | 'bury' | 'remove'; readonly data: string }
+  | { readonly kind: 'end retry delay' | 'remove letter'; readonly data: string }
+  | { readonly kind: 'pause'; readonly duration: number | undefined }
+  | { readonly kind: 'end pause'; readonly isTimed: boolean }
+  | { readonly kind: 'notices'; readonly count: number }
+
+interface Write {
+  readonly kind: 'create' | 'delete' | 'setData'
+  readonly path: string
+  readonly folder: string
+  readonly name: string
+  readonly data: string
+}
+
+export class ChangeReader {
+  readonly #queue: string
+  /** The data of the items and of the dead letters, by their names. */
+  readonly #items = new Map<string, { readonly data: string; readonly path: string }>()
+  readonly #letters = new Map<string, string>()
+  /** The names of the locked items. */
+  readonly #locks = new Set<string>()
+  readonly #notices = new Set<string>()
+
+  constructor(queue: string) {
+    this.#queue = queue
+  }
+
+  read({ body }: Txn): Change[] {
+    const writes = operationsOf(body).flatMap((operation) => this.#writeOf(operation))
+    const isSessionEnd = body.kind === 'closeSession' || body.kind === 'register'
+    const changes: Change[] = []
+    while (writes.length > 0) {
+      const change = this.#changeOf(writes.shift()!, writes)
+      if (change === undefined) continue
+      changes.push(isSessionEnd && change.kind === 'unlock' ? { ...change, kind: 'death' } : change)
+    }
+    return changes
+  }
+
+  /** A restore ends all sessions without a txn. */
+  endSessions(): Change[] {
+    const locked = [...this.#locks].flatMap((name) => this.#items.get(name) ?? [])
+    this.#locks.clear()
+    this.#notices.clear()
+    const deaths = locked.map(({ data }): Change => ({ kind: 'death', data }))
+    return [...deaths, { kind: 'notices', count: 0 }]
+  }
+
+  #writeOf(operation: OperationTxn): Write[] {
+    if (operation.kind === 'check' || !operation.path.startsWith(`${this.#queue}/`)) return []
+    const { kind, path } = operation
+    const [folder = '', name, deeper] = path.slice(this.#queue.length + 1).split('/')
+    if (name === undefined || deeper !== undefined) return []
+    const data = kind === 'delete' ? '' : Buffer.from(operation.data ?? []).toString()
+    return [{ kind, path, folder, name, data }]
+  }
+
+  /** @param later The other writes of the txn. Those that belong to this change are taken out. */
+  #changeOf(write: Write, later: Write[]): Change | undefined {
+    if (isItem(write)) return this.#itemChange(write, later)
+    if (write.folder === 'locks') return this.#lockChange(write, later)
+    if (write.folder === 'retries') return this.#retryChange(write)
+    if (write.folder !== 'dead' || write.kind !== 'delete') return undefined
+    const data = this.#letters.get(write.name)!
+    const creation = takeOut(later, (other) => other.kind === 'create' && isItem(other))
+    if (creation === undefined) return { kind: 'remove letter', data }
+    return { kind: 'revive', data: creation.data, stored: this.#store(creation) }
+  }
+
+  #itemChange(write: Write, later: Write[]): Change | undefined {
+    const { kind, name, path } = write
+    if (kind === 'create') return { kind: 'write', data: write.data, stored: this.#store(write) }
+    const { data } = this.#items.get(name)!
+    if (kind === 'setData') {
+      // A delayed item is written to learn the leader's time.
+      if (write.data === data && parseItemName(name)!.delayMs > 0) return undefined
+      if (write.data === data) return this.#locks.delete(name), { kind: 'fail', data }
+      this.#items.set(name, { data: write.data, path })
+      takeOut(later, (other) => other.kind === 'create' && other.name.startsWith(`${name}@`))
+      return { kind: 'write', data: write.data }
+    }
+    this.#items.delete(name)
+    const isNew = (other: Write): boolean => isItem(other) || other.folder === 'dead'
+    const creation = takeOut(later, (other) => other.kind === 'create' && isNew(other))
+    if (creation === undefined) return { kind: 'remove', data }
+    if (creation.folder !== 'dead') {
+      const stored = this.#store(creation)
+      return { kind: creation.data === data ? 'move' : 'write', data: creation.data, stored }
+    }
+    this.#letters.set(creation.name, creation.data)
+    return { kind: 'bury', data: creation.data }
+  }
+
+  #lockChange({ kind, name, path, data }: Write, later: Write[]): Change | undefined {
+    if (name.startsWith('paused')) {
+      const isTimed = name !== 'paused'
+      if (kind === 'delete') return { kind: 'end pause', isTimed }
+      return { kind: 'pause', duration: isTimed ? Number(data) : undefined }
+    }
+    const item = this.#items.get(name)
+    if (kind === 'delete')
+      return this.#locks.delete(name) && item ? { kind: 'unlock', data: item.data } : undefined
+    // A lock that the same txn deletes only checks that there is none.
+    if (takeOut(later, (other) => other.kind === 'delete' && other.path === path)) return undefined
+    this.#locks.add(name)
+    return item && { kind: 'lock', ...item }
+  }
+
+  #retryChange({ kind, name }: Write): Change | undefined {
+    if (parseNotice(name) !== undefined) {
+      if (kind === 'delete') this.#notices.delete(name)
+      else this.#notices.add(name)
+      return { kind: 'notices', count: this.#notices.size }
+    }
+    const item = this.#items.get(/^(.*)@\d+-0+$/.exec(name)?.[1] ?? '')
+    return item && kind === 'create' ? { kind: 'end retry delay', data: item.data } : undefined
+  }
+
+  #store({ name, path, data }: Write): Stored {
+    const item = parseItemName(name)!
+    const [{ id, key }, { priority, isTemporary, delayMs }] = [textsIn(item), item]
+    this.#items.set(name, { data, path })
+    return { path, id, key, priority, isTemporary, delayMs }
+  }
+}
+
+function operationsOf(body: TxnBody): readonly OperationTxn[] {
+  switch (body.kind) {
+    case 'multi':
+      return body.operations
+    case 'create':
+    case 'delete':
+    case 'setData':
+      return [body]
+    case 'closeSession':
+      return body.paths.map((path) => ({ kind: 'delete', path }))
+    case 'register':
+      return body.closed.flatMap(operationsOf)
+    default:
+      return []
+  }
+}
+
+function isItem({ folder, name }: Write): boolean {
+  return (folder === 'items' || folder === 'temporary') && name.startsWith('item-')
+}
+
+function takeOut(writes: Write[], test: (write: Write) => boolean): Write | undefined {
+  const at = writes.findIndex(test)
+  return at < 0 ? undefined : writes.splice(at, 1)[0]
+}

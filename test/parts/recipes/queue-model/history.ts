@@ -1,0 +1,135 @@
+/** What a run records for the replay: the calls and jobs of the program, and the committed changes, in one order. */
+import type { ListedItem } from '../../../../lib/recipes/index.js'
+import type { Change } from './changes.js'
+import type { PutOptions, State } from './model.js'
+
+/** The data of each put is unique, so it names the put and its item. */
+export type Request =
+  | { readonly name: 'put'; readonly data: string; readonly options: PutOptions }
+  | { readonly name: 'cancel' | 'runNow' | 'get'; readonly id: string }
+  | { readonly name: 'counts' | 'isPaused' | 'resume' | 'take' }
+  | { readonly name: 'pause'; readonly duration: number | undefined }
+  | { readonly name: 'list'; readonly state: State | 'dead' }
+  | {
+      readonly name: 'clear' | 'retryAll'
+      readonly state: State | 'dead'
+      readonly filter: ((data: string) => boolean) | undefined
+    }
+  /** The methods of a dead letter. Their result is `undefined`, or the code of their error. */
+  | { readonly name: 'retry' | 'delete'; readonly data: string }
+
+export type Call = Request & {
+  readonly number: number
+  /** Stands for a session, also for one that resumes. */
+  readonly caller: number
+  readonly beganAt: number
+  endedAt: number
+  /** A call with an unknown outcome may take effect at any later time, or never. A withdrawn one must have no effect. */
+  outcome: 'resolved' | 'unknown' | 'withdrawn'
+  result?: unknown
+}
+
+export type Listed = Pick<ListedItem, 'id' | 'key' | 'priority' | 'state' | 'attempts'> & {
+  readonly data: string
+  readonly dueAt: number | undefined
+}
+
+/** A `consume` call, or a loop that takes items by hand. */
+export interface Taker {
+  readonly caller: number
+  readonly concurrency: number
+  readonly isConsumer: boolean
+  /** The interval of its option `rate`, or 0. */
+  readonly rateMs: number
+}
+
+/** The program has got a locked item. */
+export interface Run {
+  readonly taker: Taker
+  readonly data: string
+  readonly id: string | undefined
+  readonly key: string | undefined
+  readonly path: string
+  readonly token: number
+  readonly attempt: number
+  readonly startedAt: number
+  /** A number stands for `requeue` with `atEnd` and that delay. */
+  ending?: 'done' | 'fail' | 'bury' | 'unlock' | number
+}
+
+export interface Commit {
+  readonly zxid: number
+  /** By the leader's clock. */
+  readonly time: number
+  /** The id of the session that has sent the txn. */
+  readonly session: number | undefined
+  readonly changes: readonly Change[]
+}
+
+export type Event =
+  | { readonly kind: 'call' | 'return'; readonly call: Call }
+  | { readonly kind: 'start'; readonly run: Run }
+  | { readonly kind: 'commit'; readonly commit: Commit }
+  /** A taker begins or ceases to ask for items. */
+  | { readonly kind: 'ask' | 'cease'; readonly taker: Taker }
+  /** All faults are over, and the sessions that they have hit have ended. */
+  | { readonly kind: 'calm' | 'end' }
+
+export class History {
+  /** `at` is the virtual time. */
+  readonly events: (Event & { readonly at: number })[] = []
+  /** The callers by the ids of their sessions. */
+  readonly callers: Map<number, number> = new Map()
+  readonly #now: () => number
+
+  constructor(now: () => number) {
+    this.#now = now
+  }
+
+  add(event: Event): void {
+    this.events.push({ ...event, at: this.#now() })
+  }
+
+  /** Returns one line for each event. */
+  describe(): string[] {
+    return this.events.map((event) => `${event.at.toFixed(1).padStart(9)}  ${this.#text(event)}`)
+  }
+
+  #text(event: Event): string {
+    switch (event.kind) {
+      case 'call':
+        return describeCall(event.call)
+      case 'return':
+        return `${describeCall(event.call)} ${event.call.outcome} ${show(event.call.result)}`
+      case 'start': {
+        const { data, attempt, taker, ending } = event.run
+        return `session ${taker.caller} starts ${data}, attempt ${attempt}, which ends with ${ending}`
+      }
+      case 'commit': {
+        const { time, session = 0, changes } = event.commit
+        return `    commit of session ${this.callers.get(session)} at ${time}: ${show(changes)}`
+      }
+      case 'ask':
+      case 'cease':
+        return `${event.kind} ${show(event.taker)}`
+      default:
+        return event.kind
+    }
+  }
+}
+
+export function describeCall(call: Call): string {
+  const { name, number, caller, beganAt: _, endedAt: __, outcome: ___, ...rest } = call
+  return `session ${caller}'s call ${number} ${name}${show({ ...rest, result: undefined })}`
+}
+
+export function show(value: unknown): string {
+  return JSON.stringify(value)?.replaceAll('"', '') ?? 'undefined'
+}
+
+/** The real queue has done what the model does not allow. */
+export class Violation extends Error {}
+
+export function ensure(condition: unknown, message: () => string): asserts condition {
+  if (!condition) throw new Violation(message())
+}

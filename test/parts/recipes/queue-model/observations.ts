@@ -1,0 +1,87 @@
+/** The checks that need only what the program has seen. They also hold at Apache ZooKeeper, whose txns a test cannot read. */
+import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import type { Session } from '../../../../lib/index.js'
+import { childrenOf } from '../../../../lib/recipes/common/reads.js'
+import type { QueueItem } from '../../../../lib/recipes/index.js'
+import type { Call, History, Run } from './history.js'
+import { QUEUE } from './recorded-queue.js'
+import type { Scenario } from './scenario.js'
+
+/** Checks the items that are held at this instant, and forgets the others. */
+export function heldProblem(given: Map<QueueItem<Coordinator>, Run>): string | undefined {
+  for (const item of given.keys()) if (!item.held) given.delete(item)
+  if (given.size < 2) return undefined
+  const runs = [...given.values()]
+  for (const run of runs) {
+    const shares = (field: 'data' | 'id' | 'key'): Run | undefined =>
+      runs.find((other) => other !== run && other[field] === (run[field] ?? false))
+    const rival = shares('data') ?? shares('id') ?? shares('key')
+    if (rival !== undefined) return `${run.data} and ${rival.data} are held together`
+    const count = runs.filter(({ taker }) => taker === run.taker).length
+    if (count > run.taker.concurrency) return `a consumer runs ${count} items at a time`
+  }
+  return undefined
+}
+
+/** Checks the whole history, when the queue has been drained. */
+export function historyProblem(
+  { events }: History,
+  { rate, retries }: Scenario,
+  deadLetters: readonly string[],
+): string | undefined {
+  const calls = events.flatMap((event) => (event.kind === 'call' ? event.call : []))
+  const runs = events.flatMap((event) => (event.kind === 'start' ? event.run : []))
+  const limited = runs.filter(({ taker }) => taker.rateMs > 0).map(({ startedAt }) => startedAt)
+  for (const [at, time] of limited.entries()) {
+    const gapMs = time - (limited[at - rate!.limit] ?? -Infinity)
+    if (gapMs < rate!.interval) return `${rate!.limit + 1} jobs have begun within ${gapMs} ms`
+  }
+  const taken = calls.flatMap(({ name, result }) => (name === 'take' && result ? [result] : []))
+  const twice = [...taken, ...deadLetters].find((data, at, all) => all.indexOf(data) < at)
+  if (twice !== undefined) return `${twice as string} has left the queue twice`
+  const done = runs.filter(({ ending }) => ending === 'done').map(({ data }) => data)
+  const ended = new Set([...taken, ...deadLetters, ...done])
+  const lost: string[] = []
+  for (const put of calls) {
+    if (put.name !== 'put') continue
+    const { data, options, beganAt } = put
+    const { attempts = retries.attempts, delay = 0, id } = options
+    const own = runs.filter((run) => run.data === data)
+    if (own.some(({ attempt }) => attempt > attempts)) return `${data} has had too many attempts`
+    // The clocks of two leaders may differ.
+    if (id === undefined && (own[0]?.startedAt ?? Infinity) < beganAt + delay - 2000)
+      return `${data} has started early`
+    if (put.result !== undefined && !ended.has(data) && !calls.some((call) => mayRemove(call, put)))
+      lost.push(data)
+  }
+  const unknown = calls.filter(({ name, outcome }) => name === 'take' && outcome === 'unknown')
+  return lost.length > unknown.length ? `${lost.join(', ')} are lost` : undefined
+}
+
+function mayRemove(call: Call, put: Extract<Call, { name: 'put' }>): boolean {
+  const { id } = put.options
+  if (call === put || call.endedAt < put.beganAt) return false
+  if (call.name === 'put') return call.options.replace === true && call.options.id === id
+  if (call.name === 'cancel') return call.id === id && call.result !== false
+  if (call.name === 'delete') return call.data === put.data
+  return call.name === 'clear' && call.result !== 0 && call.filter?.(put.data) !== false
+}
+
+/** Returns the data of the dead letters. */
+export function deadLettersIn(session: Session): string[] {
+  const folder = `${QUEUE}/dead`
+  return childrenOf(session, folder).map((name) =>
+    String(session.getDataSync(`${folder}/${name}`).data),
+  )
+}
+
+/** Names a znode that a drained queue must not have: an item, an entry for an id or a key, a lock, or a mark of this session. */
+export function strayIn(session: Session): string | undefined {
+  const isStray = (folder: string, name: string): boolean =>
+    folder === 'begun' ? name.endsWith(`@${session.id}`) : !name.startsWith('anchor-')
+  for (const folder of ['items', 'temporary', 'locks', 'begun']) {
+    const stray = childrenOf(session, `${QUEUE}/${folder}`).find((name) => isStray(folder, name))
+    if (stray !== undefined) return `${folder}/${stray} is left`
+  }
+  return undefined
+}

@@ -1,0 +1,261 @@
+/**
+ * Checks whose turn it is, and that no job waits without a bound. These rules hold once all faults are over.
+ *
+ * A job is *ready* if it is due, the first of its key and not running, and the queue is not paused. A *repeat* is a run of
+ * an item that has failed before, or that `replace` has made run once more.
+ *
+ * 1. No idling. While a job is ready and a taker has room, some job starts within `IDLE_MS`, plus the interval of a `rate`.
+ * 2. Order. No job starts before a ready one with a more urgent priority, and first attempts start in their order. Repeats
+ *    keep their place too, unless a job of that priority has waited for `STARVING_MS` since a repeat began.
+ * 3. No starving. A taker may pass over a ready job with repeats for two periods of `STARVING_MS`, each of which begins with a
+ *    repeat. After that:
+ *    - while a first attempt waits, the taker starts at most one repeat for each first attempt that starts anywhere;
+ *    - while a repeat waits, the taker repeats each other item at most once, and starts at most one younger first attempt
+ *      for each repeat.
+ *    Both counts may be exceeded by the taker's `concurrency` + 1, for the locks that are on their way.
+ *
+ * So with T takers of concurrency c, a first attempt with n others before it starts after about 4 s and at most
+ * n + T × (n + c + 1) further starts. A taker knows only of its own runs, so a replaced item counts as a first attempt once
+ * for each taker.
+ */
+import { ensure } from './history.js'
+import type { Event, Run, Taker } from './history.js'
+import { compareItems } from './model.js'
+import type { Item, QueueModel } from './model.js'
+
+const STARVING_MS = 2000
+/** It covers the pause of a client that has lost a race. */
+const IDLE_MS = 600
+/** A session that has failed with an item may leave it to the others for so long, also after each end of a failed item. */
+const YIELD_MS = 5250
+
+export interface Timing {
+  /** The time of the slowest wall clock at the virtual time 0. */
+  readonly earliestClock: number
+  /** The fastest wall clock is ahead by so much. */
+  readonly clockSkewMs: number
+  /** Within this time every process has heard of a commit, and has acted on it. */
+  readonly lagMs: number
+}
+
+/** The starts by one taker while one job is ready. */
+interface Passes {
+  /** The beginnings of the two periods. */
+  readonly periods: number[]
+  /** The starts after those periods: the repeats by their items, and the younger first attempts. */
+  readonly repeats: number[]
+  firstAttempts: number
+  /** The locks by all takers after those periods that may have been the turn of each kind. */
+  readonly turns: { firstAttempts: number; repeats: number }
+}
+
+/** What is known of an item at one place in its priority. */
+interface Job {
+  item: Item
+  /** The virtual time from which it is ready; `Infinity` if that needs another change. */
+  readyAt: number
+  /** Like `readyAt`, but a lock that is given back without a run begins it anew. */
+  freeAt: number
+  /** When the first repeat began since it has its place, or since its last run. */
+  passedAt: number
+  isRunning: boolean
+  /** True if it has failed or was replaced. A taker may take it for a repeat if it has also run. */
+  isWritten: boolean
+  readonly ranIn: Set<Taker>
+  readonly passes: Map<Taker, Passes>
+}
+
+export class Progress {
+  readonly #timing: Timing
+  /** By the places of the items. */
+  #jobs = new Map<number, Job>()
+  /** For each taker: since when it has had room without a break, and the number of its runs. */
+  readonly #takers = new Map<Taker, { roomAt: number; asks: boolean; runs: number }>()
+  #model: QueueModel | undefined
+  #at = 0
+  #calmAt = Infinity
+  #startedAt = 0
+  #failedItemEndedAt = 0
+  #pausedAt = Infinity
+
+  constructor(timing: Timing) {
+    this.#timing = timing
+  }
+
+  wasCalm(at: number): boolean {
+    return at >= this.#calmAt
+  }
+
+  onEvent(event: Event, at: number): void {
+    this.#at = at
+    if (this.wasCalm(at)) this.#checkIdling()
+    if (event.kind === 'calm') this.#calmAt = at
+    if (event.kind === 'ask' || event.kind === 'cease')
+      Object.assign(this.#stateOf(event.taker), { roomAt: at, asks: event.kind === 'ask' })
+  }
+
+  onChange(model: QueueModel): void {
+    const [at, { earliestClock }] = [this.#at, this.#timing]
+    const jobs = new Map<number, Job>()
+    const keys = new Set<string | undefined>()
+    for (const item of model.items) {
+      const job = this.#jobs.get(item.place) ?? newJob(item)
+      job.isWritten ||= item.failures > 0 || item.data !== job.item.data
+      job.item = item
+      const isBlocked = item.key !== undefined && keys.has(item.key)
+      keys.add(item.key)
+      const dueAt = Math.max(item.dueAt, model.pausedUntil) - earliestClock
+      if (isBlocked || job.isRunning || model.isPausedUntilResume) job.readyAt = Infinity
+      else if (job.readyAt > at || dueAt > at) job.readyAt = Math.max(at, dueAt)
+      if (job.readyAt >= at) job.passes.clear()
+      if (item.holder !== undefined) job.freeAt = Infinity
+      else if (job.freeAt > at || job.readyAt > at) job.freeAt = Math.max(at, job.readyAt)
+      jobs.set(item.place, job)
+    }
+    for (const [place, { isWritten }] of this.#jobs)
+      if (isWritten && !jobs.has(place)) this.#failedItemEndedAt = at
+    this.#pausedAt = model.isPausedUntilResume ? Math.min(this.#pausedAt, at) : Infinity
+    this.#jobs = jobs
+    this.#model = model
+  }
+
+  /**
+   * @param run `undefined` if the taker gives the item back without running it.
+   * @param batch The taker's runs that start together with it, and whose locks follow.
+   */
+  onLock(item: Item, run: Run | undefined, batch: readonly Run[]): void {
+    const job = this.#jobs.get(item.place)!
+    const others = [...this.#jobs.values()].filter((other) => other !== job)
+    const peers = others.filter((other) => other.item.priority === item.priority)
+    if (run !== undefined && this.wasCalm(this.#at)) {
+      this.#checkOrder(job, run.taker, batch)
+      for (const waiting of peers) this.#checkStarving(waiting, job, run)
+    }
+    for (const { passes } of peers)
+      for (const [taker, { turns, periods }] of passes) {
+        if (!this.#areOver(periods) || (run === undefined && this.#takers.size === 1)) continue
+        turns.firstAttempts += Number(!isSurelyRepeat(job, taker))
+        turns.repeats += Number(job.isWritten)
+      }
+    if (run === undefined) return
+    if (job.isWritten)
+      for (const peer of [job, ...peers]) peer.passedAt = Math.min(peer.passedAt, this.#at)
+    if (this.#takers.size === 1) job.passedAt = Infinity
+    job.isRunning = true
+    job.ranIn.add(run.taker)
+    this.#stateOf(run.taker).runs += 1
+    this.#startedAt = run.startedAt
+  }
+
+  onUnlock(item: Item, run: Run | undefined): void {
+    if (run === undefined) return
+    const state = this.#stateOf(run.taker)
+    if (state.runs-- >= run.taker.concurrency) state.roomAt = this.#at
+    this.#jobs.get(item.place)!.isRunning = false
+  }
+
+  onTake(item: Item): void {
+    this.#startedAt = this.#at
+    if (!this.wasCalm(this.#at)) return
+    const pausedMs = this.#at - Math.max(this.#pausedAt, this.#calmAt)
+    ensure(pausedMs <= this.#timing.lagMs, () => `${item.data} was taken in a pause`)
+    this.#checkOrder(this.#jobs.get(item.place)!, undefined, [])
+  }
+
+  #stateOf(taker: Taker): { roomAt: number; asks: boolean; runs: number } {
+    if (!this.#takers.has(taker)) this.#takers.set(taker, { roomAt: 0, asks: false, runs: 0 })
+    return this.#takers.get(taker)!
+  }
+
+  /** True if the taker's session may leave the job to other sessions, because it may have failed with it. */
+  #mayYield({ item, ranIn }: Job, { caller }: Taker): boolean {
+    const hasRivals = [...this.#takers.keys()].some((other) => other.caller !== caller)
+    return hasRivals && item.isRepeat && [...ranIn].some((taker) => taker.caller === caller)
+  }
+
+  #checkIdling(): void {
+    const { lagMs } = this.#timing
+    const quietAt = Math.max(this.#startedAt, this.#calmAt)
+    if (this.#at - quietAt <= IDLE_MS + lagMs) return
+    // For an item's last chance, its session first finishes its other items.
+    const hasDeaths = this.#model?.items.some(({ deaths }) => deaths > 0) === true
+    if (hasDeaths && [...this.#jobs.values()].some(({ isRunning }) => isRunning))
+      return void (this.#startedAt = Math.max(this.#startedAt, this.#at))
+    for (const [taker, { roomAt, asks, runs }] of this.#takers) {
+      if (!asks || runs >= taker.concurrency) continue
+      for (const job of this.#jobs.values()) {
+        const readyAt = this.#mayYield(job, taker)
+          ? Math.max(job.readyAt, this.#failedItemEndedAt) + YIELD_MS + this.#timing.clockSkewMs
+          : job.readyAt
+        const idleMs = this.#at - Math.max(quietAt, roomAt, readyAt)
+        ensure(
+          idleMs <= IDLE_MS + lagMs * (job.item.delayedBy ? 2 : 1) + taker.rateMs,
+          () => `progress: ${job.item.data} is ready, but session ${taker.caller} has idled for ${Math.round(idleMs)} ms`,
+        )
+      }
+    }
+  }
+
+  #checkOrder(started: Job, taker: Taker | undefined, batch: readonly Run[]): void {
+    const { priority, data } = started.item
+    const jobs = [...this.#jobs.values()].filter(({ item }) => item.delayedBy === undefined)
+    const mayStarve = jobs.some(
+      ({ item, passedAt }) =>
+        item.priority === priority && this.#at - passedAt >= STARVING_MS - this.#timing.lagMs,
+    )
+    for (const job of jobs) {
+      if (compareItems(job.item, started.item) >= 0 || (taker && this.#mayYield(job, taker))) continue
+      if (batch.some((run) => run.data === job.item.data)) continue
+      const mayTakeTurns = mayStarve && (job.isWritten || started.isWritten)
+      const waitedMs = this.#at - Math.max(job.freeAt, this.#calmAt)
+      // Another call of the session may have claimed an item for its last chance.
+      ensure(
+        waitedMs <= this.#timing.lagMs ||
+          job.item.deaths > 0 ||
+          (mayTakeTurns && job.item.priority === priority),
+        () => `order: ${data} has started before ${job.item.data}, which has been ready for ${Math.round(waitedMs)} ms`,
+      )
+    }
+  }
+
+  #areOver([, second = Infinity]: readonly number[]): boolean {
+    return this.#at > second + STARVING_MS + this.#timing.lagMs
+  }
+
+  #checkStarving(waiting: Job, started: Job, { taker, startedAt }: Run): void {
+    const { item, readyAt, passes } = waiting
+    if (this.#at - readyAt <= this.#timing.lagMs || item.delayedBy !== undefined) return
+    if (item.holder !== undefined || item.deaths > 0 || this.#mayYield(waiting, taker)) return
+    const turns = { firstAttempts: 0, repeats: 0 }
+    const own = passes.get(taker) ?? { periods: [], repeats: [], firstAttempts: 0, turns }
+    passes.set(taker, own)
+    const isRepeat = isSurelyRepeat(started, taker)
+    if (!this.#areOver(own.periods)) {
+      const isNextPeriod = this.#at >= (own.periods[0] ?? -Infinity) + STARVING_MS
+      if (isRepeat && isNextPeriod && own.periods.length < 2) own.periods.push(startedAt)
+      return
+    }
+    const isAgain = isRepeat && own.repeats.includes(started.item.place)
+    if (isRepeat) own.repeats.push(started.item.place)
+    else if (!started.isWritten && compareItems(item, started.item) < 0) own.firstAttempts += 1
+    const slack = taker.concurrency + 1
+    const asFirstAttempt = own.repeats.length <= own.turns.firstAttempts + slack
+    const asRepeat = !isAgain && own.firstAttempts <= own.turns.repeats + slack
+    const mayBeRepeat = waiting.isWritten && waiting.ranIn.size > 0
+    const isFair = (asFirstAttempt && !isSurelyRepeat(waiting, taker)) || (asRepeat && mayBeRepeat)
+    ensure(isFair, () => {
+      const kind = item.isRepeat ? 'repeat' : 'first attempt'
+      const cause = started.item.failures > 0 ? 'a failure' : 'a replacement'
+      return `progress: the ${kind} ${item.data} starves. It has been ready for ${Math.round(this.#at - readyAt)} ms. Since its turn was due, session ${taker.caller} has started ${own.repeats.length} repeats beside ${own.turns.firstAttempts} first attempts, now ${started.item.data}${isRepeat ? ` after ${cause}` : ''}`
+    })
+  }
+}
+
+function newJob(item: Item): Job {
+  const times = { readyAt: Infinity, freeAt: Infinity, passedAt: Infinity }
+  return { item, ...times, isRunning: false, isWritten: false, ranIn: new Set(), passes: new Map() }
+}
+
+function isSurelyRepeat({ item, ranIn }: Job, taker: Taker): boolean {
+  return item.failures > 0 || (item.isRepeat && ranIn.has(taker))
+}

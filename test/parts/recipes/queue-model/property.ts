@@ -1,0 +1,175 @@
+/**
+ * The property `queue`: the real queue behaves like its model (model.ts), under a random workload (scenario.ts, workload.ts).
+ * A run has a time with faults, a calm time in which progress is checked too, and an end in which one consumer drains the queue.
+ *
+ *   npm run long -- recipes --recipe queue --seeds 500
+ *   VIVARIUM_HISTORY=1 npm run long -- recipes --recipe queue --seed 7    prints the scenario and the history
+ */
+import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import { isLostWithSession } from '../../../../lib/recipes/common/session-life.js'
+import { insideOf } from '../../../../lib/testing/ensemble.js'
+import type { Ensemble } from '../../../../lib/testing/index.js'
+import { User } from '../property/frame.js'
+import type { Property, Subject, Trial } from '../property/frame.js'
+import { stepClock } from '../support.js'
+import { ChangeReader } from './changes.js'
+import { History, show } from './history.js'
+import { deadLettersIn, heldProblem, historyProblem, strayIn } from './observations.js'
+import { QUEUE, RecordedQueue } from './recorded-queue.js'
+import { replay } from './replay.js'
+import { scenarioOf } from './scenario.js'
+import type { Scenario } from './scenario.js'
+import { Workload } from './workload.js'
+import type { Role } from './workload.js'
+
+const EARLIEST_CLOCK = 1_700_000_000_000
+const DRAIN_MS_MAX = 60_000
+/** A session looks for a vacant role so often. */
+const ROLES_MS = 300
+
+export const queueProperty: Property<Coordinator> = {
+  name: 'queue',
+  clients: true,
+  optionsOf: (seed) => {
+    const { faultMs, steadyMs, replicas, resume, networkLatencyMs } = scenarioOf(seed)
+    return { faultMs, steadyMs, replicas, resume, networkLatencyMs }
+  },
+  start: (trial) => new QueueSubject(trial),
+}
+
+class QueueSubject implements Subject<Coordinator> {
+  /** The replay checks the progress of jobs. */
+  readonly isUnfair = true
+  readonly #trial: Trial
+  readonly #scenario: Scenario
+  readonly #history: History
+  readonly #workload: Workload
+  readonly #changes = new ChangeReader(QUEUE)
+  readonly #vacant: Set<Role>
+  readonly #callers = new Map<Coordinator, number>()
+  #lastZxid = 0
+
+  constructor(trial: Trial) {
+    this.#trial = trial
+    this.#scenario = scenarioOf(trial.seed)
+    this.#history = new History(trial.now)
+    this.#workload = new Workload(this.#scenario, this.#history, trial.dice, this.#onError)
+    this.#vacant = new Set(this.#workload.roles)
+    if (trial.ensemble !== undefined) this.#observe(trial.ensemble)
+  }
+
+  /** Sets the clocks, and records each txn when the first replica applies it. */
+  #observe(ensemble: Ensemble): void {
+    const { machines, listener } = insideOf(ensemble).world
+    for (const machine of machines) machine.wallOffset = EARLIEST_CLOCK + this.#drawSkewMs()
+    const applied = listener.applied.bind(listener)
+    listener.applied = (process, after, entry) => {
+      applied(process, after, entry)
+      const { zxid, txn } = entry
+      if (zxid <= this.#lastZxid) return
+      this.#lastZxid = zxid
+      const changes = this.#changes.read(txn)
+      const commit = { zxid, time: txn.time, session: txn.origin?.session, changes }
+      if (changes.length > 0) this.#history.add({ kind: 'commit', commit })
+    }
+  }
+
+  #drawSkewMs(): number {
+    return this.#trial.dice.integer(this.#scenario.clockSkewMs + 1)
+  }
+
+  readonly #onError = ({ user }: RecordedQueue, error: unknown): void => {
+    if (user.isOver || isLostWithSession(user.session, error)) return
+    this.#trial.fail(`a user was refused: ${error instanceof Error ? error.stack : show(error)}`)
+  }
+
+  #open(user: User<Coordinator>): RecordedQueue {
+    const caller = this.#callers.get(user.session) ?? this.#callers.size + 1
+    this.#callers.set(user.session, caller)
+    return new RecordedQueue(user, caller, this.#history)
+  }
+
+  async use(user: User<Coordinator>): Promise<void> {
+    const { session, dice } = user
+    if (user.isClient) {
+      const wall = EARLIEST_CLOCK + Math.floor(user.now) + this.#drawSkewMs()
+      stepClock(session, wall - session.clock.wall())
+    }
+    const queue = this.#open(user)
+    const playing: Promise<unknown>[] = []
+    try {
+      for (; user.goesOn(); user.achieved += 1) {
+        for (const role of this.#vacant) {
+          if (!dice.chance(0.3)) continue
+          this.#vacant.delete(role)
+          const ended = role(queue).catch((error: unknown) => this.#onError(queue, error))
+          playing.push(ended.then(() => this.#vacant.add(role)))
+        }
+        await user.sleep(ROLES_MS * (0.5 + dice.next()))
+      }
+    } finally {
+      await Promise.all(playing)
+      queue.close()
+    }
+  }
+
+  violation(): string | undefined {
+    return heldProblem(this.#workload.given)
+  }
+
+  onBackup(): undefined {
+    const changes = this.#changes.endSessions()
+    const commit = { zxid: this.#lastZxid, time: 0, session: undefined, changes }
+    this.#history.add({ kind: 'commit', commit })
+  }
+
+  onCalm(): void {
+    this.#history.add({ kind: 'calm' })
+  }
+
+  /** One more consumer must get all that is left. */
+  async finish(sessions: readonly Coordinator[], advance: (ms: number) => Promise<void>) {
+    const { now, dice } = this.#trial
+    const world = Object.defineProperty({ now: 0, advance }, 'now', { get: now })
+    const queue = this.#open(new User(world, 0, sessions.at(-1)!, dice, () => false))
+    const taker = { caller: queue.caller, concurrency: 8, isConsumer: false, rateMs: 0 }
+    let isEmpty = false
+    await queue.call('resume')
+    const draining = this.#workload.ask(
+      queue,
+      taker,
+      () => !isEmpty,
+      (signal) =>
+        queue.queue.consume(
+          (_, item) => void (this.#workload.start(queue, taker, item).ending = 'done'),
+          { concurrency: taker.concurrency, signal },
+        ),
+    )
+    for (const endAt = now() + DRAIN_MS_MAX; !isEmpty; await advance(500)) {
+      const { waiting, running, delayed } = (await queue.counts())!
+      isEmpty = waiting + running + delayed === 0 || now() > endAt
+    }
+    await draining
+    await queue.list('dead')
+    queue.close()
+  }
+
+  leftover(session: Parameters<Subject['leftover']>[0]): string | undefined {
+    return (
+      strayIn(session) ??
+      historyProblem(this.#history, this.#scenario, deadLettersIn(session))
+    )
+  }
+
+  explain(): string | undefined {
+    const { ensemble, hasClients } = this.#trial
+    if (ensemble === undefined) return undefined
+    this.#history.add({ kind: 'end' })
+    if (process.env['VIVARIUM_HISTORY'] === '1')
+      console.log([show(this.#scenario), ...this.#history.describe()].join('\n'))
+    const { retries, clockSkewMs, networkLatencyMs } = this.#scenario
+    // A client may be far away, and needs several round trips to learn of an item.
+    const lagMs = 30 + 20 * networkLatencyMs + (hasClients ? 900 : 0)
+    return replay(this.#history, retries, { earliestClock: EARLIEST_CLOCK, clockSkewMs, lagMs })
+  }
+}

@@ -1,0 +1,133 @@
+/** The real queue of one session. It records each call in the history. */
+import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import { codeOf } from '../../../../lib/core/base/kind.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import type { DeadLetter, ListedItem } from '../../../../lib/recipes/index.js'
+import type { User } from '../property/frame.js'
+import type { Call, History, Listed, Request } from './history.js'
+import type { PutOptions, State } from './model.js'
+
+export const QUEUE = '/model/jobs'
+/** The reason of an abort by the test. */
+export const ENOUGH = 'enough'
+
+export class RecordedQueue {
+  readonly user: User<Coordinator>
+  readonly caller: number
+  readonly queue: Queue<Coordinator>
+  readonly #temporary: Queue<Coordinator>
+  readonly #history: History
+
+  constructor(user: User<Coordinator>, caller: number, history: History) {
+    this.user = user
+    this.caller = caller
+    this.queue = new Queue(user.session, QUEUE)
+    this.#temporary = new Queue(user.session, QUEUE, { temporary: true })
+    this.#history = history
+    this.noteSession()
+  }
+
+  /** A session that resumes has several ids. */
+  noteSession(): void {
+    if (this.user.session.id !== 0) this.#history.callers.set(Number(this.user.session.id), this.caller)
+  }
+
+  put(data: string, options: PutOptions, timeout?: number): Promise<unknown> {
+    const { isTemporary, id, ...others } = options
+    const queue = isTemporary === true ? this.#temporary : this.queue
+    const put = (): Promise<unknown> => queue.put(data, { ...others, id, timeout })
+    return this.#record({ name: 'put', data, options }, put)
+  }
+
+  byId(name: 'cancel' | 'runNow', id: string): Promise<unknown> {
+    return this.#record({ name, id }, () => this.queue[name](id))
+  }
+
+  get(id: string): Promise<unknown> {
+    return this.#record({ name: 'get', id }, async () => {
+      const item = await this.queue.get(id)
+      return item && listed(item)
+    })
+  }
+
+  list(state: State | 'dead'): Promise<unknown> {
+    return this.#record({ name: 'list', state }, async () => {
+      const all: Listed[] = []
+      for await (const item of this.queue.list(state)) all.push(listed(item))
+      return all
+    })
+  }
+
+  counts(): Promise<Awaited<ReturnType<Queue['counts']>> | undefined> {
+    return this.#record({ name: 'counts' }, () => this.queue.counts())
+  }
+
+  call(name: 'isPaused' | 'resume'): Promise<unknown> {
+    return this.#record<unknown>({ name }, () => this.queue[name]())
+  }
+
+  pause(duration: number | undefined): Promise<unknown> {
+    const options = duration === undefined ? undefined : ({ duration } as object)
+    return this.#record({ name: 'pause', duration }, () => this.queue.pause(options))
+  }
+
+  /** @param state `undefined` calls `retryAll`, and a state calls `clear`. */
+  changeAll(
+    state: 'waiting' | 'delayed' | 'dead' | undefined,
+    filter: ((data: string) => boolean) | undefined,
+  ): Promise<unknown> {
+    const options = { filter: filter && (({ data }: ListedItem) => filter(String(data))) }
+    if (state === undefined)
+      return this.#record({ name: 'retryAll', state: 'dead', filter }, () =>
+        this.queue.retryAll(options),
+      )
+    return this.#record({ name: 'clear', state, filter }, () => this.queue.clear(state, options))
+  }
+
+  onLetter(name: 'retry' | 'delete', letter: DeadLetter): Promise<unknown> {
+    const onError = (error: unknown): unknown => {
+      const code = codeOf(error)
+      return code === 'NO_NODE' || code === 'NODE_EXISTS' ? code : Promise.reject(error)
+    }
+    return this.#record({ name, data: String(letter.data) }, () => letter[name]().catch(onError))
+  }
+
+  take(signal: AbortSignal): Promise<string | undefined> {
+    return this.#record({ name: 'take' }, async () => String(await this.queue.take({ signal })))
+  }
+
+  close(): void {
+    this.queue.close()
+    this.#temporary.close()
+  }
+
+  /** Resolves with `undefined` after a timeout or an abort. */
+  async #record<T>(request: Request, run: () => Promise<T>): Promise<T | undefined> {
+    const { user, caller } = this
+    const times = { beganAt: user.now, endedAt: Infinity }
+    const number = this.#history.events.length
+    const call: Call = { ...request, ...times, number, caller, outcome: 'unknown' }
+    this.#history.add({ kind: 'call', call })
+    this.noteSession()
+    try {
+      const result = await run()
+      Object.assign(call, { outcome: 'resolved', result, endedAt: user.now })
+      return result
+    } catch (error) {
+      if (error === ENOUGH || isTimeout(error)) call.outcome = 'withdrawn'
+      else if (!isTimeout((error as Error).cause)) throw error
+      return undefined
+    } finally {
+      this.noteSession()
+      this.#history.add({ kind: 'return', call })
+    }
+  }
+}
+
+function isTimeout(error: unknown): boolean {
+  return error instanceof DOMException && error.name === 'TimeoutError'
+}
+
+function listed({ data, id, key, priority, state, attempts, dueAt }: ListedItem): Listed {
+  return { data: String(data), id, key, priority, state, attempts, dueAt: dueAt?.getTime() }
+}

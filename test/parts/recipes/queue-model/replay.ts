@@ -1,0 +1,463 @@
+/**
+ * Replays the history of a run in the model, and throws at the first difference.
+ *
+ * No search for a linearization is needed, because the committed txns give the order. For each change, the replay finds the
+ * call or the job that has asked for it, takes that step in the model with the program's arguments, and compares the
+ * outcome with what was stored. A change that nobody has asked for is a violation. A call that has changed nothing must
+ * have its result in one of the states between its beginning and its end (results.ts).
+ */
+import { UNKNOWN_NUMBER } from '../../../../lib/app/api/names.js'
+import type { Change, Stored } from './changes.js'
+import { Violation, describeCall, ensure, show } from './history.js'
+import type { Call, Commit, Event, History, Run } from './history.js'
+import { QueueModel } from './model.js'
+import type { Item, RetryOptions } from './model.js'
+import { Progress } from './progress.js'
+import type { Timing } from './progress.js'
+import { checkResult, isWithoutEffect, statesOf, versionsIn } from './results.js'
+import type { Span } from './results.js'
+
+type Put = Extract<Call, { name: 'put' }>
+type ChangeOf<Kind> = Change & { readonly kind: Kind }
+
+/** What the replay knows of a call that has begun. */
+interface Trace {
+  /** The index of the model's state at its beginning. */
+  readonly first: number
+  /** The session's previous call for the same id. */
+  readonly previous: Call | undefined
+  /** True if an earlier call with its id or its key was in progress at its beginning. */
+  readonly mayWait: boolean
+  /** The index of the state in which it has taken effect. */
+  point?: number
+  /** The items that it has changed. */
+  readonly changed: Item[]
+}
+
+/** @returns The first violation in words. */
+export function replay(history: History, options: RetryOptions, timing: Timing): string | undefined {
+  const replaying = new Replay(history, options, timing)
+  for (const event of history.events) {
+    try {
+      replaying.step(event, event.at)
+    } catch (error) {
+      if (!(error instanceof Violation)) throw error
+      return `${error.message} (history at ${event.at.toFixed(1)} ms)`
+    }
+  }
+  return undefined
+}
+
+function idOf(call: Call): string | undefined {
+  if (call.name === 'put') return call.options.id
+  return call.name === 'cancel' || call.name === 'runNow' ? call.id : undefined
+}
+
+function isReplacement(call: Call): call is Put {
+  return call.name === 'put' && call.options.replace === true
+}
+
+class Replay {
+  readonly #callers: ReadonlyMap<number, number>
+  readonly #timing: Timing
+  readonly #progress: Progress
+  #model: QueueModel
+  /** Every state that the model has had. */
+  readonly #models: QueueModel[]
+  readonly #traces = new Map<Call, Trace>()
+  /** The calls that are in progress, or whose outcome is unknown. */
+  readonly #open = new Set<Call>()
+  /** The puts that have added an item, in that order. */
+  readonly #added: Put[] = []
+  /** The runs whose lock has not come yet, and those that hold an item, by its number. */
+  readonly #coming: Run[]
+  readonly #running = new Map<number, Run>()
+  /** For each run: the index of the state after its lock, and its item before. */
+  readonly #locks = new Map<Run, { readonly first: number; readonly item: Item }>()
+  #at = 0
+
+  constructor(history: History, options: RetryOptions, timing: Timing) {
+    this.#callers = history.callers
+    this.#timing = timing
+    this.#progress = new Progress(timing)
+    this.#model = new QueueModel(options)
+    this.#models = [this.#model.copy()]
+    this.#coming = history.events.flatMap((event) => (event.kind === 'start' ? event.run : []))
+  }
+
+  step(event: Event, at: number): void {
+    this.#at = at
+    this.#progress.onEvent(event, at)
+    if (event.kind === 'call') this.#begin(event.call)
+    else if (event.kind === 'return') this.#return(event.call)
+    else if (event.kind === 'start') this.#start(event.run)
+    else if (event.kind === 'commit')
+      for (const change of event.commit.changes) {
+        this.#apply(change, event.commit)
+        this.#progress.onChange(this.#keepState())
+      }
+  }
+
+  #keepState(): QueueModel {
+    this.#models.push(this.#model.copy())
+    return this.#models.at(-1)!
+  }
+
+  // The calls.
+
+  #begin(call: Call): void {
+    const [id, key] = [idOf(call), call.name === 'put' ? call.options.key : undefined]
+    const own = [...this.#open].filter(({ caller }) => caller === call.caller)
+    const previous = own.findLast((other) => id !== undefined && idOf(other) === id)
+    const hasKey = (other: Call): boolean => other.name === 'put' && other.options.key === key
+    const mayWait = previous !== undefined || (key !== undefined && own.some(hasKey))
+    this.#traces.set(call, { first: this.#models.length - 1, previous, mayWait, changed: [] })
+    this.#open.add(call)
+  }
+
+  #return(call: Call): void {
+    if (call.outcome !== 'unknown') this.#open.delete(call)
+    if (call.outcome !== 'resolved') return
+    const { changed } = this.#traceOf(call)
+    const isCounted = call.name === 'clear' || call.name === 'retryAll'
+    const isOnLetter = call.name === 'retry' || call.name === 'delete'
+    if (idOf(call) !== undefined || call.name === 'put') return void this.#pointOf(call)
+    if (isCounted || call.name === 'take' || (isOnLetter && call.result === undefined)) {
+      ensure(
+        changed.length === (isCounted ? call.result : 1),
+        () => `result: ${describeCall(call)} gave ${show(call.result)} after ${show(changed)}`,
+      )
+      if (!isCounted) return
+    }
+    checkResult(call, this.#spanOf(call))
+  }
+
+  #traceOf(call: Call): Trace {
+    return this.#traces.get(call)!
+  }
+
+  #spanOf(call: Call): Span {
+    const { earliestClock, clockSkewMs } = this.#timing
+    const latest = earliestClock + clockSkewMs + Math.min(call.endedAt, this.#at)
+    const models = this.#models.slice(this.#traceOf(call).first)
+    return { models, times: [earliestClock + Math.floor(call.beganAt), Math.ceil(latest)] }
+  }
+
+  /**
+   * Returns the index of the state in which the call has taken effect. One that has changed nothing gets the earliest state
+   * that explains its result, and that does not come before the session's previous call for its id.
+   */
+  #pointOf(call: Call | undefined): number {
+    if (call === undefined) return 0
+    const trace = this.#traceOf(call)
+    if (trace.point !== undefined) return trace.point
+    const least = Math.max(this.#pointOf(trace.previous), trace.first)
+    if (call.outcome !== 'resolved') return least
+    const span = this.#spanOf(call)
+    const at = this.#models.slice(least).findIndex((model) => isWithoutEffect(call, model, span))
+    ensure(at >= 0, () => {
+      const states = new Set(span.models.map((model) => show(model.withId(idOf(call)))))
+      return `result: ${describeCall(call)} gave ${call.result}, but has had no effect in its turn; the model had ${[...states].join(', ')}`
+    })
+    return (trace.point = least + at)
+  }
+
+  /** Returns the open call of the txn's session that may have made a change. A call with a known outcome is preferred. */
+  #callFor({ session = 0 }: Commit, fits: (call: Call) => boolean): Call | undefined {
+    const caller = this.#callers.get(session)
+    const calls = [...this.#open].filter((call) => call.caller === (caller ?? call.caller))
+    return (
+      calls.find((call) => call.outcome === 'resolved' && fits(call)) ??
+      calls.findLast((call) => call.outcome === 'unknown' && fits(call))
+    )
+  }
+
+  /** Returns the `cancel` or `runNow` that has changed the item, and lets it take effect. */
+  #changeById(name: 'cancel' | 'runNow', item: Item, commit: Commit): Call | undefined {
+    const call = this.#callFor(commit, (one) => {
+      const isUnused = this.#traceOf(one).point === undefined
+      return one.name === name && one.id === item.id && one.result !== false && isUnused
+    })
+    if (call !== undefined) this.#takeEffect(call)
+    return call
+  }
+
+  #takeEffect(call: Call): void {
+    const trace = this.#traceOf(call)
+    this.#pointOf(trace.previous)
+    trace.point = this.#models.length
+  }
+
+  // The committed changes.
+
+  #apply(change: Change, commit: Commit): void {
+    const model = this.#model
+    if (change.kind === 'notices') return void (model.isRetryDelayKnown = change.count > 0)
+    if (change.kind === 'pause') return this.#pause(change.duration, commit)
+    if (change.kind === 'end pause') return this.#endPause(change.isTimed, commit)
+    if (change.kind === 'write') return this.#write(change, commit)
+    const isLetter = change.kind === 'revive' || change.kind === 'remove letter'
+    const item = (isLetter ? model.deadLetters : model.items).find((one) => one.data === change.data)
+    ensure(item, () => `${change.kind} of ${change.data}, which the model does not have`)
+    if (change.kind === 'lock') return this.#lock(item, change.path, commit)
+    if (change.kind === 'end retry delay') return this.#runNow(item, commit)
+    if (isLetter) return this.#changeLetter(change, item, commit)
+    if (item.holder !== undefined) return this.#endLock(change, item, commit)
+    if (change.kind === 'remove') return this.#remove(item, commit)
+    ensure(change.kind === 'move', () => `${change.kind} of ${item.data}, which has no lock`)
+    this.#lineUp(item, change.stored, commit)
+  }
+
+  #write({ data, stored }: ChangeOf<'write'>, commit: Commit): void {
+    const call = [...this.#open].find((one): one is Put => one.name === 'put' && one.data === data)
+    ensure(
+      call && call.outcome !== 'withdrawn' && this.#traceOf(call).point === undefined,
+      () => `${data} was stored twice, or although its put had ended`,
+    )
+    // Replacements that wait may be merged. It is not known whether those with an unknown outcome were.
+    let merged: Put[][] = [[call]]
+    let { previous } = this.#traceOf(call)
+    for (; previous && isReplacement(call); previous = this.#traceOf(previous).previous) {
+      if (previous.outcome === 'withdrawn') continue
+      if (!isReplacement(previous) || this.#traceOf(previous).point !== undefined) break
+      const longer = merged.map((puts) => [previous as Put, ...puts])
+      merged = previous.outcome === 'resolved' ? longer : [...merged.slice(0, 32), ...longer]
+    }
+    const problems = merged.map((puts) => this.#put(this.#model.copy(), puts, stored, commit))
+    const puts = merged[problems.indexOf(undefined)]
+    ensure(puts, () => `${describeCall(call)} ${problems[0]}`)
+    if (this.#model.withId(call.options.id) === undefined) this.#checkOrder(puts[0]!)
+    for (const put of puts) this.#takeEffect(put)
+    this.#put(this.#model, puts, stored, commit)
+    if (call.outcome === 'unknown' || stored === undefined) return
+    // A client that has lost an answer may not find out the sequence number.
+    const paths = [stored.path, stored.path.replace(/\d{10}$/, UNKNOWN_NUMBER)]
+    ensure(
+      paths.includes(call.result as string),
+      () => `result: ${describeCall(call)} gave ${show(call.result)} for ${stored.path}`,
+    )
+  }
+
+  /** @returns The difference between the model and what was stored. */
+  #put(model: QueueModel, puts: Put[], stored: Stored | undefined, { time }: Commit) {
+    const before = model.withId(puts[0]!.options.id)
+    let item = puts.map(({ data, options }) => model.put(time, data, options)).at(-1)
+    if (item === undefined) return 'has written, although its id is in the queue'
+    if (stored === undefined)
+      return before && !before.delayedBy ? undefined : `has written in place of ${show(before)}`
+    if (before?.delayedBy === 'put' && puts.every(({ options }) => options.delay === undefined)) {
+      // The process computes the rest of the delay by its own clock, before it sends the write.
+      const errorMs = stored.delayMs - Math.max(before.dueAt - time, 0)
+      const skewMs = this.#timing.clockSkewMs + 1
+      if (errorMs >= -skewMs && errorMs <= skewMs + this.#at - puts[0]!.beganAt)
+        item = model.correctDelay(time, item, stored.delayMs)
+    }
+    return differenceOf(item, stored, time)
+  }
+
+  /** A put may be passed by later puts of its session only if it may have to wait, and never by one with its key. */
+  #checkOrder(put: Put): void {
+    const { id, key } = put.options
+    const mayWait =
+      this.#traceOf(put).mayWait ||
+      (isReplacement(put) && this.#spanOf(put).models.some((model) => model.withId(id)))
+    for (const later of this.#added) {
+      if (later.caller !== put.caller || later.number < put.number) continue
+      const sharesKey = key !== undefined && later.options.key === key
+      const sharesId = id !== undefined && later.options.id === id
+      ensure(
+        mayWait && !sharesKey && !sharesId,
+        () => `order of ${sharesKey ? 'a key' : 'puts'}: ${describeCall(later)} has passed ${describeCall(put)}`,
+      )
+    }
+    this.#added.push(put)
+  }
+
+  #lineUp(item: Item, stored: Stored, commit: Commit): void {
+    ensure(item.delayedBy, () => `${item.data} has lost its place, although it had no delay`)
+    const isAsked = this.#changeById('runNow', item, commit) !== undefined
+    ensure(
+      isAsked || commit.time >= item.dueAt,
+      () => `due time: ${item.data} has lined up ${item.dueAt - commit.time} ms early`,
+    )
+    ensureStored(this.#model.endDelay(item), stored, commit)
+  }
+
+  #runNow(item: Item, commit: Commit): void {
+    // Before it counts a failure, a holder stores the retry delay, which may be 0.
+    const isFailing = item.holder === commit.session && this.#running.get(item.number)?.ending
+    if (isFailing === 'fail') return
+    const call = this.#changeById('runNow', item, commit)
+    ensure(call, () => `due time: the retry delay of ${item.data} has ended without runNow`)
+    const { models, times } = this.#spanOf(call)
+    ensure(
+      models.some((model) => model.copy().runNow(times[0], item.id!)),
+      () => `result: ${describeCall(call)} gave true, but the item had no delay: ${show(item)}`,
+    )
+    this.#model.endDelay(item)
+  }
+
+  /** The removal of an item that has no lock. */
+  #remove(item: Item, commit: Commit): void {
+    const take = this.#callFor(commit, (call) => {
+      const isUnused = this.#traceOf(call).changed.length === 0
+      return call.name === 'take' && (call.result ?? item.data) === item.data && isUnused
+    })
+    if (take?.outcome === 'resolved') {
+      const blocker = this.#model.blockerOf(item)
+      ensure(!blocker, () => `order of a key: ${item.data} was taken before ${blocker?.data}`)
+      ensure(!item.delayedBy, () => `due time: ${item.data} was taken during its delay`)
+      this.#progress.onTake(item)
+      this.#traceOf(take).changed.push(item)
+    } else if (this.#bulkChange('clear', item, commit)) {
+      // The call has checked the item's state.
+    } else if (this.#changeById('cancel', item, commit)) return void this.#model.cancel(item.id!)
+    else if (take !== undefined) this.#traceOf(take).changed.push(item)
+    else ensure(this.#hasSucceeded(item), () => `${item.data} is lost: nobody has asked to remove it`)
+    this.#model.remove(item)
+  }
+
+  /** True if a `clear` or `retryAll` covers the item. */
+  #bulkChange(name: 'clear' | 'retryAll', item: Item, commit: Commit): boolean {
+    const call = this.#callFor(commit, (one) => {
+      if (one.name !== name || one.filter?.(item.data) === false) return false
+      const span = this.#spanOf(one)
+      const versions = versionsIn(span).filter(({ data }) => data === item.data)
+      const hasState = versions.some((version) => statesOf(version, span).has(one.state))
+      return hasState && this.#traceOf(one).changed.length !== one.result
+    })
+    if (call === undefined) return false
+    const { changed } = this.#traceOf(call)
+    if (name === 'retryAll') {
+      const order = versionsIn(this.#spanOf(call))
+      const younger = changed.find((other) => order.indexOf(other) > order.indexOf(item))
+      ensure(!younger, () => `${describeCall(call)} has retried ${younger?.data} before ${item.data}`)
+    }
+    changed.push(item)
+    return true
+  }
+
+  #changeLetter(change: Change, letter: Item, commit: Commit): void {
+    const [name, bulkName] = change.kind === 'revive' ? ['retry', 'retryAll'] : ['delete', 'clear']
+    const call = this.#callFor(commit, (one) => {
+      const isUnused = one.result === undefined && this.#traceOf(one).changed.length === 0
+      return one.name === name && 'data' in one && one.data === letter.data && isUnused
+    })
+    if (call !== undefined) this.#traceOf(call).changed.push(letter)
+    ensure(
+      call ?? this.#bulkChange(bulkName as 'clear' | 'retryAll', letter, commit),
+      () => `${change.kind} of ${letter.data}, which nobody has asked for`,
+    )
+    if (change.kind !== 'revive') return this.#model.remove(letter)
+    const item = this.#model.retry(letter)
+    ensure(item, () => `${letter.data} was revived, although its id is in the queue`)
+    ensureStored(item, change.stored, commit)
+  }
+
+  #pause(duration: number | undefined, commit: Commit): void {
+    const call = this.#callFor(commit, (one) => one.name === 'pause' && one.duration === duration)
+    ensure(call, () => `nobody has asked for a pause of ${duration} ms`)
+    this.#model.pause(commit.time, duration)
+    const lostMs = this.#model.pausedUntil - (commit.time + (duration ?? Infinity))
+    // The next leader's clock may be behind.
+    ensure(lostMs <= this.#timing.clockSkewMs, () => `a pause was shortened by ${lostMs} ms`)
+    if (lostMs > 0) this.#model.pausedUntil -= lostMs
+  }
+
+  #endPause(isTimed: boolean, commit: Commit): void {
+    const isOver = isTimed && commit.time + this.#timing.clockSkewMs >= this.#model.pausedUntil
+    const call = this.#callFor(commit, ({ name }) => name === 'resume')
+    ensure(isOver || call, () => 'a pause has ended early, and without resume')
+    this.#model.endPause(isTimed ? 'timed' : 'until resume')
+  }
+
+  // The runs.
+
+  #lock(item: Item, path: string, { zxid, session, time }: Commit): void {
+    const at = this.#coming.findIndex((run) => run.path === path && run.token <= zxid)
+    const [run] = at < 0 ? [] : this.#coming.splice(at, 1)
+    // The locks of one batch may be committed in any order.
+    const batch = this.#coming.filter(
+      ({ taker, startedAt }) =>
+        taker === run?.taker && taker.concurrency > 1 && startedAt <= run.startedAt + 50,
+    )
+    this.#progress.onLock(item, run, batch)
+    this.#model.lock(item, session!)
+    if (run === undefined) return
+    const seen = show([run.data, run.id, run.key, run.attempt])
+    const wanted = show([item.data, item.id, item.key, item.failures + 1])
+    ensure(seen === wanted, () => `a job has got ${seen}, but the model has ${wanted}`)
+    // Only a consumer has a `retryDelay`.
+    const earlyMs = item.awaitsRetry && !run.taker.isConsumer ? 0 : item.dueAt - time
+    ensure(earlyMs <= 0, () => `due time: ${item.data} has started ${earlyMs} ms early`)
+    this.#running.set(item.number, run)
+    this.#locks.set(run, { first: this.#models.length, item })
+  }
+
+  /** The item must have had its turn at some moment between its lock and the start. */
+  #start(run: Run): void {
+    const lock = this.#locks.get(run)
+    ensure(lock, () => `${run.data} has started without a lock`)
+    const latest = this.#timing.earliestClock + this.#timing.clockSkewMs + this.#at
+    const item = { ...lock.item, dueAt: -Infinity }
+    const obstacles = this.#models.slice(lock.first).map((model) => model.obstacleOf(latest, item))
+    ensure(obstacles.includes(undefined), () => `${run.data} has started, but ${obstacles[0]}`)
+  }
+
+  /** A success may count after the lock was lost. */
+  #hasSucceeded(item: Item): boolean {
+    return [...this.#locks.keys()].some(
+      ({ data, ending, taker }) => data === item.data && ending === 'done' && taker.isConsumer,
+    )
+  }
+
+  #endLock(change: Change, item: Item, commit: Commit): void {
+    const model = this.#model
+    const run = this.#running.get(item.number)
+    this.#running.delete(item.number)
+    this.#progress.onUnlock(item, run)
+    if (change.kind === 'death') return model.unlock(item, true)
+    ensure(
+      commit.session === item.holder,
+      () => `${change.kind} of ${item.data}, which is running in another session`,
+    )
+    // A fault may take the lock before the result is stored.
+    const mayBeLost = change.kind === 'unlock' && !(run && this.#progress.wasCalm(run.startedAt))
+    const ending = mayBeLost ? 'unlock' : (run?.ending ?? this.#endingWithoutRun(change, item))
+    if (typeof ending === 'number') model.requeue(commit.time, item, ending)
+    else if (ending === 'fail') model.fail(commit.time, item)
+    else model[ending](item)
+    const after = model.items.find(({ number }) => number === item.number)
+    const wanted = kindOf(item, after, model)
+    ensure(
+      change.kind === wanted,
+      () => `${change.kind} of ${item.data} after the ending ${ending}, but the model says ${wanted}: ${show(item)}`,
+    )
+    if (change.kind === 'move') ensureStored(after!, change.stored, commit)
+  }
+
+  #endingWithoutRun({ kind }: Change, item: Item): 'done' | 'bury' | 'unlock' {
+    if (kind === 'remove' && this.#hasSucceeded(item)) return 'done'
+    return kind === 'bury' && item.deaths >= this.#model.options.deaths ? 'bury' : 'unlock'
+  }
+}
+
+/** Names the change that the model has made to a locked item. */
+function kindOf(before: Item, after: Item | undefined, model: QueueModel): Change['kind'] {
+  if (after === undefined)
+    return model.deadLetters.at(-1)?.number === before.number ? 'bury' : 'remove'
+  if (after.place !== before.place) return 'move'
+  return after.failures > before.failures ? 'fail' : 'unlock'
+}
+
+function differenceOf(item: Item, stored: Stored, time: number): string | undefined {
+  const { path, id, key, priority, isTemporary } = { ...stored, ...item }
+  const delayMs = item.delayedBy === undefined ? 0 : item.dueAt - time
+  const wanted = show({ path, id, key, priority, isTemporary, delayMs })
+  return wanted === show(stored) ? undefined : `has stored ${show(stored)}, but the model has ${wanted}`
+}
+
+function ensureStored(item: Item, stored: Stored, { time }: Commit): void {
+  const difference = differenceOf(item, stored, time)
+  ensure(difference === undefined, () => `a change of ${item.data} ${difference}`)
+}

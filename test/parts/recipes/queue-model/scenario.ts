@@ -1,0 +1,133 @@
+/** Draws the workload of one seed. Each feature is left out of many seeds, so that the others meet each other more often. */
+import { Random } from '../../../../lib/core/base/random.js'
+import type { RetryOptions } from './model.js'
+
+const OPERATIONS = [
+  'get',
+  'list',
+  'counts',
+  'isPaused',
+  'pause',
+  'timed pause',
+  'retryAll',
+  'clear',
+  'dead letter',
+] as const
+
+export type Operation = (typeof OPERATIONS)[number]
+
+export interface Scenario {
+  /** The time with faults. */
+  readonly faultMs: number
+  /** The time after the faults in which progress is checked. */
+  readonly steadyMs: number
+  readonly replicas: number
+  readonly resume: boolean
+  readonly networkLatencyMs: number
+  /** The greatest difference between two wall clocks. */
+  readonly clockSkewMs: number
+
+  readonly way: 'consume' | 'takeLocked' | 'take'
+  readonly takers: number
+  /** True if takers stop now and then, so that there are times without any. */
+  readonly hasTurnover: boolean
+  readonly retries: RetryOptions
+  readonly concurrency: number
+  readonly timeout: number | undefined
+  readonly rate: { readonly limit: number; readonly interval: number } | undefined
+  /** The mean time of a job. */
+  readonly jobMs: number
+
+  /** The numbers of ids and keys in use, and of ids that are replaced all the time. */
+  readonly ids: number
+  readonly keys: number
+  readonly busyIds: number
+  /** The greatest number of items that are put at once. */
+  readonly batchMax: number
+  readonly operations: readonly Operation[]
+  /** The chance of each feature. */
+  readonly chances: Readonly<Record<Feature, number>>
+}
+
+type Feature =
+  // Of a call in a burst.
+  | 'cancel'
+  | 'runNow'
+  // Of a put.
+  | 'id'
+  | 'key'
+  | 'replace'
+  | 'delay'
+  | 'priority'
+  | 'temporary'
+  | 'ownRetries'
+  | 'timeout'
+  // Of a burst or a batch: its receiver is down, so all attempts fail.
+  | 'outage'
+  // Of a run.
+  | 'fail'
+  | 'requeue'
+  | 'bury'
+  | 'followUp'
+
+export function scenarioOf(seed: number): Scenario {
+  const dice = new Random(seed).fork('scenario')
+  const sometimes = (...values: number[]): number => (dice.chance(0.5) ? dice.pick(values) : 0)
+  const way = dice.pick(['consume', 'consume', 'consume', 'consume', 'takeLocked', 'take'] as const)
+  const hasRate = way === 'consume' && dice.chance(0.25)
+  const takers = dice.pick([1, 1, 2, 3])
+  const concurrency = way === 'consume' ? dice.pick([1, 1, 2, 3]) : 1
+  // The takers finish from 3 to 9 jobs in a second, unless the jobs are instant.
+  const jobMs = dice.chance(0.15) ? 3 : takers * concurrency * dice.pick([110, 200, 330])
+  const faultMs = dice.pick([0, 0, 2000, 7000, 7000])
+  return {
+    faultMs,
+    // A job needs more than 4 s to starve.
+    steadyMs: faultMs === 0 ? 12_000 : faultMs === 2000 ? 8000 : 1500,
+    replicas: dice.pick(faultMs === 0 ? [1, 1, 3] : [1, 3, 3]),
+    resume: dice.chance(0.5),
+    networkLatencyMs: dice.pick([1, 1, 3, 10]),
+    // A new rate limiter goes by the wall clocks. Its own property has wrong ones.
+    clockSkewMs: hasRate ? 0 : sometimes(300, 1500),
+    way,
+    takers,
+    hasTurnover: dice.chance(0.3),
+    retries: {
+      attempts: dice.pick([1, 2, 3, 8, 20]),
+      retryDelay: dice.pick([0, 20, 50, 300]),
+      deaths: dice.pick([1, 2, 5, Infinity]),
+    },
+    concurrency,
+    timeout: dice.chance(0.25) ? Math.ceil(1.5 * jobMs) : undefined,
+    rate: hasRate ? dice.pick(RATES) : undefined,
+    jobMs,
+    ids: dice.pick([2, 4, 12]),
+    keys: dice.pick([1, 3, 8]),
+    busyIds: dice.chance(0.35) ? takers * concurrency + dice.integer(2) : 0,
+    batchMax: sometimes(8, 20),
+    operations: OPERATIONS.filter(() => dice.chance(0.5)),
+    chances: {
+      cancel: sometimes(0.1, 0.3),
+      runNow: sometimes(0.1, 0.2),
+      id: dice.pick([0, 0.4, 0.8]),
+      key: dice.pick([0, 0.3, 0.9]),
+      replace: dice.pick([0, 0.4, 0.9]),
+      delay: sometimes(0.15, 0.5),
+      priority: sometimes(0.1, 0.6),
+      temporary: sometimes(0.3, 1),
+      ownRetries: way === 'consume' ? sometimes(0.2) : 0,
+      timeout: sometimes(0.1),
+      outage: sometimes(0.2, 0.6),
+      fail: sometimes(0.15, 0.5),
+      requeue: sometimes(0.1, 0.3),
+      bury: sometimes(0.1),
+      followUp: sometimes(0.1, 0.25),
+    },
+  }
+}
+
+const RATES = [
+  { limit: 4, interval: 700 },
+  { limit: 10, interval: 1000 },
+  { limit: 6, interval: 2000 },
+]

@@ -1,0 +1,305 @@
+/**
+ * The program that uses the queue: producers, editors that replace one id all the time, takers, and an operator. Each is a
+ * *role*, which one session after the other takes over. So the load does not depend on the number of sessions.
+ */
+import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import { codeOf } from '../../../../lib/core/base/kind.js'
+import type { Random } from '../../../../lib/core/base/random.js'
+import type { QueueItem } from '../../../../lib/recipes/index.js'
+import type { History, Run, Taker } from './history.js'
+import type { PutOptions } from './model.js'
+import { ENOUGH } from './recorded-queue.js'
+import type { RecordedQueue } from './recorded-queue.js'
+import type { Operation, Scenario } from './scenario.js'
+
+/** Producers put nothing new into a longer queue, because the run must drain it in the end. */
+const BACKLOG_MAX = 25
+
+type Item = QueueItem<Coordinator>
+export type Role = (queue: RecordedQueue) => Promise<void>
+
+export class Workload {
+  readonly roles: readonly Role[]
+  /** The items that the program has got, until they are not held any more. */
+  readonly given: Map<Item, Run> = new Map()
+  readonly #scenario: Scenario
+  readonly #history: History
+  readonly #dice: Random
+  /** Gets the errors of calls that nobody awaits. */
+  readonly #onError: (queue: RecordedQueue, error: unknown) => void
+  readonly #puts = new Map<string, { readonly isFailing: boolean }>()
+  #backlog = 0
+
+  constructor(
+    scenario: Scenario,
+    history: History,
+    dice: Random,
+    onError: (queue: RecordedQueue, error: unknown) => void,
+  ) {
+    this.#scenario = scenario
+    this.#history = history
+    this.#dice = dice
+    this.#onError = onError
+    const times = (count: number, role: (at: number) => Role): Role[] =>
+      Array.from({ length: count }, (_, at) => role(at))
+    this.roles = [
+      ...times(2, () => (queue) => this.#produce(queue)),
+      ...times(scenario.busyIds, (at) => (queue) => this.#edit(queue, `busy${at}`)),
+      ...times(scenario.takers, () => (queue) => this.#takeItems(queue)),
+      (queue) => this.#operate(queue),
+    ]
+  }
+
+  #chance(feature: keyof Scenario['chances']): boolean {
+    return this.#dice.chance(this.#scenario.chances[feature])
+  }
+
+  // The producers.
+
+  async #produce(queue: RecordedQueue): Promise<void> {
+    const [dice, { batchMax }] = [this.#dice, this.#scenario]
+    while (queue.user.goesOn()) {
+      const isFailing = this.#chance('outage')
+      if (batchMax > 0 && this.#backlog < batchMax / 2 && dice.chance(0.3)) {
+        const puts = Array.from({ length: dice.range(batchMax / 2, batchMax) }, () =>
+          this.#put(queue, { ...this.#putOptions(undefined), delay: undefined }, isFailing),
+        )
+        await allEnded(puts)
+      } else await this.#burst(queue, this.#someId(), isFailing)
+      await queue.user.sleep(dice.integer(dice.pick([100, 2000])))
+    }
+  }
+
+  async #edit(queue: RecordedQueue, id: string): Promise<void> {
+    const { jobMs, takers, concurrency, rate } = this.#scenario
+    const meanMs = Math.max(0.6 * jobMs, rate || jobMs < 10 ? 400 : 130 * takers * concurrency)
+    while (queue.user.goesOn()) {
+      const key = this.#chance('key') ? id : undefined
+      const putting = this.#put(queue, { id, key, replace: true }, false)
+      putting.catch((error: unknown) => this.#onError(queue, error))
+      await queue.user.sleep(meanMs * (0.7 + 0.6 * this.#dice.next()))
+    }
+  }
+
+  /** Makes some calls without awaiting each. Most of them concern one id, or its key. */
+  #burst(queue: RecordedQueue, id: string, isFailing: boolean): Promise<void> {
+    const dice = this.#dice
+    const key = this.#keyOf(id)
+    const calls = Array.from({ length: dice.pick([1, 1, 2, 3, 5]) }, () => {
+      const target = dice.chance(0.8) ? id : this.#someId()
+      if (this.#chance('cancel')) return queue.byId('cancel', target)
+      if (this.#chance('runNow')) return queue.byId('runNow', target)
+      const hasId = this.#chance('id')
+      if (!hasId && this.#backlog > BACKLOG_MAX) return queue.get(target)
+      const options = this.#putOptions(hasId ? target : undefined)
+      const sharesKey = options.key !== undefined && dice.chance(0.8)
+      return this.#put(queue, sharesKey ? { ...options, key } : options, isFailing)
+    })
+    return allEnded(calls)
+  }
+
+  #someId(): string {
+    return `id${this.#dice.integer(this.#scenario.ids)}`
+  }
+
+  #keyOf(id: string): string {
+    return `key${Number(id.replace(/\D/g, '')) % this.#scenario.keys}`
+  }
+
+  #putOptions(id: string | undefined): PutOptions {
+    const dice = this.#dice
+    const hasOwnRetries = this.#chance('ownRetries')
+    return {
+      id,
+      key: this.#chance('key') ? `key${dice.integer(this.#scenario.keys)}` : undefined,
+      replace: (id !== undefined && this.#chance('replace')) || undefined,
+      delay: this.#chance('delay') ? dice.integer(dice.pick([1, 20, 600, 4000])) : undefined,
+      priority: this.#chance('priority') ? dice.pick([5, 101]) : undefined,
+      isTemporary: this.#chance('temporary') || undefined,
+      attempts: hasOwnRetries ? dice.range(1, 3) : undefined,
+      retryDelay: hasOwnRetries ? dice.pick([undefined, 0, 700]) : undefined,
+    }
+  }
+
+  #put(queue: RecordedQueue, options: PutOptions, isFailing: boolean): Promise<unknown> {
+    const data = `job${this.#puts.size}`
+    this.#puts.set(data, { isFailing })
+    this.#backlog += Number(options.id === undefined)
+    return queue.put(data, options, this.#chance('timeout') ? this.#dice.range(1, 40) : undefined)
+  }
+
+  // The takers.
+
+  async #takeItems(queue: RecordedQueue): Promise<void> {
+    const { user, caller } = queue
+    const { way, concurrency, rate, hasTurnover } = this.#scenario
+    const taker = { caller, concurrency, isConsumer: way === 'consume', rateMs: rate?.interval ?? 0 }
+    const endAt = hasTurnover ? user.now + this.#dice.integer(8000) : Infinity
+    const goesOn = (): boolean => user.goesOn() && user.now < endAt
+    if (way === 'consume') {
+      const { retries, timeout } = this.#scenario
+      const job = (_: Buffer, item: Item): Promise<void> => this.#work(queue, taker, item)
+      await this.ask(queue, taker, goesOn, (signal) =>
+        queue.queue.consume(job, { ...retries, concurrency, timeout, rate, signal }),
+      )
+    }
+    while (way !== 'consume' && goesOn()) await this.#takeByHand(queue, taker)
+    if (user.goesOn()) await user.sleep(this.#dice.integer(1500))
+  }
+
+  /** Lets `take` ask for items until it resolves, or until `goesOn` is false. Then it resolves with `undefined`. */
+  async ask<T>(
+    { user }: RecordedQueue,
+    taker: Taker,
+    goesOn: () => boolean,
+    take: (signal: AbortSignal) => Promise<T>,
+    stepMs = 250,
+  ): Promise<T | undefined> {
+    const ending = new AbortController()
+    let isOver = false
+    const cease = (): void => {
+      if (!isOver) this.#history.add({ kind: 'cease', taker })
+      isOver = true
+      ending.abort(ENOUGH)
+    }
+    const watch = async (): Promise<void> => {
+      do await user.sleep(stepMs)
+      while (goesOn() && !isOver)
+    }
+    this.#history.add({ kind: 'ask', taker })
+    watch().then(cease, cease)
+    return take(ending.signal)
+      .catch((error: unknown) => (error === ENOUGH ? undefined : Promise.reject(error)))
+      .finally(cease)
+  }
+
+  async #takeByHand(queue: RecordedQueue, taker: Taker): Promise<void> {
+    const dice = this.#dice
+    const patienceMs = 1 + dice.integer(dice.pick([10, 200, 3000]))
+    const ask = <T>(take: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> =>
+      this.ask(queue, taker, () => false, take, patienceMs)
+    if (this.#scenario.way === 'take') {
+      if (await ask((signal) => queue.take(signal))) this.#backlog -= 1
+      return queue.user.sleep(dice.integer(2 * this.#scenario.jobMs))
+    }
+    const item = await ask((signal) => queue.queue.takeLocked({ signal }))
+    if (item === undefined) return
+    await this.#work(queue, taker, item).catch((error: unknown) => {
+      // An item ends with the session that has locked it, also if the user's session resumes.
+      if (item.session.state !== 'expired') throw error
+    })
+  }
+
+  /** Records that the program has got an item. */
+  start(queue: RecordedQueue, taker: Taker, item: Item): Run {
+    const { id, key, path, attempt, place } = item
+    // `item.token` would tell the queue that the job can notice the loss of its lock.
+    const seen = { data: String(item.data), id, key, path, attempt, token: place.token }
+    const run: Run = { ...seen, taker, startedAt: queue.user.now }
+    queue.noteSession()
+    this.#history.add({ kind: 'start', run })
+    this.given.set(item, run)
+    return run
+  }
+
+  async #work(queue: RecordedQueue, taker: Taker, item: Item): Promise<void> {
+    const [dice, { jobMs, timeout }] = [this.#dice, this.#scenario]
+    const run = this.start(queue, taker, item)
+    if (timeout !== undefined)
+      item.signal.addEventListener('abort', () => {
+        if (codeOf(item.signal.reason) === 'ETIMEDOUT') run.ending ??= 'fail'
+      })
+    await queue.user.sleep(dice.chance(0.01) ? 2000 : jobMs * (0.3 + 1.4 * dice.next()))
+    if (run.ending !== undefined) return
+    // These calls race with the result of the job.
+    if (this.#chance('followUp') && queue.user.goesOn())
+      this.#burst(queue, run.id ?? this.#someId(), false).catch((error: unknown) =>
+        this.#onError(queue, error),
+      )
+    const ending = (run.ending = this.#endingOf(run))
+    if (ending === 'fail') throw new Error('the receiver is down')
+    if (ending === 'unlock') return item.requeue()
+    if (typeof ending === 'number') return item.requeue({ atEnd: true, delay: ending })
+    this.#backlog -= Number(run.id === undefined)
+    if ((ending === 'done' && taker.isConsumer) || !item.held) return void (run.ending = endingOf(ending, taker))
+    await (ending === 'done' ? item.done() : item.bury('broken'))
+  }
+
+  #endingOf({ data, taker }: Run): NonNullable<Run['ending']> {
+    const isFailing = this.#puts.get(data)!.isFailing || this.#chance('fail')
+    if (isFailing && taker.isConsumer) return 'fail'
+    if (this.#chance('requeue')) return this.#dice.pick(['unlock', 0, 5, 1500] as const)
+    return this.#chance('bury') ? 'bury' : 'done'
+  }
+
+  // The operator.
+
+  async #operate(queue: RecordedQueue): Promise<void> {
+    const { operations } = this.#scenario
+    // The operator before this one may have died during a pause.
+    if (operations.includes('pause')) await queue.call('resume')
+    for (let round = 0; queue.user.goesOn(); round += 1) {
+      if (round % 2 === 0 || operations.length === 0) await this.#count(queue)
+      if (operations.length > 0) await this.#perform(queue, this.#dice.pick(operations))
+      await queue.user.sleep(this.#dice.integer(1000))
+    }
+  }
+
+  async #count(queue: RecordedQueue): Promise<void> {
+    const counts = await queue.counts()
+    if (counts !== undefined) this.#backlog = counts.waiting + counts.delayed
+  }
+
+  async #perform(queue: RecordedQueue, operation: Operation): Promise<unknown> {
+    const dice = this.#dice
+    const filter = dice.chance(0.5) ? (data: string) => /[147]$/.test(data) : undefined
+    switch (operation) {
+      case 'get':
+        return allEnded([queue.get(this.#someId()), queue.get(this.#someId())])
+      case 'list':
+        return queue.list(dice.pick(['waiting', 'running', 'delayed', 'dead'] as const))
+      case 'counts':
+        return this.#count(queue)
+      case 'isPaused':
+        return queue.call('isPaused')
+      case 'pause':
+        return dice.chance(0.5) && this.#pause(queue)
+      case 'timed pause':
+        if (dice.chance(0.5) || process.env['OLD']) return undefined
+        await allEnded([0, 1].map(() => queue.pause(1 + dice.integer(dice.pick([30, 1500])))))
+        return queue.call('isPaused')
+      case 'retryAll':
+        return queue.changeAll(undefined, filter)
+      case 'clear':
+        return dice.chance(0.5) && queue.changeAll(dice.pick(CLEARED), filter)
+      case 'dead letter': {
+        const letters = await queue.queue.deadLetters()
+        const name = dice.pick(['retry', 'retry', 'delete'] as const)
+        return letters.length > 0 && queue.onLetter(name, dice.pick(letters))
+      }
+    }
+  }
+
+  async #pause(queue: RecordedQueue): Promise<void> {
+    const pausing = queue.pause(undefined)
+    if (this.#dice.chance(0.8)) {
+      await pausing
+      await queue.user.sleep(this.#dice.integer(1200))
+    }
+    await allEnded([pausing, queue.call('resume')])
+    await queue.call('isPaused')
+  }
+}
+
+const CLEARED = ['waiting', 'delayed', 'dead'] as const
+
+/** A consumer that returns has succeeded. */
+function endingOf(ending: 'done' | 'bury', { isConsumer }: Taker): 'done' | 'bury' {
+  return isConsumer ? 'done' : ending
+}
+
+/** Like `Promise.all`, but no call is still running when it rejects. */
+async function allEnded(calls: readonly Promise<unknown>[]): Promise<void> {
+  await Promise.allSettled(calls)
+  await Promise.all(calls)
+}
