@@ -3,7 +3,6 @@
  * ignores an assignment to a frozen object without an error. So an `update` whose function changes its argument is repeated with
  * a copy, and a write that may have lost such an assignment causes a warning.
  */
-import { isDeepStrictEqual } from 'node:util'
 import { warnOnce } from '../../app/api/warning.js'
 
 type Fields = Record<string, unknown>
@@ -40,7 +39,7 @@ export function allowingChanges<T, Result, Name extends string>(
     }
     return settle(
       () => change(value),
-      (result) => (isSloppy && isDeepStrictEqual(result, value) ? repeat(() => result) : result),
+      (result) => (isSloppy && isSameJson(result, value) ? repeat(() => result) : result),
       (error) => (isFrozenError(error) ? repeat(() => raise(error)) : raise(error)),
     ) as Result
   }
@@ -60,6 +59,15 @@ function settle(
   }
   const isThenable = typeof (result as Partial<PromiseLike<unknown>> | null)?.then === 'function'
   return isThenable ? Promise.resolve(result).then(onResult, onError) : onResult(result)
+}
+
+function isSameJson(left: unknown, right: unknown): boolean {
+  try {
+    return left === right || JSON.stringify(left) === JSON.stringify(right)
+  } catch {
+    // The write refuses such a result, with a better message.
+    return false
+  }
 }
 
 function raise(error: unknown): never {
