@@ -11,7 +11,12 @@ import type { BulkOptions } from '../recipes/queue/managing/bulk-changes.js'
 import type { ListedItem } from '../recipes/queue/managing/item-details.js'
 import { checkConsume } from '../recipes/queue/queue-options.js'
 import { Queue } from '../recipes/queue/queue.js'
-import type { ConsumeOptions, ListOptions, PutOnceOptions } from '../recipes/queue/queue-options.js'
+import type {
+  ConsumeOptions,
+  ListOptions,
+  PauseOptions,
+  PutOnceOptions,
+} from '../recipes/queue/queue-options.js'
 import type { QueueCounts, QueueState } from '../recipes/queue/index/queue-survey.js'
 import type { QueueItem } from '../recipes/queue/taking/queue-item.js'
 import { inBackground } from './background.js'
@@ -85,8 +90,11 @@ export class SharedQueue<T = unknown, Input = T> {
     return this.#service.call(this.path, options, (given) => this.#queue.runNow(id, given))
   }
 
-  /** No process begins a further job until `resume`, also after restarts. Running jobs finish, and `put` works. */
-  pause(options?: TimeoutOptions): Promise<void> {
+  /**
+   * No process begins a further job until `resume`, also after restarts. Running jobs finish, and `put` works. With the
+   * option `duration`, the pause ends by itself, also if this process dies.
+   */
+  pause(options?: PauseOptions): Promise<void> {
     return this.#service.call(this.path, options, (given) => this.#queue.pause(given))
   }
 

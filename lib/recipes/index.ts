@@ -67,7 +67,7 @@ export type {
 export type { BulkOptions, KeepDead } from './queue/managing/bulk-changes.js'
 export type { ListedItem } from './queue/managing/item-details.js'
 export type { JobRate } from './queue/consuming/pace.js'
-export type { ListOptions } from './queue/queue-options.js'
+export type { ListOptions, PauseOptions } from './queue/queue-options.js'
 export type { QueueCounts, QueueState } from './queue/index/queue-survey.js'
 export type { Consumer } from './queue/consuming/job-call.js'
 export type { DeadLetter } from './queue/managing/dead-letter.js'

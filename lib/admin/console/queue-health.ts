@@ -9,11 +9,13 @@ import { joinPath } from '../../core/protocol/path.js'
 import {
   LOCKS,
   PAUSED,
+  PAUSED_FOR,
   RATE,
   RETRIES,
   TEMPORARY_ITEMS,
   keyStartIn,
   pathIn,
+  pauseEndOf,
   rankOf,
 } from '../../recipes/queue/znodes/queue-format.js'
 import { QueueTally } from '../queue-tally.js'
@@ -25,7 +27,7 @@ const UNTAKEN_MS = 10_000
 /** An older look does not tell whether the queue moves now. */
 const LOOK_AGE_MS_MAX = 120_000
 const LOOKS_MAX = 10_000
-const PAUSED_END = `/${LOCKS}/${PAUSED}`
+const PAUSE_ENDS = [PAUSED, PAUSED_FOR].map((name) => `/${LOCKS}/${name}`)
 
 export interface QueueHealth extends QueueFigures {
   readonly isPaused: boolean
@@ -45,8 +47,11 @@ const looks = new WeakMap<Session, Map<string, Look>>()
 
 /** Returns the queue that this znode pauses. A lock with the name "paused" differs by its children. */
 export function queuePausedBy(znodes: WholeState['znodes'], path: string): string | undefined {
-  if (!path.endsWith(PAUSED_END) || znodes.get(path)?.stat.cversion !== 0) return undefined
-  return path.slice(0, -PAUSED_END.length) || '/'
+  const end = PAUSE_ENDS.find((each) => path.endsWith(each))
+  const znode = end === undefined ? undefined : znodes.get(path)
+  // A timed pause has data, and gets children for a moment.
+  if (znode === undefined || (znode.stat.cversion !== 0 && !znode.data?.length)) return undefined
+  return path.slice(0, -end!.length) || '/'
 }
 
 /** One look at some queues. Add their znodes to `tally` first. */
@@ -73,8 +78,12 @@ export class QueueCheck {
   async healthOf(queue: string): Promise<QueueHealth> {
     const [znodes, at] = [this.#znodes, this.#now]
     const figures = this.tally.of(queue)
-    const isPaused = znodes.has(pathIn(queue, LOCKS, PAUSED))
-    const locks = znodes.get(joinPath(queue, LOCKS))?.stat.numChildren ?? 0
+    const timed = znodes.get(pathIn(queue, LOCKS, PAUSED_FOR))
+    const isPaused =
+      znodes.has(pathIn(queue, LOCKS, PAUSED)) ||
+      (timed?.data !== undefined && at < pauseEndOf(timed.data, timed.mtime))
+    // Without a worker, the znode of a timed pause stays after its end.
+    const locks = (znodes.get(joinPath(queue, LOCKS))?.stat.numChildren ?? 0) - (timed ? 1 : 0)
     // The znode of a rate exists while its permits count.
     const isHeld =
       isPaused || locks + figures.counts.running > 0 || znodes.has(joinPath(queue, RATE))

@@ -14,6 +14,7 @@ import type { Carrier } from '../../app/api/job-channels.js'
 import { rethrowLater } from '../../app/api/listeners.js'
 import { checkText } from '../../app/api/short-name.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
+import { checkTimeoutOptions } from '../common/timeouts.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
 import { checkRate } from '../limits/rate-limiter.js'
 import type { KeepDead } from './managing/bulk-changes.js'
@@ -96,6 +97,11 @@ export interface ConsumeOptions extends RequestOptions, RetryOptions {
   readonly onError?: ((error: unknown, item: QueueItem<Coordinator>) => void) | undefined
 }
 
+export interface PauseOptions extends TimeoutOptions {
+  /** The time in ms after which the pause ends by itself. It never shortens another pause. Default: until `resume`. */
+  readonly duration?: number | undefined
+}
+
 export interface ListOptions extends TimeoutOptions {
   /** The number of items to skip. Default: 0. */
   readonly offset?: number | undefined
@@ -135,6 +141,7 @@ export function checkPut(
   return {
     priority,
     delayMs: Math.ceil(delay),
+    hasDelay: options.delay !== undefined,
     idTag,
     keyStart,
     // The item may be sent later, and the caller may change its bytes meanwhile.
@@ -146,6 +153,15 @@ export function checkPut(
     isTemporary,
     signal,
   }
+}
+
+/** Returns the duration in ms. One that has passed is 0, as from a date in a header `Retry-After`. */
+export function checkPause(options: PauseOptions | undefined): number {
+  checkTimeoutOptions(options, ['duration', 'signal', 'timeout'])
+  if (options?.duration === undefined || options.duration === Infinity) return Infinity
+  const durationMs = delayOf({ delay: options.duration })
+  checkDuration('duration', durationMs, 0, DELAY_MS_MAX)
+  return durationMs
 }
 
 export function checkState(state: unknown, states: readonly string[]): void {

@@ -3,7 +3,6 @@
  *
  * @see org.apache.curator.framework.recipes.queue
  */
-import { codeOf } from '../../core/base/kind.js'
 import { nameOf } from '../../core/protocol/path.js'
 import {
   checkBoolean,
@@ -17,16 +16,12 @@ import type { RequestOptions } from '../../app/api/arguments.js'
 import { attempt } from '../../app/api/deferred.js'
 import { isTraced, trace } from '../../app/api/job-channels.js'
 import type { Carrier } from '../../app/api/job-channels.js'
-import { op } from '../../app/api/op.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { checkText } from '../../app/api/short-name.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { checkPlace, endless, quiet, untilDrain, writing } from '../common/endings.js'
-import { inTurn } from '../common/per-path.js'
-import { fetchStat, unlessGone } from '../common/reads.js'
 import { abortable } from '../common/requests.js'
-import { withReserve } from '../common/reserve.js'
 import { inSessions } from '../common/session-life.js'
 import { checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
@@ -35,29 +30,30 @@ import { clearItems, retryLetters } from './managing/bulk-changes.js'
 import type { Bulk, BulkOptions } from './managing/bulk-changes.js'
 import { deadLettersOf } from './managing/dead-letter.js'
 import type { DeadLetter } from './managing/dead-letter.js'
-import { cancelItem, changeById, endDelay, putOrReplace } from './managing/item-changes.js'
+import { cancelItem, changeById, endDelay, replaceItem } from './managing/item-changes.js'
 import { fetchById, fetchDetails } from './managing/item-details.js'
 import type { ListedItem } from './managing/item-details.js'
-import { releaseIds } from './index/item-ids.js'
+import { releaseLookups } from './index/name-lookups.js'
+import { fetchIsPaused, setPause } from './index/pauses.js'
 import type { Consumer } from './consuming/job-call.js'
 import { LateResults } from './consuming/late-results.js'
 import { ConsumeLoop } from './consuming/queue-consumption.js'
 import { awaitDelay } from './index/queue-delays.js'
-import { multiInFolders } from './znodes/queue-folders.js'
-import { LOCKS, PAUSED, idTagOf, parseItemName, pathIn } from './znodes/queue-format.js'
+import { idTagOf, parseItemName } from './znodes/queue-format.js'
 import { indexOf, knownIndex } from './index/queue-index.js'
-import type { Claim } from './index/queue-index.js'
+import type { Claim } from './index/claim.js'
 import type { QueueItem } from './taking/queue-item.js'
-import { PUT_OPTIONS, checkConsume, checkPut, checkState } from './queue-options.js'
+import { PUT_OPTIONS, checkConsume, checkPause, checkPut, checkState } from './queue-options.js'
 import type {
   ConsumeOptions,
   ListOptions,
+  PauseOptions,
   PutOnceOptions,
   PutOptions,
   QueueOptions,
 } from './queue-options.js'
-import { cancelInOrder, putInOrder } from './putting/queue-order.js'
-import { putItem } from './putting/queue-puts.js'
+import { changeInOrder, putInOrder } from './putting/queue-order.js'
+import type { Replace } from './putting/queue-order.js'
 import { fetchCounts, fetchFound } from './index/queue-survey.js'
 import type { QueueCounts, QueueState } from './index/queue-survey.js'
 import { deleteItem, lockItem } from './taking/queue-taking.js'
@@ -80,7 +76,8 @@ const PAGE_SIZE = 50
  *
  * Items are taken by priority, then in the order in which they were put. An item with a key also waits until the earlier
  * ones of that key have left the queue. An item that is unlocked keeps its place. If
- * two items are taken at the same time, either may be finished first.
+ * two items are taken at the same time, either may be finished first. If retries and replaced items have passed over
+ * another item of their priority for a few seconds, they take turns with first attempts.
  *
  * While a session takes items, one watch keeps their list up to date. Every replica has all items in memory: use the
  * queue for a hundred thousand items, not for millions. A client knows the names of the items, and keeps the data only of those
@@ -140,13 +137,11 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   ): Promise<string | undefined> {
     const [session, queue] = [this.#session, this.path]
     const item = checkPut(data, options, { isTemporary: this.#isTemporary, signal, carrier })
-    const place = { session, queue, idTag: item.idTag, signal }
-    const [replaces, hasDelay] = [options.replace === true, options.delay !== undefined]
-    const put = (): Promise<string | undefined> =>
-      replaces ? putOrReplace(place, item, hasDelay) : putItem(session, queue, item)
-    const path = await putInOrder(place, put, replaces)
+    const replace: Replace | undefined =
+      options.replace === true ? (fresh) => replaceItem(session, queue, fresh) : undefined
+    const path = await putInOrder(session, queue, item, replace)
     const made =
-      path !== undefined && (hasDelay || replaces) ? parseItemName(nameOf(path)) : undefined
+      path !== undefined && (item.hasDelay || replace) ? parseItemName(nameOf(path)) : undefined
     if (made !== undefined && made.delayMs > 0) awaitDelay(session.current, queue, made)
     return path
   }
@@ -163,7 +158,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   /**
    * Ends the delay or the retry delay of the item with that id.
    *
-   * @returns false if no item with that id is delayed or awaits a retry.
+   * @returns false if no item with that id is delayed, or awaits a retry that is not due yet.
    */
   runNow(id: string, options?: TimeoutOptions): Promise<boolean> {
     return this.#change(id, options, endDelay)
@@ -178,8 +173,10 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
       checkText('the id of an item', id)
       checkTimeoutOptions(options)
       return this.#write(options, async (signal) => {
-        const place = { session: this.#session, queue: this.path, idTag: idTagOf(id), signal }
-        return (await cancelInOrder(place, () => changeById(place, place.idTag, change))) === true
+        const [target, idTag] = [{ session: this.#session, queue: this.path, signal }, idTagOf(id)]
+        return (
+          (await changeInOrder(target, idTag, () => changeById(target, idTag, change))) === true
+        )
       })
     })
   }
@@ -222,43 +219,30 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     }
   }
 
-  /** No process takes a further item until `resume`, also after restarts. Running jobs finish, and `put` works. */
-  pause(options?: TimeoutOptions): Promise<void> {
-    return this.#switch(options, (path, signal) =>
-      withReserve(this.path, (reserving) =>
-        multiInFolders(this.#session, [op.create(path, ''), ...reserving], true, signal),
-      ).catch((error: unknown) => codeOf(error) === 'NODE_EXISTS' || Promise.reject(error)),
-    )
-  }
-
-  resume(options?: TimeoutOptions): Promise<void> {
-    return this.#switch(options, (path, signal) =>
-      this.#session.patient.delete(path, -1, { signal }).catch(unlessGone),
-    )
-  }
-
   /**
-   * Runs the calls of `pause` and `resume` one after the other. A `pause` may have to send its write again, and that
-   * write must not undo a later `resume`.
+   * No process takes a further item until `resume`, also after restarts. Running jobs finish, and `put` works. With the
+   * option `duration`, the pause ends by itself, also if this process dies.
    */
-  #switch(
-    options: TimeoutOptions | undefined,
-    write: (path: string, signal?: AbortSignal) => Promise<unknown>,
-  ): Promise<void> {
+  pause(options?: PauseOptions): Promise<void> {
     return attempt(() => {
-      checkTimeoutOptions(options)
-      const path = pathIn(this.path, LOCKS, PAUSED)
-      return this.#write(
-        options,
-        async (signal) =>
-          void (await inTurn(this.#session, path, signal, () => write(path, signal))),
+      const durationMs = checkPause(options)
+      return this.#write(options, (signal) =>
+        setPause(this.#session, this.path, durationMs, signal),
       )
     })
   }
 
+  /** Ends a pause, with or without a duration. */
+  resume(options?: TimeoutOptions): Promise<void> {
+    return attempt(() => {
+      checkTimeoutOptions(options)
+      return this.#write(options, (signal) => setPause(this.#session, this.path, undefined, signal))
+    })
+  }
+
+  /** Tells whether the queue is paused, with or without a duration. */
   isPaused(options?: TimeoutOptions): Promise<boolean> {
-    const path = pathIn(this.path, LOCKS, PAUSED)
-    return this.#read(options, async () => (await fetchStat(this.#session, path)) !== null)
+    return this.#read(options, () => fetchIsPaused(this.#session, this.path))
   }
 
   /**
@@ -451,7 +435,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     this.#closing.abort(refusalError({ code: 'SESSION_CLOSED', message: 'the queue is closed' }))
     if (this.#taker !== undefined) knownIndex(this.#taker, this.path)?.release()
     this.#taker = undefined
-    releaseIds(this.#session, this.path)
+    releaseLookups(this.#session, this.path)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

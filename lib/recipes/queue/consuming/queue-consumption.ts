@@ -20,10 +20,11 @@ import { Pace } from './pace.js'
 import type { JobRate } from './pace.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import { Admission, RunningItems } from './admission.js'
-import { compareEntries } from '../index/index-entry.js'
+import { compareEntries, priorityOf } from '../index/index-entry.js'
 import type { Entry } from '../index/index-entry.js'
 import type { LateResults } from './late-results.js'
-import { Claim, indexOf } from '../index/queue-index.js'
+import { Claim } from '../index/claim.js'
+import { indexOf } from '../index/queue-index.js'
 import type { QueueIndex, Waiter } from '../index/queue-index.js'
 import { completionOf } from '../taking/queue-item.js'
 import type { QueueItem } from '../taking/queue-item.js'
@@ -287,6 +288,7 @@ export class ConsumeLoop {
     const isStrict = this.#plan.concurrency === 1 && this.#spare < 0.5 && this.#session.hasWholeTree
     const overtakes = (free: Entry, at: number): boolean => {
       const { entry } = items.at(-1 - at)!.place.claim
+      if (this.#index.free.isStarving(entry)) return priorityOf(free) < priorityOf(entry)
       return isStrict ? compareEntries(free, entry) < 0 : free.rank < entry.rank
     }
     if (items.length === 0 || !this.#index.firstFree(1).some(overtakes)) return 0
@@ -351,6 +353,7 @@ export class ConsumeLoop {
   /** @returns `undefined` if the consumer has resolved. */
   async #process(item: Item): Promise<{ readonly error: unknown } | undefined> {
     const { late, rules, resumes } = this.#plan
+    this.#index.free.onRun(item.place.claim.entry)
     try {
       await callJob(this.#plan, item)
       this.#index.retries.onOwnSuccess()

@@ -10,7 +10,7 @@ import type { Op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { Write } from '../../common/batches.js'
 import { fetchZnode, textOf } from '../../common/reads.js'
-import type { Claim } from '../index/queue-index.js'
+import type { Claim } from '../index/claim.js'
 import {
   ALONE,
   RETRIES,

@@ -13,6 +13,15 @@ export interface Entry extends Slotted {
   id: Tag | undefined
   key: Tag | undefined
   retry: Retry | undefined
+  /** The logical time of its arrival, or at which it became free after its last run in this session; 0 until then. */
+  waitsSince: number
+  /** Set if this session has run the item, or has counted it as a repeat (free-items.ts). */
+  repeat: Repeat | undefined
+}
+
+/** Its slot is among the free repeats, ordered by how long they have waited. */
+export interface Repeat extends Slotted {
+  readonly entry: Entry
 }
 
 export const DELAYED = -1
@@ -37,6 +46,10 @@ export interface Retry extends Slotted {
   ownVersion: number
   /** The retry delay of that failure's consumer. */
   ownDelayMs: number
+}
+
+export function priorityOf({ rank }: Entry): number {
+  return rank >> 1
 }
 
 export function compareEntries(left: Entry, right: Entry): number {

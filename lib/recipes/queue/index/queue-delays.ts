@@ -31,6 +31,8 @@ const BATCH_MAX = 200
 const RETRY_MS = 1000
 /** At each tick, at least so many items are looked up. Other processes may have cancelled them. */
 const LOOKUPS_MIN = 20
+/** After so many puts, a producer looks without waiting for the tick. */
+const LOOKUPS_MAX = 1000
 
 interface Delayed extends Slotted {
   readonly name: string
@@ -55,7 +57,9 @@ export function awaitDelay(
 ): void {
   const add = (facts: Facts | undefined): void => {
     if (facts === undefined || session.endReason !== undefined) return
-    all.ensure(session, queue, (forget) => new Delays(session, queue, forget)).add(item, facts)
+    all
+      .ensure(session, queue, (forget) => new Delays(session, queue, forget))
+      .add(item, facts, known === undefined)
   }
   if (known !== undefined) add(known)
   else withFacts(session, itemPath(queue, item), add)?.catch(() => undefined)
@@ -89,14 +93,15 @@ class Delays {
     session.on('state', this.#schedule)
   }
 
-  add({ name, delayMs }: ItemName, { czxid, ctime }: Facts): void {
+  /** @param needsLookup False for an item from an index, which reports its deletion. */
+  add({ name, delayMs }: ItemName, { czxid, ctime }: Facts, needsLookup: boolean): void {
     const known = this.#byName.get(name)
     if (known?.czxid === czxid) return
     if (known !== undefined) this.#inOrder.delete(known)
     const delayed = { name, czxid, dueAt: ctime + delayMs, slot: -1 }
     this.#byName.set(name, delayed)
     this.#inOrder.add(delayed)
-    this.#lookups += 1
+    if (needsLookup && ++this.#lookups >= LOOKUPS_MAX) this.#forgetGone().catch(() => undefined)
     this.#timer.advance(ctime)
     this.#schedule()
   }

@@ -5,7 +5,7 @@
  * All `Queue` objects of a session and path share one index. It closes itself when nobody has used it for a while. So a
  * dropped `Queue` leaves nothing behind.
  */
-import { SlotHeap } from '../../../core/base/slot-heap.js'
+import { assert } from '../../../core/base/assert.js'
 import { SortedSet } from '../../../core/base/sorted-set.js'
 import { parentOf } from '../../../core/protocol/path.js'
 import { onAbort } from '../../../app/api/abort.js'
@@ -14,8 +14,11 @@ import { heapBudget } from '../../common/budgets.js'
 import { PerPath, Users } from '../../common/per-path.js'
 import { inSlices } from '../../common/slices.js'
 import { Attachments } from './attachments.js'
-import { DELAYED, compareEntries } from './index-entry.js'
+import { Claim } from './claim.js'
+import { FreeItems } from './free-items.js'
+import { DELAYED } from './index-entry.js'
 import type { Entry } from './index-entry.js'
+import { awaitPauseEnd } from './pauses.js'
 import { Backoff } from './queue-backoff.js'
 import { awaitDelay, forgetDelay } from './queue-delays.js'
 import { withFacts } from '../znodes/queue-folders.js'
@@ -25,14 +28,11 @@ import {
   LOCKS,
   MARKS,
   PAUSED,
+  PAUSED_FOR,
   RETRIES,
   itemOf,
   TEMPORARY_ITEMS,
   isTag,
-  itemPath,
-  markPath,
-  parseItemName,
-  pathIn,
   rankOf,
   stateOf,
 } from '../znodes/queue-format.js'
@@ -47,8 +47,8 @@ const NAME_BYTES = 180
 const CLIENT_NAME_BYTES = 330
 
 export interface Waiter {
-  /** Called once, when an item is free. */
-  readonly onFree: () => void
+  /** Called once, with the next free item. */
+  readonly onFree: (entry: Entry) => void
   readonly onEnd: (error: unknown) => void
 }
 
@@ -77,6 +77,7 @@ export class QueueIndex {
   readonly tags: QueueTags
   readonly retries: RetryWaits
   readonly attachments: Attachments
+  readonly free: FreeItems
   /** The estimate that the thread's budget has of this index. */
   heapBytes = 0
   /** True if a quota covers the queue. Notes and stacks would take the room that its owner has meant for items. */
@@ -85,7 +86,6 @@ export class QueueIndex {
   hasLoaded = false
   readonly #entries = new Map<string, Entry>()
   readonly #locked = new Set<string>()
-  readonly #free = new SlotHeap<Entry>(compareEntries)
   /** In the order of the calls. */
   readonly #waiters = new SortedSet<Waiter>(() => 0)
   readonly #following: Following
@@ -103,6 +103,7 @@ export class QueueIndex {
     this.#backoff = session.hasWholeTree ? undefined : new Backoff(session, () => this.#serve(true))
     this.tags = new QueueTags(session, queue, this.place)
     this.attachments = new Attachments(session, queue, this.#entries)
+    this.free = new FreeItems(session.clock, ({ name }) => this.attachments.notes.has(name))
     this.retries = new RetryWaits(session, queue, {
       waits: this.attachments.waits,
       showsFailure: (name) => this.attachments.showsFailure(name),
@@ -127,11 +128,7 @@ export class QueueIndex {
         isTemporary || delayMs > 0 || this.attachments.showsFailure(name),
       known: (folder) => this.#known(folder),
       onUpdate: () => this.#onUpdate(),
-      onEnd: (error) => {
-        this.#endReason = error
-        this.users.end()
-        while (this.#waiters.size > 0) this.#waiters.shift()?.onEnd(error)
-      },
+      onEnd: (error) => this.#end(error),
     })
   }
 
@@ -139,11 +136,11 @@ export class QueueIndex {
   get share(): number {
     return this.#waiters.size === 0
       ? Infinity
-      : Math.ceil(this.#free.size / (this.#waiters.size + 1)) || 1
+      : Math.ceil(this.free.size / (this.#waiters.size + 1)) || 1
   }
 
   get isPaused(): boolean {
-    return this.#locked.has(PAUSED)
+    return this.#locked.has(PAUSED) || this.#locked.has(PAUSED_FOR)
   }
 
   get hasLocks(): boolean {
@@ -165,7 +162,7 @@ export class QueueIndex {
   wait(waiter: Waiter): void {
     if (this.#endReason !== undefined) return waiter.onEnd(this.#endReason)
     this.#waiters.add(waiter)
-    if (this.#free.size > 0) this.#following.update()
+    if (this.free.size > 0) this.#following.update()
   }
 
   stopWaiting(waiter: Waiter): void {
@@ -184,8 +181,8 @@ export class QueueIndex {
         for (const stop of stops) stop()
       }
       const waiter: Waiter = {
-        onFree: () => {
-          resolve(new Claim(this, this.#free.first!).keep())
+        onFree: (entry) => {
+          resolve(new Claim(this, entry).keep())
           end()
         },
         onEnd: (error) => {
@@ -208,11 +205,14 @@ export class QueueIndex {
     if (this.users.isOver || (this.#backoff?.isNeeded === true && !this.#hasWaited)) return []
     const successors = leaving.flatMap((entry) => this.tags.successorOf(entry) ?? [])
     for (const entry of successors)
-      if (entry.claims === 0 && this.isOpen(entry)) this.#free.add(entry)
+      if (entry.claims === 0 && this.isOpen(entry)) this.free.add(entry)
     const entries: Entry[] = []
-    while (entries.length < count && this.#hasFree()) entries.push(this.#free.shift()!)
-    for (const entry of entries) this.#free.add(entry)
-    for (const entry of successors) this.#free.delete(entry)
+    for (let entry; entries.length < count && (entry = this.#nextFree(entries.at(-1)));) {
+      entries.push(entry)
+      this.free.delete(entry)
+    }
+    for (const entry of entries) this.free.add(entry)
+    for (const entry of successors) this.free.delete(entry)
     return entries
   }
 
@@ -228,8 +228,8 @@ export class QueueIndex {
   /** Adds the item to the free ones, or takes it out of them. */
   readonly place = (entry: Entry): void => {
     const isReady = entry.claims === 0 && this.tags.admits(entry) && this.isOpen(entry)
-    if (!isReady || this.retries.holdsBack(entry)) return this.#free.delete(entry)
-    this.#free.add(entry)
+    if (!isReady || this.retries.holdsBack(entry)) return this.free.delete(entry)
+    this.free.add(entry)
     if (this.#waiters.size > 0) this.#following.update()
   }
 
@@ -303,6 +303,12 @@ export class QueueIndex {
     return this.tags.byName.get(idTag)?.entry?.name
   }
 
+  /** Returns the marks of an item, or its waits. For `''` it returns the notices. */
+  namesOf(folder: string, item: string): readonly string[] {
+    if (item === '') return [...this.retries.notices.keys()]
+    return (folder === MARKS ? this.attachments.marks : this.attachments.waits).get(item) ?? []
+  }
+
   #add(item: ItemName, facts: Facts | undefined): void {
     const { name, delayMs, sequence } = item
     let entry = this.#entries.get(name)
@@ -318,6 +324,8 @@ export class QueueIndex {
         id: undefined,
         key: undefined,
         retry: undefined,
+        waitsSince: this.free.now,
+        repeat: undefined,
       }
       if (delayMs > 0) awaitDelay(this.session, this.queue, item, facts)
       this.#entries.set(name, entry)
@@ -332,7 +340,7 @@ export class QueueIndex {
     if (entry?.rank === DELAYED) forgetDelay(this.session, this.queue, name)
     if (entry !== undefined) {
       this.#entries.delete(name)
-      this.#free.delete(entry)
+      this.free.delete(entry)
       this.tags.unlink(entry)
       this.retries.forget(entry, this.#locked.has(name))
     }
@@ -350,6 +358,7 @@ export class QueueIndex {
       if (folder === RETRIES) this.attachments.onName(folder, name, isThere)
       else if (isThere) this.#locked.add(name)
       else this.#locked.delete(name)
+      if (name === PAUSED_FOR && isThere) awaitPauseEnd(this.session, this.queue)
       const entry = this.#entries.get(itemOf(name))
       if (entry === undefined) return this.attachments.doubt(name)
       this.place(entry)
@@ -378,96 +387,50 @@ export class QueueIndex {
     heapBudget.usedBytes += heapBytes - this.heapBytes
     this.heapBytes = heapBytes
     this.users.lingerMs &&= idleMsOf(this.#entries.size)
-    this.#serve()
+    if (this.#isSound()) this.#serve()
   }
 
   /** The retry delay may have grown since an item became free. */
-  #hasFree(): boolean {
-    if (this.isPaused) return false
-    const free = this.#free
-    while (free.first !== undefined && this.retries.holdsBack(free.first)) free.shift()
-    return free.first !== undefined && this.#following.isSure(free.first.rank)
+  #nextFree(previous?: Entry): Entry | undefined {
+    if (this.isPaused) return undefined
+    let entry
+    while ((entry = this.free.next(previous)) && this.retries.holdsBack(entry))
+      this.free.delete(entry)
+    return entry && this.#isSound(entry) && this.#following.isSure(entry.rank) ? entry : undefined
+  }
+
+  /** A broken invariant ends the index, and the calls that wait for items reject. The next call loads a new one. */
+  #isSound(free?: Entry): boolean {
+    try {
+      assert(this.free.size <= this.#entries.size, 'each free item is in the index')
+      assert(!free || this.isOpen(free), 'a free item exists, and has no lock and no delay')
+      assert(!free || free.claims === 0, 'a free item has no claim')
+      this.free.assertInvariants()
+      this.tags.assertInvariants()
+      this.retries.assertInvariants(this.#entries.size)
+      return true
+    } catch (error) {
+      this.#end(error as Error)
+      return false
+    }
+  }
+
+  #end(error: Error): void {
+    this.#endReason ??= error
+    this.users.end()
+    while (this.#waiters.size > 0) this.#waiters.shift()?.onEnd(error)
   }
 
   /** The call that has waited longest comes first. */
   #serve(hasWaited = false): void {
     if (this.#backoff?.isNeeded === true && !hasWaited) {
-      if (this.#waiters.size > 0 && this.#free.size > 0 && !this.isPaused) this.#backoff.begin()
+      if (this.#waiters.size > 0 && this.free.size > 0 && !this.isPaused) this.#backoff.begin()
       else this.#backoff.cancel()
       return
     }
     this.#hasWaited = hasWaited
-    while (this.#waiters.size > 0 && this.#hasFree()) this.#waiters.shift()!.onFree()
+    for (let entry; this.#waiters.size > 0 && (entry = this.#nextFree());)
+      this.#waiters.shift()!.onFree(entry)
     this.#hasWaited = false
-  }
-}
-
-/** An item that a call tries to take. After `keep`, it is not free for other calls of the session. */
-export class Claim {
-  readonly index: QueueIndex
-  readonly entry: Entry
-  readonly session: Coordinator
-  /** The path of the queue. */
-  readonly queue: string
-  readonly item: ItemName
-  readonly path: string
-  #endUse: (() => void) | undefined
-
-  constructor(index: QueueIndex, entry: Entry) {
-    this.index = index
-    this.entry = entry
-    this.session = index.session
-    this.queue = index.queue
-    this.item = parseItemName(entry.name)!
-    this.path = itemPath(this.queue, this.item)
-  }
-
-  /** False if the queue is paused, or an item of its key comes first. A claim can be early, so ask before the item is given out. */
-  get hasTurn(): boolean {
-    return !this.index.isPaused && this.index.tags.admits(this.entry)
-  }
-
-  get hasNote(): boolean {
-    return this.index.attachments.notes.has(this.entry.name)
-  }
-
-  get waitPaths(): string[] {
-    const names = this.index.attachments.waits.get(this.entry.name) ?? []
-    return names.map((name) => pathIn(this.queue, RETRIES, name))
-  }
-
-  /** The note and the waits, which go with the item. */
-  get retryPaths(): string[] {
-    return this.hasNote ? [this.notePath, ...this.waitPaths] : this.waitPaths
-  }
-
-  get notePath(): string {
-    return pathIn(this.queue, RETRIES, this.entry.name)
-  }
-
-  /** The paths of the marks that other sessions have left. */
-  get deaths(): string[] {
-    const { session, queue, entry } = this
-    const names = this.index.attachments.marks.get(entry.name)
-    if (names === undefined) return []
-    const own = markPath(session, queue, entry.name)
-    return names.map((name) => pathIn(queue, MARKS, name)).filter((path) => path !== own)
-  }
-
-  /** Idempotent, like `giveBack`. */
-  keep(): this {
-    if (this.#endUse !== undefined) return this
-    this.#endUse = this.index.users.add()
-    this.entry.claims += 1
-    this.index.place(this.entry)
-    return this
-  }
-
-  giveBack(): void {
-    if (this.#endUse === undefined) return
-    this.entry.claims -= 1
-    this.index.place(this.entry)
-    this.#endUse()
-    this.#endUse = undefined
   }
 }

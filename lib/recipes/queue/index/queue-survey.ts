@@ -22,6 +22,7 @@ import {
   stateOf,
 } from '../znodes/queue-format.js'
 import type { Facts, ItemName, ItemState } from '../znodes/queue-format.js'
+import { CONSUMERS, fetchNamesOf } from './name-lookups.js'
 import { knownIndex } from './queue-index.js'
 
 export interface QueueCounts {
@@ -176,10 +177,13 @@ export async function fetchLetters(
 ): Promise<Found[]> {
   const all: Found[] = []
   const reader = new FactsReader(session)
-  await inSlices(session, await fetchChildren(session, joinPath(queue, DEAD_LETTERS)), (name) => {
+  const names = await (idTag === undefined
+    ? fetchChildren(session, joinPath(queue, DEAD_LETTERS))
+    : fetchNamesOf(session, queue, DEAD_LETTERS, [idTag]))
+  await inSlices(session, names, (name) => {
     const path = pathIn(queue, DEAD_LETTERS, name)
-    const item = name.includes(idTag ?? '') ? parseDeadLetter(path)?.item : undefined
-    if (item === undefined || item.idTag !== (idTag ?? item.idTag)) return undefined
+    const item = parseDeadLetter(path)?.item
+    if (item === undefined) return undefined
     return reader.read(path, (facts) => {
       if (facts === undefined) return
       const { version, ctime: order, czxid } = facts
@@ -189,18 +193,26 @@ export async function fetchLetters(
   return all.sort((left, right) => left.czxid - right.czxid)
 }
 
-/** Tells the state of one item. One that is gone counts as waiting. */
-export async function locate(session: Coordinator, queue: string, item: ItemName): Promise<Found> {
+/**
+ * Tells the state of one item. One that is gone counts as waiting. `isRetryUnknown` says that it has failed, and that no
+ * running consumer tells its retry delay.
+ */
+export async function locate(
+  session: Coordinator,
+  queue: string,
+  item: ItemName,
+): Promise<Found & { readonly isRetryUnknown: boolean }> {
   const paths = [itemPath(queue, item), pathIn(queue, LOCKS, item.name)]
   const [stat, lock] = await Promise.all(paths.map((path) => fetchStat(session, path)))
   const facts = stat ?? { czxid: 0, ctime: -Infinity, mtime: 0, version: 0 }
   const times = new RetryTimes()
-  if (facts.version > 0 && item.delayMs === 0)
-    await inSlices(session, await fetchChildren(session, joinPath(queue, RETRIES)), (name) =>
-      times.add(name),
-    )
+  const hasFailed = facts.version > 0 && item.delayMs === 0
+  const names = hasFailed ? await fetchNamesOf(session, queue, RETRIES, [item.name, CONSUMERS]) : []
+  for (const name of names) times.add(name)
   const dueAt = times.dueAtOf(item, facts)
-  return foundOf(queue, item, stateOf(lock ?? undefined, dueAt, session.clock.wall()), facts, dueAt)
+  const state = stateOf(lock ?? undefined, dueAt, session.clock.wall())
+  const isRetryUnknown = hasFailed && times.waitMsOf(item.name, facts.version) === undefined
+  return { ...foundOf(queue, item, state, facts, dueAt), isRetryUnknown }
 }
 
 function foundOf(

@@ -5,6 +5,7 @@
  * All tags are in one folder. So a process that sees a tag also sees the older ones that still exist. A tag that it sees
  * as the first of its line is the first, and stays so.
  */
+import { assert } from '../../../core/base/assert.js'
 import { SlotHeap } from '../../../core/base/slot-heap.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
@@ -74,6 +75,11 @@ export class QueueTags {
   /** Call it after the names of one change. */
   onUpdate(entries: ReadonlyMap<string, Entry>): void {
     if (this.#unmatched.size > 0 && !this.#isMending) void this.#mendLater(entries)
+  }
+
+  assertInvariants(): void {
+    assert(this.#lines.size <= this.byName.size, 'each key in use has a tag')
+    assert(this.#unmatched.size <= this.byName.size, 'each unmatched tag is known by its name')
   }
 
   close(): void {

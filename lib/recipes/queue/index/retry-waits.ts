@@ -4,6 +4,7 @@
  * While items have failed, each consuming session tells its delay by one ephemeral, its *notice*. A version above 0
  * says that some failed items have no note, so that their names do not show their failures.
  */
+import { assert } from '../../../core/base/assert.js'
 import { SlotHeap } from '../../../core/base/slot-heap.js'
 import { joinPath } from '../../../core/protocol/path.js'
 import { SCAFFOLD } from '../../../core/protocol/retention.js'
@@ -153,6 +154,11 @@ export class RetryWaits {
       return true
     this.#timer.correct(lockedAt)
     return false
+  }
+
+  assertInvariants(items: number): void {
+    assert(this.#failed >= 0 && this.#failed <= items, 'each failed item is in the index')
+    assert(this.#waiting.size <= this.#failed, 'only a failed item awaits a retry')
   }
 
   close(): void {

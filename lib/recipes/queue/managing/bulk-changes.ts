@@ -16,10 +16,9 @@ import { forgetRemoved, removalOf } from './item-changes.js'
 import { fetchDetails } from './item-details.js'
 import type { ListedItem } from './item-details.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
-import { DEAD_LETTERS, TEMPORARY_ITEMS, keyStartIn } from '../znodes/queue-format.js'
+import { DEAD_LETTERS, RACES, TEMPORARY_ITEMS, keyStartIn } from '../znodes/queue-format.js'
 import { fetchFound, fetchLetters } from '../index/queue-survey.js'
 import type { Found, QueueState } from '../index/queue-survey.js'
-import { RACES } from '../taking/queue-taking.js'
 
 const BATCH_MAX = 200
 /** Above this share of its limit, the state may refuse a revived item. */

@@ -18,17 +18,20 @@ import { onAbort } from '../../../app/api/abort.js'
 import { op } from '../../../app/api/op.js'
 import type { Coordinator, Data } from '../../../app/session/coordinator.js'
 import { leave } from '../../common/entry.js'
+import { failedOp } from '../../common/multis.js'
 import { PerPath, Users } from '../../common/per-path.js'
 import { fetchStat, peekStat } from '../../common/reads.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import {
   ITEMS,
   SEQUENCE_MAX,
+  TEMPORARY_ITEMS,
   folderOf,
   itemLabel,
   madeUpIdTag,
   newAnchorPath,
   parseItemName,
+  pathIn,
   tagCreations,
 } from '../znodes/queue-format.js'
 import type { Rider } from '../znodes/queue-format.js'
@@ -38,6 +41,8 @@ import { createParent } from '../../common/parents.js'
 export interface NewItem {
   readonly priority: number
   readonly delayMs: number
+  /** False without the option `delay`. A replacement then leaves a delayed item its time. */
+  readonly hasDelay: boolean
   readonly idTag: string | undefined
   /** The result of `keyStartOf`. */
   readonly keyStart: string | undefined
@@ -47,8 +52,19 @@ export interface NewItem {
   readonly signal: AbortSignal | undefined
 }
 
+/** A put among the unsettled ones of its key. It takes effect only if the tag of the previous one exists. */
+export interface KeyOrder {
+  readonly previous: KeyOrder | undefined
+  /** Set when the put is sent. */
+  keyTag: string | undefined
+}
+
+/** The result of a put whose `KeyOrder` has prevented it. No path has this form. */
+export const TOO_EARLY = 'too early'
+
 interface Put {
   readonly item: NewItem
+  readonly order: KeyOrder | undefined
   readonly number: number
   readonly resolve: (path: string | undefined) => void
   readonly reject: (error: unknown) => void
@@ -66,11 +82,12 @@ export function putItem(
   session: Coordinator,
   queue: string,
   item: NewItem,
+  order?: KeyOrder,
 ): Promise<string | undefined> {
   item.signal?.throwIfAborted()
   checkRoom(session, queue)
   const make = (forget: () => void): Puts => new Puts(session, queue, forget)
-  return all.ensure(session, queue, make).add(item)
+  return all.ensure(session, queue, make).add(item, order)
 }
 
 function isUsedUp(session: Coordinator, folder: string): boolean {
@@ -121,11 +138,11 @@ class Puts {
     session.on('state', this.#onState)
   }
 
-  add(item: NewItem): Promise<string | undefined> {
+  add(item: NewItem, order: KeyOrder | undefined): Promise<string | undefined> {
     return new Promise((resolve, reject) => {
       this.#endBusy ??= this.#beginBusy(item)
       this.#calls += 1
-      this.#sendOrHold({ item, number: this.#calls, resolve, reject })
+      this.#sendOrHold({ item, order, number: this.#calls, resolve, reject })
     })
   }
 
@@ -169,10 +186,7 @@ class Puts {
     if (isLasting) this.#unansweredLasting += 1
     try {
       const path = await this.#create(put)
-      this.#isFolderKnown ||= isLasting
-      if (isLasting)
-        noteSequence(this.#session, this.#folder, parseItemName(nameOf(path))?.sequence ?? 0)
-      countPut(this.#session, this.#queue, path)
+      if (path !== TOO_EARLY) this.#onCreated(path, isLasting)
       put.resolve(path)
     } catch (error) {
       const code = codeOf(error)
@@ -189,7 +203,14 @@ class Puts {
     this.#endIfIdle()
   }
 
-  async #create({ item, number }: Put): Promise<string> {
+  #onCreated(path: string, isLasting: boolean): void {
+    this.#isFolderKnown ||= isLasting
+    if (isLasting)
+      noteSequence(this.#session, this.#folder, parseItemName(nameOf(path))?.sequence ?? 0)
+    countPut(this.#session, this.#queue, path)
+  }
+
+  async #create({ item, order, number }: Put): Promise<string> {
     const { priority, delayMs, keyStart, data, rider, isTemporary, signal } = item
     const anchor = this.#anchor
     const unique = `${anchor?.czxid}.${number}`
@@ -197,15 +218,25 @@ class Puts {
     const tags = { idTag, keyTag: keyStart && `${keyStart}${unique},` }
     const stem = `${this.#folderOf(item)}/${itemLabel(priority, delayMs, tags)}`
     if (anchor === undefined) return this.#session.create(stem, data, { sequential: true, signal })
-    // After an expiry the folder may come and go. The check lets all puts on their way fail alike, so none overtakes.
+    if (order) order.keyTag = tags.keyTag
+    const previousTag = order?.previous && (order.previous.keyTag ?? 'unsent')
+    const check = previousTag && op.check(pathIn(this.#queue, TEMPORARY_ITEMS, previousTag))
+    // After an expiry the folder may come and go. The first check lets all puts on their way fail alike, so none overtakes.
     const ops = [
       op.check(anchor.path),
       ...tagCreations(this.#queue, tags, rider),
+      // It comes after the tags, because a put whose id is taken need not wait.
+      ...(check ? [check] : []),
       op.create(isTemporary ? stem + unique : stem, data, { sequential: !isTemporary }),
     ]
-    const made = (await this.#session.multi(ops, { signal })).at(-1)
-    assert(made?.kind === 'create', 'the result of a create must have its kind')
-    return made.path
+    try {
+      const made = (await this.#session.multi(ops, { signal })).at(-1)
+      assert(made?.kind === 'create', 'the result of a create must have its kind')
+      return made.path
+    } catch (error) {
+      if (check && codeOf(error) === 'NO_NODE' && failedOp(ops, error) === check) return TOO_EARLY
+      throw error
+    }
   }
 
   #hold(put: Put): void {

@@ -10,7 +10,7 @@ import type { DefaultSession } from '../../../app/session/any-session.js'
 import { fetchStat, peekStat } from '../../common/reads.js'
 import { leave } from '../../common/entry.js'
 import { Ownership } from '../../common/ownership.js'
-import type { Claim } from '../index/queue-index.js'
+import type { Claim } from '../index/claim.js'
 import { awaitDelay, DELAY_MS_MAX, delayOf } from '../index/queue-delays.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import {
@@ -225,7 +225,12 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     const { place } = this
     const { session, queue, item } = place.claim
     const creation = itemCreation(session, queue, item, this.data, `${place.token}.0`, delayMs)
-    const ops = [...unreplacedCheck(place), ...removalOf(place), ...unlockingOf(place), creation]
+    const { tag, rider } = place
+    const tagging =
+      tag && item.idTag !== undefined && delayMs > 0
+        ? [op.setData(tag.path, riderText({ ...rider, requeued: true }), tag.version)]
+        : unreplacedCheck(place)
+    const ops = [...tagging, ...removalOf(place), ...unlockingOf(place), creation]
     const made = (await this.settle(() => writeInReserve(place, ops)))?.[ops.length - 1]
     const delayed =
       delayMs > 0 && made?.kind === 'create' ? parseItemName(nameOf(made.path)) : undefined
@@ -312,7 +317,7 @@ function writeInReserve({ claim }: OwnLock, ops: readonly Op[]): ReturnType<type
  */
 async function bury(place: LockedPlace, data: Buffer, error: unknown): Promise<void> {
   const { session, queue, item } = place.claim
-  const rider = { ...place.rider, replaced: undefined }
+  const rider = { ...place.rider, replaced: undefined, requeued: undefined }
   const isTight = session.scope.state.bytes > STACKS_STATE_SHARE * session.origin.stateLimitBytes()
   const failure = {
     ...failureOf(error, place.failures + 1),

@@ -14,6 +14,7 @@ import {
   ALONE,
   LOCKS,
   MARKS,
+  RACES,
   failuresOf,
   lockCreation,
   markPath,
@@ -21,12 +22,9 @@ import {
   tagDeletions,
 } from '../znodes/queue-format.js'
 import type { Facts } from '../znodes/queue-format.js'
-import type { Claim } from '../index/queue-index.js'
+import type { Claim } from '../index/claim.js'
 import { QueueItem, removeMark, unlock } from './queue-item.js'
 import type { LockedPlace } from './queue-item.js'
-
-/** Another process has changed the item or its lock since they were read. */
-export const RACES: readonly unknown[] = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION']
 
 /**
  * Reads the data before it sends the delete. After a lost connection, the read of a client could otherwise come too late.
@@ -68,9 +66,11 @@ export async function lockItem(
   claim: Claim,
   signal: AbortSignal,
 ): Promise<QueueItem<Coordinator> | undefined> {
-  if (!signal.aborted) return (await lockItems([claim], { wanted: 1, writes: [], signal }))[0]
-  claim.giveBack()
-  throw signal.reason
+  if (signal.aborted) claim.giveBack()
+  signal.throwIfAborted()
+  const [item] = await lockItems([claim], { wanted: 1, writes: [], signal })
+  if (item !== undefined) claim.index.free.onRun(claim.entry)
+  return item
 }
 
 export interface LockPlan {

@@ -26,6 +26,11 @@ export const DEAD_LETTERS = 'dead'
 export const RATE = 'rate'
 /** While `LOCKS` has a persistent znode of this name, no item is taken. */
 export const PAUSED = 'paused'
+/** The same for a pause that ends by itself. Its data is the duration in ms, which counts from its last write. */
+export const PAUSED_FOR = 'paused-for'
+
+/** Another process has changed a znode since it was read. */
+export const RACES: readonly unknown[] = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION']
 
 /** The beginning of an item's name. */
 export const ITEM_START = 'item-'
@@ -234,6 +239,11 @@ export interface Facts {
   readonly version: number
 }
 
+/** Returns the end of a timed pause by the leader's clock. */
+export function pauseEndOf(data: Uint8Array, mtime: number): number {
+  return mtime + (Number(new TextDecoder().decode(data)) || 0)
+}
+
 /** The time between the latest of so many failures and the next attempt. */
 export function backoffMs(retryDelayMs: number, failures: number): number {
   if (failures <= 0 || retryDelayMs === 0) return 0
@@ -262,25 +272,32 @@ export function waitMsIn(
 
 /** What the names in `RETRIES` tell of the items' times. */
 export class RetryTimes {
-  #delayMs = 0
+  /** `undefined` while no consumer tells its delay. */
+  #delayMs: number | undefined
   readonly #waits = new Map<string, string[]>()
 
   get isEmpty(): boolean {
-    return this.#delayMs === 0 && this.#waits.size === 0
+    return !this.#delayMs && this.#waits.size === 0
   }
 
   add(name: string): void {
-    const item = itemOf(name)
-    if (item === name) this.#delayMs = Math.max(this.#delayMs, parseNotice(name) ?? 0)
-    else this.#waits.set(item, [...(this.#waits.get(item) ?? []), name])
+    const [item, delayMs] = [itemOf(name), parseNotice(name)]
+    if (delayMs !== undefined) this.#delayMs = Math.max(this.#delayMs ?? 0, delayMs)
+    else if (item !== name) this.#waits.set(item, [...(this.#waits.get(item) ?? []), name])
+  }
+
+  /** Returns the item's retry delay; `undefined` if only its next consumer can tell. */
+  waitMsOf(name: string, version: number): number | undefined {
+    const usualMs = this.#delayMs && backoffMs(this.#delayMs, version)
+    return waitMsIn(this.#waits.get(name), version) ?? usualMs
   }
 
   /** Returns the end of the item's delay or retry delay, by the leader's clock; `undefined` if it has neither. */
   dueAtOf({ name, delayMs }: ItemName, { ctime, mtime, version }: Facts): number | undefined {
     if (delayMs > 0) return ctime + delayMs
     if (version === 0) return undefined
-    const waitMs = waitMsIn(this.#waits.get(name), version) ?? backoffMs(this.#delayMs, version)
-    return waitMs === 0 ? undefined : mtime + waitMs
+    const waitMs = this.waitMsOf(name, version)
+    return waitMs ? mtime + waitMs : undefined
   }
 }
 
@@ -294,6 +311,8 @@ export interface Rider {
   readonly carrier?: Record<string, string> | undefined
   /** The name of the wait with which `put` has last replaced the item's data. The failures count from that version. */
   readonly replaced?: string | undefined
+  /** True if the item's latest delay comes from `requeue`. A replacement ends such a delay. */
+  readonly requeued?: true | undefined
 }
 
 export function riderText(rider: Rider | undefined): string {

@@ -1,0 +1,122 @@
+/**
+ * The order in which a session takes free items: by priority and age, unless that makes an item starve.
+ *
+ * A *repeat* is a further run of an item, after a failure or after a `replace` during its run. It keeps its age, so repeats
+ * could pass over younger items for ever. An item *starves* from a few seconds after the first repeat of its priority that
+ * began while it waited. Then first attempts and repeats take turns, and the repeat that has been free longest goes first.
+ */
+import { assert } from '../../../core/base/assert.js'
+import { SlotHeap } from '../../../core/base/slot-heap.js'
+import type { Clock } from '../../../app/session/port.js'
+import { compareEntries, priorityOf } from './index-entry.js'
+import type { Entry, Repeat } from './index-entry.js'
+
+/** Items are found to starve in groups, so an item may wait up to twice as long. */
+const STARVING_MS = 2000
+
+/** The fairness within one priority. */
+interface Turns {
+  isFirstAttemptNext: boolean
+  /** The items with a `waitsSince` up to this number starve. */
+  starvingUpTo: number
+  /** The items that a repeat has passed over since, and the monotonic time from which they starve. */
+  passed: { readonly upTo: number; readonly starvesAt: number } | undefined
+}
+
+export class FreeItems {
+  /** The logical time for `Entry.waitsSince`. */
+  now = 1
+  readonly #clock: Clock
+  readonly #hasFailed: (entry: Entry) => boolean
+  readonly #firstAttempts = new SlotHeap<Entry>(compareEntries)
+  readonly #repeats = new SlotHeap<Entry>(compareEntries)
+  readonly #repeatsByWait = new SlotHeap<Repeat>(compareWaits)
+  readonly #turns = new Map<number, Turns>()
+
+  /** @param hasFailed True if the item has failed in any process. Other runs count only if this session has begun them. */
+  constructor(clock: Clock, hasFailed: (entry: Entry) => boolean) {
+    this.#clock = clock
+    this.#hasFailed = hasFailed
+  }
+
+  get size(): number {
+    return this.#firstAttempts.size + this.#repeats.size
+  }
+
+  add(entry: Entry): void {
+    entry.waitsSince ||= ++this.now
+    if (!this.#isRepeat(entry)) return this.#firstAttempts.add(entry)
+    if (!isAmongRepeats(entry)) this.#firstAttempts.delete(entry)
+    this.#repeats.add(entry)
+    this.#repeatsByWait.add((entry.repeat ??= { entry, slot: -1 }))
+  }
+
+  delete(entry: Entry): void {
+    if (!isAmongRepeats(entry)) return this.#firstAttempts.delete(entry)
+    this.#repeats.delete(entry)
+    this.#repeatsByWait.delete(entry.repeat!)
+  }
+
+  /** @param previous The item that the same batch takes before this one. */
+  next(previous?: Entry): Entry | undefined {
+    const [first, repeat] = [this.#firstAttempts.first, this.#repeats.first]
+    if (repeat === undefined || (first && compareEntries(first, repeat) < 0)) return first
+    const priority = priorityOf(repeat)
+    if (first && priorityOf(first) === priority && this.isStarving(first)) {
+      const follows = previous !== undefined && priorityOf(previous) === priority
+      if (follows ? this.#isRepeat(previous) : this.#turnsOf(first)!.isFirstAttemptNext)
+        return first
+    }
+    const longest = this.#repeatsByWait.first!.entry
+    return this.isStarving(longest) ? longest : repeat
+  }
+
+  isStarving(entry: Entry): boolean {
+    return entry.waitsSince <= (this.#turnsOf(entry)?.starvingUpTo ?? -1)
+  }
+
+  /** Call it when the program gets a claimed item. A lock that is given back before that uses no turn. */
+  onRun(entry: Entry): void {
+    const isRepeat = this.#isRepeat(entry)
+    let turns = this.#turnsOf(entry)
+    if (isRepeat) {
+      turns ??= { isFirstAttemptNext: true, starvingUpTo: -1, passed: undefined }
+      turns.passed ??= { upTo: this.now++, starvesAt: this.#clock.mono() + STARVING_MS }
+      this.#turns.set(priorityOf(entry), turns)
+    }
+    if (turns !== undefined) turns.isFirstAttemptNext = isRepeat
+    // An item that was lost since its lock may be free again.
+    if (entry.slot >= 0) return
+    entry.repeat ??= { entry, slot: -1 }
+    entry.waitsSince = 0
+  }
+
+  assertInvariants(): void {
+    assert(this.#repeats.size === this.#repeatsByWait.size, 'each free repeat is in both heaps')
+  }
+
+  /** An item that the program has only given back is none, because `requeue` promises to keep its place. */
+  #isRepeat(entry: Entry): boolean {
+    return entry.retry !== undefined && (entry.repeat !== undefined || this.#hasFailed(entry))
+  }
+
+  #turnsOf(entry: Entry): Turns | undefined {
+    const turns = this.#turns.get(priorityOf(entry))
+    if (turns?.passed === undefined || this.#clock.mono() < turns.passed.starvesAt) return turns
+    turns.starvingUpTo = turns.passed.upTo
+    turns.passed = undefined
+    return turns
+  }
+}
+
+function isAmongRepeats({ repeat }: Entry): boolean {
+  return repeat !== undefined && repeat.slot >= 0
+}
+
+function compareWaits({ entry: left }: Repeat, { entry: right }: Repeat): number {
+  return (
+    priorityOf(left) - priorityOf(right) ||
+    left.waitsSince - right.waitsSince ||
+    compareEntries(left, right)
+  )
+}

@@ -1,0 +1,151 @@
+/**
+ * Finds the names that belong to one id or one item, without a listing for each call. No znode can point to them: a sequence
+ * number is not known before its txn, and earlier releases rename items. So a session lists a long folder once, and follows it.
+ */
+import { joinPath } from '../../../core/protocol/path.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { PerPath, Users } from '../../common/per-path.js'
+import { fetchChildren, fetchStat } from '../../common/reads.js'
+import { forEachItem } from '../znodes/queue-folders.js'
+import {
+  DEAD_LETTERS,
+  ITEMS,
+  ITEM_START,
+  MARKS,
+  RETRIES,
+  TEMPORARY_ITEMS,
+  itemOf,
+  parseDeadLetter,
+  parseItemName,
+  pathIn,
+} from '../znodes/queue-format.js'
+import type { ItemName } from '../znodes/queue-format.js'
+import { knownIndex } from './queue-index.js'
+import { followNames, idleMsOf } from './queue-names.js'
+import type { Following } from './queue-names.js'
+
+/** A folder with at most this many names is listed for each call, which needs no watch. */
+const LISTED_MAX = 100
+/** The owner of the names in `RETRIES` that belong to no item. */
+export const CONSUMERS = ''
+
+type Folder = typeof ITEMS | typeof DEAD_LETTERS | typeof RETRIES | typeof MARKS
+
+/** For each folder: the tag of the id, or the name of the item, to which a name belongs. */
+const OWNERS: Record<Folder, (name: string) => string | undefined> = {
+  [ITEMS]: (name) => parseItemName(name)?.idTag,
+  [DEAD_LETTERS]: (name) => parseDeadLetter(pathIn('/', DEAD_LETTERS, name))?.item.idTag,
+  [RETRIES]: (name) => (name.startsWith(ITEM_START) ? itemOf(name) : CONSUMERS),
+  [MARKS]: itemOf,
+}
+
+const all = new PerPath<Lookup>('namespace')
+
+/** Closes the lookups as soon as no call uses them, unless a new call comes before. */
+export function releaseLookups(session: Coordinator, queue: string): void {
+  for (const folder of Object.keys(OWNERS)) all.get(session, queue, folder)?.release()
+}
+
+/** The result is at least as new as the answers to earlier requests. */
+export async function fetchNamesOf(
+  session: Coordinator,
+  queue: string,
+  folder: Exclude<Folder, typeof ITEMS>,
+  owners: readonly string[],
+): Promise<string[]> {
+  const path = joinPath(queue, folder)
+  const size = (await fetchStat(session, path))?.numChildren ?? 0
+  if (size === 0) return []
+  const index = folder === DEAD_LETTERS ? undefined : knownIndex(session.current, queue)
+  if (index?.hasLoaded === true) return owners.flatMap((owner) => index.namesOf(folder, owner))
+  if (size > LISTED_MAX) return lookupOf(session, queue, folder).namesOf(owners, index)
+  const wanted = new Set<unknown>(owners)
+  return (await fetchChildren(session, path)).filter((name) => wanted.has(OWNERS[folder](name)))
+}
+
+export async function findItem(
+  session: Coordinator,
+  queue: string,
+  idTag: string,
+): Promise<ItemName | undefined> {
+  // The item may have ended or changed its name since the tag was read.
+  for (let misses = 0; misses < 2; misses++) {
+    if (!(await fetchStat(session, pathIn(queue, TEMPORARY_ITEMS, idTag)))) return undefined
+    const name = await nameOfId(session, queue, idTag)
+    if (name !== undefined) return parseItemName(name)
+  }
+  // A client's copy lacks the item for longer, or somebody has deleted it by hand.
+  let item: ItemName | undefined
+  await forEachItem(session, queue, (each) => void (each.idTag === idTag && (item = each)))
+  return item
+}
+
+async function nameOfId(
+  session: Coordinator,
+  queue: string,
+  idTag: string,
+): Promise<string | undefined> {
+  const index = knownIndex(session.current, queue)
+  if (index?.hasLoaded === true) return index.nameOfId(idTag)
+  // The index of a long queue takes seconds to load. On a replica, the part that it has is up to date.
+  const early = session.hasWholeTree ? index?.tags.byName.get(idTag)?.entry : undefined
+  return early?.name ?? (await lookupOf(session, queue, ITEMS).namesOf([idTag], index)).at(-1)
+}
+
+function lookupOf(session: Coordinator, queue: string, folder: Folder): Lookup {
+  session.scope.checkOpen()
+  return all.ensure(session, queue, (forget) => new Lookup(session, queue, folder, forget), folder)
+}
+
+/** The names of one folder by their owners. `ITEMS` stands for both folders of items. */
+class Lookup {
+  /** Most owners have one name, and need no set. */
+  readonly #names = new Map<string, string | Set<string>>()
+  readonly #users: Users
+  readonly #following: Following
+
+  constructor(session: Coordinator, queue: string, folder: Folder, forget: () => void) {
+    this.#users = new Users(session, () => {
+      forget()
+      this.#following.stop()
+    })
+    this.#following = followNames(session, queue, {
+      folders: folder === ITEMS ? [ITEMS, TEMPORARY_ITEMS] : [folder],
+      onItem: ({ name, idTag }, isThere) => this.#onName(idTag, name, isThere),
+      onName: (_, name, isThere) =>
+        folder === ITEMS ? undefined : this.#onName(OWNERS[folder](name), name, isThere),
+      known: () => [...this.#names.values()].flatMap(listOf),
+      onEnd: () => this.#users.end(),
+    })
+  }
+
+  /** @param loading An index that is loading, and will soon answer the calls. */
+  async namesOf(owners: readonly string[], loading: object | undefined): Promise<string[]> {
+    const endUse = this.#users.add()
+    this.#users.lingerMs = idleMsOf(0)
+    await this.#following.caughtUp()
+    this.#users.lingerMs &&= idleMsOf(loading ? 0 : this.#names.size)
+    endUse()
+    return owners.flatMap((owner) => listOf(this.#names.get(owner)))
+  }
+
+  release(): void {
+    this.#users.lingerMs = 0
+    if (this.#users.count === 0) this.#users.end()
+  }
+
+  #onName(owner: string | undefined, name: string, isThere: boolean): void {
+    if (owner === undefined) return
+    const known = this.#names.get(owner) ?? name
+    if (known === name)
+      return void (isThere ? this.#names.set(owner, name) : this.#names.delete(owner))
+    const names = typeof known === 'string' ? new Set([known]) : known
+    if (isThere) names.add(name)
+    else names.delete(name)
+    this.#names.set(owner, names.size === 1 ? [...names][0]! : names)
+  }
+}
+
+function listOf(names: string | Set<string> | undefined = new Set()): string[] {
+  return typeof names === 'string' ? [names] : [...names]
+}

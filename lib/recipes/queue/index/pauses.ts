@@ -1,0 +1,131 @@
+/**
+ * Pauses a queue, until `resume` or for a duration. A timed pause is a znode of its own, so neither kind ends the other.
+ * The process that has asked for it deletes it when it is over by the leader's clock, and so does every taker.
+ */
+import { codeOf } from '../../../core/base/kind.js'
+import { checkSameZnode, op } from '../../../app/api/op.js'
+import type { Op } from '../../../app/api/op.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { PerPath, Users, inTurn } from '../../common/per-path.js'
+import { fetchStat, fetchZnode, unlessGone } from '../../common/reads.js'
+import { abortable } from '../../common/requests.js'
+import { withReserve } from '../../common/reserve.js'
+import { sleep } from '../../common/wait-for.js'
+import { multiInFolders } from '../znodes/queue-folders.js'
+import { LOCKS, PAUSED, PAUSED_FOR, RACES, pathIn, pauseEndOf } from '../znodes/queue-format.js'
+import { TICK_MS } from './due-timer.js'
+
+const RETRY_MS = 1000
+
+/** While a session has calls in progress: the monotonic times at which its last timed pause was sent, and ends at the earliest. */
+const lastPauses = new PerPath<{ readonly calls: Users; sentAt: number; endAt: number }>()
+const timers = new PerPath<AbortController>()
+
+/**
+ * Runs the calls of one session one after the other. A pause may have to send its write again, and that write must not undo a later
+ * `resume`. Many jobs may ask for a timed pause at once, so one write serves all those that it covers.
+ *
+ * @param durationMs `Infinity` pauses until `resume`, and `undefined` resumes.
+ */
+export function setPause(
+  session: Coordinator,
+  queue: string,
+  durationMs: number | undefined,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const [path, timed] = [pathIn(queue, LOCKS, PAUSED), pathIn(queue, LOCKS, PAUSED_FOR)]
+  const calledAt = session.clock.mono()
+  const last = lastPauses.ensure(session, queue, (forget) => ({
+    calls: new Users(session, forget),
+    sentAt: -Infinity,
+    endAt: -Infinity,
+  }))
+  const run = async (): Promise<void> => {
+    if (durationMs === undefined) {
+      last.endAt = -Infinity
+      const deletion = (one: string): Promise<unknown> =>
+        session.patient.delete(one, -1, { signal }).catch(unlessGone)
+      await Promise.all([deletion(path), deletion(timed)])
+    } else if (durationMs === Infinity) await write(session, queue, [op.create(path, '')], signal)
+    else if (last.sentAt < calledAt || last.endAt < calledAt + durationMs) {
+      const sentAt = session.clock.mono()
+      await pauseFor(session, queue, durationMs, signal)
+      Object.assign(last, { sentAt, endAt: sentAt + durationMs })
+      awaitPauseEnd(session.current, queue)
+    }
+  }
+  return inTurn(session, path, signal, run).finally(last.calls.add())
+}
+
+export async function fetchIsPaused(session: Coordinator, queue: string): Promise<boolean> {
+  const [stat, timed] = await Promise.all([
+    fetchStat(session, pathIn(queue, LOCKS, PAUSED)),
+    fetchTimedPause(session, queue),
+  ])
+  return stat !== null || (timed?.restMs ?? 0) > 0
+}
+
+/** Deletes the present timed pause when it is over. Call it for each new one, which may end earlier than the one before. */
+export function awaitPauseEnd(session: Coordinator, queue: string): void {
+  timers.get(session, queue)?.abort()
+  const timer = new AbortController()
+  const forget = timers.set(session, queue, timer)
+  const path = pathIn(queue, LOCKS, PAUSED_FOR)
+  const endIfOver = async (): Promise<number | undefined> => {
+    const pause = await fetchTimedPause(session, queue)
+    if (pause === undefined || pause.restMs > 0) return pause?.restMs
+    const ops = [checkSameZnode(path, pause.czxid), op.delete(path, pause.version)]
+    return (await write(session, queue, ops)) ? undefined : 1
+  }
+  const run = async (): Promise<void> => {
+    for (let restMs; (restMs = await endIfOver().catch(() => RETRY_MS)) !== undefined;)
+      await sleep(session, Math.min(restMs, TICK_MS), timer.signal)
+  }
+  run().then(forget, forget)
+}
+
+/** Never shortens a pause. */
+async function pauseFor(
+  session: Coordinator,
+  queue: string,
+  durationMs: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const [path, data] = [pathIn(queue, LOCKS, PAUSED_FOR), String(Math.ceil(durationMs))]
+  while (!(await write(session, queue, [op.create(path, data)], signal))) {
+    const pause = await abortable(fetchTimedPause(session, queue), signal)
+    if (pause === undefined) continue
+    const ops = [checkSameZnode(path, pause.czxid), op.setData(path, data, pause.version)]
+    if (pause.restMs >= durationMs || (await write(session, queue, ops, signal))) return
+  }
+}
+
+async function fetchTimedPause(
+  session: Coordinator,
+  queue: string,
+): Promise<{ czxid: number; version: number; restMs: number } | undefined> {
+  const path = pathIn(queue, LOCKS, PAUSED_FOR)
+  const found = await fetchZnode(session, path)
+  if (found === undefined) return undefined
+  // This multi leaves nothing, but its answer has the leader's time. A session that may not write uses its own clock.
+  const ops = [op.create(`${path}/time`, ''), op.delete(`${path}/time`)]
+  const [made] = await session.patient.multi(ops).catch(() => [])
+  const now = made?.kind === 'create' ? made.stat.ctime : session.clock.wall()
+  const { czxid, version, mtime } = found.stat
+  return { czxid, version, restMs: pauseEndOf(found.data, mtime) - now }
+}
+
+/** @returns false if another process was faster. */
+function write(
+  session: Coordinator,
+  queue: string,
+  ops: readonly Op[],
+  signal?: AbortSignal,
+): Promise<boolean> {
+  return withReserve(queue, (reserving) =>
+    multiInFolders(session, [...ops, ...reserving], true, signal),
+  ).then(
+    () => true,
+    (error: unknown) => (RACES.includes(codeOf(error)) ? false : Promise.reject(error)),
+  )
+}
