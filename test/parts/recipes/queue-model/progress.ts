@@ -101,6 +101,8 @@ export class Progress {
     for (const item of model.items) {
       const job = this.#jobs.get(item.place) ?? newJob(item)
       job.isWritten ||= item.failures > 0 || item.data !== job.item.data
+      // A client must read a replaced item again before it can lock it.
+      if (item.data !== job.item.data) job.freeAt = Infinity
       job.item = item
       const isBlocked = item.key !== undefined && keys.has(item.key)
       keys.add(item.key)

@@ -287,6 +287,11 @@ class Replay {
     // Before it counts a failure, a holder stores the retry delay, which may be 0.
     const isFailing = item.holder === commit.session && this.#running.get(item.number)?.ending
     if (isFailing === 'fail') return
+    // A `runNow` may learn only from its write that the retry was due.
+    const isVain = (one: Call): boolean =>
+      one.name === 'runNow' && one.id === item.id && one.result !== true
+    if (commit.time >= item.dueAt && this.#callFor(commit, isVain))
+      return void this.#model.endDelay(item)
     const call = this.#changeById('runNow', item, commit)
     ensure(call, () => `due time: the retry delay of ${item.data} has ended without runNow`)
     const { models, times } = this.#spanOf(call)

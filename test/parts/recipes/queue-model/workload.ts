@@ -14,6 +14,8 @@ import type { Operation, Scenario } from './scenario.js'
 
 /** Producers put nothing new into a longer queue, because the run must drain it in the end. */
 const BACKLOG_MAX = 25
+/** Producers slow down if there has been more than one put in this time, to keep a run short. */
+const PUT_MS = 150
 
 type Item = QueueItem<Coordinator>
 export type Role = (queue: RecordedQueue) => Promise<void>
@@ -66,7 +68,8 @@ export class Workload {
         )
         await allEnded(puts)
       } else await this.#burst(queue, this.#someId(), isFailing)
-      await queue.user.sleep(dice.integer(dice.pick([100, 2000])))
+      const aheadMs = (this.#puts.size - BACKLOG_MAX) * PUT_MS - queue.user.now
+      await queue.user.sleep(dice.integer(dice.pick([100, 2000])) + (aheadMs > 0 ? 1500 : 0))
     }
   }
 
@@ -175,7 +178,7 @@ export class Workload {
 
   async #takeByHand(queue: RecordedQueue, taker: Taker): Promise<void> {
     const dice = this.#dice
-    const patienceMs = 1 + dice.integer(dice.pick([10, 200, 3000]))
+    const patienceMs = 1 + dice.integer(dice.pick([10, 200, 3000, 3000]))
     const ask = <T>(take: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> =>
       this.ask(queue, taker, () => false, take, patienceMs)
     if (this.#scenario.way === 'take') {
@@ -183,7 +186,7 @@ export class Workload {
       return queue.user.sleep(dice.integer(2 * this.#scenario.jobMs))
     }
     const item = await ask((signal) => queue.queue.takeLocked({ signal }))
-    if (item === undefined) return
+    if (item === undefined) return queue.user.sleep(dice.integer(300))
     await this.#work(queue, taker, item).catch((error: unknown) => {
       // An item ends with the session that has locked it, also if the user's session resumes.
       if (item.session.state !== 'expired') throw error
@@ -221,8 +224,9 @@ export class Workload {
     if (ending === 'unlock') return item.requeue()
     if (typeof ending === 'number') return item.requeue({ atEnd: true, delay: ending })
     this.#backlog -= Number(run.id === undefined)
-    if ((ending === 'done' && taker.isConsumer) || !item.held) return void (run.ending = endingOf(ending, taker))
-    await (ending === 'done' ? item.done() : item.bury('broken'))
+    if (ending === 'done' && taker.isConsumer) return
+    if (item.held) await (ending === 'done' ? item.done() : item.bury('broken'))
+    else if (taker.isConsumer) run.ending = 'done'
   }
 
   #endingOf({ data, taker }: Run): NonNullable<Run['ending']> {
@@ -292,11 +296,6 @@ export class Workload {
 }
 
 const CLEARED = ['waiting', 'delayed', 'dead'] as const
-
-/** A consumer that returns has succeeded. */
-function endingOf(ending: 'done' | 'bury', { isConsumer }: Taker): 'done' | 'bury' {
-  return isConsumer ? 'done' : ending
-}
 
 /** Like `Promise.all`, but no call is still running when it rejects. */
 async function allEnded(calls: readonly Promise<unknown>[]): Promise<void> {
