@@ -25,14 +25,6 @@ const EXEMPT = {
 
 /** Each pattern is matched against `<kind> <rule> <title of the row>`, and must match a violation. */
 const FAULTS_OF_THE_QUEUE = [
-  // An id does not lead to its item, so these calls list a folder.
-  /^\w+ \w+ (Shared)?Queue\.get: failed id/,
-  /^\w+ \w+ (Shared)?Queue\.get: dead id/,
-  /^\w+ \w+ (Shared)?Queue\.get: absent id/,
-  /^\w+ \w+ (Shared)?Queue\.runNow: failed id/,
-  /^\w+ \w+ (Shared)?Queue\.put: replace waiting id, in a producer/,
-  // The reads grow faster than the items.
-  /^replica work Queue\.clear: (delayed|waiting)/,
   // One answer has all names of a folder, or of the whole queue.
   /^client message (Shared)?Queue\.counts/,
   /^client message (Shared)?Queue\.list/,

@@ -93,10 +93,14 @@ export async function queue(bench: Bench): Promise<void> {
         await row('runNow', `${state} id`, () => calls.runNow(idIn(state)))
       }
       await row('pause', 'a full queue', () => calls.pause())
+      await row('pause', 'for a duration', () => calls.pause({ duration: HOUR_MS }))
       await row('isPaused', 'a full queue', () => calls.isPaused())
       await row('resume', 'a full queue', () => calls.resume())
     }
   }
+  // A process without a consumer lists a long folder once, and then follows it.
+  for (const state of ['waiting', 'failed', 'dead'])
+    await all(`Queue.get: the first ${state} id of a producer`, () => jobs.get(idIn(state)))
   await aboutOne('in a producer')
   for (const [owner, calls] of both) {
     await all(`${owner}.counts`, () => calls.counts())

@@ -109,7 +109,11 @@ async function fetchTimedPause(
   if (found === undefined) return undefined
   // This multi leaves nothing, but its answer has the leader's time. A session that may not write uses its own clock.
   const ops = [op.create(`${path}/time`, ''), op.delete(`${path}/time`)]
-  const [made] = await session.patient.multi(ops).catch(() => [])
+  const results = await session.patient
+    .multi(ops)
+    .catch((error: unknown) => (codeOf(error) === 'NO_NODE' ? undefined : []))
+  if (results === undefined) return undefined
+  const [made] = results
   const now = made?.kind === 'create' ? made.stat.ctime : session.clock.wall()
   const { czxid, version, mtime } = found.stat
   return { czxid, version, restMs: pauseEndOf(found.data, mtime) - now }

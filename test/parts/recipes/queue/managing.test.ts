@@ -1,44 +1,16 @@
 // `Queue`: what an operator needs in an incident, on a replica and on a client.
 import { tracingChannel } from 'node:diagnostics_channel'
 import test from 'ava'
-import type { ExecutionContext } from 'ava'
-import type { Coordinator, JobContext, Session } from '../../../../lib/index.js'
+import type { Coordinator, JobContext } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
-import type { QueueState } from '../../../../lib/recipes/index.js'
-import type { Ensemble } from '../../../../lib/testing/index.js'
 import { simulated } from '../../client/simulated.js'
 import { namesIn } from '../support.js'
+import { HOUR_MS, inBoth, valuesIn } from './support.js'
 
-const HOUR_MS = 3_600_000
 const NONE = { waiting: 0, running: 0, delayed: 0, dead: 0 }
-
-interface Scene {
-  readonly world: Ensemble
-  readonly zk: Session
-  readonly queue: Queue<Coordinator>
-  /** The same queue in the other kind of session. */
-  readonly worker: Queue<Coordinator>
-}
-
-function inBoth(title: string, run: (t: ExecutionContext, scene: Scene) => Promise<void>): void {
-  for (const kind of ['replica', 'client']) {
-    test(`${title} (${kind})`, async (t) => {
-      const { world, client, other: zk } = await simulated(t)
-      const [one, two] = kind === 'client' ? [client, zk] : [zk, client]
-      const queue = new Queue<Coordinator>(one, '/jobs', { temporary: true })
-      await run(t, { world, zk, queue, worker: new Queue<Coordinator>(two, '/jobs') })
-    })
-  }
-}
 
 function callReceiver(): never {
   throw new Error('the receiver is down')
-}
-
-async function valuesIn(queue: Queue<Coordinator>, state: QueueState, offset = 0) {
-  const values = []
-  for await (const { value } of queue.list(state, { offset })) values.push(String(value))
-  return values
 }
 
 inBoth(
@@ -266,3 +238,29 @@ inBoth(
     t.deepEqual([runs, await queue.counts()], [8, NONE])
   },
 )
+
+inBoth('runNow is false for a retry that is due already', async (t, { world, queue, worker }) => {
+  for (const id of ['early', 'late']) await queue.put(id, { id })
+  await queue.put('long')
+  const job = (data: Buffer) =>
+    String(data) === 'long' ? new Promise<void>(() => {}) : callReceiver()
+  void worker.consume(job, { attempts: 2, retryDelay: 5000 })
+  await world.advance(1000)
+  t.true(await queue.runNow('early'))
+  await world.advance(5000)
+  t.deepEqual([await queue.runNow('early'), await queue.runNow('late')], [false, false])
+})
+
+inBoth('a process without a consumer follows long folders', async (t, { world, queue, worker }) => {
+  const ids = Array.from({ length: 240 }, (_, at) => String(at))
+  await Promise.all(ids.map((id, at) => queue.put(id, { id, attempts: 1 + (at % 2) })))
+  void worker.consume(callReceiver, { attempts: 2, retryDelay: HOUR_MS, concurrency: 50 })
+  await world.advance(2000)
+  t.like([await queue.get('0'), await queue.get('1')], [{ state: 'dead' }, { state: 'delayed' }])
+  await Promise.all([queue.runNow('1'), queue.put('again', { id: '0', attempts: 1 })])
+  await world.advance(1000)
+  t.like(await queue.get('1'), { state: 'dead', attempts: 2 })
+  t.is(String((await queue.get('0'))?.data), 'again')
+  await worker.clear('dead', { filter: ({ data }) => String(data) === 'again' })
+  t.deepEqual([String((await queue.get('0'))?.data), await queue.get('none')], ['0', undefined])
+})

@@ -1,0 +1,101 @@
+// `Queue`: retries and replaced items keep their place, until that makes another job starve.
+import test from 'ava'
+import type { Coordinator } from '../../../../lib/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import { indexOf } from '../../../../lib/recipes/queue/index/queue-index.js'
+import { simulated } from '../../client/simulated.js'
+import { reasonOf } from '../support.js'
+import { inBoth } from './support.js'
+
+const RETRYING = { attempts: 10_000, retryDelay: 0 }
+
+for (const concurrency of [1, 4]) {
+  inBoth(
+    `ids that are replaced all the time share ${concurrency} workers with all others`,
+    async (t, { world, queue, worker }) => {
+      const busy = Array.from({ length: 3 * concurrency }, (_, at) => `busy ${at}`)
+      const runs: string[] = []
+      const job = (data: Buffer) => (runs.push(String(data)), world.advance(1000))
+      void worker.consume(job, { concurrency })
+      for (let round = 0; round < 100; round++) {
+        await Promise.all(busy.map((id) => queue.put(id, { id, replace: true })))
+        if (round === 30) await queue.put('other')
+        if (round === 60) t.true(runs.splice(0).includes('other'))
+        await world.advance(300)
+      }
+      t.deepEqual([...new Set(runs)].sort(), busy.sort())
+    },
+  )
+}
+
+inBoth(
+  'first attempts and retries take turns only after two seconds',
+  async (t, { world, queue, worker }) => {
+    for (const data of ['failing', 'failing', 'a', 'b', 'c']) await queue.put(data)
+    const runs: string[] = []
+    void worker.consume(async (data) => {
+      runs.push(String(data)[0]!)
+      await world.advance(450)
+      if (String(data) === 'failing') throw new Error('not now')
+    }, RETRYING)
+    await world.until(() => runs.includes('c'))
+    t.regex(runs.join(''), /^f{6,8}afbfc$/)
+  },
+)
+
+inBoth('a slow rate does not give every permit to a retry', async (t, { world, queue, worker }) => {
+  for (const data of ['failing', 'a', 'b']) await queue.put(data)
+  const runs: string[] = []
+  const job = (data: Buffer) => {
+    runs.push(String(data)[0]!)
+    if (String(data) === 'failing') throw new Error('not now')
+  }
+  void worker.consume(job, { ...RETRYING, rate: { limit: 1, interval: 10_000 } })
+  await world.advance(65_000)
+  t.is(runs.join('').replaceAll('f', ''), 'ab')
+})
+
+inBoth(
+  'a starving job does not overtake a more urgent retry',
+  async (t, { world, queue, worker }) => {
+    await Promise.all(
+      [1, 1, 2].map((priority) => queue.put(priority > 1 ? 'other' : 'urgent', { priority })),
+    )
+    const runs: string[] = []
+    void worker.consume(async (data, { attempt }) => {
+      runs.push(String(data))
+      await world.advance(1000)
+      if (String(data) === 'urgent' && attempt < 10) throw new Error('not now')
+    }, RETRYING)
+    await world.until(() => runs.includes('other'))
+    t.true(runs.indexOf('other') >= 19, String(runs))
+  },
+)
+
+inBoth(
+  'an item that is given back keeps its place, however often',
+  async (t, { world, queue, worker }) => {
+    await Promise.all([queue.put('first'), queue.put('second')])
+    const runs = new Set<string>()
+    void worker.consume(async (data, item) => {
+      runs.add(String(data))
+      await world.advance(500)
+      await item.requeue()
+    })
+    await world.advance(20_000)
+    t.deepEqual([...runs], ['first'])
+  },
+)
+
+test('a broken invariant of the index ends its consumer, and the next one works', async (t) => {
+  const { world, other } = await simulated(t)
+  const queue = new Queue<Coordinator>(other, '/jobs')
+  const ending = reasonOf(queue.consume(() => undefined))
+  await world.advance(100)
+  const entry = { name: 'unknown', rank: 0, order: 0, slot: -1, claims: 0, waitsSince: 0 }
+  const absent = { id: undefined, key: undefined, retry: undefined, repeat: undefined }
+  indexOf(other.current, '/jobs').free.add({ ...entry, ...absent })
+  await queue.put('a')
+  t.like(await ending, { name: 'InvariantError' })
+  t.is(String(await queue.take()), 'a')
+})

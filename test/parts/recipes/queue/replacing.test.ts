@@ -1,0 +1,109 @@
+// `Queue`: the order and the cost of replacements that are made without `await`.
+import test from 'ava'
+import type { Coordinator } from '../../../../lib/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import { simulated } from '../../client/simulated.js'
+import { codeOf } from '../support.js'
+import { HOUR_MS, inBoth, valuesIn } from './support.js'
+
+const REPLACE = { id: 'a', replace: true }
+const times = <T>(count: number, make: (at: number) => T): T[] =>
+  Array.from({ length: count }, (_, at) => make(at))
+
+inBoth(
+  'a burst for one id costs a few writes, and another put passes it',
+  async (t, { queue, zk }) => {
+    await queue.put('first', REPLACE)
+    const before = zk.replica.status().lastZxid
+    let settled = 0
+    const burst = times(1000, (at) => queue.put(String(at), REPLACE).finally(() => settled++))
+    await queue.put('other')
+    t.is(settled, 0)
+    t.is(new Set(await Promise.all(burst)).size, 1)
+    t.true(zk.replica.status().lastZxid - before < 30)
+    t.deepEqual(await valuesIn(queue, 'waiting'), ['999', 'other'])
+  },
+)
+
+inBoth('a put waits behind one cancel, but not behind a burst of them', async (t, { queue }) => {
+  const renew = (data: string) => Promise.all([queue.cancel('a'), queue.put(data, { id: 'a' })])
+  await Promise.all([renew('first'), queue.put('second')])
+  t.deepEqual(await valuesIn(queue, 'waiting'), ['first', 'second'])
+  await Promise.all([...times(20, (at) => renew(String(at))), queue.put('third')])
+  t.deepEqual(await valuesIn(queue, 'waiting'), ['second', 'third', '19'])
+})
+
+inBoth('the newest merged replacement that can be stored counts', async (t, { queue }) => {
+  const stop = new AbortController()
+  const puts = [
+    queue.put('1', REPLACE),
+    queue.put('2', REPLACE),
+    queue.put('3', REPLACE),
+    codeOf(queue.put('x'.repeat(2 ** 21), REPLACE)),
+    codeOf(queue.put('5', { ...REPLACE, signal: stop.signal })),
+  ]
+  stop.abort('stopped')
+  t.deepEqual((await Promise.all(puts)).slice(3), ['DATA_TOO_LARGE', 'stopped'])
+  t.deepEqual(await valuesIn(queue, 'waiting'), ['3'])
+})
+
+inBoth(
+  'a replacement keeps its place in its key if its item ends meanwhile',
+  async (t, { world, queue, worker }) => {
+    for (let lateMs = 0; lateMs < 12; lateMs++) {
+      await queue.put('old', { ...REPLACE, key: 'k' })
+      const old = await worker.takeLocked()
+      await Promise.all([
+        world.advance(lateMs).then(() => old.done()),
+        world
+          .advance(4)
+          .then(() =>
+            Promise.all([
+              queue.put('new', { ...REPLACE, key: 'k' }),
+              queue.put('next', { key: 'k' }),
+            ]),
+          ),
+      ])
+      t.deepEqual([String(await worker.take()), String(await worker.take())], ['new', 'next'])
+    }
+  },
+)
+
+inBoth(
+  'replacements of many ids in one key share their round trips',
+  async (t, { world, queue, worker }) => {
+    const put = (at: number) => queue.put(String(at), { id: String(at), key: 'k', replace: true })
+    for (const at of [10, 50]) await put(at)
+    const beganAt = world.now
+    await put(10)
+    const oneMs = world.now - beganAt
+    await Promise.all(times(100, put))
+    t.true(world.now - beganAt < 20 * oneMs)
+    const taken = []
+    while (taken.length < 100) taken.push(Number(await worker.take()))
+    t.deepEqual(taken, [10, 50, ...times(100, (at) => at).filter((at) => at !== 10 && at !== 50)])
+  },
+)
+
+inBoth(
+  'a replacement ends the delay of requeue, and keeps that of put',
+  async (t, { queue, worker }) => {
+    await queue.put('old', REPLACE)
+    await (await worker.takeLocked()).requeue({ delay: HOUR_MS })
+    await queue.put('old', { id: 'b', delay: HOUR_MS })
+    for (const id of ['a', 'b']) await queue.put(id, { id, replace: true })
+    t.deepEqual(
+      [await valuesIn(queue, 'waiting'), await valuesIn(queue, 'delayed')],
+      [['a'], ['b']],
+    )
+  },
+)
+
+test('merged replacements return the paths of their own namespaces', async (t) => {
+  const { other } = await simulated(t)
+  await other.create('/app', '')
+  const outer = new Queue<Coordinator>(other, '/app/jobs')
+  const inner = new Queue<Coordinator>(other.namespace('/app'), '/jobs')
+  const paths = await Promise.all([outer, outer, inner].map((one) => one.put('', REPLACE)))
+  t.is(paths[1], `/app${paths[2]}`)
+})

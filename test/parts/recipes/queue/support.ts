@@ -1,0 +1,42 @@
+/** Runs a test of a queue on a replica and on a client. */
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import type { Coordinator, Session } from '../../../../lib/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import type { QueueState } from '../../../../lib/recipes/index.js'
+import type { Ensemble } from '../../../../lib/testing/index.js'
+import { simulated } from '../../client/simulated.js'
+
+export const HOUR_MS = 3_600_000
+
+interface Scene {
+  readonly world: Ensemble
+  readonly zk: Session
+  readonly queue: Queue<Coordinator>
+  /** The same queue in the other kind of session. */
+  readonly worker: Queue<Coordinator>
+}
+
+export function inBoth(
+  title: string,
+  run: (t: ExecutionContext, scene: Scene) => Promise<void>,
+): void {
+  for (const kind of ['replica', 'client']) {
+    test(`${title} (${kind})`, async (t) => {
+      const { world, client, other: zk } = await simulated(t)
+      const [one, two] = kind === 'client' ? [client, zk] : [zk, client]
+      const queue = new Queue<Coordinator>(one, '/jobs', { temporary: true })
+      await run(t, { world, zk, queue, worker: new Queue<Coordinator>(two, '/jobs') })
+    })
+  }
+}
+
+export async function valuesIn(
+  queue: Queue<Coordinator>,
+  state: QueueState,
+  offset = 0,
+): Promise<string[]> {
+  const values = []
+  for await (const { value } of queue.list(state, { offset })) values.push(String(value))
+  return values
+}
