@@ -5,6 +5,7 @@ import { CopyReads } from '../../../lib/client/copy/copy-reads.js'
 import type { RequestBody } from '../../../lib/core/protocol/request.js'
 import { Replica } from '../../../lib/core/replica/replica.js'
 import { payloadBytes } from '../../../lib/core/tree/size.js'
+import { Znode } from '../../../lib/core/tree/znode.js'
 import type { ClientMachine } from '../../simulation/clients/client-machine.js'
 
 export interface Cost {
@@ -54,6 +55,7 @@ export async function costOf(machine: ClientMachine, run: () => Promise<unknown>
 
   for (const name of SYNC_READS) observe(CopyReads.prototype, name, countRead)
   for (const name of [...SYNC_READS, ...READS]) observe(Session.prototype, name, countRead)
+  observe(Znode.prototype, 'childPaths', (paths) => (cost.reads += (paths as string[]).length))
   observe(Namespace.prototype, 'submit', (_, body: RequestBody) => {
     countMessage(body.kind === 'sync' ? 0 : payloadBytes(body), true)
   })
@@ -67,9 +69,9 @@ export async function costOf(machine: ClientMachine, run: () => Promise<unknown>
   const { step } = Replica.prototype as { step: Method }
   originals.push([Replica.prototype, 'step', step])
   Replica.prototype.step = function (...args) {
-    const { steps } = cost
+    const { reads, steps } = cost
     const effects = Reflect.apply(step, this, args)
-    cost.steps = steps
+    Object.assign(cost, { reads, steps })
     return effects as ReturnType<Replica['step']>
   }
   // A message begins with its length, and may go on in the next chunk.

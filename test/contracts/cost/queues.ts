@@ -112,6 +112,7 @@ export async function queue(bench: Bench): Promise<void> {
   const held = await all('Queue.takeLocked: the first', () => jobs.takeLocked())
   // Its next tick looks at each delayed item that it has loaded.
   await world.advance(2 * TICK_MS)
+  await all('Queue.get: the first dead id of a consumer', () => jobs.get(idIn('dead')))
   await aboutOne('in a consumer')
   await one('QueueItem.done', () => held.done())
   await one('Queue.take', () => jobs.take())

@@ -141,8 +141,9 @@ class TreeFollowing extends Following {
     super(session, queue, listener)
     const onState = (): void =>
       void (this.work = Promise.resolve(this.work).then(() => this.#load()))
-    const { onEnd } = listener
-    this.stops.push(observe(session, queue, 'subtree', { onEvent: this.onEvent, onState, onEnd }))
+    const { folders, onEnd } = listener
+    const root = folders.length === 1 ? joinPath(queue, folders[0]!) : queue
+    this.stops.push(observe(session, root, 'subtree', { onEvent: this.onEvent, onState, onEnd }))
     onState()
   }
 
