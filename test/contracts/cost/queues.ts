@@ -93,10 +93,14 @@ export async function queue(bench: Bench): Promise<void> {
         await row('runNow', `${state} id`, () => calls.runNow(idIn(state)))
       }
       await row('pause', 'a full queue', () => calls.pause())
+      await row('pause', 'for a duration', () => calls.pause({ duration: HOUR_MS }))
       await row('isPaused', 'a full queue', () => calls.isPaused())
       await row('resume', 'a full queue', () => calls.resume())
     }
   }
+  // A process without a consumer lists a long folder once, and then follows it.
+  for (const state of ['waiting', 'failed', 'dead'])
+    await all(`Queue.get: the first ${state} id of a producer`, () => jobs.get(idIn(state)))
   await aboutOne('in a producer')
   for (const [owner, calls] of both) {
     await all(`${owner}.counts`, () => calls.counts())
@@ -108,6 +112,7 @@ export async function queue(bench: Bench): Promise<void> {
   const held = await all('Queue.takeLocked: the first', () => jobs.takeLocked())
   // Its next tick looks at each delayed item that it has loaded.
   await world.advance(2 * TICK_MS)
+  await all('Queue.get: the first dead id of a consumer', () => jobs.get(idIn('dead')))
   await aboutOne('in a consumer')
   await one('QueueItem.done', () => held.done())
   await one('Queue.take', () => jobs.take())
