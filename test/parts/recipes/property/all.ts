@@ -8,9 +8,7 @@ import { KEY_PROPERTIES } from './keys.js'
 import { LIVE_PROPERTIES } from './live.js'
 import { LOCK_PROPERTIES } from './locks.js'
 import { nextSession } from './next-session.js'
-import { QUEUE_MANAGING_PROPERTIES } from './queue-managing.js'
-import { QUEUE_TAG_PROPERTIES } from './queue-tags.js'
-import { QUEUE_PROPERTIES } from './queues.js'
+import { queueIdsProperty } from './queue-ids.js'
 import { rateLimiterProperty } from './rate-limiter.js'
 import { scheduleProperty } from './schedule.js'
 import { shardsProperty } from './shards.js'
@@ -20,14 +18,12 @@ export const PROPERTIES: readonly Property[] = [
   ...LOCK_PROPERTIES,
   ...LIVE_PROPERTIES,
   ...COORDINATION_PROPERTIES,
-  ...QUEUE_PROPERTIES,
-  ...QUEUE_TAG_PROPERTIES,
-  ...QUEUE_MANAGING_PROPERTIES,
   ...KEY_PROPERTIES,
   ...ANSWER_PROPERTIES,
   foundation,
   nextSession,
   queueProperty,
+  queueIdsProperty,
   rateLimiterProperty,
   scheduleProperty,
   shardsProperty,

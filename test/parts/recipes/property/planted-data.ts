@@ -128,44 +128,6 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     edits: [['this.#resolve(pending, value)', 'this.#resolve(pending, sum)']],
   },
   {
-    name: 'given-before-deleted',
-    recipe: 'queue-at-most-once',
-    bug: '`take` returns an item before its deletion is confirmed',
-    file: 'queue/taking/queue-taking.js',
-    edits: [
-      [
-        'await session.patient.multi([',
-        'await ((ops) => void session.patient.multi(ops).catch(() => undefined))([',
-      ],
-    ],
-  },
-  {
-    name: 'take-aborted',
-    recipe: 'queue-at-most-once',
-    bug: 'an abort during the deletion makes `take` lose the item',
-    file: 'queue/queue.js',
-    edits: [
-      [
-        'await take(claim, stop);',
-        'await take(claim, stop); if (take === deleteItem) stop.throwIfAborted();',
-      ],
-    ],
-  },
-  {
-    name: 'lock-outlives',
-    recipe: 'queue-at-least-once',
-    bug: 'the lock of an item is not ephemeral',
-    file: 'queue/znodes/queue-format.js',
-    edits: [["op.create(lock, '', { ephemeral: true })", "op.create(lock, '')"]],
-  },
-  {
-    name: 'item-before-lock',
-    recipe: 'queue-at-least-once',
-    bug: 'finishing an item leaves its lock behind',
-    file: 'queue/taking/queue-item.js',
-    edits: [[', ...unlockingOf(own)', '']],
-  },
-  {
     name: 'client-adds-again',
     recipe: 'counter',
     bug: 'a client applies queued additions that have their answer',
@@ -174,25 +136,6 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
       ['unanswered(path, texts[index]?.data)', 'texts[index] ? [{ path, n: 1 }] : []'],
       ['${value}`, 0)', '${value}`, -1)'],
     ],
-  },
-  {
-    name: 'client-takes-plainly',
-    recipe: 'queue-at-most-once',
-    bug: 'a client does not find out whether it has deleted an item',
-    file: 'queue/taking/queue-taking.js',
-    edits: [
-      [
-        'await session.patient.multi([',
-        "await ((ops) => session.multi(ops).catch((error) => { if (session.hasWholeTree || codeOf(error) === 'NO_NODE') throw error }))([",
-      ],
-    ],
-  },
-  {
-    name: 'client-keeps-aborted-lock',
-    recipe: 'queue-at-least-once',
-    bug: 'a client keeps the lock of an item that it has got after an abort',
-    file: 'queue/taking/queue-taking.js',
-    edits: [['const place of late', 'const place of session.hasWholeTree ? late : []']],
   },
   {
     name: 'log-ignored',
@@ -205,53 +148,6 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
         'this.#window.count({ ...stored, batches: stored.batches.filter((one) => this.#contains(one)) });',
       ],
     ],
-  },
-  {
-    name: 'requeue-loses',
-    recipe: 'queue-at-least-once',
-    bug: 'a requeued item is deleted and not created again',
-    file: 'queue/taking/queue-item.js',
-    edits: [['(place), creation]', '(place)]']],
-  },
-  {
-    name: 'delay-ignored',
-    recipe: 'queue-options',
-    bug: 'when one delayed item is due, all are',
-    file: 'queue/index/queue-delays.js',
-    edits: [['await this.#replaceUntil(now);', 'await this.#replaceUntil(now + 1e9);']],
-  },
-  {
-    name: 'delayed-twice',
-    recipe: 'queue-options',
-    bug: 'a due item is deleted and created in two transactions',
-    file: 'queue/index/queue-delays.js',
-    edits: [
-      [
-        'return withReserve(',
-        'if (ops.length > 2) return Promise.allSettled(ops.map((one) => this.#session.multi([one]))); return withReserve(',
-      ],
-    ],
-  },
-  {
-    name: 'one-too-many',
-    recipe: 'queue-options',
-    bug: '`consume` runs one item more than its concurrency',
-    file: 'queue/consuming/queue-consumption.js',
-    edits: [['this.#plan.concurrency -', 'this.#plan.concurrency + 1 -']],
-  },
-  {
-    name: 'results-shifted',
-    recipe: 'queue-options',
-    bug: 'a batch gives the lock of a later item to one that the leader has skipped',
-    file: 'common/batches.js',
-    edits: [['let at = 0;', 'let at = 0; results = withoutChecks(results);']],
-  },
-  {
-    name: 'retry-at-once',
-    recipe: 'queue-retries',
-    bug: 'a failed item does not wait for its retry',
-    file: 'queue/znodes/queue-format.js',
-    edits: [['failures <= 0 ||', 'true ||']],
   },
   {
     name: 'closed-and-alive',

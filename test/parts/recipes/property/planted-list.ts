@@ -1,7 +1,7 @@
 /** Bugs to plant in the recipes (planted.ts). Each is a change of the compiled code. */
 import { DATA_PLANTED } from './planted-data.js'
 import { MESSAGES_PLANTED } from './planted-messages.js'
-import { TAGS_PLANTED } from './planted-tags.js'
+import { QUEUE_PLANTED } from './planted-queue.js'
 
 export interface PlantedBug {
   readonly name: string
@@ -219,5 +219,5 @@ export const PLANTED: readonly PlantedBug[] = [
   },
   ...DATA_PLANTED,
   ...MESSAGES_PLANTED,
-  ...TAGS_PLANTED,
+  ...QUEUE_PLANTED,
 ]

@@ -7,7 +7,7 @@ import { LOCK_PROPERTIES } from './locks.js'
 
 const OPTIONS = IS_THOROUGH ? {} : { faultMs: 2500 }
 /** `npm test` runs only these properties. */
-const SHORT = ['locks', 'queue-options', 'consume', 'schedule']
+const SHORT = ['locks', 'queue', 'consume', 'schedule']
 
 for (const property of PROPERTIES) {
   if (IS_SHORT && !SHORT.includes(property.name)) continue

@@ -101,7 +101,7 @@ export class ChangeReader {
     if (kind === 'setData') {
       // A delayed item is written to learn the leader's time.
       if (write.data === data && parseItemName(name)!.delayMs > 0) return undefined
-      if (write.data === data) return this.#locks.delete(name), { kind: 'fail', data }
+      if (write.data === data) return (this.#locks.delete(name), { kind: 'fail', data })
       this.#items.set(name, { data: write.data, path })
       takeOut(later, (other) => other.kind === 'create' && other.name.startsWith(`${name}@`))
       return { kind: 'write', data: write.data }

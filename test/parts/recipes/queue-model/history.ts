@@ -29,6 +29,8 @@ export type Call = Request & {
   result?: unknown
 }
 
+export type Put = Extract<Call, { name: 'put' }>
+
 export type Listed = Pick<ListedItem, 'id' | 'key' | 'priority' | 'state' | 'attempts'> & {
   readonly data: string
   readonly dueAt: number | undefined

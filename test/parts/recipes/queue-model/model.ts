@@ -173,7 +173,9 @@ export class QueueModel {
   list(now: number, state: State | 'dead'): Item[] {
     if (state === 'dead') return [...this.deadLetters]
     const items = this.items.filter((item) => this.stateOf(now, item) === state)
-    return items.sort(state === 'delayed' ? (left, right) => left.dueAt - right.dueAt : compareItems)
+    return items.sort(
+      state === 'delayed' ? (left, right) => left.dueAt - right.dueAt : compareItems,
+    )
   }
 
   isPaused(now: number): boolean {

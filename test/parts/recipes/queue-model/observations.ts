@@ -3,7 +3,7 @@ import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import type { Session } from '../../../../lib/index.js'
 import { childrenOf } from '../../../../lib/recipes/common/reads.js'
 import type { QueueItem } from '../../../../lib/recipes/index.js'
-import type { Call, History, Run } from './history.js'
+import type { Call, History, Put, Run } from './history.js'
 import { QUEUE } from './recorded-queue.js'
 import type { Scenario } from './scenario.js'
 
@@ -36,6 +36,8 @@ export function historyProblem(
     const gapMs = time - (limited[at - rate!.limit] ?? -Infinity)
     if (gapMs < rate!.interval) return `${rate!.limit + 1} jobs have begun within ${gapMs} ms`
   }
+  const disorder = keyProblem(calls, runs)
+  if (disorder !== undefined) return disorder
   const taken = calls.flatMap(({ name, result }) => (name === 'take' && result ? [result] : []))
   const twice = [...taken, ...deadLetters].find((data, at, all) => all.indexOf(data) < at)
   if (twice !== undefined) return `${twice as string} has left the queue twice`
@@ -58,7 +60,28 @@ export function historyProblem(
   return lost.length > unknown.length ? `${lost.join(', ')} are lost` : undefined
 }
 
-function mayRemove(call: Call, put: Extract<Call, { name: 'put' }>): boolean {
+/** Compares the first runs of items that cannot be replaced. */
+function keyProblem(calls: readonly Call[], runs: readonly Run[]): string | undefined {
+  // A dead letter comes back behind the others of its key.
+  const revivedAt = calls.find(({ name }) => name === 'retry' || name === 'retryAll')?.beganAt
+  const puts = [
+    ...new Set(
+      runs.filter((run) => run.startedAt < (revivedAt ?? Infinity)).map(({ data }) => data),
+    ),
+  ]
+    .map((data) => calls.find((call): call is Put => call.name === 'put' && call.data === data)!)
+    .filter(({ options }) => options.key !== undefined && options.id === undefined)
+  for (const [at, put] of puts.entries()) {
+    const isLater = (other: Put): boolean =>
+      other.options.key === put.options.key &&
+      (other.caller === put.caller ? other.number > put.number : other.beganAt > put.endedAt)
+    const later = put.outcome === 'resolved' ? puts.slice(0, at).find(isLater) : undefined
+    if (later !== undefined) return `${later.data} has overtaken ${put.data} in their key`
+  }
+  return undefined
+}
+
+function mayRemove(call: Call, put: Put): boolean {
   const { id } = put.options
   if (call === put || call.endedAt < put.beganAt) return false
   if (call.name === 'put') return call.options.replace === true && call.options.id === id

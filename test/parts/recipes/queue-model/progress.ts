@@ -192,7 +192,8 @@ export class Progress {
         const idleMs = this.#at - Math.max(quietAt, roomAt, readyAt)
         ensure(
           idleMs <= IDLE_MS + lagMs * (job.item.delayedBy ? 2 : 1) + taker.rateMs,
-          () => `progress: ${job.item.data} is ready, but session ${taker.caller} has idled for ${Math.round(idleMs)} ms`,
+          () =>
+            `progress: ${job.item.data} is ready, but session ${taker.caller} has idled for ${Math.round(idleMs)} ms`,
         )
       }
     }
@@ -206,7 +207,8 @@ export class Progress {
         item.priority === priority && this.#at - passedAt >= STARVING_MS - this.#timing.lagMs,
     )
     for (const job of jobs) {
-      if (compareItems(job.item, started.item) >= 0 || (taker && this.#mayYield(job, taker))) continue
+      if (compareItems(job.item, started.item) >= 0 || (taker && this.#mayYield(job, taker)))
+        continue
       if (batch.some((run) => run.data === job.item.data)) continue
       const mayTakeTurns = mayStarve && (job.isWritten || started.isWritten)
       const waitedMs = this.#at - Math.max(job.freeAt, this.#calmAt)
@@ -215,7 +217,8 @@ export class Progress {
         waitedMs <= this.#timing.lagMs ||
           job.item.deaths > 0 ||
           (mayTakeTurns && job.item.priority === priority),
-        () => `order: ${data} has started before ${job.item.data}, which has been ready for ${Math.round(waitedMs)} ms`,
+        () =>
+          `order: ${data} has started before ${job.item.data}, which has been ready for ${Math.round(waitedMs)} ms`,
       )
     }
   }

@@ -34,8 +34,24 @@ export const queueProperty: Property<Coordinator> = {
     const { faultMs, steadyMs, replicas, resume, networkLatencyMs } = scenarioOf(seed)
     return { faultMs, steadyMs, replicas, resume, networkLatencyMs }
   },
-  start: (trial) => new QueueSubject(trial),
+  start: (trial) => new QueueSubject(trial, scenarioOf(trial.seed)),
 }
+
+/** A run with real servers has only one seed. These properties give it each way of taking items, and a rate. */
+export const QUEUE_VARIANTS: readonly Property<Coordinator>[] = Object.entries({
+  'queue-take': ({ way }: Scenario) => way === 'take',
+  'queue-take-locked': ({ way }: Scenario) => way === 'takeLocked',
+  'queue-rate': ({ rate }: Scenario) => rate !== undefined,
+  'queue-keys': ({ way, chances }: Scenario) => way === 'consume' && chances.key * chances.fail > 0,
+}).map(([name, fits]) => ({
+  name,
+  clients: true,
+  start: (trial) => {
+    let { seed } = trial
+    while (!fits(scenarioOf(seed))) seed += 1
+    return new QueueSubject(trial, scenarioOf(seed))
+  },
+}))
 
 class QueueSubject implements Subject<Coordinator> {
   /** The replay checks the progress of jobs. */
@@ -49,9 +65,9 @@ class QueueSubject implements Subject<Coordinator> {
   readonly #callers = new Map<Coordinator, number>()
   #lastZxid = 0
 
-  constructor(trial: Trial) {
+  constructor(trial: Trial, scenario: Scenario) {
     this.#trial = trial
-    this.#scenario = scenarioOf(trial.seed)
+    this.#scenario = scenario
     this.#history = new History(trial.now)
     this.#workload = new Workload(this.#scenario, this.#history, trial.dice, this.#onError)
     this.#vacant = new Set(this.#workload.roles)
@@ -155,10 +171,7 @@ class QueueSubject implements Subject<Coordinator> {
   }
 
   leftover(session: Parameters<Subject['leftover']>[0]): string | undefined {
-    return (
-      strayIn(session) ??
-      historyProblem(this.#history, this.#scenario, deadLettersIn(session))
-    )
+    return strayIn(session) ?? historyProblem(this.#history, this.#scenario, deadLettersIn(session))
   }
 
   explain(): string | undefined {

@@ -29,7 +29,8 @@ export class RecordedQueue {
 
   /** A session that resumes has several ids. */
   noteSession(): void {
-    if (this.user.session.id !== 0) this.#history.callers.set(Number(this.user.session.id), this.caller)
+    if (this.user.session.id !== 0)
+      this.#history.callers.set(Number(this.user.session.id), this.caller)
   }
 
   put(data: string, options: PutOptions, timeout?: number): Promise<unknown> {
@@ -67,8 +68,7 @@ export class RecordedQueue {
   }
 
   pause(duration: number | undefined): Promise<unknown> {
-    const options = duration === undefined ? undefined : ({ duration } as object)
-    return this.#record({ name: 'pause', duration }, () => this.queue.pause(options))
+    return this.#record({ name: 'pause', duration }, () => this.queue.pause({ duration }))
   }
 
   /** @param state `undefined` calls `retryAll`, and a state calls `clear`. */

@@ -9,7 +9,7 @@
 import { UNKNOWN_NUMBER } from '../../../../lib/app/api/names.js'
 import type { Change, Stored } from './changes.js'
 import { Violation, describeCall, ensure, show } from './history.js'
-import type { Call, Commit, Event, History, Run } from './history.js'
+import type { Call, Commit, Event, History, Put, Run } from './history.js'
 import { QueueModel } from './model.js'
 import type { Item, RetryOptions } from './model.js'
 import { Progress } from './progress.js'
@@ -17,7 +17,6 @@ import type { Timing } from './progress.js'
 import { checkResult, isWithoutEffect, statesOf, versionsIn } from './results.js'
 import type { Span } from './results.js'
 
-type Put = Extract<Call, { name: 'put' }>
 type ChangeOf<Kind> = Change & { readonly kind: Kind }
 
 /** What the replay knows of a call that has begun. */
@@ -35,7 +34,11 @@ interface Trace {
 }
 
 /** @returns The first violation in words. */
-export function replay(history: History, options: RetryOptions, timing: Timing): string | undefined {
+export function replay(
+  history: History,
+  options: RetryOptions,
+  timing: Timing,
+): string | undefined {
   const replaying = new Replay(history, options, timing)
   for (const event of history.events) {
     try {
@@ -197,7 +200,9 @@ class Replay {
     if (change.kind === 'end pause') return this.#endPause(change.isTimed, commit)
     if (change.kind === 'write') return this.#write(change, commit)
     const isLetter = change.kind === 'revive' || change.kind === 'remove letter'
-    const item = (isLetter ? model.deadLetters : model.items).find((one) => one.data === change.data)
+    const item = (isLetter ? model.deadLetters : model.items).find(
+      (one) => one.data === change.data,
+    )
     ensure(item, () => `${change.kind} of ${change.data}, which the model does not have`)
     if (change.kind === 'lock') return this.#lock(item, change.path, commit)
     if (change.kind === 'end retry delay') return this.#runNow(item, commit)
@@ -267,7 +272,8 @@ class Replay {
       const sharesId = id !== undefined && later.options.id === id
       ensure(
         mayWait && !sharesKey && !sharesId,
-        () => `order of ${sharesKey ? 'a key' : 'puts'}: ${describeCall(later)} has passed ${describeCall(put)}`,
+        () =>
+          `order of ${sharesKey ? 'a key' : 'puts'}: ${describeCall(later)} has passed ${describeCall(put)}`,
       )
     }
     this.#added.push(put)
@@ -318,7 +324,8 @@ class Replay {
       // The call has checked the item's state.
     } else if (this.#changeById('cancel', item, commit)) return void this.#model.cancel(item.id!)
     else if (take !== undefined) this.#traceOf(take).changed.push(item)
-    else ensure(this.#hasSucceeded(item), () => `${item.data} is lost: nobody has asked to remove it`)
+    else
+      ensure(this.#hasSucceeded(item), () => `${item.data} is lost: nobody has asked to remove it`)
     this.#model.remove(item)
   }
 
@@ -336,7 +343,10 @@ class Replay {
     if (name === 'retryAll') {
       const order = versionsIn(this.#spanOf(call))
       const younger = changed.find((other) => order.indexOf(other) > order.indexOf(item))
-      ensure(!younger, () => `${describeCall(call)} has retried ${younger?.data} before ${item.data}`)
+      ensure(
+        !younger,
+        () => `${describeCall(call)} has retried ${younger?.data} before ${item.data}`,
+      )
     }
     changed.push(item)
     return true
@@ -436,7 +446,8 @@ class Replay {
     const wanted = kindOf(item, after, model)
     ensure(
       change.kind === wanted,
-      () => `${change.kind} of ${item.data} after the ending ${ending}, but the model says ${wanted}: ${show(item)}`,
+      () =>
+        `${change.kind} of ${item.data} after the ending ${ending}, but the model says ${wanted}: ${show(item)}`,
     )
     if (change.kind === 'move') ensureStored(after!, change.stored, commit)
   }
@@ -459,7 +470,9 @@ function differenceOf(item: Item, stored: Stored, time: number): string | undefi
   const { path, id, key, priority, isTemporary } = { ...stored, ...item }
   const delayMs = item.delayedBy === undefined ? 0 : item.dueAt - time
   const wanted = show({ path, id, key, priority, isTemporary, delayMs })
-  return wanted === show(stored) ? undefined : `has stored ${show(stored)}, but the model has ${wanted}`
+  return wanted === show(stored)
+    ? undefined
+    : `has stored ${show(stored)}, but the model has ${wanted}`
 }
 
 function ensureStored(item: Item, stored: Stored, { time }: Commit): void {

@@ -43,7 +43,8 @@ export function statesOf(item: Item, { models, times }: Span): Set<AnyState> {
     if (model.deadLetters.includes(item)) return states.add('dead')
     if (!model.items.includes(item)) continue
     for (const time of times) states.add(model.stateOf(time, item))
-    if (item.awaitsRetry && item.holder === undefined && times[0] < item.dueAt) states.add('delayed')
+    if (item.awaitsRetry && item.holder === undefined && times[0] < item.dueAt)
+      states.add('delayed')
   }
   return states
 }
@@ -157,7 +158,8 @@ function countsProblem(counts: QueueCounts, span: Span): string | undefined {
   const changedCount = new Set(changed.map(({ place }) => place)).size
   for (const state of ['waiting', 'running', 'delayed', 'dead'] as const) {
     const least = alwaysIn(state, span).length
-    const most = [...unchanged].filter((one) => statesOf(one, span).has(state)).length + changedCount
+    const most =
+      [...unchanged].filter((one) => statesOf(one, span).has(state)).length + changedCount
     if (counts[state] < least || counts[state] > most)
       return `the model has from ${least} to ${most} ${state} items`
   }

@@ -93,7 +93,7 @@ export function scenarioOf(seed: number): Scenario {
     takers,
     hasTurnover: dice.chance(0.3),
     retries: {
-      attempts: dice.pick([1, 2, 3, 8, 20]),
+      attempts: dice.pick([1, 2, 3, 20, 20]),
       retryDelay: dice.pick([0, 20, 50, 300]),
       deaths: dice.pick([1, 2, 5, Infinity]),
     },
@@ -109,9 +109,9 @@ export function scenarioOf(seed: number): Scenario {
     chances: {
       cancel: sometimes(0.1, 0.3),
       runNow: sometimes(0.1, 0.2),
-      id: dice.pick([0, 0.4, 0.8]),
-      key: dice.pick([0, 0.3, 0.9]),
-      replace: dice.pick([0, 0.4, 0.9]),
+      id: dice.pick([0, 0.3, 0.6, 0.8]),
+      key: dice.pick([0, 0.3, 0.9, 1]),
+      replace: dice.pick([0, 0.4, 0.9, 0.9]),
       delay: sometimes(0.15, 0.5),
       priority: sometimes(0.1, 0.6),
       temporary: sometimes(0.3, 1),
@@ -121,7 +121,7 @@ export function scenarioOf(seed: number): Scenario {
       fail: sometimes(0.15, 0.5),
       requeue: sometimes(0.1, 0.3),
       bury: sometimes(0.1),
-      followUp: sometimes(0.1, 0.25),
+      followUp: dice.pick([0, 0.2, 0.6]),
     },
   }
 }

@@ -16,6 +16,8 @@ import type { Operation, Scenario } from './scenario.js'
 const BACKLOG_MAX = 25
 /** Producers slow down if there has been more than one put in this time, to keep a run short. */
 const PUT_MS = 150
+/** The beginning of the ids that change during each of their runs. */
+const BUSY = 'busy'
 
 type Item = QueueItem<Coordinator>
 export type Role = (queue: RecordedQueue) => Promise<void>
@@ -46,7 +48,7 @@ export class Workload {
       Array.from({ length: count }, (_, at) => role(at))
     this.roles = [
       ...times(2, () => (queue) => this.#produce(queue)),
-      ...times(scenario.busyIds, (at) => (queue) => this.#edit(queue, `busy${at}`)),
+      ...times(scenario.busyIds, (at) => (queue) => this.#edit(queue, `${BUSY}${at}`)),
       ...times(scenario.takers, () => (queue) => this.#takeItems(queue)),
       (queue) => this.#operate(queue),
     ]
@@ -68,20 +70,26 @@ export class Workload {
         )
         await allEnded(puts)
       } else await this.#burst(queue, this.#someId(), isFailing)
-      const aheadMs = (this.#puts.size - BACKLOG_MAX) * PUT_MS - queue.user.now
-      await queue.user.sleep(dice.integer(dice.pick([100, 2000])) + (aheadMs > 0 ? 1500 : 0))
+      const restMs = this.#isAhead(queue, 1) ? 1500 : 0
+      await queue.user.sleep(restMs + dice.integer(dice.pick([100, 2000])))
     }
   }
 
   async #edit(queue: RecordedQueue, id: string): Promise<void> {
-    const { jobMs, takers, concurrency, rate } = this.#scenario
-    const meanMs = Math.max(0.6 * jobMs, rate || jobMs < 10 ? 400 : 130 * takers * concurrency)
     while (queue.user.goesOn()) {
-      const key = this.#chance('key') ? id : undefined
-      const putting = this.#put(queue, { id, key, replace: true }, false)
-      putting.catch((error: unknown) => this.#onError(queue, error))
-      await queue.user.sleep(meanMs * (0.7 + 0.6 * this.#dice.next()))
+      const count = this.#dice.pick([1, 1, 1, 4])
+      await allEnded(Array.from({ length: count }, () => this.#replace(queue, id)))
+      await queue.user.sleep(this.#dice.integer(3000))
     }
+  }
+
+  #replace(queue: RecordedQueue, id: string): Promise<unknown> {
+    const key = this.#chance('key') ? id : undefined
+    return this.#put(queue, { id, key, replace: true }, false)
+  }
+
+  #isAhead({ user }: RecordedQueue, factor: number): boolean {
+    return this.#puts.size > factor * (BACKLOG_MAX + user.now / PUT_MS)
   }
 
   /** Makes some calls without awaiting each. Most of them concern one id, or its key. */
@@ -136,7 +144,12 @@ export class Workload {
   async #takeItems(queue: RecordedQueue): Promise<void> {
     const { user, caller } = queue
     const { way, concurrency, rate, hasTurnover } = this.#scenario
-    const taker = { caller, concurrency, isConsumer: way === 'consume', rateMs: rate?.interval ?? 0 }
+    const taker = {
+      caller,
+      concurrency,
+      isConsumer: way === 'consume',
+      rateMs: rate?.interval ?? 0,
+    }
     const endAt = hasTurnover ? user.now + this.#dice.integer(8000) : Infinity
     const goesOn = (): boolean => user.goesOn() && user.now < endAt
     if (way === 'consume') {
@@ -212,13 +225,14 @@ export class Workload {
       item.signal.addEventListener('abort', () => {
         if (codeOf(item.signal.reason) === 'ETIMEDOUT') run.ending ??= 'fail'
       })
+    const mayPut = (): boolean => queue.user.goesOn() && !this.#isAhead(queue, 2)
+    const onError = (error: unknown): void => this.#onError(queue, error)
+    if (run.id?.startsWith(BUSY) === true && mayPut()) this.#replace(queue, run.id).catch(onError)
     await queue.user.sleep(dice.chance(0.01) ? 2000 : jobMs * (0.3 + 1.4 * dice.next()))
     if (run.ending !== undefined) return
     // These calls race with the result of the job.
-    if (this.#chance('followUp') && queue.user.goesOn())
-      this.#burst(queue, run.id ?? this.#someId(), false).catch((error: unknown) =>
-        this.#onError(queue, error),
-      )
+    if (this.#chance('followUp') && mayPut())
+      this.#burst(queue, run.id ?? this.#someId(), false).catch(onError)
     const ending = (run.ending = this.#endingOf(run))
     if (ending === 'fail') throw new Error('the receiver is down')
     if (ending === 'unlock') return item.requeue()
@@ -269,7 +283,7 @@ export class Workload {
       case 'pause':
         return dice.chance(0.5) && this.#pause(queue)
       case 'timed pause':
-        if (dice.chance(0.5) || process.env['OLD']) return undefined
+        if (dice.chance(0.5)) return undefined
         await allEnded([0, 1].map(() => queue.pause(1 + dice.integer(dice.pick([30, 1500])))))
         return queue.call('isPaused')
       case 'retryAll':

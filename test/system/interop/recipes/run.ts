@@ -13,6 +13,7 @@ import { connect } from '../../../../lib/client/index.js'
 import type { Client } from '../../../../lib/client/index.js'
 import { Random } from '../../../../lib/core/base/random.js'
 import { PROPERTIES } from '../../../parts/recipes/property/all.js'
+import { QUEUE_VARIANTS } from '../../../parts/recipes/queue-model/property.js'
 import { eventually, pause } from '../../../support.js'
 import { zooKeeperMissing } from '../apache-zookeeper.js'
 import { Quorum } from './quorum.js'
@@ -37,7 +38,7 @@ const { values } = parseArgs({
 const [faultMs, seed] = [1000 * Number(values.seconds), Number(values.seed)]
 if (!(faultMs > 0) || !Number.isSafeInteger(seed))
   throw new Error('expected a positive number for --seconds, and an integer for --seed')
-const available = PROPERTIES.filter(({ clients }) => clients === true)
+const available = [...PROPERTIES, ...QUEUE_VARIANTS].filter(({ clients }) => clients === true)
 const wanted = (values.recipe?.split(',') ?? available.map(({ name }) => name)).map((name) => {
   const property = available.find((each) => each.name === name)
   if (property === undefined) throw new Error(`no recipe for clients is named ${name}`)

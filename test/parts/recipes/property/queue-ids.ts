@@ -1,0 +1,257 @@
+/**
+ * The property of a queue's ids and of `cancel`. The queue's model (../queue-model) checks more, but it needs the committed
+ * txns. This property searches for the order of the calls, so it also works at Apache ZooKeeper.
+ */
+import { codeOf } from '../../../../lib/core/base/kind.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import type { ConsumeOptions, Consumer, QueueItem } from '../../../../lib/recipes/index.js'
+import { childrenOf, fetchChildren, fetchStat } from '../../../../lib/recipes/common/reads.js'
+import { isTag, parseItemName, tagsOf } from '../../../../lib/recipes/queue/znodes/queue-format.js'
+import type { ItemName } from '../../../../lib/recipes/queue/znodes/queue-format.js'
+import type { Session } from '../../../../lib/index.js'
+import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import type * as frame from './frame.js'
+import { adds, finds, findsAny, removes, removesAny, unexplained } from './id-history.js'
+import type { Call, Effect } from './id-history.js'
+
+type Property = frame.Property<Coordinator>
+type User = frame.User<Coordinator>
+type Item = QueueItem<Coordinator>
+type Queues = readonly [lasting: Queue<Coordinator>, temporary: Queue<Coordinator>]
+
+const PATH = '/tagged/jobs'
+const LOCKS = `${PATH}/locks`
+/** The ids change after this time, so that the history of each stays short. */
+const ID_MS = 1000
+
+/** An item's data is its id, a colon and a number. */
+function groupOf(data: string): string {
+  return data.slice(0, data.indexOf(':'))
+}
+
+function contentOf(session: Session, folders: readonly string[]): { name: string; data: string }[] {
+  return folders.flatMap((folder) =>
+    childrenOf(session, `${PATH}/${folder}`).map((name) => ({
+      name,
+      data: String(session.getDataSync(`${PATH}/${folder}/${name}`).data),
+    })),
+  )
+}
+
+function itemsIn(session: Session): (ItemName & { data: string })[] {
+  return contentOf(session, ['items', 'temporary']).flatMap(({ name, data }) => {
+    const item = parseItemName(name)
+    return item === undefined ? [] : [{ ...item, data }]
+  })
+}
+
+/** Tells of a lock, of a tag without its item, and of an item without its tag. */
+function strayIn(session: Session): string | undefined {
+  const [lock] = childrenOf(session, LOCKS)
+  if (lock !== undefined) return `the lock ${lock} is left`
+  const tags = childrenOf(session, `${PATH}/temporary`).filter(isTag).toSorted().join(' ')
+  const needed = itemsIn(session).flatMap(tagsOf).toSorted().join(' ')
+  return tags === needed ? undefined : `the tags are [${tags}], but the items have [${needed}]`
+}
+
+async function withQueues(user: User, use: (queues: Queues) => Promise<void>): Promise<void> {
+  const { session } = user
+  const queues = [new Queue(session, PATH), new Queue(session, PATH, { temporary: true })] as const
+  try {
+    await use(queues)
+  } finally {
+    for (const queue of queues) queue.close()
+  }
+}
+
+async function consumeDuring(
+  queue: Queue<Coordinator>,
+  consumer: Consumer<Coordinator>,
+  options: ConsumeOptions,
+  during: () => Promise<void>,
+): Promise<void> {
+  const ending = new AbortController()
+  const consuming = queue.consume(consumer, { ...options, signal: ending.signal })
+  consuming.catch(() => undefined)
+  try {
+    await during()
+  } finally {
+    ending.abort('enough')
+    await consuming.catch((reason: unknown) => {
+      if (reason !== 'enough') throw reason
+    })
+  }
+}
+
+/** Like `Promise.all`, but no call is still running when it rejects. */
+async function allEnded(calls: readonly Promise<unknown>[]): Promise<void> {
+  await Promise.allSettled(calls)
+  await Promise.all(calls)
+}
+
+/** Records the calls for each id, and the times at which its items were held. */
+class Ids {
+  readonly #calls = new Map<string, Call[]>()
+  /** Each with the latest instant at which it was held. */
+  readonly #held = new Map<Item, number>()
+  #instant = 0
+  #items = 0
+
+  put(user: User, queue: Queue<Coordinator>, id: string, after?: Call): [Call, Promise<void>] {
+    const { dice } = user
+    const data = `${id}:${(this.#items += 1)}`
+    const key = dice.integer(4) === 0 ? 'key' : undefined
+    const delay = dice.integer(2) * dice.integer(dice.pick([10, 600]))
+    const call = this.#begin(id, `put ${data}`, adds(data), after)
+    const putting = queue.put(data, { id, key, delay }).then((path) => {
+      if (path === undefined) Object.assign(call, { text: `refused ${data}`, effect: findsAny })
+      this.#end(call)
+    })
+    return [call, putting]
+  }
+
+  /** @param mayHaveRun Asked after the result false. */
+  cancel(
+    queue: Queue<Coordinator>,
+    id: string,
+    mayHaveRun: () => Promise<boolean>,
+    after?: Call,
+  ): [Call, Promise<void>] {
+    const call = this.#begin(id, 'cancel', removesAny, after)
+    const cancelling = queue.cancel(id).then(async (isRemoved) => {
+      this.#end(call)
+      if (isRemoved) return
+      Object.assign(call, { text: 'vain cancel', effect: ((place) => place) satisfies Effect })
+      if (!(await mayHaveRun())) call.effect = finds(undefined)
+    })
+    return [call, cancelling]
+  }
+
+  async remove(item: Item, removal: () => Promise<void>): Promise<void> {
+    const data = String(item.data)
+    const call = this.#begin(groupOf(data), `remove ${data}`, removes(data))
+    await removal()
+    this.#end(call)
+  }
+
+  onGiven(item: Item): void {
+    if (!item.held) return
+    this.#noteHeld(item, (this.#instant += 1))
+    this.#held.set(item, (this.#instant += 1))
+  }
+
+  /** An item is watched as long as it says that it is held, also after its consumer has ended. */
+  watch(): void {
+    for (const [item, instant] of this.#held) {
+      if (item.held) this.#held.set(item, (this.#instant += 1))
+      else if (this.#held.delete(item)) this.#noteHeld(item, instant)
+    }
+  }
+
+  violation(left: readonly string[]): string | undefined {
+    const began = this.#instant + 1
+    for (const [id, calls] of this.#calls) {
+      const [item, second] = left.filter((data) => groupOf(data) === id)
+      if (second !== undefined) return `${item} and ${second} are both in the queue`
+      const text = `${item ?? 'nothing'} is left`
+      const violation = unexplained([...calls, { text, effect: finds(item), began, ended: began }])
+      if (violation !== undefined) return violation
+    }
+    return undefined
+  }
+
+  #noteHeld(item: Item, instant: number): void {
+    const data = String(item.data)
+    const call = { text: `${data} is held`, effect: finds(data), began: instant, ended: instant }
+    this.#calls.get(groupOf(data))?.push(call)
+  }
+
+  #begin(id: string, text: string, effect: Effect, after?: Call): Call {
+    const call = { text, effect, after, began: (this.#instant += 1), ended: Infinity }
+    this.#calls.set(id, [...(this.#calls.get(id) ?? []), call])
+    return call
+  }
+
+  #end(call: Call): void {
+    call.ended = this.#instant += 1
+  }
+}
+
+/**
+ * Returns a function that tells whether the item with that id may have been running since this call: it had a lock that
+ * awaited no retry, or any lock has come or gone. This call does not sync, because that would hide a stale read of `cancel`.
+ */
+async function watchLocks(session: Coordinator, id: string): Promise<() => Promise<boolean>> {
+  const before = await fetchStat(session, LOCKS)
+  const own = (await fetchChildren(session, LOCKS)).find((name) => name.includes(`id=${id},`))
+  const lock = own === undefined ? undefined : await fetchStat(session, `${LOCKS}/${own}`)
+  return async () => {
+    if (lock?.version === 0) return true
+    await session.patient.sync(LOCKS)
+    return (await fetchStat(session, LOCKS))?.cversion !== before?.cversion
+  }
+}
+
+export const queueIdsProperty: Property = {
+  name: 'queue-ids',
+  clients: true,
+  start: (trial) => {
+    const ids = new Ids()
+    const consumerOf =
+      (user: User): Consumer<Coordinator> =>
+      async (_, item) => {
+        const { dice } = user
+        ids.onGiven(item)
+        await user.sleep(dice.integer(dice.pick([5, 150])))
+        const way = dice.integer(8)
+        if (!item.held || way < 2) throw new Error('bad luck')
+        if (way === 2) await item.requeue({ atEnd: true, delay: dice.pick([0, 5, 200]) })
+        else await ids.remove(item, () => (way === 3 ? item.bury('broken') : item.done()))
+      }
+    /** Makes up to three calls for one id, without waiting in between. */
+    const callSome = async (user: User, queues: Queues): Promise<void> => {
+      const { dice, session } = user
+      const id = `${Math.floor((trial.now() + dice.integer(300)) / ID_MS)}.${dice.integer(2)}`
+      const mayHaveRun = await watchLocks(session, id)
+      let last: Call | undefined
+      const calls = Array.from({ length: dice.pick([1, 1, 2, 3]) }, () => {
+        const queue = dice.pick(queues)
+        const [call, calling] =
+          dice.integer(2) === 0
+            ? ids.cancel(queue, id, mayHaveRun, last)
+            : ids.put(user, queue, id, last)
+        last = call
+        return user.unlessExpired(calling)
+      })
+      await allEnded(calls)
+      user.achieved += 1
+      await user.sleep(dice.integer(600))
+    }
+    return {
+      use: (user) =>
+        withQueues(user, async (queues) => {
+          await user.session.patient.createPath(LOCKS, '').catch((error: unknown) => {
+            if (codeOf(error) !== 'NODE_EXISTS') throw error
+          })
+          const callFor = async (ms: number): Promise<void> => {
+            const end = user.now + ms
+            while (user.goesOn() && user.now < end) await callSome(user, queues)
+          }
+          const options = { attempts: 1000, retryDelay: 100, deaths: Infinity, concurrency: 2 }
+          // There are times without any consumer, in which every cancel must succeed.
+          while (user.goesOn()) {
+            if (user.dice.integer(4) > 0) await callFor(600)
+            else await consumeDuring(queues[0], consumerOf(user), options, () => callFor(600))
+          }
+        }),
+      violation: () => {
+        ids.watch()
+        return undefined
+      },
+      // Lets the locks of ended sessions expire.
+      finish: () => Promise.resolve(),
+      leftover: (session) =>
+        ids.violation(itemsIn(session).map(({ data }) => data)) ?? strayIn(session),
+    }
+  },
+}
