@@ -5,7 +5,7 @@
  * A timer checks the files, so writes pay nothing for it. Writes that reach a deleted database before the check are not
  * lost, because the database is copied back from its open descriptors (slot-files.ts).
  */
-import { statSync } from 'node:fs'
+import { readdirSync, statSync } from 'node:fs'
 import type { Stats } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import createDebug from 'debug'
@@ -18,6 +18,7 @@ import { isThere } from '../storage/database-file.js'
 import { isLocked } from '../storage/slot-lock.js'
 import type { SlotLock } from '../storage/slot-lock.js'
 import { absolute, addressIn } from '../transport/address.js'
+import { DeletionProgress } from './deletion-progress.js'
 import type { OpenedReplica } from './open-replica.js'
 import type { QueryServer } from './query-server.js'
 import { DELETION_ADVICE } from './slot-files.js'
@@ -29,8 +30,8 @@ const CHECK_MS = 200
 /** While files are missing, the checks must see a new process in the directory before it can take a lock. */
 const ALERT_CHECK_MS = 20
 /**
- * How long files stay missing before they are put back. A running `rm -r` would fail if files appeared meanwhile, and a
- * test that deletes its directory needs time to close.
+ * How long a deletion must have made no progress before the files are put back. A running `rm -r` would fail if files
+ * appeared meanwhile, and a test that deletes its directory needs time to close.
  */
 const SETTLE_MS = 500
 /** How long the other processes of the directory get to put their own files back. */
@@ -57,8 +58,8 @@ export class FileWatch {
   readonly #firstDir: string
   readonly #link: DirectoryLink | undefined
   #timer: NodeJS.Timeout | undefined
-  /** When the present loss of files was first seen. */
-  #lostAt: number | undefined
+  /** Set from the check that has missed a file until the files are back. */
+  #deletion: DeletionProgress | undefined
   /** When a deleted lock was last taken again. */
   #restoredAt: number | undefined
   #isRestoring = false
@@ -126,7 +127,7 @@ export class FileWatch {
       log('the files cannot be checked: %o', error)
     }
     if (this.#isClosed) return
-    const isAlert = performance.now() - (this.#lostAt ?? -Infinity) < OTHERS_MS
+    const isAlert = this.#deletion !== undefined && this.#deletion.idleMs < OTHERS_MS
     this.#timer = setTimeout(() => this.#check(), isAlert ? ALERT_CHECK_MS : CHECK_MS).unref()
   }
 
@@ -135,16 +136,27 @@ export class FileWatch {
     const missing = this.#missing()
     const ownership = this.#ownership()
     if (missing.length === 0 && ownership === 'own') return this.#remember()
-    this.#lostAt ??= performance.now()
-    const lostMs = performance.now() - this.#lostAt
+    this.#deletion ??= new DeletionProgress(performance.now())
+    this.#deletion.onCheck(performance.now(), this.#countEntries())
+    const { idleMs } = this.#deletion
     if (ownership === 'own') {
-      if (lostMs >= SETTLE_MS || files.isDraining) void this.#restore(missing)
+      if (idleMs >= SETTLE_MS || files.isDraining) void this.#restore(missing)
     } else if (ownership === 'foreign') {
       host.abort('FOREIGN_CLUSTER', files.describe(ownership))
-    } else if (lostMs >= OTHERS_MS) {
+    } else if (idleMs >= OTHERS_MS) {
       // A voter that holds its lock may still be copying a large database.
       const isCopying = slots.localVoterIds.some((id) => isLocked(lockPathOf(files.dir, id)))
       if (!isCopying) host.abort('STORAGE', files.describe(ownership))
+    }
+  }
+
+  /** Returns -1 if the directory is gone, or cannot be read. */
+  #countEntries(): number {
+    const { directory } = this.#replica.slots
+    try {
+      return directory.isDeleted ? -1 : readdirSync(directory.stableName).length
+    } catch {
+      return -1
     }
   }
 
@@ -160,7 +172,7 @@ export class FileWatch {
 
   #remember(): void {
     const { id, files, slots } = this.#replica
-    this.#lostAt = undefined
+    this.#deletion = undefined
     this.#hasWarned = false
     this.#hasWarnedOfFailure = false
     files.remember()
@@ -238,6 +250,8 @@ export class FileWatch {
       for (const name of lost) this.#optional.delete(name)
       this.#link?.putBack()
       files.putOptionalFilesBack()
+      // A further deletion may begin before the next check, and must get its time too.
+      this.#deletion = undefined
       if (this.#hasWarned) return
       this.#events.warn(
         `files of ${slots.dir} were deleted while they were in use, and were created again (${missing.join(', ')}). ${DELETION_ADVICE}`,
