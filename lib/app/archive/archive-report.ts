@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { clearTimeout, setTimeout, wallMs } from '../../shell/time/real-time.js'
 import type { Status } from '../session/handle.js'
-import { readJson, writeJson } from './own-directory.js'
+import { overwriteJson, readJson, writeJson } from './own-directory.js'
 
 export interface ArchiveReport {
   /** The name of this ensemble's newest backup, and its time in ms since 1970. Absent if there is none, or the archive has never answered. */
@@ -35,13 +35,19 @@ const ANSWER_MS_MAX = 1000
 
 const readers = new WeakMap<object, () => Promise<ArchiveReport | undefined>>()
 
-/** For the other processes of the leader's directory. Resolves with false if the file cannot be written. */
-export function writeArchiveReport(
+/**
+ * For the other processes of the leader's directory. Resolves with false if the file cannot be written.
+ *
+ * @param mayCreate False if only an existing file may be written.
+ */
+export async function writeArchiveReport(
   dir: string,
   { clusterId, leader }: Term,
   report: ArchiveReport,
+  mayCreate: boolean,
 ): Promise<boolean> {
-  return writeJson(join(dir, FILE), { clusterId, leader, at: wallMs(), report })
+  const [path, value] = [join(dir, FILE), { clusterId, leader, at: wallMs(), report }]
+  return (await overwriteJson(path, value)) || (mayCreate && writeJson(path, value))
 }
 
 /** Resolves with `undefined` unless the present leader runs in this directory, and has an archive. */
@@ -49,8 +55,10 @@ export async function readArchiveReport(
   dir: string,
   now: Term,
 ): Promise<ArchiveReport | undefined> {
+  const path = join(dir, FILE)
+  // The first read may overlap a write.
   const found: Partial<Term & { at: number; report: ArchiveReport }> =
-    (await readJson(join(dir, FILE))) ?? {}
+    (await readJson(path)) ?? (await readJson(path)) ?? {}
   const isCurrent =
     found.clusterId === now.clusterId &&
     found.leader === now.leader &&

@@ -1,6 +1,7 @@
 /** The small files in which a member's directory records what concerns its archive. Each can be deleted, and is written again. */
+import { Buffer } from 'node:buffer'
 import { randomUUID } from 'node:crypto'
-import { readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { constants, open, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { commandWord } from '../../core/base/command-word.js'
 import { awaitDespiteRefusals } from '../../shell/platform/files.js'
@@ -42,6 +43,26 @@ export async function writeJson(path: string, value: object): Promise<boolean> {
     return true
   } catch {
     await rm(unfinished, { force: true }).catch(() => undefined)
+    return false
+  }
+}
+
+/**
+ * Writes into the existing file, and so adds no entry to the directory, which would make a running `rm -r` fail. A reader
+ * may find the file damaged at that moment. Resolves with false if the file is missing, or cannot be written.
+ */
+export async function overwriteJson(path: string, value: object): Promise<boolean> {
+  try {
+    const file = await open(path, constants.O_WRONLY | constants.O_NOFOLLOW)
+    try {
+      const text = Buffer.from(`${JSON.stringify(value)}\n`)
+      const padding = Buffer.alloc(Math.max(0, (await file.stat()).size - text.length), ' ')
+      await file.writeFile(Buffer.concat([text, padding]))
+      return true
+    } finally {
+      await file.close()
+    }
+  } catch {
     return false
   }
 }

@@ -70,6 +70,8 @@ export class ReplicaArchive {
   #timer: TimerHandle
   /** Tells the other processes of the directory that this one will make the last save if it ends after them. */
   #willSave: SlotLock | undefined
+  /** True if the last tick has missed the file of that lock beside the replica's database. */
+  #wasLockMissing = false
   /** Resolves when the folder for local backups is free. */
   #free: Promise<unknown> = Promise.resolve()
 
@@ -150,23 +152,33 @@ export class ReplicaArchive {
     const status = statusNow()
     const { id, leader, adopted, established, clusterId, lastZxid: zxid } = status
     const leads = established && zxid > 0 && [id, ...adopted].some((each) => each === leader)
-    if (established) this.#onServed(status)
+    // Without the database, a deletion of the directory is under way. A new file would make it fail.
+    const hasDatabase = existsSync(join(this.#dir.path, `${id}.db`))
+    if (established) this.#onServed(status, hasDatabase)
     this.#saver.tick(leads ? { clusterId, zxid } : undefined)
-    this.#publication.publish(status, this.#saver.report())
+    if (hasDatabase) this.#publication.publish(status, this.#saver.report())
     if (status.error === undefined)
       this.#timer = systemClock.setTimer(TICK_MS, () => this.follow(statusNow))
     else this.#willSave?.release()
   }
 
-  #onServed(status: Status): void {
+  #onServed(status: Status, hasDatabase: boolean): void {
     this.#served = status
     try {
-      if (this.#willSave !== undefined) return this.#willSave.renewIn(this.#dir.path)
+      if (this.#willSave !== undefined) return this.#renew(this.#willSave, hasDatabase)
       const lock = new SlotLock(join(this.#dir.path, `archiving-${status.id}.lock`))
       if (lock.tryAcquire()) this.#willSave = lock
     } catch {
       // Without the lock, another process makes one save too many.
     }
+  }
+
+  /** Takes a deleted lock again at the second tick, because a running deletion may not have reached the database yet. */
+  #renew(lock: SlotLock, hasDatabase: boolean): void {
+    const isMissing = hasDatabase && lock.isMissingIn(this.#dir.path)
+    const isDue = isMissing && this.#wasLockMissing
+    this.#wasLockMissing = isMissing && !isDue
+    if (isDue) lock.renewIn(this.#dir.path)
   }
 
   /** Call it before the replica closes. */

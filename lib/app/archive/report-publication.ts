@@ -15,6 +15,8 @@ export class ReportPublication {
   readonly #around: Surroundings
   #published = ''
   #isWriting = false
+  /** A file that has disappeared is created at the second attempt, when the deletion of the directory is over. */
+  #mayCreate = true
   #looked: { readonly report: Promise<ArchiveReport>; readonly at: number } | undefined
 
   constructor(dir: Place, around: Surroundings) {
@@ -28,8 +30,10 @@ export class ReportPublication {
     const text = JSON.stringify([status.leader, period, report])
     if (report === undefined || this.#isWriting || text === this.#published) return
     this.#isWriting = true
-    this.written = writeArchiveReport(this.#dir.path, status, report).then((isWritten) => {
+    const writing = writeArchiveReport(this.#dir.path, status, report, this.#mayCreate)
+    this.written = writing.then((isWritten) => {
       this.#isWriting = false
+      this.#mayCreate = !isWritten
       if (isWritten) this.#published = text
     })
   }

@@ -4,11 +4,14 @@ import { once } from 'node:events'
 import {
   cpSync,
   existsSync,
+  linkSync,
   lstatSync,
   mkdirSync,
   readdirSync,
+  readFileSync,
   renameSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs'
 import { createServer } from 'node:http'
@@ -159,6 +162,22 @@ test.serial('three voters in one directory end in order', async (t) => {
   }
 })
 
+test.serial(
+  'a new report adds no file to the directory, which would make `rm -r` fail',
+  async (t) => {
+    const [archive, dir] = [pathOf(temporaryDirectory(t), 'late'), temporaryDirectory(t)]
+    const file = pathOf(dir, 'archiving-report.json')
+    await using _ = await join({ dir, archive })
+    await eventually('there is a report', () => existsSync(file))
+    // With a second name, a file that replaces this one cannot get the same inode.
+    linkSync(file, pathOf(dir, 'first'))
+    const before = readFileSync(file, 'utf8')
+    mkdirSync(archive)
+    await eventually('it has changed', () => readFileSync(file, 'utf8') !== before)
+    t.is(statSync(file).nlink, 2)
+  },
+)
+
 if (HAS_PROC)
   test.serial('a directory that is deleted, put back and moved is still saved', async (t) => {
     const [archive, root] = [temporaryDirectory(t), temporaryDirectory(t)]
@@ -169,10 +188,12 @@ if (HAS_PROC)
     await eventually(
       'it has saved',
       () =>
-        zk.replica.metrics().archiveAgeMs !== undefined && !existsSync(pathOf(dir, 'archiving-1')),
+        zk.replica.metrics().archiveAgeMs !== undefined &&
+        !existsSync(pathOf(dir, 'archiving-1')) &&
+        existsSync(pathOf(dir, 'archiving-report.json')),
       60_000,
     )
-    rmSync(dir, { recursive: true, maxRetries: 5 })
+    rmSync(dir, { recursive: true })
     const isBack = (name: string): boolean => existsSync(pathOf(dir, name))
     await eventually('it is back', () => ['1.db', 'archiving-1.lock'].every(isBack), 60_000)
     await eventually('it serves', () => zk.replica.status().established, 60_000)
