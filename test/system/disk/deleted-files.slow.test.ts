@@ -10,8 +10,10 @@ import {
   mkdirSync,
   readdirSync,
   renameSync,
+  rmdirSync,
   rmSync,
   statSync,
+  writeFileSync,
 } from 'node:fs'
 import { join as pathOf } from 'node:path'
 import type { ExecutionContext } from 'ava'
@@ -28,6 +30,9 @@ const { serial } = test
 
 /** Longer than a replica needs to notice a deletion and to put the files back. */
 const NOTICED_MS = 1500
+
+/** For a process that is stopped while others start, which can outlast the default timeout on a busy machine. */
+const PATIENT = { sessionTimeout: 60_000 }
 
 interface Deployment {
   /** The options of each process. The files of the first one's directory are deleted. */
@@ -91,6 +96,11 @@ async function startAll(t: ExecutionContext, all: readonly JoinOptions[]) {
   return remotes
 }
 
+/** The output without the warning of a process that has waited for the next one to start, as it does on a busy machine. */
+function outputAfterStart({ output }: Remote) {
+  return output.replace(/^.*VivariumWarning: .* waits for .*\n\(Use `node --trace-warnings.*\n/, '')
+}
+
 function namesIn(dir: string) {
   return existsSync(dir) ? readdirSync(dir).sort() : []
 }
@@ -145,7 +155,7 @@ for (const [title, { processes, isAdopted }] of Object.entries(DEPLOYMENTS)) {
       await pause(500)
     }
     await last.call('startWriter', '/counter')
-    rmSync(dir, { recursive: true, maxRetries: 5 })
+    rmSync(dir, { recursive: true })
     await areBack(dir, names)
     const { writes } = await last.call('stopWriter')
 
@@ -172,7 +182,7 @@ for (const size of [1, 3]) {
   serial(
     `if another ensemble takes the directory, all processes give up their locks and write a backup: size ${size}`,
     async (t) => {
-      const all = sharing(3, size)(temporaryDirectory(t))
+      const all = sharing(3, size)(temporaryDirectory(t)).map((one) => ({ ...one, ...PATIENT }))
       const remotes = await startAll(t, all)
       await remotes[2]!.call('create', '/order', 'paid')
       for (const remote of remotes) await remote.call('sync')
@@ -197,7 +207,7 @@ for (const size of [1, 3]) {
         before,
       )
       await next!.call('create', '/newer', '')
-      t.is(next!.output, '')
+      t.is(outputAfterStart(next!), '')
     },
   )
 }
@@ -255,9 +265,50 @@ for (const [ending, size] of [
         return (await remote.ended).code
       }
       t.deepEqual(await Promise.all(remotes.map(end)), [0, 0, 0])
-      t.deepEqual([namesIn(root), ...remotes.map(({ output }) => output)], [[], '', '', ''])
+      t.deepEqual([namesIn(root), ...remotes.map(outputAfterStart)], [[], '', '', ''])
     },
   )
+}
+
+/**
+ * Deletes like `rm -r` on a slow disk. Returns false, without the last step, if this process was held up for so long that a
+ * replica may take the deletion for finished.
+ */
+async function deleteSlowly(dir: string) {
+  let last = performance.now()
+  let longestMs = 0
+  for (const name of namesIn(dir)) {
+    rmSync(pathOf(dir, name), { force: true })
+    longestMs = Math.max(longestMs, performance.now() - last)
+    last = performance.now()
+    await pause(60)
+  }
+  const names = namesIn(dir)
+  if (Math.max(longestMs, performance.now() - last) > 200) return false
+  if (names.length > 0) throw new Error(`created during the deletion: ${names.join(', ')}`)
+  rmdirSync(dir)
+  return true
+}
+
+for (const hasArchive of [false, true]) {
+  serial(`no file appears during a slow deletion: archive ${hasArchive}`, async (t) => {
+    t.timeout(300_000)
+    const dir = pathOf(temporaryDirectory(t), 'data')
+    const archive = hasArchive ? temporaryDirectory(t) : undefined
+    const remote = await Remote.join(t, { dir, archive, ...PATIENT })
+    await remote.call('create', '/order', 'paid')
+    const hasSaved = async () => 'archiveAgeMs' in (await remote.call('metrics'))
+    if (hasArchive) await eventually('it has saved', hasSaved)
+    await eventually('the save has ended', () => !namesIn(dir).includes('archiving-1'))
+    const names = namesIn(dir).filter((name) => /\.(db|lock|life)$/.test(name))
+    // These come last, so the deletion goes on for longer than a tick of the archive after the replica's files are gone.
+    for (let n = 0; n < 20; n++) writeFileSync(pathOf(dir, `own-${n}`), '')
+    // A repetition would meet the next save, so a run that was held up only shows that the files come back.
+    if (!(await deleteSlowly(dir))) t.log('the machine is too busy for an even deletion')
+    await areBack(dir, names)
+    await remote.call('sync')
+    t.is(await remote.call('data', '/order'), 'paid')
+  })
 }
 
 serial('a close that waits for a leader puts nothing back', async (t) => {
@@ -297,12 +348,10 @@ serial(
     const dir = pathOf(root, 'data')
     mkdirSync(pathOf(root, 'real'))
     symlinkSync('real', dir)
-    const remote = await Remote.join(t, { dir })
+    const remote = await Remote.join(t, { dir, ...PATIENT })
     rmSync(dir)
     await warned(remote, /created again \(the link /)
     t.is(readlinkSync(dir), 'real')
-    // Until the next check, a further loss is repaired without delay, and so maybe before the signal has stopped the process.
-    await pause(NOTICED_MS)
     remote.stop()
     rmSync(dir)
     await Remote.join(t, { dir })

@@ -118,41 +118,54 @@ for (const kind of ['replica', 'client']) {
   })
 }
 
-test('a full queue drains although all its jobs fail, with more consumers than the reserve has room for', async (t) => {
-  const options = { maxStateBytes: 2 ** 21, timeout: 60_000, onError: nothing }
-  await using shared = await open({ dir: temporaryDirectory(t), ...options })
-  const queue = shared.queue('mails')
-  await Promise.allSettled(Array.from({ length: 4500 }, () => queue.put('a mail')))
-  const { waiting } = await queue.counts()
-  t.true(waiting > 2500 && waiting < 4500)
-  queue.work(() => Promise.reject(LONG_ERROR), { attempts: 2, retryDelay: 1, concurrency: 2000 })
-  await eventually('all are buried', async () => (await queue.counts()).dead === waiting, 100_000)
-  const letters = await queue.deadLetters()
-  t.like(
-    letters.find(({ error }) => !error.startsWith('long')),
-    {
-      value: 'a mail',
-      attempts: 2,
-      error: 'the state was full, so the error was not stored',
-    },
-  )
-  t.is(await shared.lock('a', () => 'held'), 'held')
-})
-
-test('1,000 dead letters keep the beginning of their errors in a full state, and many failing queues still drain', async (t) => {
-  const options = { maxStateBytes: 2 ** 21, timeout: 60_000, onError: nothing }
-  await using shared = await open({ dir: temporaryDirectory(t), ...options })
-  const queues = Array.from({ length: 10 }, (_, n) => shared.queue(`${n}`))
-  await Promise.allSettled(Array.from({ length: 4500 }, (_, n) => queues[n % 10]!.put('a mail')))
-  let kept = 0
-  for (const queue of queues) {
+// These two keep the event loop busy for many seconds. Beside them, each step of another test would wait for a long turn.
+test.serial(
+  'a full queue drains although all its jobs fail, with more consumers than the reserve has room for',
+  async (t) => {
+    const options = { maxStateBytes: 2 ** 21, timeout: 60_000, onError: nothing }
+    await using shared = await open({ dir: temporaryDirectory(t), ...options })
+    const queue = shared.queue('mails')
+    await Promise.allSettled(Array.from({ length: 4500 }, () => queue.put('a mail')))
     const { waiting } = await queue.counts()
-    queue.work(() => Promise.reject(LONG_ERROR), { attempts: 1, concurrency: 20 })
+    t.true(waiting > 2500 && waiting < 4500)
+    queue.work(() => Promise.reject(LONG_ERROR), { attempts: 2, retryDelay: 1, concurrency: 2000 })
     await eventually('all are buried', async () => (await queue.counts()).dead === waiting, 100_000)
-    kept += (await queue.deadLetters()).filter(({ error }) => error.startsWith('long long')).length
-  }
-  t.true(kept > 1000, `${kept}`)
-})
+    const letters = await queue.deadLetters()
+    t.like(
+      letters.find(({ error }) => !error.startsWith('long')),
+      {
+        value: 'a mail',
+        attempts: 2,
+        error: 'the state was full, so the error was not stored',
+      },
+    )
+    t.is(await shared.lock('a', () => 'held'), 'held')
+  },
+)
+
+test.serial(
+  '1,000 dead letters keep the beginning of their errors in a full state, and many failing queues still drain',
+  async (t) => {
+    const options = { maxStateBytes: 2 ** 21, timeout: 60_000, onError: nothing }
+    await using shared = await open({ dir: temporaryDirectory(t), ...options })
+    const queues = Array.from({ length: 10 }, (_, n) => shared.queue(`${n}`))
+    await Promise.allSettled(Array.from({ length: 4500 }, (_, n) => queues[n % 10]!.put('a mail')))
+    let kept = 0
+    for (const queue of queues) {
+      const { waiting } = await queue.counts()
+      queue.work(() => Promise.reject(LONG_ERROR), { attempts: 1, concurrency: 20 })
+      await eventually(
+        'all are buried',
+        async () => (await queue.counts()).dead === waiting,
+        100_000,
+      )
+      kept += (await queue.deadLetters()).filter(({ error }) =>
+        error.startsWith('long long'),
+      ).length
+    }
+    t.true(kept > 1000, `${kept}`)
+  },
+)
 
 test('the first dead letter finds room although ephemerals have filled the reserve', async (t) => {
   await using shared = await open({ dir: temporaryDirectory(t), maxStateBytes: LIMIT_BYTES })

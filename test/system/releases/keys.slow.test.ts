@@ -58,6 +58,7 @@ test('beside an observer of 0.3.0, another observer stores as many keys as that 
   const [size, refusal] = await fill(new Store(zk, '/new', { ttl: 3_600_000 }))
   t.true(Math.abs(size - oldSize) <= 100, `${size} keys, and ${oldSize} with 0.3.0`)
   t.regex(refusal, /while a member runs Vivarium 0\.3\.0/)
+  await old.sync()
   t.is((await new OldStore(old, '/new').ready()).size, size)
   t.true(await own.set('login', 'ann'))
 })
