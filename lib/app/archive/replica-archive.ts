@@ -43,6 +43,8 @@ const LAST_SAVE_MS = 120_000
 /** An instance repeats a failed last save for this long. Other members keep their disks, and try once. */
 const RETRIES_MS = 20_000
 const RETRY_MS = 500
+/** The program's own work may fill libuv's threads, and must not hold `join` up for longer than this. */
+const RECORD_MS_MAX = 1000
 const DOWNLOAD = 'archiving-restore'
 const WILL_SAVE = /^archiving-\d+\.lock$/
 
@@ -140,6 +142,18 @@ export class ReplicaArchive {
     const beginning = base === undefined ? undefined : { leader, base }
     const hasAllVoters = voters.every((voter) => existsSync(join(this.#dir.path, `${voter}.db`)))
     this.#ownership.onServed({ clusterId, epoch, epochEnds, beginning, hasAllVoters })
+  }
+
+  /** Waits until the leadership is recorded. A program may delete its directory right after `join`, and a new file would make that fail. */
+  recorded(): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = systemClock.setTimer(RECORD_MS_MAX, resolve)
+      const end = (): void => {
+        systemClock.clearTimer(timer)
+        resolve()
+      }
+      this.#ownership.written.then(end, end)
+    })
   }
 
   metrics(): Record<string, number> {

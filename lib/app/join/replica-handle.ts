@@ -158,11 +158,13 @@ export class OpenReplica implements ReplicaHandle {
   }
 
   /** Opens the session that `join` returns. */
-  openJoinedSession(
+  async openJoinedSession(
     options: SessionOptions,
     owner: Omit<SessionOwner, 'replica'>,
   ): Promise<Session> {
-    return this.#view.openSession(options, { ...owner, replica: this })
+    const session = await this.#view.openSession(options, { ...owner, replica: this })
+    if (this.#archive !== undefined) await this.#archive.recorded()
+    return session
   }
 
   attach(): MessagePort {

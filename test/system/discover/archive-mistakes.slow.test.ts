@@ -178,6 +178,26 @@ test.serial(
   },
 )
 
+test.serial('`join` resolves when the state file is written, so `rm -r` can follow', async (t) => {
+  const [archive, dir] = [temporaryDirectory(t), temporaryDirectory(t)]
+  const { stdout } = await runProgram(`
+    import fs from 'node:fs'
+    import { syncBuiltinESMExports } from 'node:module'
+    import { join } from '/lib/index.js'
+    const { rename } = fs.promises
+    fs.promises.rename = async (...paths) => {
+      await new Promise((resolve) => setTimeout(resolve, 200))
+      return rename(...paths)
+    }
+    syncBuiltinESMExports()
+    const startedAt = performance.now()
+    const zk = await join(${JSON.stringify({ dir, archive })})
+    // On a very busy machine, join may have reached the limit of its wait.
+    console.log(fs.existsSync(${JSON.stringify(pathOf(dir, 'archiving-state.json'))}) || performance.now() - startedAt >= 1000)
+    await zk.close()`)
+  t.is(stdout, 'true\n')
+})
+
 if (HAS_PROC)
   test.serial('a directory that is deleted, put back and moved is still saved', async (t) => {
     const [archive, root] = [temporaryDirectory(t), temporaryDirectory(t)]
