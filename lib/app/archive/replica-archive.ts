@@ -20,7 +20,7 @@ import { CallerContext } from '../api/caller-context.js'
 import type { Status } from '../session/handle.js'
 import type { TimerHandle } from '../session/port.js'
 import { recordRestore, recordedEpochNear, successorIdOf } from '../tools/restore-record.js'
-import { backupDirectory } from '../tools/write-backup.js'
+import { backupDirectory, backupStoppedDirectory } from '../tools/write-backup.js'
 import { awaitDespiteRefusals } from '../../shell/platform/files.js'
 import type { Archive } from './archive.js'
 import type { ArchiveReport } from './archive-report.js'
@@ -219,7 +219,7 @@ export class ReplicaArchive {
       const around = this.#aroundUntil(ending.signal)
       await this.#inFolder((file) => this.#saveFiles(around, file, own))
     } catch (error) {
-      // A process that has started meanwhile saves in its turn.
+      // A process that still runs, or has started meanwhile, saves in its turn.
       if (codeOf(error) !== 'SLOT_TAKEN')
         warn(`this voter ends without a last save to its archive: ${reasonOf(error)}`)
     } finally {
@@ -236,11 +236,9 @@ export class ReplicaArchive {
 
   async #saveFiles(around: Around, file: string, own: readonly number[]): Promise<void> {
     const voter = own.length > 1 ? undefined : own[0]
-    const { id, zxid, decided, isStopped } = await backupDirectory(this.#dir.path, file, {
-      id: voter,
-    })
+    const { id, zxid, decided } = await backupStoppedDirectory(this.#dir.path, file, voter)
     const { clusterId, voterIds } = originOf(file)
-    if (!isStopped || !voterIds.includes(id)) return
+    if (!voterIds.includes(id)) return
     const backup: LocalBackup = {
       clusterId,
       zxid,

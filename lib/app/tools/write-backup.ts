@@ -57,7 +57,29 @@ export async function backupDirectory(
   } finally {
     live.close()
   }
-  return readNewest(real, options.id, ({ id }, contents) => {
+  return backupFiles(real, file, options.id)
+}
+
+/**
+ * Like `backupDirectory`, but only from the files. It does not wait for a running replica, which may be about to end.
+ *
+ * @throws ZooKeeperError SLOT_TAKEN if the replica `id` runs or, without an `id`, any replica.
+ */
+export async function backupStoppedDirectory(
+  dir: string,
+  file: string,
+  id: number | undefined,
+): Promise<Backup> {
+  const real = realDirectory(dir)
+  const live = await LiveDirectory.open(real, {})
+  const running = live.replicas.find((client) => id === undefined || client.id === id)
+  live.close()
+  if (running === undefined) return backupFiles(real, file, id)
+  throw new ZooKeeperError('SLOT_TAKEN', `replica ${running.id} runs in ${real}`)
+}
+
+function backupFiles(dir: string, file: string, wanted: number | undefined): Promise<Backup> {
+  return readNewest(dir, wanted, ({ id }, contents) => {
     const written = withCodes(() => writeBackupSync(file, backupPartsOf(contents, wallMs())))
     return { ...written, id, isStopped: true, decided: decidedIn(contents) }
   })

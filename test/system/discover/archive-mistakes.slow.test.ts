@@ -22,6 +22,7 @@ import test from 'ava'
 import { admin, restore } from '../../../lib/admin/index.js'
 import type { ArchiveReport } from '../../../lib/app/archive/archive-report.js'
 import { Listing } from '../../../lib/app/archive/listing.js'
+import { backupStoppedDirectory } from '../../../lib/app/tools/write-backup.js'
 import { join } from '../../../lib/index.js'
 import type { JoinOptions, Session } from '../../../lib/index.js'
 import { deploymentOf } from '../../../lib/open/open-options.js'
@@ -144,6 +145,16 @@ test.serial('a disk snapshot keeps a copy of the newer backup, and goes on savin
     await using zk = await join({ dir: pathOf(root, path) })
     t.truthy(zk.existsSync(path))
   }
+})
+
+test.serial('a last save does not wait for a replica that still runs', async (t) => {
+  const [dir, file] = [temporaryDirectory(t), pathOf(temporaryDirectory(t), 'backup')]
+  {
+    await using _ = await join({ dir })
+    for (const id of [undefined, 1])
+      await t.throwsAsync(backupStoppedDirectory(dir, file, id), { code: 'SLOT_TAKEN' })
+  }
+  t.like(await backupStoppedDirectory(dir, file, undefined), { id: 1, isStopped: true })
 })
 
 test.serial('three voters in one directory end in order', async (t) => {
