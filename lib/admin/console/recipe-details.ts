@@ -221,7 +221,7 @@ export function keysOf(session: Session, path: string, kind: KeysKind): KeysRepo
     }
     const copy = new KeyCopy(place)
     const table = copy.tryRead()
-    const count = table && table.rows.size - table.expiredAt(copy.now()).length
+    const count = table && table.rows.size - copy.countExpired(table)
     copy.close()
     return { count, isExact: true, ...sizes }
   } catch {

@@ -70,6 +70,9 @@ export function isExpected(
   error: unknown,
 ): boolean {
   if (signal?.aborted === true || ENDS.includes(codeOf(error))) return true
+  // A store whose copy has failed cannot tell the result of a write that was on its way.
+  if (codeOf(error) === 'OUTCOME_UNKNOWN' && codeOf((error as Error).cause) === 'REPLICA_FAILED')
+    return true
   return isCoordinator(session) && session.endReason !== undefined
 }
 

@@ -5,23 +5,28 @@
  * Reading many keys takes seconds. So it is done in slices, unless a caller needs the table at once.
  *
  * A client collects its events, and applies them when its znodes show one moment (key-folder.ts).
+ *
+ * After a broken invariant the copy stops for good, so that it shows no wrong key and writes no wrong checkpoint.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { InvariantError, assert } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { microtask } from '../../app/api/microtask.js'
+import { refusalError } from '../../app/api/refusal.js'
+import { warn } from '../../app/api/warning.js'
 import type { Clock } from '../../app/session/port.js'
 import { checkWriter, confirmAnswers } from './key-answers.js'
+import { PARSED_BYTES, SLICE_KEYS, readCheckpoint } from './key-checkpoint.js'
 import { comesAfter, sortEvents } from './key-events.js'
 import type { ZnodeEvent } from './key-events.js'
 import { KeyRoom } from './key-room.js'
 import {
   splitRuns,
-  checkpointPath,
+  isBySequence,
   listKeysZnodes,
   positionAfter,
   ZXID_POSITIONS,
-  asKeysData,
   lockPath,
   nextPosition,
   parseKeysName,
@@ -29,15 +34,7 @@ import {
 } from './key-znodes.js'
 import { KeyTable } from './key-table.js'
 import type { OnChange, Row } from './key-table.js'
-import type {
-  Answer,
-  CommandBatch,
-  Head,
-  KeysName,
-  KeysPlace,
-  KeysZnodes,
-  Part,
-} from './key-znodes.js'
+import type { Answer, CommandBatch, KeysName, KeysPlace, KeysZnodes } from './key-znodes.js'
 import { heapBudget } from '../common/budgets.js'
 import { notReady } from '../common/reads.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
@@ -47,10 +44,6 @@ const ZNODE_BYTES = 640
 /** A client keeps the results of another writer for this many of that writer's session timeouts. */
 const ANSWER_TIMEOUTS = 4
 
-/** A slice of a reading handles about this many keys, which takes a few ms. */
-const SLICE_KEYS = 1000
-/** Parsing this many bytes counts as one key. */
-const PARSED_BYTES = 256
 /** A compaction or an unusual event makes a reading begin again. After this many times, or a failure, it is done at once. */
 const INTERRUPTIONS_MAX = 2
 
@@ -74,8 +67,10 @@ export class KeyCopy {
   isCompacting = false
   /** The leader's wall clock is ahead of this process's by this time. */
   aheadMs = 0
-  /** False on a client until it has read the znodes. */
+  /** False on a client until it has read the znodes, and after a failure. */
   isLoaded: boolean
+  /** The error of all calls after a broken invariant. */
+  failure: Error | undefined
   /** They are called after each batch, for each of its changes. */
   readonly listeners: Set<OnChange> = new Set()
   readonly room: KeyRoom
@@ -117,11 +112,36 @@ export class KeyCopy {
   /**
    * Returns the table as of the local state.
    *
-   * @throws The error of `session.getDataSync`, or `BAD_DATA`.
+   * @throws The error of `session.getDataSync`, `BAD_DATA`, or `failure`.
    */
   read(): KeyTable {
     this.#readUpTo(Infinity)
     return this.table
+  }
+
+  /**
+   * Returns the number of the table's keys that have expired by now.
+   *
+   * @throws `failure`.
+   */
+  countExpired(table: KeyTable): number {
+    try {
+      return table.expiredAt(this.now()).length
+    } catch (error) {
+      this.#failIfDefect(error)
+      throw this.failure ?? error
+    }
+  }
+
+  /** The code is that of a session whose replica has failed. So a rejection that nobody awaits counts as handled. */
+  #failIfDefect(cause: unknown): void {
+    if (!(cause instanceof InvariantError) || this.failure !== undefined) return
+    const message = `this process's copy of the keys of ${this.#place.path} has stopped after an internal error: ${cause.message}`
+    this.failure = refusalError({ code: 'REPLICA_FAILED', message, cause })
+    this.isLoaded = false
+    this.#overflow = undefined
+    this.close()
+    warn(message)
   }
 
   /**
@@ -170,11 +190,13 @@ export class KeyCopy {
     const { session, folder, path } = this.#place
     const { scope } = session
     scope.checkReadable()
+    if (this.failure !== undefined) throw this.failure
     if (folder?.isExact === false) {
       if (this.isLoaded) return true
       throw notReady(path)
     }
     if (folder !== undefined && this.#events.length > 0) this.#applyEvents()
+    if (this.failure !== undefined) throw this.failure
     if (this.#generation !== scope.state.generation) {
       const znodes = listKeysZnodes(this.#place)
       if (this.#reading !== undefined) this.#interruptions += 1
@@ -197,7 +219,8 @@ export class KeyCopy {
       this.#reading = undefined
       // The caller who reports the error must not wait for further slices.
       this.#interruptions = INTERRUPTIONS_MAX
-      throw error
+      this.#failIfDefect(error)
+      throw this.failure ?? error
     }
   }
 
@@ -280,6 +303,7 @@ export class KeyCopy {
   onEvent({ type, path, zxid }: WatchEvent): void {
     const { session, path: folder, kind } = this.#place
     const isCopied = this.#place.folder !== undefined
+    if (this.failure !== undefined) return
     if (isCopied && session.id !== this.#eventSession) {
       // The new session may be that of a restored ensemble. Its positions then mean other batches.
       this.#eventSession = session.id
@@ -365,9 +389,11 @@ export class KeyCopy {
     const changes: [Row | undefined, Row | undefined][] = []
     if (this.listeners.size > 0) table.onChange = (before, after) => changes.push([before, after])
     try {
+      assert(this.#reading === undefined, 'a new batch must not overtake a reading of earlier ones')
       this.#apply(name, position)
       checkWriter(this.#place, this.answers, position)
-    } catch {
+    } catch (error) {
+      this.#failIfDefect(error)
       return false
     } finally {
       table.onChange = undefined
@@ -405,7 +431,9 @@ export class KeyCopy {
     return count
   }
 
-  *#readAll({ batches, others }: KeysZnodes): Generator<number, void> {
+  *#readAll(znodes: KeysZnodes): Generator<number, void> {
+    const { batches, others } = znodes
+    const hasStrictOrder = isBySequence(this.#place, znodes)
     const { session, path, folder } = this.#place
     this.#events = []
     this.isLoaded = folder === undefined
@@ -429,12 +457,17 @@ export class KeyCopy {
     this.#readZxid = session.scope.state.lastZxid
     this.room.count(this.table)
     try {
-      if (this.base >= 0) yield* this.#readCheckpoint()
+      if (this.base >= 0) yield* readCheckpoint(this.#place, this)
       for (const name of batches) {
         const [position, logBytes] = [
           positionAfter(this.#place, name, this.position),
           this.logBytes,
         ]
+        const isInOrder = position <= this.base || position > this.position
+        assert(
+          isInOrder || !hasStrictOrder || position >= ZXID_POSITIONS,
+          'batches must be applied once, in the order of their positions',
+        )
         const commands = position > this.base ? this.#apply(name, position) : 1
         yield commands + (this.logBytes - logBytes) / PARSED_BYTES
       }
@@ -453,40 +486,6 @@ export class KeyCopy {
     folder?.checkPosition(this.position)
     if (this.listeners.size > 0 && this.#hasShown) this.#tellDifference(before, this.table)
     this.#hasShown = true
-  }
-
-  *#readCheckpoint(): Generator<number, void> {
-    const { session } = this.#place
-    const head = readKeysZnode(session, checkpointPath(this.#place, this.base), (found: Head) => {
-      if (![found.time, found.shiftMs].every(Number.isFinite)) throw new TypeError('it has no time')
-      return found
-    })
-    this.table.time = head.time
-    this.table.shiftMs = head.shiftMs
-    const parts = Array.from({ length: head.parts }, (_, index) => index)
-    for (const index of [...parts, undefined]) {
-      const path = checkpointPath(this.#place, this.base, index)
-      // `deleteRecursive` may have deleted the part before the head.
-      if (session.local.existsSync(path) === null) continue
-      const [items, bytes] = readKeysZnode(session, path, (part: Part, _, length) => {
-        return [[...part.items], length] as const
-      })
-      yield bytes / PARSED_BYTES
-      for (let at = 0; at < items.length; at += SLICE_KEYS) {
-        const some = items.slice(at, at + SLICE_KEYS)
-        this.room.checkGrowth(some.length)
-        asKeysData(path, () => this.#loadItems(some))
-        this.room.count(this.table)
-        yield some.length
-      }
-    }
-  }
-
-  #loadItems(items: Part['items']): void {
-    for (const item of items) {
-      if ('results' in item) this.answers.set(item.position, item)
-      else this.table.load(item[0], item[1], item[3] ?? Infinity, item[2])
-    }
   }
 
   #tellDifference({ rows: old }: KeyTable, { rows }: KeyTable): void {

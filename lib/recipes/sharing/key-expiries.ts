@@ -2,8 +2,10 @@
  * The rows of a table in the order of their expiries, as a binary heap. Each row holds its own index, so it costs a
  * quarter of the memory that it would in a `KeyedHeap`.
  */
+import { assert } from '../../core/base/assert.js'
 
 export interface Expiring {
+  readonly key: string
   readonly expiresAt: number
   /** The row's index among the expiries; −1 if it has none. */
   slot: number
@@ -13,10 +15,18 @@ export class KeyExpiries<Row extends Expiring> {
   readonly #rows: Row[] = []
   /** A row's rank is not after its expiry. Most writes make an expiry later, and need not move the row. */
   readonly #ranks: number[] = []
+  /** False once stored data had an expiry that is not a number. Such ranks have no order that could be asserted. */
+  #hasOrder = true
+
+  get size(): number {
+    return this.#rows.length
+  }
 
   /** Call it for a new or changed row. A row that replaces another has the `slot` of that one. */
   update(row: Row): void {
     const { slot, expiresAt } = row
+    if (typeof expiresAt !== 'number' || Number.isNaN(expiresAt)) this.#hasOrder = false
+    this.#checkSlot(row)
     if (expiresAt === Infinity) this.delete(row)
     else if (slot < 0) this.#settle(row, expiresAt, this.#rows.length)
     else if (expiresAt < this.#ranks[slot]!) this.#settle(row, expiresAt, slot)
@@ -26,6 +36,7 @@ export class KeyExpiries<Row extends Expiring> {
   delete(row: Row): void {
     const { slot } = row
     if (slot < 0) return
+    this.#checkSlot(row)
     row.slot = -1
     const last = this.#rows.pop()!
     const rank = this.#ranks.pop()!
@@ -37,11 +48,29 @@ export class KeyExpiries<Row extends Expiring> {
     const open = [0]
     for (let at = open.pop(); at !== undefined; at = open.pop()) {
       if (at >= this.#ranks.length || this.#ranks[at]! > now) continue
-      due.push(this.#rows[at]!)
+      const row = this.#rows[at]!
+      assert(row.slot === at, 'a row among the expiries must know its index')
+      assert(
+        this.#ranks[at]! <= row.expiresAt || !this.#hasOrder,
+        'the rank of a row must not be after its expiry',
+      )
+      due.push(row)
       open.push(2 * at + 1, 2 * at + 2)
     }
     for (const row of due) if (row.expiresAt > now) this.#settle(row, row.expiresAt, row.slot)
     return due.filter(({ expiresAt }) => expiresAt <= now)
+  }
+
+  /** Call it after the rows that have expired at that time were deleted. */
+  checkNoneExpired(now: number): void {
+    assert(
+      this.size === 0 || this.#ranks[0]! > now || !this.#hasOrder,
+      'no expired key may remain when a batch begins',
+    )
+  }
+
+  #checkSlot({ key, slot }: Row): void {
+    assert(slot < 0 || this.#rows[slot]?.key === key, 'the index of a row must lead to its expiry')
   }
 
   /** Puts the row at the index `from`, or as far above or below it as its rank demands. */
@@ -59,6 +88,10 @@ export class KeyExpiries<Row extends Expiring> {
       at = child
     }
     this.#put(row, rank, at)
+    assert(
+      at === 0 || ranks[(at - 1) >> 1]! <= rank || !this.#hasOrder,
+      'an expiry must not be before that of its parent in the heap',
+    )
   }
 
   #put(row: Row, rank: number, slot: number): void {

@@ -2,6 +2,7 @@
  * The keys of a store or of a rate limiter, and the commands that change them. Each process applies the same commands
  * with the same times, and so gets the same keys and results. The meaning of a command is a part of the stored format.
  */
+import { assert } from '../../core/base/assert.js'
 import { KeyExpiries } from './key-expiries.js'
 import { addPoints, judge, withoutPoints } from './key-points.js'
 import type { Consumption, Points } from './key-points.js'
@@ -115,16 +116,38 @@ export class KeyTable {
   #version = ''
   /** Stands at the oldest row. A new iterator for each eviction would pass the holes of all earlier ones. */
   #oldest: Iterator<string, undefined> | undefined
+  /** Stays true if a command throws, because the table then has a part of a batch. */
+  #isApplying = false
+  /** False once stored data had a key or a value of a wrong type. Such a row has no size that could be asserted. */
+  #hasSizes = true
 
-  /** @param wall The leader's time of the write. */
+  /**
+   * @param wall The leader's time of the write.
+   * @throws InvariantError if the table is inconsistent. No command and no row of a checkpoint can cause that.
+   */
   apply(commands: readonly Command[], wall: number, version: string): Result[] {
+    assert(!this.#isApplying, 'a batch must not follow one that was applied in part')
+    this.#isApplying = true
     this.shiftMs = Math.max(this.shiftMs, this.time - wall)
     this.time = wall + this.shiftMs
     this.#version = version
     for (const { key } of this.expiredAt(this.time)) this.#remove(key)
+    this.#expiries.checkNoneExpired(this.time)
     const results = commands.map((command) => this.#run(command))
     this.#oldest = undefined
+    this.#checkCounts()
+    this.#isApplying = false
     return results
+  }
+
+  #checkCounts(): void {
+    const { size } = this.rows
+    assert(this.#expiries.size <= size, 'a table must not have more expiries than keys')
+    if (!this.#hasSizes) return
+    assert(this.bytes >= size * ROW_BYTES, 'the bytes of a table must include each key')
+    assert(this.heapBytes >= size * ROW_HEAP_BYTES, 'the heap of a table must include each key')
+    assert(this.oldHeapBytes >= this.heapBytes, 'keys must not take less heap in 0.3.0')
+    assert(size > 0 || this.bytes + this.oldHeapBytes === 0, 'an empty table must have no bytes')
   }
 
   /** Returns the rows that have expired at that time. */
@@ -158,7 +181,8 @@ export class KeyTable {
     expiresAt: number,
     version = this.#version,
   ): void {
-    if (before !== undefined) this.#count(before, -1)
+    if (typeof key !== 'string' || !isStored(value)) this.#hasSizes = false
+    if (before !== undefined) this.#uncount(before)
     let row = before
     if (row !== undefined && this.onChange === undefined && !this.keepsRows) {
       // A new row would live long enough to cost the garbage collector more than the whole command.
@@ -176,6 +200,15 @@ export class KeyTable {
     this.#count(row, 1)
     this.#expiries.update(row)
     if (before?.value !== value || before.version !== version) this.onChange?.(before, row)
+  }
+
+  /** Call it before a row is changed or removed. */
+  #uncount(row: Row): void {
+    assert(
+      row.slot < 0 === (row.expiresAt === Infinity),
+      'a row must be among the expiries exactly if it expires',
+    )
+    this.#count(row, -1)
   }
 
   #count(row: Row, sign: 1 | -1): void {
@@ -263,7 +296,10 @@ export class KeyTable {
     if (room >= 0) return true
     while (rows.size > -room) {
       this.#oldest ??= rows.keys()
-      this.#remove(this.#oldest.next().value!)
+      const oldest = this.#oldest.next()
+      assert(oldest.done !== true, 'an eviction must not have passed a key that is still there')
+      assert(oldest.value !== key || rows.size === 1, 'the newest key must be evicted last')
+      this.#remove(oldest.value)
     }
     return true
   }
@@ -272,8 +308,8 @@ export class KeyTable {
     const row = this.rows.get(key)
     if (row === undefined) return
     this.rows.delete(key)
+    this.#uncount(row)
     this.#expiries.delete(row)
-    this.#count(row, -1)
     this.onChange?.(row, undefined)
   }
 
@@ -309,6 +345,10 @@ function savedBytesOf({ value, expiresAt }: Row): number {
 
 function textBytesOf(text: string): number {
   return STRING_HEAP_BYTES + (WIDE.test(text) ? 2 : 1) * text.length
+}
+
+function isStored(value: unknown): boolean {
+  return typeof value === 'string' || typeof value === 'number' || Array.isArray(value)
 }
 
 function pointsIn(row: Row | undefined): Points {

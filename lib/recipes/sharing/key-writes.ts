@@ -108,6 +108,7 @@ export class KeyWrites {
   submit<T>(command: Command, convert: Convert<T>, options: CallOptions = {}): Promise<T> {
     const { signal } = options
     if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
+    if (this.#copy.failure !== undefined) return handled(Promise.reject(this.#copy.failure))
     // A replica's reading of its keys needs no other process, and so is no reason to give up.
     const loading = this.#place.folder === undefined ? this.#copy.loadInSlices() : undefined
     const answer = new SharingCall<unknown>(this.#place, options, this.#onDrop, loading)
@@ -207,6 +208,7 @@ export class KeyWrites {
       this.#copy.checkAccess()
       const reading = this.#place.folder === undefined ? this.#copy.load() : this.#catchUp()
       if (reading !== undefined) await reading
+      if (this.#copy.failure !== undefined) throw this.#copy.failure
       for (const call of syncs) settle(call, true)
     } catch (error) {
       if (!request.isAbandoned) this.#reject(syncs, error)
@@ -350,7 +352,11 @@ export class KeyWrites {
     if (calls.length === 0) return []
     this.last = answer && { position: answer.position, zxid: answer.zxid }
     if (answer?.results.length === commands.length) return answer.results.slice(-calls.length)
-    throw outcomeUnknown(`the write to ${path} was made, but its result can no longer be read`)
+    const { failure } = this.#copy
+    throw outcomeUnknown(
+      `the write to ${path} was made, but its result can no longer be read`,
+      failure,
+    )
   }
 
   /**

@@ -13,6 +13,7 @@
  * Those batches, and checkpoints at such positions, have format 2. Earlier releases take the id for a position, and so
  * read the batch and refuse its format. They would silently skip a name of another shape.
  */
+import { InvariantError } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
 import { OPEN_ACL } from '../../core/protocol/acl.js'
 import type { Acl } from '../../core/protocol/acl.js'
@@ -93,6 +94,7 @@ const FORMAT = 1
 const UNNUMBERED_FORMAT = 2
 /** Positions from here on come from zxids. Sequence numbers need more than a hundred years to get here. */
 export const ZXID_POSITIONS: number = 2 ** 48
+const SEQUENCE_DIGITS = 10
 const SESSION_DIGITS = 20
 const BATCH_NAME = /^(?:store|limits)-batch-\d{10,}$/
 const NAME = /^(store|limits)-(?:compacting|batch-(-?\d{10,})|keys-(\d+)(-\d+)?)$/
@@ -133,6 +135,16 @@ export function listKeysZnodes(place: KeysPlace): KeysZnodes {
   const isByZxid =
     isUnnumbered(batches.at(-1) ?? '') || (others.at(-1)?.position ?? 0) >= ZXID_POSITIONS
   return { batches: isByZxid ? sortByZxid(place, batches, (name) => name) : batches, others }
+}
+
+/**
+ * True if the list has a strict order by sequence numbers. After an import or a write by hand, other names or czxids can
+ * give two batches one position, or a later batch a lower one.
+ */
+export function isBySequence({ kind }: KeysPlace, { batches, others }: KeysZnodes): boolean {
+  const length = `${kind}-batch-`.length + SEQUENCE_DIGITS
+  if ((others.at(-1)?.position ?? 0) >= ZXID_POSITIONS) return false
+  return batches.every((name) => name.length === length)
 }
 
 /** Returns the items in the order in which their znodes were created. */
@@ -279,7 +291,7 @@ export function asKeysData<R>(path: string, use: () => R): R {
   try {
     return use()
   } catch (cause) {
-    if (codeOf(cause) === 'QUOTA_EXCEEDED') throw cause
+    if (codeOf(cause) === 'QUOTA_EXCEEDED' || cause instanceof InvariantError) throw cause
     const message = `${path} does not hold the keys of a store or a rate limiter`
     throw refusalError({ code: 'BAD_DATA', message, cause })
   }

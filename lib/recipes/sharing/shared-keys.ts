@@ -198,6 +198,8 @@ export class SharedKeys {
   }
 
   get #mayClose(): boolean {
+    // A failed copy stays, because a new one would hide the defect.
+    if (this.copy.failure !== undefined) return false
     return this.isOpen && !this.#isWanted && this.#compaction === undefined
   }
 
@@ -256,7 +258,7 @@ export class SharedKeys {
       if (isQuiet && !this.#isWanted) this.#close()
       return
     }
-    const expired = table.expiredAt(copy.now()).length
+    const expired = copy.countExpired(table)
     const isDue =
       expired === table.rows.size && isQuiet
         ? this.#hasGarbage()
@@ -284,7 +286,7 @@ export class SharedKeys {
     const { table, answers } = this.copy
     const znodes = this.#znodes()
     if (znodes !== 'checkpoint') return znodes === 'log'
-    if (table.rows.size > 0) return table.expiredAt(this.copy.now()).length > 0
+    if (table.rows.size > 0) return this.copy.countExpired(table) > 0
     return answers.size === 0 || this.writes.done !== undefined || this.#hasOverdueAnswer()
   }
 

@@ -11,7 +11,7 @@ import {
   checkSignal,
   describe,
 } from '../../app/api/arguments.js'
-import { attempt } from '../../app/api/deferred.js'
+import { attempt, handled } from '../../app/api/deferred.js'
 import { Listeners } from '../../app/api/listeners.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -161,9 +161,8 @@ export class Store<T = unknown> {
 
   /** The number of keys that have not expired. It includes those whose value `validate` refuses. */
   get size(): number {
-    const { copy } = this.#keys()
-    const table = readKeys(copy, this.#room < 0)
-    return table.rows.size - table.expiredAt(copy.now()).length
+    const table = readKeys(this.#keys().copy, this.#room < 0)
+    return table.rows.size - this.#shared.copy.countExpired(table)
   }
 
   /** Reads from memory. A JSON value is read-only (deeply frozen): change a copy, or use `update`. Bytes are a new Buffer. */
@@ -413,9 +412,14 @@ export class Store<T = unknown> {
   ): Promise<R> {
     const [place, limits] = [{ session: this.#session, path: this.path }, this.#limitsOf(options)]
     const isTimed = Number.isFinite(limits.timeout) && limits.signal?.aborted !== true
-    const loading =
-      isTimed && place.session.hasWholeTree ? this.#keys().copy.loadInSlices() : undefined
-    if (loading === undefined) return withTimeout(place, limits, run)
+    if (!isTimed) return withTimeout(place, limits, run)
+    const loading = place.session.hasWholeTree ? this.#keys().copy.loadInSlices() : undefined
+    if (loading === undefined) {
+      // `withTimeout` marks its rejection as handled after the end of the session, but not after that of the copy.
+      const onEnd = (): void => void (this.#shared.copy.failure && handled(result))
+      const result = withTimeout(place, limits, (signal) => run(signal).finally(onEnd))
+      return result
+    }
     const withdrawal = new Withdrawal()
     const limit = new SharingCall<void>(place, limits, () => undefined, loading)
     limit.promise.catch((reason: unknown) => withdrawal.abort(reason))
