@@ -12,6 +12,7 @@ import type { Answer } from '../answer.js'
 import { ConsoleSession } from './console-session.js'
 import type { Directory } from '../directory.js'
 import { refusedClient, refusedMethod, refusedWrite } from '../guard.js'
+import { DELETION_PARAMETERS, deletionReport } from './deletion-report.js'
 import { History } from './history.js'
 import { KEY_PARAMETERS, limitKeyReport, storeKeyReport } from './key-report.js'
 import { membersReport } from './member-report.js'
@@ -145,6 +146,7 @@ export class Console {
     '/api/queue': this.#reporting(QUEUE_PARAMETERS, async (session, query) =>
       queueReport(session, query, await this.#processes()),
     ),
+    '/api/deletion': this.#reporting(DELETION_PARAMETERS, deletionReport),
     '/api/progress': this.#reporting(['path'], progressOf),
     '/api/store': this.#reporting(KEY_PARAMETERS, storeKeyReport),
     '/api/limit': this.#reporting(KEY_PARAMETERS, limitKeyReport),

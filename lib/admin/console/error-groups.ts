@@ -4,54 +4,116 @@ import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import type { ZnodeEntry } from '../../app/view/whole-state.js'
 import { failurePath, parseFailure } from '../../recipes/queue/znodes/queue-format.js'
+import { fetchFound } from '../../recipes/queue/index/queue-survey.js'
 import type { Found } from '../../recipes/queue/index/queue-survey.js'
 import { inSlices } from '../slices.js'
-import { patternOf } from '../../recipes/queue/managing/error-pattern.js'
+import { GroupPatterns, oldPatternOf, patternOf } from '../error-pattern.js'
 import { Smallest } from './smallest.js'
 
 const GROUPS_MAX = 20
-const PATTERN_UNITS_MAX = 200
+/** The length of a group's id tells it from an id of release 0.4.0. */
+const ID_UNITS = 16
+const OLD_ID_UNITS = 12
+const OLD_PATTERN_UNITS = 200
 
 export interface ErrorGroup {
   readonly group: string
   /** The error of the newest dead letter. */
   readonly error: string
+  /** What all errors of the group have in common. `*` stands for the words that may differ. */
+  readonly pattern: string
   readonly count: number
   /** The times of the oldest and the newest dead letter, in ms since 1970. */
   readonly firstAt: number
   readonly lastAt: number
 }
 
-/** A dead letter never changes, so its error is read only once. */
+/** The pattern of each dead letter. A dead letter never changes, so its error is read only once. */
 const known = new WeakMap<ZnodeEntry['stat'], string>()
 
-export function groupOf(error: string): string {
-  const pattern = patternOf(error)
-  return createHash('sha256').update(pattern.slice(0, PATTERN_UNITS_MAX)).digest('hex').slice(0, 12)
+export interface Grouping {
+  /** The dead letters of each group, in their given order. */
+  readonly groups: ReadonlyMap<string, Found[]>
+  readonly patterns: GroupPatterns
+  /** True if an error belongs to the group. That can also be a group of release 0.4.0, which a script has stored. */
+  readonly isIn: (group: string, error: string) => boolean
 }
 
-/** Returns the dead letters of each group, in their given order. */
+/** @param until Later dead letters are left out. They must not change the groups that an operator has seen. */
 export async function groupLetters(
   session: Session,
   letters: readonly Found[],
-): Promise<Map<string, Found[]>> {
+  until: number = Infinity,
+): Promise<Grouping> {
   const { znodes } = wholeState(session.replica)
-  const groups = new Map<string, Found[]>()
+  const patterns = new GroupPatterns()
+  /** Equal patterns share one entry, and so one string. */
+  const entries = new Map<string, { readonly pattern: string; group?: string }>()
+  const read: [letter: Found, pattern: string][] = []
   await inSlices(letters, (letter) => {
     const znode = znodes.get(letter.path)
-    if (znode === undefined) return
-    const group = known.get(znode.stat) ?? groupOf(errorOf(session, letter))
-    known.set(znode.stat, group)
+    if (znode === undefined || letter.czxid > until) return
+    const own = known.get(znode.stat) ?? patternOf(errorOf(session, letter))
+    if (!entries.has(own)) {
+      entries.set(own, { pattern: own })
+      patterns.add(own)
+    }
+    const { pattern } = entries.get(own)!
+    known.set(znode.stat, pattern)
+    read.push([letter, pattern])
+  })
+  const groupOf = (pattern: string): string =>
+    entries.get(pattern)?.group ?? hashOf(patterns.merged(pattern), ID_UNITS)
+  const groups = new Map<string, Found[]>()
+  await inSlices(read, ([letter, pattern]) => {
+    const group = (entries.get(pattern)!.group = groupOf(pattern))
     const members = groups.get(group)
     if (members === undefined) groups.set(group, [letter])
     else members.push(letter)
   })
-  return groups
+  const isIn = (group: string, error: string): boolean =>
+    group === (group.length === OLD_ID_UNITS ? oldGroupOf(error) : groupOf(patternOf(error)))
+  return { groups, patterns, isIn }
+}
+
+/** Returns the dead letters of one group, in their given order. */
+export async function lettersOfGroup(
+  session: Session,
+  letters: readonly Found[],
+  { groups, isIn }: Grouping,
+  group: string,
+): Promise<Found[]> {
+  if (group.length !== OLD_ID_UNITS) return groups.get(group) ?? []
+  const members: Found[] = []
+  await inSlices(letters, (letter) => {
+    if (isIn(group, errorOf(session, letter))) members.push(letter)
+  })
+  return members
+}
+
+/** Returns a test for the errors of the group, as it was at the zxid `until`. Without a group, all errors pass. */
+export async function groupTest(
+  session: Session,
+  queue: string,
+  group: string | undefined,
+  until: number,
+): Promise<(error: unknown) => boolean> {
+  if (group === undefined) return () => true
+  const { isIn } = await groupLetters(session, await fetchFound(session, queue, 'dead'), until)
+  return (error) => isIn(group, typeof error === 'string' ? error : '')
+}
+
+function oldGroupOf(error: string): string {
+  return hashOf(oldPatternOf(error).slice(0, OLD_PATTERN_UNITS), OLD_ID_UNITS)
+}
+
+function hashOf(pattern: string, units: number): string {
+  return createHash('sha256').update(pattern).digest('hex').slice(0, units)
 }
 
 export async function largestGroups(
   session: Session,
-  groups: ReadonlyMap<string, Found[]>,
+  { groups, patterns }: Grouping,
 ): Promise<ErrorGroup[]> {
   const largest = new Smallest<[string, Found[]]>(
     GROUPS_MAX,
@@ -60,12 +122,20 @@ export async function largestGroups(
   await inSlices(groups, (entry) => largest.add(entry))
   return largest.all().map(([group, letters]) => {
     const [first, last] = [letters[0]!, letters.at(-1)!]
-    const error = errorOf(session, last).slice(0, 2 * PATTERN_UNITS_MAX)
-    return { group, error, count: letters.length, firstAt: first.order, lastAt: last.order }
+    const error = errorOf(session, last)
+    const pattern = patterns.merged(patternOf(error))
+    return {
+      group,
+      error,
+      pattern,
+      count: letters.length,
+      firstAt: first.order,
+      lastAt: last.order,
+    }
   })
 }
 
-function errorOf(session: Session, { path }: Found): string {
+export function errorOf(session: Session, { path }: Found): string {
   const child = failurePath(path)
   const data = session.existsSync(child) === null ? undefined : session.getDataSync(child).data
   if (data === undefined && session.existsSync(path) === null) return ''

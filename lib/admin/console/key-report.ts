@@ -4,6 +4,7 @@ import { ANY_RATE, RateLimiter } from '../../recipes/limits/rate-limiter.js'
 import { listKeysZnodes } from '../../recipes/sharing/key-znodes.js'
 import type { KeysPlace } from '../../recipes/sharing/key-znodes.js'
 import { Store } from '../../recipes/sharing/store.js'
+import { storedTextOf } from '../shown-text.js'
 import type { Query } from './query.js'
 import { WAIT_MS } from './znode-writes.js'
 
@@ -22,7 +23,8 @@ export async function storeKeyReport(session: Session, query: Query): Promise<St
   if (!hasKeys({ session, path, kind: 'store' })) return { isFound: false }
   const store = new Store(session, path)
   try {
-    const entry = (await store.ready({ timeout: WAIT_MS })).entry(key)
+    await store.ready({ timeout: WAIT_MS })
+    const entry = store.entry(await storedTextOf(key, (reading) => store.has(reading)))
     if (entry === undefined) return { isFound: false }
     const { value, ttl } = entry
     return {
@@ -40,12 +42,17 @@ export async function limitKeyReport(
   query: Query,
 ): Promise<{ readonly points: number; readonly expiresAt?: number }> {
   const [path, key] = [query.required('path'), query.required('key')]
-  const found = (await limiterAt(session, path)?.ready({ timeout: WAIT_MS }))?.peek(key)
+  const limiter = await limiterAt(session, path)?.ready({ timeout: WAIT_MS })
+  const found = limiter?.peek(await limitKeyOf(limiter, key))
   if (found === undefined || found.remaining === ANY_RATE.limit) return { points: 0 }
   return {
     points: ANY_RATE.limit - found.remaining,
     expiresAt: session.clock.wall() + found.resetAfter,
   }
+}
+
+export function limitKeyOf(limiter: RateLimiter, shown: string): Promise<string> {
+  return storedTextOf(shown, (key) => limiter.peek(key).remaining < ANY_RATE.limit)
 }
 
 /** @returns `undefined` if no limit has keys at that path. So a mistyped path gets no znodes. */

@@ -14,6 +14,7 @@ import { scheduleOf } from './recipe-details.js'
 import type { ScheduleReport } from './recipe-details.js'
 import { givenNameOf, placeOf } from './recipe-znodes.js'
 import { Smallest } from './smallest.js'
+import { pathMatcher } from './text-match.js'
 import { compareText } from './znode-report.js'
 
 const ROWS_MAX = 50
@@ -63,7 +64,7 @@ interface Scan {
 type Described<T> = readonly [fields: T, ...problems: (Problem | false)[]] | undefined
 
 export async function overviewReport(session: Session, query: Query): Promise<OverviewReport> {
-  const filter = (query.text('filter') ?? '').toLowerCase()
+  const fitsFilter = pathMatcher(query.text('filter') ?? '', 'any')
   // This call throws if the session has ended.
   session.existsSync('/')
   const check = new QueueCheck(session)
@@ -78,7 +79,8 @@ export async function overviewReport(session: Session, query: Query): Promise<Ov
       paths,
       async (path) => {
         const name = givenNameOf(path)
-        if (!(name ?? path).toLowerCase().includes(filter) || !isReadable(session, path)) return
+        const stored = name === undefined ? path : nameOf(path)
+        if (!fitsFilter(stored) || !isReadable(session, path)) return
         const [fields, ...problems] = (await describe(path)) ?? []
         if (fields === undefined) return
         total += 1

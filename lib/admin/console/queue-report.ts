@@ -17,14 +17,15 @@ import {
 } from '../../recipes/queue/znodes/queue-format.js'
 import { fetchFound } from '../../recipes/queue/index/queue-survey.js'
 import type { Found, QueueState } from '../../recipes/queue/index/queue-survey.js'
+import { readingsOf } from '../shown-text.js'
 import { inSlices } from '../slices.js'
-import { groupLetters, largestGroups } from './error-groups.js'
+import { groupLetters, largestGroups, lettersOfGroup } from './error-groups.js'
 import type { ErrorGroup } from './error-groups.js'
 import type { OwnerReport, Processes } from './processes.js'
 import type { Query } from './query.js'
 import { QueueCheck } from './queue-health.js'
 import type { QueueHealth } from './queue-health.js'
-import { errorTextOf, payloadIn } from './recipe-details.js'
+import { payloadIn } from './recipe-details.js'
 import type { Payload } from './recipe-details.js'
 import { givenNameOf } from './recipe-znodes.js'
 
@@ -43,6 +44,7 @@ const ITEMS_DEFAULT = 25
 const ITEMS_MAX = 200
 const DATA_UNITS_MAX = 2000
 const PLOT_STEPS = 60
+const HASH = /^%h[\w-]{43}$/
 
 type Times = Partial<Record<'createdAt' | 'dueAt' | 'startedAt' | 'failedAt', number | undefined>>
 
@@ -93,14 +95,15 @@ export async function queueReport(
     return [{ ...itemReport(item), ...(lock && processes.ofSession(lock.ephemeralOwner)) }]
   }
   if (id !== undefined) {
-    checkText('the id of an item', id)
-    const items = reportsOf(await fetchById(session, path, idTagOf(id)))
+    const items = reportsOf(await fetchByShownId(session, path, id))
     return { ...common, total: items.length, offset: 0, items }
   }
   let all = await fetchFound(session, path, state)
-  const groups = state === 'dead' ? await groupLetters(session, all) : undefined
-  if (groups !== undefined)
-    all = (group === undefined ? all : (groups.get(group) ?? [])).toReversed()
+  const grouping = state === 'dead' ? await groupLetters(session, all) : undefined
+  if (grouping !== undefined)
+    all = (
+      group === undefined ? all : await lettersOfGroup(session, all, grouping, group)
+    ).toReversed()
   // A list shrinks while an operator reads it. An offset behind its end gives the last page.
   const offset =
     wantedOffset < all.length
@@ -109,11 +112,28 @@ export async function queueReport(
   const items: ItemReport[] = []
   for (const found of all.slice(offset, offset + limit))
     items.push(...reportsOf(await fetchDetails(session, path, found)))
-  const errors = groups && {
-    groups: await largestGroups(session, groups),
+  const errors = grouping && {
+    groups: await largestGroups(session, grouping),
     deaths: deathsOf(all, session.clock.wall()),
   }
   return { ...common, total: all.length, offset, items, ...errors }
+}
+
+async function fetchByShownId(
+  session: Session,
+  queue: string,
+  id: string,
+): Promise<ListedItem | undefined> {
+  const readings = readingsOf(id)
+  checkText('the id of an item', readings.at(-1))
+  const tags = readings.map((reading) => idTagOf(reading))
+  // The view of the recipes shows a long id as its hash.
+  if (HASH.test(id)) tags.push(`id=${id},`)
+  for (const tag of tags) {
+    const item = await fetchById(session, queue, tag)
+    if (item !== undefined) return item
+  }
+  return undefined
 }
 
 async function healthOf(session: Session, queue: string): Promise<QueueHealth> {
@@ -145,7 +165,7 @@ function itemReport(item: ListedItem): ItemReport {
     attempts,
     stack,
     ...payloadIn(data, DATA_UNITS_MAX),
-    error: errorTextOf(item.error),
+    error: typeof item.error === 'string' ? item.error : undefined,
     createdAt: item.createdAt?.getTime(),
     dueAt: item.dueAt?.getTime(),
     startedAt: item.startedAt?.getTime(),

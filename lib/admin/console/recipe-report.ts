@@ -38,6 +38,7 @@ import { RecipeGroup } from './recipe-group.js'
 import type { Contention } from './recipe-group.js'
 import { placeOf, placesOfKazooLock } from './recipe-znodes.js'
 import type { Contender, RecipeKind, RecipeZnode } from './recipe-znodes.js'
+import { pathMatcher } from './text-match.js'
 import { compareText } from './znode-report.js'
 
 export const RECIPE_PARAMETERS: readonly string[] = [
@@ -120,7 +121,7 @@ export async function recipesReport(
   processes: Processes,
 ): Promise<RecipesReport> {
   const path = query.text('path')
-  const filter = query.text('filter') ?? ''
+  const fitsFilter = pathMatcher(query.text('filter') ?? '', 'exact')
   const kind = query.text('kind')
   const contendedOnly = query.integer('contended', 0, 0, 1) === 1
   const withAll = query.integer('all', 0, 0, 1) === 1 || kind !== undefined
@@ -131,7 +132,7 @@ export async function recipesReport(
   const queues = new QueueTally(state.znodes, session.clock.wall())
   const shown = path === undefined ? CONTENDERS_IN_LIST : CONTENDERS_MAX
   const groups = await groupsOf(state, queues, shown, {
-    isWanted: (its) => (path === undefined ? its.includes(filter) : its === path),
+    isWanted: (its) => (path === undefined ? fitsFilter(its) : its === path),
     kind,
   })
   const found = new Smallest<Found>(limit, mostWanted)

@@ -11,8 +11,9 @@ import { itemPath, parseItemName } from '../../recipes/queue/znodes/queue-format
 import { Queue } from '../../recipes/queue/queue.js'
 import { json } from '../answer.js'
 import type { Answer } from '../answer.js'
-import { groupOf } from './error-groups.js'
-import { limiterAt } from './key-report.js'
+import { shownErrorsOf } from './deletion-report.js'
+import { groupTest } from './error-groups.js'
+import { limitKeyOf, limiterAt } from './key-report.js'
 import { Query } from './query.js'
 import { WAIT_MS, inTime } from './znode-writes.js'
 
@@ -28,8 +29,8 @@ export function progressOf(session: Session, query: Query): Progress {
   return progresses.get(session, query.required('path')) ?? {}
 }
 
-export async function writeQueue(session: Session, { url = '' }: IncomingMessage): Promise<Answer> {
-  const query = new Query(url, ['path', 'action', 'state', 'group', 'until'])
+export async function writeQueue(session: Session, request: IncomingMessage): Promise<Answer> {
+  const query = new Query(request.url ?? '', ['path', 'action', 'state', 'group', 'until', 'shown'])
   const path = query.required('path')
   const queue = new Queue(session, path)
   const action = query.choice('action', ['pause', 'resume', 'retryAll', 'clear'])
@@ -43,12 +44,15 @@ export async function writeQueue(session: Session, { url = '' }: IncomingMessage
       : query.choice('state', ['dead'], 'dead')
   const group = query.text('group')
   const until = query.integer('until', Infinity, 0, Number.MAX_SAFE_INTEGER)
+  const isShown = query.integer('shown', 0, 0, 1) === 1 ? await shownErrorsOf(request) : () => true
+  const isInGroup = await groupTest(session, path, group, until)
   const progress: Progress = {}
   const options: BulkOptions = {
     timeout: WAIT_MS,
     filter: (item) =>
       (session.existsSync(item.path)?.mzxid ?? 0) <= until &&
-      (group === undefined || groupOf(item.error ?? '') === group),
+      isInGroup(item.error) &&
+      isShown(item.error),
     onProgress: (done, total) => void Object.assign(progress, { done, total }),
   }
   const forget = progresses.set(session, path, progress)
@@ -56,18 +60,21 @@ export async function writeQueue(session: Session, { url = '' }: IncomingMessage
   return json({ path, count: await changing.finally(forget) })
 }
 
-/** POST ends the delay of an item, and DELETE removes it. The item needs no id. */
+/** POST ends the delay of an item, and DELETE removes it, unless it has failed after `until`. The item needs no id. */
 export async function writeItem(
   session: Session,
   { method, url = '' }: IncomingMessage,
 ): Promise<Answer> {
-  const path = new Query(url, ['path']).required('path')
+  const query = new Query(url, ['path', 'until'])
+  const path = query.required('path')
+  const until = query.integer('until', Infinity, 0, Number.MAX_SAFE_INTEGER)
   // This call throws if the path is invalid, or if the item is gone.
-  session.getDataSync(path)
+  const { stat } = session.getDataSync(path)
   const item = parseItemName(nameOf(path))
   const queue = parentOf(parentOf(path))
   if (item === undefined || itemPath(queue, item) !== path)
     throw badArguments(`${JSON.stringify(path)} is not the path of a queue's item`)
+  if (stat.mzxid > until) return json({ path, isChanged: false })
   const change = method === 'POST' ? endDelay : cancelItem
   return json({
     path,
@@ -78,7 +85,10 @@ export async function writeItem(
 export async function resetLimit(session: Session, { url = '' }: IncomingMessage): Promise<Answer> {
   const query = new Query(url, ['path', 'key'])
   const [path, key] = [query.required('path'), query.required('key')]
-  await inTime(async (signal) => limiterAt(session, path)?.reset(key, { signal }))
+  await inTime(async (signal) => {
+    const limiter = limiterAt(session, path)
+    await limiter?.reset(await limitKeyOf(limiter, key), { signal })
+  })
   return json({ path })
 }
 

@@ -3,16 +3,24 @@ import { parentOf } from '../../core/protocol/path.js'
 import { badArguments } from '../../app/api/arguments.js'
 import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
+import { parseObject } from '../../recipes/queue/znodes/queue-format.js'
+import type { Failure } from '../../recipes/queue/znodes/queue-format.js'
+import { fitsPattern } from '../error-pattern.js'
+import { unescaped } from '../shown-text.js'
 import type { Query } from './query.js'
 import { inSlices } from '../slices.js'
 import { Smallest } from './smallest.js'
+import { dataPattern, pathMatcher } from './text-match.js'
 import { compareText } from './znode-report.js'
 
 export const SEARCH_PARAMETERS: readonly string[] = ['text', 'limit']
 
 const MATCHES_DEFAULT = 100
 const MATCHES_MAX = 1000
-const TEXT_UNITS_MAX = 1000
+/** Enough for the longest id with its escapes, and for the longest error. */
+const TEXT_UNITS_MAX = 10_000
+/** The znodes that hold the error of a dead letter, or of an item that awaits its retry. */
+const ERROR_PATH = /\/dead\/[^/]+\/failure$|\/retries\/item-[^/@]+$/
 /** An excerpt has this many characters before and after the text that was found. */
 const CONTEXT_UNITS = 60
 
@@ -34,7 +42,8 @@ export async function searchReport(session: Session, query: Query): Promise<Sear
   if (text === '' || text.length > TEXT_UNITS_MAX) {
     throw badArguments(`the parameter 'text' must have 1 to ${TEXT_UNITS_MAX} characters`)
   }
-  const pattern = new RegExp(text.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'), 'i')
+  const [pattern, isInPath] = [dataPattern(text), pathMatcher(text, 'any')]
+  const starred = text.includes('*') ? oneLine(unescaped(text)).trim() : undefined
   const limit = query.integer('limit', MATCHES_DEFAULT, 1, MATCHES_MAX)
   // This call throws if the session has ended.
   session.existsSync('/')
@@ -45,14 +54,27 @@ export async function searchReport(session: Session, query: Query): Promise<Sear
   await inSlices(
     wholeState(session.replica).znodes,
     ([path, { data }]) => {
-      const excerpt = data && data.length > 0 ? excerptOf(decoder.decode(data), pattern) : undefined
-      if ((excerpt === undefined && !pattern.test(path)) || !isVisible(session, path)) return
+      let excerpt = data && data.length > 0 ? excerptOf(decoder.decode(data), pattern) : undefined
+      if (starred !== undefined && data && ERROR_PATH.test(path))
+        excerpt ??= fittingError(data, starred)
+      if ((excerpt === undefined && !isInPath(path)) || !isVisible(session, path)) return
       total += 1
       first.add({ path, excerpt })
     },
     4,
   )
   return { total, matches: first.all() }
+}
+
+/** Lists of errors show `*` in place of ids. Such a text finds the errors that it stands for. */
+function fittingError(data: Uint8Array, text: string): Match['excerpt'] {
+  const { error } = parseObject<Failure>(Buffer.from(data))
+  if (typeof error !== 'string') return undefined
+  return fitsPattern(oneLine(error).trim(), text, undefined, String) ? ['', error, ''] : undefined
+}
+
+function oneLine(text: string): string {
+  return text.replaceAll(/\s+/g, ' ')
 }
 
 function excerptOf(data: string, pattern: RegExp): Match['excerpt'] {

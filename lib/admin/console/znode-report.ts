@@ -4,6 +4,7 @@ import { CONTAINER, KEPT } from '../../core/protocol/retention.js'
 import type { Session } from '../../app/session/session.js'
 import { retentionAt } from '../../app/view/whole-state.js'
 import { Smallest } from './smallest.js'
+import { pathMatcher } from './text-match.js'
 import type { Query } from './query.js'
 
 export const ZNODE_PARAMETERS: readonly string[] = ['path', 'after', 'filter', 'limit']
@@ -99,9 +100,10 @@ function select(
   max: number,
 ): { readonly names: readonly string[]; readonly matching: number } {
   const first = new Smallest<string>(max, compareText)
+  const isWanted = pathMatcher(filter, 'exact')
   let matching = 0
   for (const name of children) {
-    if (filter !== '' && !name.includes(filter)) continue
+    if (!isWanted(name)) continue
     matching += 1
     if (name > after) first.add(name)
   }

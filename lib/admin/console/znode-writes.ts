@@ -73,7 +73,11 @@ export async function inTime<T>(write: (signal: AbortSignal) => Promise<T>): Pro
   }
 }
 
-async function bodyOf(request: IncomingMessage): Promise<Uint8Array> {
+export async function bodyOf(
+  request: IncomingMessage,
+  what: string = 'the data of a znode',
+  bytesMax: number = DATA_BYTES_MAX,
+): Promise<Uint8Array> {
   const { body } = request as { readonly body?: unknown }
   if (Buffer.isBuffer(body)) return body
   if (request.readableEnded && Number(request.headers['content-length'] ?? 1) > 0) {
@@ -86,11 +90,8 @@ async function bodyOf(request: IncomingMessage): Promise<Uint8Array> {
   // The request must not be destroyed if the loop is left early. Otherwise the client would not get the answer.
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     bytes += chunk.length
-    if (bytes > DATA_BYTES_MAX) {
-      throw argumentError(
-        'DATA_TOO_LARGE',
-        `the data of a znode must have at most ${DATA_BYTES_MAX} bytes`,
-      )
+    if (bytes > bytesMax) {
+      throw argumentError('DATA_TOO_LARGE', `${what} must have at most ${bytesMax} bytes`)
     }
     chunks.push(chunk)
   }

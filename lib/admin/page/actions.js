@@ -53,9 +53,12 @@ export function pauseButton({ path, isPaused }, refresh) {
  * @param action `retryAll` or `clear`.
  * @param chosen The number of items, and their group if they are not all of their state.
  */
-export function askForAll(queue, action, { count: number, group, error }) {
+export async function askForAll(queue, action, { count: counted, group, error }) {
   const { path, state, zxid: until, isPaused } = queue
   const isRetry = action === 'retryAll'
+  const doomed = isRetry ? undefined : await read('api/deletion', { path, state, group, until })
+  if (doomed?.count === 0) return tell('Nothing was done. The items have changed meanwhile.')
+  const number = doomed?.count ?? counted
   const [verb, done] = isRetry ? ['Retry', 'Retried'] : ['Delete', 'Deleted']
   const bar = element('progress', { hidden: true, 'aria-label': 'Progress' })
   const showProgress = async () => {
@@ -68,8 +71,8 @@ export function askForAll(queue, action, { count: number, group, error }) {
     try {
       const result = await write(
         'POST',
-        { path, action, state, group, until },
-        undefined,
+        { path, action, state, group, until, shown: doomed && 1 },
+        doomed?.digests,
         'api/queue',
       )
       const why = isRetry ? 'gone, or the id is in the queue' : 'gone, or in another state'
@@ -90,6 +93,7 @@ export function askForAll(queue, action, { count: number, group, error }) {
         isPaused && ' They wait until you resume it.',
       ]
     : 'Their data cannot be brought back. Items that are newer than this count stay.'
+  const [errorsText, errorList] = doomed ? doomedErrors(doomed) : sampleError(error)
   return ask(
     {
       title: `${verb} ${itemsText(number, state)}?`,
@@ -97,16 +101,41 @@ export function askForAll(queue, action, { count: number, group, error }) {
       isDangerous: !isRetry,
       act,
     },
-    element(
-      'p',
-      {},
-      'In the queue ',
-      nameOf(queue),
-      error !== undefined && ', with an error like this:',
-    ),
-    error !== undefined && element('p', { class: 'payload problem' }, error),
+    element('p', {}, 'In the queue ', nameOf(queue), errorsText),
+    errorList,
     element('p', { class: 'quiet' }, note),
     bar,
+  )
+}
+
+function sampleError(error) {
+  if (error === undefined) return []
+  return [', with an error like this:', element('p', { class: 'payload problem' }, error)]
+}
+
+/** Shows each error in full, because two errors may differ only at their ends. */
+function doomedErrors({ count: number, errors }) {
+  if (errors.length === 0) return []
+  const list = element('ul', { class: 'lines doomed', tabindex: '0', 'aria-label': 'Errors' })
+  for (const line of errors) list.append(errorLine(line))
+  const rest = errors.reduce((sum, line) => sum - line.count, number)
+  const others = rest > 0 ? ` (and ${count(rest)} without an error)` : ''
+  const these = errors.length === 1 ? 'this error' : `these ${count(errors.length)} errors`
+  return [[', with ', element('b', {}, these), `${others}:`], list]
+}
+
+function errorLine({ count: number, error, distinct, example }) {
+  const note = `${count(distinct)} errors that differ only at *, such as: `
+  return element(
+    'li',
+    {},
+    element('b', {}, `${count(number)} ×`),
+    element(
+      'div',
+      {},
+      element('p', { class: 'payload problem' }, error),
+      example !== undefined && element('p', { class: 'payload' }, note, example),
+    ),
   )
 }
 
@@ -115,20 +144,23 @@ export function runItem(item) {
   return changeItem('POST', item, 'The item is due now.')
 }
 
-export function askToRemove(item) {
-  const act = () => changeItem('DELETE', item, 'The item is deleted.')
+/** @param until The zxid of the report that has the item. If it fails again after that, it stays. */
+export function askToRemove(item, until) {
+  const act = () => changeItem('DELETE', item, 'The item is deleted.', until)
   return ask(
     { title: `Delete ${itemsText(1, item.state)}?`, button: 'Delete', isDangerous: true, act },
     item.id !== undefined && element('p', { class: 'path' }, item.id),
+    item.error !== undefined && element('p', { class: 'payload problem' }, item.error),
     payload(item),
     element('p', { class: 'quiet' }, 'Its data cannot be brought back.'),
   )
 }
 
-async function changeItem(method, { path, state }, result) {
+async function changeItem(method, { path, state }, result, until) {
   const [route, conflicts] =
     state === 'dead' ? ['api/dead-letter', LETTER_CONFLICTS] : ['api/item', ITEM_CONFLICTS]
-  const { isChanged = true } = await write(method, { path }, undefined, route).catch((error) => {
+  const place = state === 'dead' ? { path } : { path, until }
+  const { isChanged = true } = await write(method, place, undefined, route).catch((error) => {
     throw new Error(conflicts[error.code] ?? error.message)
   })
   tell(isChanged ? result : `Nothing was done. ${ITEM_CONFLICTS.NO_NODE}`)

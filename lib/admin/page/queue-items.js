@@ -15,9 +15,9 @@ const TIMES = {
 /** The paths of the items that stay unfolded when the list is renewed. */
 const unfolded = new Set()
 
-export function itemList({ items, canWrite, id }, refresh) {
+export function itemList({ items, canWrite, id, zxid }, refresh) {
   const lines = items.map((item) =>
-    element('li', {}, details(item, id !== undefined), canWrite && buttons(item, refresh)),
+    element('li', {}, details(item, id !== undefined), canWrite && buttons(item, zxid, refresh)),
   )
   return element('ul', { class: 'lines items' }, lines)
 }
@@ -55,14 +55,14 @@ function details(item, withState) {
   )
 }
 
-function buttons(item, refresh) {
+function buttons(item, zxid, refresh) {
   const run = { dead: 'Retry', delayed: 'Run now' }[item.state]
   return element(
     'div',
     { class: 'buttons' },
     run && actionButton(run, item.path, () => runItem(item), refresh),
     item.state !== 'running' &&
-      actionButton('Delete', item.path, () => askToRemove(item), refresh, 'danger'),
+      actionButton('Delete', item.path, () => askToRemove(item, zxid), refresh, 'danger'),
   )
 }
 

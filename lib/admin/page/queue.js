@@ -126,6 +126,7 @@ function errors(report, refresh) {
   const { path, groups, counts, deaths } = report
   const lines = groups.map((one) => {
     const { group, error, firstAt, lastAt } = one
+    const pattern = one.count > 1 ? (one.pattern ?? error) : error
     const href = address('queue', { path, state: 'dead', group })
     return element(
       'li',
@@ -139,7 +140,8 @@ function errors(report, refresh) {
           element('a', { href, class: 'name', 'data-key': group }, itemsText(one.count, 'dead')),
           element('span', { class: 'quiet' }, 'first ', when(firstAt), ', last ', when(lastAt)),
         ),
-        element('p', { class: 'payload problem' }, error),
+        element('p', { class: 'payload problem' }, pattern),
+        pattern !== error && element('p', { class: 'payload' }, 'newest: ', error),
       ),
       bulkButtons(report, one, 'these', refresh),
     )

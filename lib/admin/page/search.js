@@ -3,6 +3,9 @@ import { read } from './api.js'
 import { element, empty, znodeLink } from './elements.js'
 import { count, plural } from './words.js'
 
+/** Servers and proxies refuse a longer address. */
+const ENCODED_UNITS_MAX = 7000
+
 export const search = {
   title: 'Search',
   isOnce: true,
@@ -24,7 +27,8 @@ export const search = {
     return element('form', { class: 'search', role: 'search', onsubmit }, input, button)
   },
 
-  load: async ({ text }) => (text ? { text, ...(await read('api/search', { text })) } : {}),
+  load: async ({ text }) =>
+    text ? { text, ...(await read('api/search', { text: sendable(text) })) } : {},
 
   show({ text, total, matches }) {
     if (text === undefined) return empty('Searches all znodes. Letter case does not count.')
@@ -37,6 +41,14 @@ export const search = {
       element('ul', { class: 'list matches', 'data-arrows': '' }, matches.map(match)),
     )
   },
+}
+
+/** Returns as much of a long text as fits into a request. */
+function sendable(text) {
+  let units = 0
+  const fits = (character) =>
+    (units += new URLSearchParams({ '': character }).toString().length - 1) <= ENCODED_UNITS_MAX
+  return [...text].filter(fits).join('')
 }
 
 function match({ path, excerpt }) {

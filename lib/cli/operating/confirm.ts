@@ -4,16 +4,25 @@ import { isSet } from '../command.js'
 import { EXIT, Failure, usageFailure } from '../failure.js'
 import type { Target } from './operate.js'
 
-/** @throws Failure unless the user agrees, or has given `--yes`. */
+/**
+ * @param details Lines that the user must see before the deletion, also with `--yes`. With `--json` and `--yes`, the
+ *   caller puts them into its result.
+ * @throws Failure unless the user agrees, or has given `--yes`.
+ */
 export async function confirmDeletion(
   { given, output, signal }: Target,
   what: string,
+  details: string = '',
 ): Promise<void> {
-  if (isSet(given, 'yes')) return
+  const below = details === '' ? '' : `\n${details.trimEnd()}`
+  if (isSet(given, 'yes')) {
+    if (details !== '' && !output.isJson) output.note(`deleting ${what}:${below}`)
+    return
+  }
   if (!process.stdin.isTTY || !process.stderr.isTTY || output.isJson)
-    throw usageFailure(`this would delete ${what} for good: add --yes if you want that`)
+    throw usageFailure(`this would delete ${what} for good: add --yes if you want that${below}`)
   output.endProgress()
-  process.stderr.write(`Delete ${what} for good? [y/N] `)
+  process.stderr.write(`${details}Delete ${what} for good? [y/N] `)
   const lines = createInterface({ input: process.stdin, signal })
   const answer = await new Promise<string>((resolve) => {
     lines.once('line', resolve).once('close', () => resolve(''))

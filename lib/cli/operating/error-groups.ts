@@ -1,8 +1,10 @@
-/** Groups the errors of items. Errors that differ only in numbers and ids are one group. */
-import { patternOf } from '../../recipes/queue/managing/error-pattern.js'
+/** Groups the errors of items, and finds those that `--error` chooses. */
+import { GroupPatterns, fitsPattern, oldPatternOf, patternOf } from '../../admin/error-pattern.js'
+import { escaped } from '../../core/base/brief.js'
 import { excerpt } from './records.js'
 
-const LINE_LENGTH = 200
+/** Release 0.4.0 printed this many characters of a group. */
+const OLD_LINE_LENGTH = 200
 
 export type ErrorGroup = {
   readonly count: number
@@ -12,25 +14,52 @@ export type ErrorGroup = {
 }
 
 export class ErrorGroups {
-  readonly #groups = new Map<string, ErrorGroup>()
+  /** The items by the result of `patternOf`. `order` is the position of the latest one. */
+  readonly #byPattern = new Map<string, ErrorGroup & { readonly order: number }>()
+  readonly #patterns = new GroupPatterns()
+  #added = 0
 
   add(error: string, lastAt: Date | undefined): void {
-    const [line, pattern] = formsOf(error)
-    const { count, error: shown } = this.#groups.get(pattern) ?? { count: 0, error: line }
-    this.#groups.set(pattern, { count: count + 1, lastAt, error: shown === line ? line : pattern })
+    const pattern = patternOf(error)
+    const known = this.#byPattern.get(pattern)
+    if (known === undefined) this.#patterns.add(pattern)
+    this.#byPattern.set(pattern, {
+      count: (known?.count ?? 0) + 1,
+      lastAt,
+      error: known === undefined || known.error === error ? error : pattern,
+      order: this.#added++,
+    })
   }
 
   largestFirst(): ErrorGroup[] {
-    return [...this.#groups.values()].sort((left, right) => right.count - left.count)
+    const groups = new Map<string, ErrorGroup & { readonly order: number }>()
+    for (const [own, part] of this.#byPattern) {
+      const error = this.#patterns.merged(own)
+      const known = groups.get(error)
+      const latest = known !== undefined && known.order > part.order ? known : part
+      groups.set(error, known ? { ...latest, count: known.count + part.count, error } : part)
+    }
+    return [...groups.values()]
+      .sort((left, right) => right.count - left.count)
+      .map(({ count, lastAt, error }) => ({ count, lastAt, error: escaped(error) }))
   }
-}
 
-/** True if the error contains the text, as it is stored or as its group shows it. */
-export function hasText(error: string, text: string): boolean {
-  // `404` must not choose `HTTP 503 for order 404`.
-  const statuses = /^[3-5]\d\d$/.test(text) ? patternOf(error).match(/\d+/g) : null
-  if (statuses !== null) return statuses.includes(text)
-  return contains(error, text) || formsOf(error).some((form) => contains(form, text))
+  /**
+   * True if the error contains the text, or if this release or 0.4.0 shows the error as that text. For a text with `*`,
+   * all errors must have been added.
+   */
+  hasText(error: string, text: string): boolean {
+    // `404` must not choose `HTTP 503 for order 404`.
+    const statuses = /^[3-5]\d\d$/.test(text) ? oldPatternOf(error).match(/\d+/g) : null
+    if (statuses !== null) return statuses.includes(text)
+    const line = escaped(error)
+    if (contains(error, text) || contains(line, text)) return true
+    if (text.length > 1 && text.endsWith('…') && line.startsWith(text.slice(0, -1))) return true
+    if ([error, oldPatternOf(error)].some((one) => contains(excerpt(one, OLD_LINE_LENGTH), text)))
+      return true
+    if (!text.includes('*')) return false
+    return fitsPattern(error, escaped(text), this.#patterns.merged(patternOf(error)), escaped)
+  }
 }
 
 /** A number counts only as a whole word. Otherwise `503` would also choose the error of `order-15030`. */
@@ -41,8 +70,4 @@ function contains(whole: string, text: string): boolean {
     if (!/[\w@-]/.test(before + after)) return true
   }
   return false
-}
-
-function formsOf(error: string): [line: string, pattern: string] {
-  return [excerpt(error, LINE_LENGTH), excerpt(patternOf(error), LINE_LENGTH)]
 }

@@ -1,4 +1,5 @@
 /** `vivarium limit`. Only the program knows the size of a limit, so the command shows the used points. */
+import { storedTextOf } from '../../admin/shown-text.js'
 import { ANY_RATE, RateLimiter } from '../../recipes/limits/rate-limiter.js'
 import { SharedKeys } from '../../recipes/sharing/shared-keys.js'
 import { notFound } from './operate.js'
@@ -19,7 +20,8 @@ export const LIMIT: Kind = {
     },
     get: {
       words: ['KEY'],
-      run: async (target, key) => printRecord(target.output, useOf(await limiterOf(target), key)),
+      run: async (target, key) =>
+        printRecord(target.output, await shownUseOf(await limiterOf(target), key)),
     },
     reset: { words: ['KEY'], run: reset },
   },
@@ -34,6 +36,10 @@ function useOf(limiter: RateLimiter, key: string): Use {
   return { key, used: ANY_RATE.limit - remaining, resetAfterMs: Math.ceil(resetAfter) }
 }
 
+async function shownUseOf(limiter: RateLimiter, shown: string): Promise<Use> {
+  return useOf(limiter, await storedTextOf(shown, (key) => useOf(limiter, key).used > 0))
+}
+
 async function usesOf(target: Target): Promise<Use[]> {
   const limiter = await limiterOf(target)
   const { rows } = SharedKeys.of(target.session, target.path, 'limits').copy.read()
@@ -41,10 +47,10 @@ async function usesOf(target: Target): Promise<Use[]> {
   return uses.filter(({ used }) => used > 0).sort((left, right) => right.used - left.used)
 }
 
-async function reset(target: Target, key: string): Promise<void> {
+async function reset(target: Target, shown: string): Promise<void> {
   const { name, output } = target
   const limiter = await limiterOf(target)
-  const { used } = useOf(limiter, key)
+  const { key, used } = await shownUseOf(limiter, shown)
   if (used === 0)
     throw notFound(`the key ${quoted(key)} has used no points of the limit ${quoted(name)}`)
   await limiter.reset(key)

@@ -1,4 +1,5 @@
 /** Runs `vivarium KIND [NAME [ACTION]]`: checks the arguments, finds the name, and calls the action. */
+import { storedTextOf } from '../../admin/shown-text.js'
 import { decodeName } from '../../app/api/names.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { znodeNameOf } from '../../recipes/common/named-paths.js'
@@ -79,10 +80,14 @@ export async function operate(
     if (name === undefined) return listAll(kind, all, output)
     const wanted = targetOf(name, znodeNameOf(name))
     const isKnown = isSet(given, 'create') || all.some(({ path }) => path === wanted.path)
-    const target = isKnown ? wanted : all.find((each) => each.name === name)
+    const stored = await storedTextOf(name, (own) => all.some((each) => each.name === own))
+    const target = isKnown ? wanted : all.find((each) => each.name === stored)
     if (target === undefined) throw unknownName(kind, name, all, allowed.includes('create'))
     if (action !== undefined) return action.run(target, rest[0] ?? '', value)
-    return kind.show?.(target) ?? printRecord(output, { name, ...(await kind.summary(target)) })
+    return (
+      kind.show?.(target) ??
+      printRecord(output, { name: target.name, ...(await kind.summary(target)) })
+    )
   }).finally(() => output.endProgress())
   return EXIT.ok
 }

@@ -1,4 +1,8 @@
 /** `vivarium queue`. */
+import { errorLinesOf } from '../../admin/error-pattern.js'
+import type { ErrorLine } from '../../admin/error-pattern.js'
+import { storedTextOf } from '../../admin/shown-text.js'
+import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { BulkOptions } from '../../recipes/queue/managing/bulk-changes.js'
 import type { ListedItem } from '../../recipes/queue/managing/item-details.js'
@@ -8,7 +12,7 @@ import { isSet, textsOf } from '../command.js'
 import { usageFailure } from '../failure.js'
 import { jsonIn, roundedIntegerIn } from '../json-values.js'
 import { confirmDeletion } from './confirm.js'
-import { ErrorGroups, hasText } from './error-groups.js'
+import { ErrorGroups } from './error-groups.js'
 import { notFound } from './operate.js'
 import type { Kind, Target } from './operate.js'
 import {
@@ -57,9 +61,7 @@ async function summary(target: Target): Promise<QueueCounts & Facts> {
 
 async function show(target: Target): Promise<void> {
   const record = { name: target.name, ...(await summary(target)) }
-  const groups = new ErrorGroups()
-  for await (const { error = '', failedAt } of chosen(target, 'dead')) groups.add(error, failedAt)
-  const errors = groups.largestFirst()
+  const errors = (await groupsOf(target, 'dead')).largestFirst()
   target.output.result({ ...record, errors }, () => {
     const [rows, rest] = [errors.slice(0, GROUPS_MAX), errors.slice(GROUPS_MAX)]
     const count = rest.reduce((sum, group) => sum + group.count, 0)
@@ -73,12 +75,13 @@ async function show(target: Target): Promise<void> {
   })
 }
 
-function list(target: Target, state: QueueState): Promise<void> {
-  return printList(target, chosen(target, state), target.output.isJson ? recordOf : rowOf)
+async function list(target: Target, state: QueueState): Promise<void> {
+  const items = chosen(target, state, await choiceOf(target, state))
+  return printList(target, items, target.output.isJson ? recordOf : rowOf)
 }
 
 async function get(target: Target, id: string): Promise<void> {
-  const item = await queueOf(target).get(id)
+  const item = await queueOf(target).get(await storedIdOf(target, id))
   if (item === undefined) throw notFound(`${titleOf(target)} has no item with the id ${quoted(id)}`)
   const record = recordOf(item)
   printRecord(target.output, record)
@@ -94,7 +97,8 @@ async function setPaused(target: Target, paused: boolean): Promise<void> {
   target.output.result({ name: target.name, paused }, () => `${titleOf(target)} ${text}\n`)
 }
 
-async function run(target: Target, id: string): Promise<void> {
+async function run(target: Target, shown: string): Promise<void> {
+  const id = await storedIdOf(target, shown)
   if (!(await queueOf(target).runNow(id)))
     throw notFound(`${titleOf(target)} has no delayed item with the id ${quoted(id)}`)
   target.output.result({ name: target.name, id }, () => `the item ${quoted(id)} is due\n`)
@@ -103,7 +107,7 @@ async function run(target: Target, id: string): Promise<void> {
 
 async function retry(target: Target): Promise<void> {
   const { name, output, signal } = target
-  const paths = isFiltered(target) ? await chosenPaths(target, 'dead') : undefined
+  const paths = isFiltered(target) ? await chosenErrors(target, 'dead') : undefined
   let all = 0
   const onProgress = (done: number, total: number): void =>
     output.progress('retrying', done, (all = total))
@@ -117,49 +121,104 @@ async function retry(target: Target): Promise<void> {
   await noteIfPaused(target)
 }
 
-/** Only the items that the question has counted are deleted. Further ones may arrive before the answer. */
+/** Only the items that the question has counted are deleted, and none whose error it has not shown. */
 async function clear(target: Target, state: Exclude<QueueState, 'running'>): Promise<void> {
   const { name, given, output, signal } = target
-  const paths =
-    isFiltered(target) || !isSet(given, 'yes') ? await chosenPaths(target, state) : undefined
-  if (paths !== undefined && paths.size > 0)
-    await confirmDeletion(target, `${counted(paths.size, nounOf(state))} of ${titleOf(target)}`)
+  const items = await chosenErrors(target, state)
+  const counts = new Map<string, number>()
+  for (const error of items.values())
+    if (error !== undefined) counts.set(error, (counts.get(error) ?? 0) + 1)
+  const errors = await errorLinesOf(counts)
+  if (items.size > 0) {
+    const what = `${counted(items.size, nounOf(state))} of ${titleOf(target)}`
+    await confirmDeletion(target, what, rowsText(errors.map(errorRowOf)))
+  }
+  const isUncounted = isSet(given, 'yes') && !isFiltered(target)
+  const filter = ({ path, error }: ListedItem): boolean =>
+    (isUncounted || items.has(path)) && (error === undefined || counts.has(error))
   const onProgress = (done: number, total: number): void => output.progress('clearing', done, total)
-  const deleted = await queueOf(target).clear(state, { filter: among(paths), onProgress, signal })
-  output.result({ name, deleted }, () => `deleted ${counted(deleted, nounOf(state))}\n`)
+  const deleted = await queueOf(target).clear(state, { filter, onProgress, signal })
+  output.result({ name, deleted, errors }, () => `deleted ${counted(deleted, nounOf(state))}\n`)
 }
 
-/** Yields the items that fit `--error` and `--id`. */
-async function* chosen(target: Target, state: QueueState): AsyncGenerator<ListedItem> {
-  const { given, output, signal } = target
-  const [queue, texts, ids] = [queueOf(target), textsOf(given, 'error'), textsOf(given, 'id')]
+function errorRowOf({ count, distinct, error }: ErrorLine): Facts {
+  return { count, distinct, error }
+}
+
+/** What `--error` and `--id` ask for. */
+interface Choice {
+  readonly texts: readonly string[]
+  readonly ids: readonly string[]
+  readonly groups: ErrorGroups
+}
+
+async function choiceOf(target: Target, state: QueueState): Promise<Choice> {
+  const texts = textsOf(target.given, 'error')
   // An unset variable of a script must not choose all items.
   if (texts.some((text) => text.trim() === ''))
     throw usageFailure('--error is empty: expected a part of an error')
+  const ids = await Promise.all(textsOf(target.given, 'id').map((id) => storedIdOf(target, id)))
+  const needsGroups = texts.some((text) => text.includes('*'))
+  return { texts, ids, groups: needsGroups ? await groupsOf(target, state) : new ErrorGroups() }
+}
+
+function storedIdOf(target: Target, shown: string): Promise<string> {
+  const exists = async (id: string): Promise<boolean> =>
+    id.length <= KEY_UNITS_MAX && (await queueOf(target).get(id)) !== undefined
+  return storedTextOf(shown, exists)
+}
+
+async function groupsOf(target: Target, state: QueueState): Promise<ErrorGroups> {
+  const groups = new ErrorGroups()
+  for await (const { error = '', failedAt } of itemsOf(target, state)) groups.add(error, failedAt)
+  return groups
+}
+
+async function* itemsOf(target: Target, state: QueueState): AsyncGenerator<ListedItem> {
+  const { output, signal } = target
+  const queue = queueOf(target)
   const total = (await queue.counts())[state]
   let done = 0
   for await (const item of queue.list(state, { signal })) {
     if (done++ % PROGRESS_ITEMS === 0) output.progress('reading', done - 1, Math.max(done, total))
-    const fitsId = ids.length === 0 || ids.some((id) => id === item.id)
-    if (fitsId && (texts.length === 0 || texts.some((text) => hasText(item.error ?? '', text))))
+    yield item
+  }
+}
+
+async function* chosen(
+  target: Target,
+  state: QueueState,
+  { texts, ids, groups }: Choice,
+): AsyncGenerator<ListedItem> {
+  for await (const item of itemsOf(target, state)) {
+    if (ids.length > 0 && !ids.some((id) => id === item.id)) continue
+    if (texts.length === 0 || texts.some((text) => groups.hasText(item.error ?? '', text)))
       yield item
   }
 }
 
-/** @throws Failure if one `--error` or `--id` fits no item, because it may be mistyped. */
-async function chosenPaths(target: Target, state: QueueState): Promise<Set<string>> {
-  const paths = new Set<string>()
-  let [texts, ids] = [textsOf(target.given, 'error'), textsOf(target.given, 'id')]
-  for await (const { path, id, error = '' } of chosen(target, state)) {
-    paths.add(path)
-    texts = texts.filter((text) => !hasText(error, text))
+/**
+ * Returns the error of each chosen item, by its path.
+ *
+ * @throws Failure if one `--error` or `--id` fits no item, because it may be mistyped.
+ */
+async function chosenErrors(
+  target: Target,
+  state: QueueState,
+): Promise<Map<string, string | undefined>> {
+  const errors = new Map<string, string | undefined>()
+  const choice = await choiceOf(target, state)
+  let { texts, ids } = choice
+  for await (const { path, id, error } of chosen(target, state, choice)) {
+    errors.set(path, error)
+    texts = texts.filter((text) => !choice.groups.hasText(error ?? '', text))
     ids = ids.filter((each) => each !== id)
   }
   const unused = [
     ...texts.map((text) => `--error ${quoted(text)}`),
     ...ids.map((id) => `--id ${quoted(id)}`),
   ]
-  if (unused.length === 0) return paths
+  if (unused.length === 0) return errors
   throw notFound(
     `no ${nounOf(state)} of ${titleOf(target)} fits ${unused.join(' ')}, so nothing was changed`,
   )
@@ -169,7 +228,7 @@ function isFiltered({ given }: Target): boolean {
   return FILTERS.some((option) => option in given)
 }
 
-function among(paths: ReadonlySet<string> | undefined): BulkOptions['filter'] {
+function among(paths: ReadonlyMap<string, unknown> | undefined): BulkOptions['filter'] {
   return paths && (({ path }) => paths.has(path))
 }
 

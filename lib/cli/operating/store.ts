@@ -1,4 +1,5 @@
 /** `vivarium store`. */
+import { storedTextOf } from '../../admin/shown-text.js'
 import { Store } from '../../recipes/sharing/store.js'
 import type { StoreEntry } from '../../recipes/sharing/store.js'
 import { textOf } from '../command.js'
@@ -26,6 +27,11 @@ function storeOf({ session, path }: Target): Promise<Store> {
   return new Store(session, path).ready()
 }
 
+async function storedKeyOf(target: Target, shown: string): Promise<string> {
+  const store = await storeOf(target)
+  return storedTextOf(shown, (key) => store.has(key))
+}
+
 async function entryOf(target: Target, key: string): Promise<StoreEntry<unknown>> {
   const entry = (await storeOf(target)).entry(key)
   if (entry !== undefined) return entry
@@ -36,7 +42,8 @@ async function list(target: Target): Promise<void> {
   await printList(target, [...(await storeOf(target)).keys()].sort(), (key) => ({ key }))
 }
 
-async function get(target: Target, key: string): Promise<void> {
+async function get(target: Target, shown: string): Promise<void> {
+  const key = await storedKeyOf(target, shown)
   const { value, ttl } = await entryOf(target, key)
   const content = Buffer.isBuffer(value) ? { base64: value.toString('base64') } : { value }
   printRecord(target.output, {
@@ -59,7 +66,8 @@ async function set(target: Target, key: string, value: unknown): Promise<void> {
   if (isNew && text === undefined) output.note('without --ttl, a new key never expires')
 }
 
-async function remove(target: Target, key: string): Promise<void> {
+async function remove(target: Target, shown: string): Promise<void> {
+  const key = await storedKeyOf(target, shown)
   await entryOf(target, key)
   await confirmDeletion(target, `the key ${quoted(key)} of the store ${quoted(target.name)}`)
   printDeleted(target, Number(await (await storeOf(target)).delete(key)))

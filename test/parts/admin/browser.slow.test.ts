@@ -89,6 +89,22 @@ inChromium(
     await page.until('location.hash = "#search?text=ONERROR"')
     t.is(await page.until('document.querySelector("mark")?.textContent'), 'onerror')
 
+    // The question lists the errors, and one that arrives before the answer stays.
+    await queue.clear('waiting')
+    const bury = async (error: string): Promise<void> => {
+      await queue.put('')
+      await (await queue.takeLocked()).bury(new Error(error))
+    }
+    for (const error of ['exit 1', 'exit 137', 'exit 1']) await bury(error)
+    await page.until('location.hash = "#queue?path=/mails&state=dead"')
+    await page.until(press('Delete these'))
+    await page.until('document.querySelector(".doomed") !== null')
+    t.deepEqual(await texts('.doomed li'), ['2 ×exit 1', '1 ×exit 137'])
+    await bury('exit 2')
+    await page.until(press('Delete 3'))
+    await page.until('document.querySelectorAll(".items li").length === 1')
+    t.deepEqual(await texts('.items .problem'), ['exit 2'])
+
     t.deepEqual(page.problems, [])
     const elsewhere = page.requests.filter((url) => !url.startsWith(origin))
     t.deepEqual(

@@ -2,7 +2,8 @@
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
@@ -66,7 +67,8 @@ export class Page {
     const ended = once(this.#child, 'close')
     this.#child.kill('SIGKILL')
     await ended
-    rmSync(this.#dir, { recursive: true, force: true, maxRetries: 20 })
+    // Child processes of the browser may still write. Unlike `rmSync`, each retry of `rm` lists the files again.
+    await rm(this.#dir, { recursive: true, force: true, maxRetries: 20 })
   }
 
   #ask(method: string, params: object = {}): Promise<Record<string, unknown>> {

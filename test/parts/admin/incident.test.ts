@@ -1,7 +1,7 @@
 // The console's front page, the page of a queue, and their actions.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { groupOf } from '../../../lib/admin/console/error-groups.js'
+import type { DeletionReport } from '../../../lib/admin/console/deletion-report.js'
 import type { OverviewReport } from '../../../lib/admin/console/overview-report.js'
 import type { QueueReport } from '../../../lib/admin/console/queue-report.js'
 import { admin } from '../../../lib/admin/index.js'
@@ -24,7 +24,7 @@ interface Scene {
   readonly zk: Session
   readonly queue: Queue
   readonly advance: (ms: number) => Promise<unknown>
-  readonly call: (method: string, route: string, given?: Given) => Promise<object>
+  readonly call: (method: string, route: string, given?: Given, body?: string) => Promise<object>
   readonly page: (given?: Given) => Promise<QueueReport>
   readonly problems: () => Promise<string[]>
   readonly bury: (id: string, error: string) => Promise<void>
@@ -36,9 +36,9 @@ async function scene(t: ExecutionContext): Promise<Scene> {
   const handler = admin(zk, { write: true })
   t.teardown(() => handler.close())
   const queue = new Queue(zk, path, { temporary: true })
-  const call: Scene['call'] = async (method, route, given) => {
+  const call: Scene['call'] = async (method, route, given, body = '') => {
     const url = `/api/${route}?${new URLSearchParams(given).toString()}`
-    return JSON.parse((await ask(handler, url, { method, headers })).body) as object
+    return JSON.parse((await ask(handler, url, { method, headers, body })).body) as object
   }
   return {
     zk,
@@ -88,10 +88,70 @@ for (const [name, job, options] of [
   })
 }
 
-test('errors form one group unless their words or their statuses differ', (t) => {
-  t.is(groupOf('order 404 of a@b.org: 3f2a-bb'), groupOf('order 17 of c@d.org: aa-9c'))
-  t.not(groupOf('HTTP 503'), groupOf('HTTP 404'))
-  t.not(groupOf('order 1 is late'), groupOf('order 1 is lost'))
+test('the deletion of a group spares another status, and another end of a long error', async (t) => {
+  const { call, page, bury } = await scene(t)
+  const start = 'at the same place\n'.repeat(200)
+  const errors = ['API error 503', `${start}unreachable`, 'API error 404', `${start}duplicate`]
+  for (const error of errors) await bury(error.slice(-9), error)
+  const { groups = [] } = await page()
+  t.deepEqual(new Set(groups.map(({ error }) => error)), new Set(errors))
+  for (const { group } of groups.filter(({ error }) => errors.indexOf(error) >= 2))
+    t.like(await call('POST', 'queue', { path, action: 'clear', state: 'dead', group }), {
+      count: 1,
+    })
+  t.like((await page()).items, [{ error: errors[1] }, { error: errors[0] }])
+})
+
+test('the id that release 0.4.0 gave to a group still chooses its dead letters', async (t) => {
+  const { call, page, bury } = await scene(t)
+  for (const error of ['API error 503', 'API error 404', 'other']) await bury(error, error)
+  const group = '2db220d0457b'
+  t.is((await page({ group })).total, 2)
+  t.like(await call('POST', 'queue', { path, action: 'retryAll', group }), { count: 2 })
+})
+
+test('a later flood of ids does not widen the group that is deleted', async (t) => {
+  const { call, page, bury } = await scene(t)
+  for (const id of ['1', '404']) await bury(id, `order ${id}`)
+  const { groups = [], zxid } = await page()
+  const { group } = groups.find(({ error }) => error === 'order 1')!
+  for (let id = 500; id < 560; id++) await bury(String(id), `order ${id}`)
+  t.like((await page()).groups, [{ count: 62 }])
+  const seen = { path, state: 'dead', group, until: String(zxid) }
+  t.like(await call('GET', 'deletion', seen), { count: 1, errors: [{ error: 'order 1' }] })
+  t.like(await call('POST', 'queue', { ...seen, action: 'clear' }), { count: 1 })
+})
+
+test('a deletion spares an error that it has not shown, also if its item enters the state without a write', async (t) => {
+  const { queue, call, page, advance } = await scene(t)
+  const failing = (data: Buffer): Promise<void> => Promise.reject(new Error(String(data)))
+  queue.consume(failing, PATIENT).catch(ignore)
+  await queue.put('early')
+  await advance(HOUR_MS / 2)
+  await queue.put('late')
+  await advance(1000)
+  await queue.pause()
+  await queue.put('never tried')
+  await advance(HOUR_MS / 2 + 60_000)
+  const seen = { path, state: 'waiting', until: String((await page()).zxid) }
+  const report = (await call('GET', 'deletion', seen)) as DeletionReport
+  t.like(report, { count: 2, errors: [{ error: 'early', count: 1 }] })
+  await advance(HOUR_MS / 2)
+  t.like(await queue.counts(), { waiting: 3 })
+  const asked = { ...seen, action: 'clear', shown: '1' }
+  t.like(await call('POST', 'queue', asked, report.digests), { count: 2 })
+  t.like(await page(), { total: 1, items: [{ error: 'late' }] })
+})
+
+test('one item is not deleted if it has failed after it was shown', async (t) => {
+  const { queue, call, page, advance } = await scene(t)
+  const item = { path: await queue.put('') }
+  const until = String((await page()).zxid)
+  queue.consume(fail, PATIENT).catch(ignore)
+  await advance(1000)
+  t.like(await call('DELETE', 'item', { ...item, until }), { isChanged: false })
+  const now = String((await page()).zxid)
+  t.like(await call('DELETE', 'item', { ...item, until: now }), { isChanged: true })
 })
 
 test('an action changes only the chosen group, and no item that is newer than the count', async (t) => {
@@ -99,7 +159,7 @@ test('an action changes only the chosen group, and no item that is newer than th
   for (const id of '123') await bury(id, `order ${id} is late`)
   await bury('4', 'other')
   const { groups = [], zxid } = await page()
-  t.like(groups, [{ count: 3, error: 'order 3 is late' }, { count: 1 }])
+  t.like(groups, [{ count: 3, error: 'order 3 is late', pattern: 'order * is late' }, { count: 1 }])
   const { group } = groups[0]!
   t.like(await page({ group, limit: '2' }), { total: 3, items: [{ id: '3' }, { id: '2' }] })
   t.like(await page({ group, limit: '2', offset: '8' }), { offset: 2, items: [{ id: '1' }] })

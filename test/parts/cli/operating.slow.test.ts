@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { escaped } from '../../../lib/core/base/brief.js'
 import { acl, join, open } from '../../../lib/index.js'
 import type { Shared } from '../../../lib/index.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
@@ -222,6 +223,26 @@ test.serial(
       t.notRegex(stdout + stderr, /[^\P{Cc}\n]|\u202e|^forged/mu)
     }
     t.like(await json('queue', HOSTILE, 'get', HOSTILE), [{ id: HOSTILE, value: HOSTILE }])
+  },
+)
+
+test.serial(
+  'clear shows each error that it deletes, and spares one that arrives later',
+  async (t) => {
+    const { shared, place, run, json } = await service(t, '--dir')
+    await bury(shared, 'mails', { a: 'API error 503', b: 'API error 404', [HOSTILE]: 'exit 137' })
+    const all = /API error 503\n.*API error 404\n.*exit 137\n/
+    t.regex((await run('queue mails clear dead')).stderr, all)
+    t.like(await json('queue mails list dead --id', escaped(HOSTILE)), [{ id: HOSTILE }])
+    const answer = await asking(t, ['queue', 'mails', 'clear', 'dead', ...place])
+    await bury(shared, 'mails', { d: 'API error 500', e: 'API error 502' })
+    t.regex((await answer('y\n')).stderr, all)
+    const { stdout, stderr } = await run('queue mails clear dead --yes --id d')
+    t.regex(stderr, /API error 500/)
+    t.is(stdout, 'deleted 1 dead letter\n')
+    t.like(await json('queue mails clear dead --yes --error', 'API error *'), [
+      { deleted: 1, errors: [{ count: 1, error: 'API error 502' }] },
+    ])
   },
 )
 

@@ -1,0 +1,69 @@
+/** Lists the errors of the items that an operator is about to delete, and limits the deletion to those errors. */
+import { createHash } from 'node:crypto'
+import type { IncomingMessage } from 'node:http'
+import type { Session } from '../../app/session/session.js'
+import { fetchFound } from '../../recipes/queue/index/queue-survey.js'
+import { fetchDetails } from '../../recipes/queue/managing/item-details.js'
+import { errorLinesOf } from '../error-pattern.js'
+import type { ErrorLine } from '../error-pattern.js'
+import { inSlices } from '../slices.js'
+import { errorOf, groupTest } from './error-groups.js'
+import type { Query } from './query.js'
+import { bodyOf } from './znode-writes.js'
+
+export const DELETION_PARAMETERS: readonly string[] = ['path', 'state', 'group', 'until']
+
+const DIGEST_UNITS = 10
+/** Enough for three million different errors. */
+const DIGESTS_BYTES_MAX = 32 * 1024 * 1024
+
+export interface DeletionReport {
+  /** The number of items, also of those without an error. */
+  readonly count: number
+  readonly errors: readonly ErrorLine[]
+  /**
+   * Identifies each different error, for the body of the deletion. `until` alone would not do: an item with another
+   * error can enter the state without a write, when its retry becomes due or its worker dies.
+   */
+  readonly digests: string
+}
+
+/** @throws TypeError (`BAD_ARGUMENTS`) for an invalid parameter. */
+export async function deletionReport(session: Session, query: Query): Promise<DeletionReport> {
+  const [path, group] = [query.required('path'), query.text('group')]
+  const state = query.choice('state', ['waiting', 'delayed', 'dead'])
+  const until = query.integer('until', Infinity, 0, Number.MAX_SAFE_INTEGER)
+  const isInGroup = await groupTest(session, path, group, until)
+  const counts = new Map<string, number>()
+  const digests: string[] = []
+  let count = 0
+  await inSlices(await fetchFound(session, path, state), async (found) => {
+    const stat = session.existsSync(found.path)
+    if (stat === null || stat.mzxid > until) return
+    let error = state === 'dead' ? errorOf(session, found) : undefined
+    // Each failure raises the version of an item.
+    if (state !== 'dead' && stat.version > 0)
+      error = (await fetchDetails(session, path, found))?.error
+    if (!isInGroup(error)) return
+    count += 1
+    if (typeof error !== 'string') return
+    if (!counts.has(error)) digests.push(digestOf(error))
+    counts.set(error, (counts.get(error) ?? 0) + 1)
+  })
+  return { count, errors: await errorLinesOf(counts, inSlices), digests: digests.join('') }
+}
+
+/** Reads the `digests` of a report from the body. Returns a test that passes for their errors, and for no error. */
+export async function shownErrorsOf(
+  request: IncomingMessage,
+): Promise<(error: unknown) => boolean> {
+  const text = Buffer.from(await bodyOf(request, 'the digests', DIGESTS_BYTES_MAX)).toString()
+  const digests = new Set<string>()
+  for (let at = 0; at < text.length; at += DIGEST_UNITS)
+    digests.add(text.slice(at, at + DIGEST_UNITS))
+  return (error) => typeof error !== 'string' || digests.has(digestOf(error))
+}
+
+function digestOf(error: string): string {
+  return createHash('sha256').update(error).digest('base64url').slice(0, DIGEST_UNITS)
+}

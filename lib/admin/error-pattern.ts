@@ -1,0 +1,176 @@
+/**
+ * Tells which errors of a queue's items have one cause: those that differ only in numbers, ids and addresses. A pattern
+ * is a whole error with `*` in place of such words. The console and the command `vivarium queue` both use this file.
+ */
+
+const WORD = /\*|[\w@-]+(?:\.[\w@-]+)*/g
+const VARIABLE = /[\d@*]/
+/** A status of HTTP or SMTP. */
+const STATUS = /^[3-5]\d\d$/
+const CODE = /^[\w.-]{1,10}$/
+const BEFORE_CODE = /(?:code|status|errno|error)["':= ]{1,4}$/i
+const BEFORE_CODE_UNITS = 10
+/** If one place of an error has more codes than this, they are ids that happen to look like codes. */
+const CODES_MAX = 50
+/** A list of errors spells out the words of a place if it has at most this many. */
+const SPELLED_MAX = 20
+
+/** Matches each word for release 0.4.0. The first group is a status. */
+const OLD_WORD =
+  /((?:^|(?:HTTP|[Ss]tatus|[Cc]ode|answer(?:s|ed)|return(?:s|ed)|with|got):? |: )[3-5]\d\d\b|[3-5]\d\d(?= [A-Z]))|[\w@-]+(?:\.[\w@-]+)*/g
+const OLD_UNITS_MAX = 400
+
+/** A text, split at the words that may differ. It begins and ends with a fixed part, which may be empty. */
+interface Parts {
+  readonly fixed: readonly string[]
+  readonly words: readonly string[]
+}
+
+/** One line of the list that is shown before a deletion. */
+export type ErrorLine = {
+  /** The number of items. */
+  readonly count: number
+  /** The exact error. If `distinct` is above 1, `*` stands for the words that differ. */
+  readonly error: string
+  /** The number of different errors that the line stands for, and one of them if there are several. */
+  readonly distinct: number
+  readonly example: string | undefined
+}
+
+/** Returns the error with `*` for each word that may differ. Words that look like a status or a code stay. */
+export function patternOf(error: string): string {
+  const parts = partsOf(error)
+  return textOf(parts, (word, at) => {
+    const before = parts.fixed[at]!.slice(-BEFORE_CODE_UNITS)
+    return STATUS.test(word) || (CODE.test(word) && BEFORE_CODE.test(before))
+  })
+}
+
+/** Returns the pattern of release 0.4.0, which scripts may still pass. It hides some statuses, and the end of a long error. */
+export function oldPatternOf(error: string): string {
+  const starred = (word: string, status?: string): string =>
+    status ?? (/[\d@]/.test(word) ? '*' : word)
+  return error.slice(0, OLD_UNITS_MAX).replace(OLD_WORD, starred)
+}
+
+/** Finds the places in which similar texts have many different words. Add all texts before you merge one. */
+class WordPlaces {
+  readonly #wordsMax: number
+  /** The words of each place, by the text without those words. */
+  readonly #places = new Map<string, Set<string>[]>()
+
+  constructor(wordsMax: number) {
+    this.#wordsMax = wordsMax
+  }
+
+  add(text: string): void {
+    const { fixed, words } = partsOf(text)
+    if (words.length === 0) return
+    const shape = fixed.join('*')
+    const places = this.#places.get(shape) ?? words.map(() => new Set<string>())
+    this.#places.set(shape, places)
+    for (const [at, place] of places.entries())
+      if (place.size <= this.#wordsMax) place.add(words[at]!)
+  }
+
+  /** Returns the text with `*` in the places that have too many words. */
+  merged(text: string): string {
+    const parts = partsOf(text)
+    const places = this.#places.get(parts.fixed.join('*'))
+    return textOf(parts, (_, at) => (places?.[at]?.size ?? 0) <= this.#wordsMax)
+  }
+}
+
+/** Turns the results of `patternOf` into the patterns of groups. So `order 404` joins thousands of other orders. */
+export class GroupPatterns extends WordPlaces {
+  constructor() {
+    super(CODES_MAX)
+  }
+}
+
+/**
+ * Lists all errors for an operator who is about to delete their items, the most frequent first. A line stands for several
+ * errors only if they differ in nothing but ids, so one rare code among thousands of errors has its own line.
+ *
+ * @param counts The number of items with each error.
+ * @param each Visits all entries. The console passes a function that lets the event loop run.
+ */
+export async function errorLinesOf(
+  counts: ReadonlyMap<string, number>,
+  each: <T>(items: Iterable<T>, visit: (item: T) => void) => Promise<void> | void = visitAll,
+): Promise<ErrorLine[]> {
+  const groups = new GroupPatterns()
+  const entries: { error: string; count: number; pattern: string }[] = []
+  await each(counts, ([error, count]) => {
+    const pattern = patternOf(error)
+    groups.add(pattern)
+    entries.push({ error, count, pattern })
+  })
+  const placesByGroup = new Map<string, WordPlaces>()
+  await each(entries, (entry) => {
+    entry.pattern = groups.merged(entry.pattern)
+    const places = placesByGroup.get(entry.pattern) ?? new WordPlaces(SPELLED_MAX)
+    placesByGroup.set(entry.pattern, places)
+    places.add(entry.error)
+  })
+  const lines = new Map<string, ErrorLine>()
+  await each(entries, ({ error, count, pattern }) => {
+    const text = placesByGroup.get(pattern)!.merged(error)
+    const known = lines.get(text)
+    lines.set(text, {
+      count: count + (known?.count ?? 0),
+      error: known === undefined ? error : text,
+      distinct: 1 + (known?.distinct ?? 0),
+      example: known && (known.example ?? known.error),
+    })
+  })
+  return [...lines.values()].sort((left, right) => right.count - left.count)
+}
+
+/**
+ * True if the text is the whole error, with `*` in place of some of the words that may differ.
+ *
+ * @param group The pattern of the error's group. A `*` stands for no word that it has kept. Default: for any.
+ * @param shown Gives a part of the error the form that it has in the text.
+ */
+export function fitsPattern(
+  error: string,
+  text: string,
+  group: string | undefined,
+  shown: (part: string) => string,
+): boolean {
+  const { fixed, words } = partsOf(error)
+  const kept = group === undefined ? undefined : partsOf(group).words
+  let at = 0
+  const skip = (part: string): boolean => {
+    if (!text.startsWith(part, at)) return false
+    at += part.length
+    return true
+  }
+  const fitsWord = (word: string, index: number): boolean =>
+    skip(shown(fixed[index]!)) && (skip(word) || ((kept?.[index] ?? '*') === '*' && skip('*')))
+  return words.every(fitsWord) && text.slice(at) === shown(fixed.at(-1)!)
+}
+
+function visitAll<T>(items: Iterable<T>, visit: (item: T) => void): void {
+  for (const item of items) visit(item)
+}
+
+function partsOf(text: string): Parts {
+  const fixed: string[] = []
+  const words: string[] = []
+  let end = 0
+  for (const { 0: word, index } of text.matchAll(WORD)) {
+    if (!VARIABLE.test(word)) continue
+    fixed.push(text.slice(end, index))
+    words.push(word)
+    end = index + word.length
+  }
+  fixed.push(text.slice(end))
+  return { fixed, words }
+}
+
+function textOf({ fixed, words }: Parts, isKept: (word: string, at: number) => boolean): string {
+  const rest = words.map((word, at) => (isKept(word, at) ? word : '*') + fixed[at + 1]!)
+  return [fixed[0], ...rest].join('')
+}

@@ -1,0 +1,74 @@
+// The groups of errors, the list before a deletion, and the texts that choose errors.
+import test from 'ava'
+import { errorLinesOf } from '../../../lib/admin/error-pattern.js'
+import { ErrorGroups } from '../../../lib/cli/operating/error-groups.js'
+import { excerpt } from '../../../lib/cli/operating/records.js'
+
+const START = 'Invalid `prisma.order.create()` invocation in\n/srv/order.js:12:36\n'.repeat(9)
+
+function groupsOf(errors: readonly string[]): ErrorGroups {
+  const groups = new ErrorGroups()
+  for (const error of errors) groups.add(error, undefined)
+  return groups
+}
+
+function many(errorOf: (id: number) => string): string[] {
+  return Array.from({ length: 2000 }, (_, id) => errorOf(id))
+}
+
+test('errors form one group unless their words, statuses or codes differ', (t) => {
+  t.is(
+    groupsOf(['order 4 of a@b.org: 3f2a-bb', 'order 17 of c@d.org: aa-9c']).largestFirst().length,
+    1,
+  )
+  const forms = ['HTTP %', 'API error %', 'failed (%)', '{"status":%}', 'GET /x %', `${START}%`]
+  const pairs = forms.map((form) => [form.replace('%', '503'), form.replace('%', '404')])
+  pairs.push(['no (code: P1001)', 'no (code: P2002)'], [`${START}late`, `${START}lost`])
+  for (const pair of pairs) {
+    const groups = groupsOf(pair)
+    const chosen = groups
+      .largestFirst()
+      .map((one) => pair.filter((error) => groups.hasText(error, one.error)))
+    t.deepEqual(chosen, [[pair[0]], [pair[1]]])
+  }
+})
+
+test('ids that look like a status do not split a group, and its text chooses all of it', (t) => {
+  const errors = many((id) => `no user: ${id}, API error ${id % 4 === 0 ? 404 : 503}`)
+  const groups = groupsOf(errors)
+  const expected = [
+    { count: 1500, lastAt: undefined, error: 'no user: *, API error 503' },
+    { count: 500, lastAt: undefined, error: 'no user: *, API error 404' },
+  ]
+  t.deepEqual(groups.largestFirst(), expected)
+  for (const { count, error } of expected)
+    t.is(errors.filter((one) => groups.hasText(one, error)).length, count)
+})
+
+test('the list before a deletion has one line for many ids, and another for a rare word among them', async (t) => {
+  const errors = [...many((id) => `job ${id}: exit 1`), 'job 7: exit 137']
+  const lines = await errorLinesOf(new Map(errors.map((error) => [error, 2])))
+  t.deepEqual(lines, [
+    { count: 4000, error: 'job *: exit 1', distinct: 2000, example: 'job 0: exit 1' },
+    { count: 2, error: 'job 7: exit 137', distinct: 1, example: undefined },
+  ])
+  const groups = groupsOf(errors)
+  t.deepEqual(
+    errors.filter((error) => !groups.hasText(error, lines[0]!.error)),
+    ['job 7: exit 137'],
+  )
+})
+
+test('a text that release 0.4.0 printed chooses what it chose there', (t) => {
+  const errors = ['API error 503', 'API error 404', 'HTTP 503', 'HTTP 0', `${START}late`]
+  const groups = groupsOf(errors)
+  const chosen = (text: string): string[] => errors.filter((error) => groups.hasText(error, text))
+  t.deepEqual(chosen('API error *'), errors.slice(0, 2))
+  t.deepEqual(chosen('HTTP *'), ['HTTP 0'])
+  t.deepEqual(chosen(excerpt(START.replaceAll('12:36', '*:*'), 200)), [errors[4]])
+})
+
+test('an error is chosen by the cell that a list shows, and by escapes far from its beginning', (t) => {
+  const error = `${START}late`
+  for (const text of [excerpt(error, 60), '36\\nlate']) t.true(groupsOf([]).hasText(error, text))
+})
