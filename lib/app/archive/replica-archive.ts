@@ -20,7 +20,7 @@ import { CallerContext } from '../api/caller-context.js'
 import type { Status } from '../session/handle.js'
 import type { TimerHandle } from '../session/port.js'
 import { recordRestore, recordedEpochNear, successorIdOf } from '../tools/restore-record.js'
-import { backupDirectory } from '../tools/write-backup.js'
+import { backupDirectory, backupStoppedDirectory } from '../tools/write-backup.js'
 import { awaitDespiteRefusals } from '../../shell/platform/files.js'
 import type { Archive } from './archive.js'
 import type { ArchiveReport } from './archive-report.js'
@@ -43,6 +43,8 @@ const LAST_SAVE_MS = 120_000
 /** An instance repeats a failed last save for this long. Other members keep their disks, and try once. */
 const RETRIES_MS = 20_000
 const RETRY_MS = 500
+/** The program's own work may fill libuv's threads, and must not hold `join` up for longer than this. */
+const RECORD_MS_MAX = 1000
 const DOWNLOAD = 'archiving-restore'
 const WILL_SAVE = /^archiving-\d+\.lock$/
 
@@ -70,6 +72,8 @@ export class ReplicaArchive {
   #timer: TimerHandle
   /** Tells the other processes of the directory that this one will make the last save if it ends after them. */
   #willSave: SlotLock | undefined
+  /** True if the last tick has missed the file of that lock beside the replica's database. */
+  #wasLockMissing = false
   /** Resolves when the folder for local backups is free. */
   #free: Promise<unknown> = Promise.resolve()
 
@@ -140,6 +144,18 @@ export class ReplicaArchive {
     this.#ownership.onServed({ clusterId, epoch, epochEnds, beginning, hasAllVoters })
   }
 
+  /** Waits until the leadership is recorded. A program may delete its directory right after `join`, and a new file would make that fail. */
+  recorded(): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = systemClock.setTimer(RECORD_MS_MAX, resolve)
+      const end = (): void => {
+        systemClock.clearTimer(timer)
+        resolve()
+      }
+      this.#ownership.written.then(end, end)
+    })
+  }
+
   metrics(): Record<string, number> {
     return this.#saver.metrics()
   }
@@ -150,23 +166,33 @@ export class ReplicaArchive {
     const status = statusNow()
     const { id, leader, adopted, established, clusterId, lastZxid: zxid } = status
     const leads = established && zxid > 0 && [id, ...adopted].some((each) => each === leader)
-    if (established) this.#onServed(status)
+    // Without the database, a deletion of the directory is under way. A new file would make it fail.
+    const hasDatabase = existsSync(join(this.#dir.path, `${id}.db`))
+    if (established) this.#onServed(status, hasDatabase)
     this.#saver.tick(leads ? { clusterId, zxid } : undefined)
-    this.#publication.publish(status, this.#saver.report())
+    if (hasDatabase) this.#publication.publish(status, this.#saver.report())
     if (status.error === undefined)
       this.#timer = systemClock.setTimer(TICK_MS, () => this.follow(statusNow))
     else this.#willSave?.release()
   }
 
-  #onServed(status: Status): void {
+  #onServed(status: Status, hasDatabase: boolean): void {
     this.#served = status
     try {
-      if (this.#willSave !== undefined) return this.#willSave.renewIn(this.#dir.path)
+      if (this.#willSave !== undefined) return this.#renew(this.#willSave, hasDatabase)
       const lock = new SlotLock(join(this.#dir.path, `archiving-${status.id}.lock`))
       if (lock.tryAcquire()) this.#willSave = lock
     } catch {
       // Without the lock, another process makes one save too many.
     }
+  }
+
+  /** Takes a deleted lock again at the second tick, because a running deletion may not have reached the database yet. */
+  #renew(lock: SlotLock, hasDatabase: boolean): void {
+    const isMissing = hasDatabase && lock.isMissingIn(this.#dir.path)
+    const isDue = isMissing && this.#wasLockMissing
+    this.#wasLockMissing = isMissing && !isDue
+    if (isDue) lock.renewIn(this.#dir.path)
   }
 
   /** Call it before the replica closes. */
@@ -193,7 +219,7 @@ export class ReplicaArchive {
       const around = this.#aroundUntil(ending.signal)
       await this.#inFolder((file) => this.#saveFiles(around, file, own))
     } catch (error) {
-      // A process that has started meanwhile saves in its turn.
+      // A process that still runs, or has started meanwhile, saves in its turn.
       if (codeOf(error) !== 'SLOT_TAKEN')
         warn(`this voter ends without a last save to its archive: ${reasonOf(error)}`)
     } finally {
@@ -210,11 +236,9 @@ export class ReplicaArchive {
 
   async #saveFiles(around: Around, file: string, own: readonly number[]): Promise<void> {
     const voter = own.length > 1 ? undefined : own[0]
-    const { id, zxid, decided, isStopped } = await backupDirectory(this.#dir.path, file, {
-      id: voter,
-    })
+    const { id, zxid, decided } = await backupStoppedDirectory(this.#dir.path, file, voter)
     const { clusterId, voterIds } = originOf(file)
-    if (!isStopped || !voterIds.includes(id)) return
+    if (!voterIds.includes(id)) return
     const backup: LocalBackup = {
       clusterId,
       zxid,

@@ -4,11 +4,14 @@ import { once } from 'node:events'
 import {
   cpSync,
   existsSync,
+  linkSync,
   lstatSync,
   mkdirSync,
   readdirSync,
+  readFileSync,
   renameSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs'
 import { createServer } from 'node:http'
@@ -19,6 +22,7 @@ import test from 'ava'
 import { admin, restore } from '../../../lib/admin/index.js'
 import type { ArchiveReport } from '../../../lib/app/archive/archive-report.js'
 import { Listing } from '../../../lib/app/archive/listing.js'
+import { backupStoppedDirectory } from '../../../lib/app/tools/write-backup.js'
 import { join } from '../../../lib/index.js'
 import type { JoinOptions, Session } from '../../../lib/index.js'
 import { deploymentOf } from '../../../lib/open/open-options.js'
@@ -143,6 +147,16 @@ test.serial('a disk snapshot keeps a copy of the newer backup, and goes on savin
   }
 })
 
+test.serial('a last save does not wait for a replica that still runs', async (t) => {
+  const [dir, file] = [temporaryDirectory(t), pathOf(temporaryDirectory(t), 'backup')]
+  {
+    await using _ = await join({ dir })
+    for (const id of [undefined, 1])
+      await t.throwsAsync(backupStoppedDirectory(dir, file, id), { code: 'SLOT_TAKEN' })
+  }
+  t.like(await backupStoppedDirectory(dir, file, undefined), { id: 1, isStopped: true })
+})
+
 test.serial('three voters in one directory end in order', async (t) => {
   const [archive, dir] = [temporaryDirectory(t), temporaryDirectory(t)]
   for (const run of [1, 2]) {
@@ -159,6 +173,42 @@ test.serial('three voters in one directory end in order', async (t) => {
   }
 })
 
+test.serial(
+  'a new report adds no file to the directory, which would make `rm -r` fail',
+  async (t) => {
+    const [archive, dir] = [pathOf(temporaryDirectory(t), 'late'), temporaryDirectory(t)]
+    const file = pathOf(dir, 'archiving-report.json')
+    await using _ = await join({ dir, archive })
+    await eventually('there is a report', () => existsSync(file))
+    // With a second name, a file that replaces this one cannot get the same inode.
+    linkSync(file, pathOf(dir, 'first'))
+    const before = readFileSync(file, 'utf8')
+    mkdirSync(archive)
+    await eventually('it has changed', () => readFileSync(file, 'utf8') !== before)
+    t.is(statSync(file).nlink, 2)
+  },
+)
+
+test.serial('`join` resolves when the state file is written, so `rm -r` can follow', async (t) => {
+  const [archive, dir] = [temporaryDirectory(t), temporaryDirectory(t)]
+  const { stdout } = await runProgram(`
+    import fs from 'node:fs'
+    import { syncBuiltinESMExports } from 'node:module'
+    import { join } from '/lib/index.js'
+    const { rename } = fs.promises
+    fs.promises.rename = async (...paths) => {
+      await new Promise((resolve) => setTimeout(resolve, 200))
+      return rename(...paths)
+    }
+    syncBuiltinESMExports()
+    const startedAt = performance.now()
+    const zk = await join(${JSON.stringify({ dir, archive })})
+    // On a very busy machine, join may have reached the limit of its wait.
+    console.log(fs.existsSync(${JSON.stringify(pathOf(dir, 'archiving-state.json'))}) || performance.now() - startedAt >= 1000)
+    await zk.close()`)
+  t.is(stdout, 'true\n')
+})
+
 if (HAS_PROC)
   test.serial('a directory that is deleted, put back and moved is still saved', async (t) => {
     const [archive, root] = [temporaryDirectory(t), temporaryDirectory(t)]
@@ -169,10 +219,12 @@ if (HAS_PROC)
     await eventually(
       'it has saved',
       () =>
-        zk.replica.metrics().archiveAgeMs !== undefined && !existsSync(pathOf(dir, 'archiving-1')),
+        zk.replica.metrics().archiveAgeMs !== undefined &&
+        !existsSync(pathOf(dir, 'archiving-1')) &&
+        existsSync(pathOf(dir, 'archiving-report.json')),
       60_000,
     )
-    rmSync(dir, { recursive: true, maxRetries: 5 })
+    rmSync(dir, { recursive: true })
     const isBack = (name: string): boolean => existsSync(pathOf(dir, name))
     await eventually('it is back', () => ['1.db', 'archiving-1.lock'].every(isBack), 60_000)
     await eventually('it serves', () => zk.replica.status().established, 60_000)
