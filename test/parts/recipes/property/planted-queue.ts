@@ -184,7 +184,10 @@ export const QUEUE_PLANTED: readonly PlantedBug[] = [
     bug: 'the lasting and the temporary puts of a session do not wait for each other',
     file: 'queue/putting/queue-puts.js',
     edits: [
-      ['all.ensure(session, queue, make)', 'all.ensure(session, queue, make, `${isTemporary}`)'],
+      [
+        'all.ensure(session, queue, make)',
+        'all.ensure(session, queue, make, `${item.isTemporary}`)',
+      ],
     ],
   },
   {

@@ -4,6 +4,7 @@
  */
 import type { OperationTxn, Txn, TxnBody } from '../../../../lib/core/tree/txn.js'
 import {
+  isTag,
   parseItemName,
   parseNotice,
   textsIn,
@@ -98,10 +99,12 @@ export class ChangeReader {
     const { kind, name, path } = write
     if (kind === 'create') return { kind: 'write', data: write.data, stored: this.#store(write) }
     const { data } = this.#items.get(name)!
+    // A replacement writes the entry of the id after the item.
+    const isReplacement = later.some((other) => other.kind === 'setData' && isTag(other.name))
     if (kind === 'setData') {
       // A delayed item is written to learn the leader's time.
-      if (write.data === data && parseItemName(name)!.delayMs > 0) return undefined
-      if (write.data === data) return (this.#locks.delete(name), { kind: 'fail', data })
+      if (!isReplacement && parseItemName(name)!.delayMs > 0) return undefined
+      if (!isReplacement) return (this.#locks.delete(name), { kind: 'fail', data: write.data })
       this.#items.set(name, { data: write.data, path })
       takeOut(later, (other) => other.kind === 'create' && other.name.startsWith(`${name}@`))
       return { kind: 'write', data: write.data }
@@ -112,7 +115,7 @@ export class ChangeReader {
     if (creation === undefined) return { kind: 'remove', data }
     if (creation.folder !== 'dead') {
       const stored = this.#store(creation)
-      return { kind: creation.data === data ? 'move' : 'write', data: creation.data, stored }
+      return { kind: isReplacement ? 'write' : 'move', data: creation.data, stored }
     }
     this.#letters.set(creation.name, creation.data)
     return { kind: 'bury', data: creation.data }

@@ -72,8 +72,8 @@ export type Event =
   | { readonly kind: 'call' | 'return'; readonly call: Call }
   | { readonly kind: 'start'; readonly run: Run }
   | { readonly kind: 'commit'; readonly commit: Commit }
-  /** A taker begins or ceases to ask for items. */
-  | { readonly kind: 'ask' | 'cease'; readonly taker: Taker }
+  /** A taker begins to ask for items, has got one by hand, or aborts its call. */
+  | { readonly kind: 'ask' | 'cease' | 'abort'; readonly taker: Taker }
   /** All faults are over, and the sessions that they have hit have ended. */
   | { readonly kind: 'calm' | 'end' }
 
@@ -113,6 +113,7 @@ export class History {
       }
       case 'ask':
       case 'cease':
+      case 'abort':
         return `${event.kind} ${show(event.taker)}`
       default:
         return event.kind

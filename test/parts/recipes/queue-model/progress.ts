@@ -77,6 +77,7 @@ export class Progress {
   #startedAt = 0
   #failedItemEndedAt = 0
   #pausedAt = Infinity
+  #abortedAt = -Infinity
 
   constructor(timing: Timing) {
     this.#timing = timing
@@ -90,7 +91,8 @@ export class Progress {
     this.#at = at
     if (this.wasCalm(at)) this.#checkIdling()
     if (event.kind === 'calm') this.#calmAt = at
-    if (event.kind === 'ask' || event.kind === 'cease')
+    if (event.kind === 'abort') this.#abortedAt = at
+    if (event.kind === 'ask' || event.kind === 'cease' || event.kind === 'abort')
       Object.assign(this.#stateOf(event.taker), { roomAt: at, asks: event.kind === 'ask' })
   }
 
@@ -200,6 +202,8 @@ export class Progress {
   }
 
   #checkOrder(started: Job, taker: Taker | undefined, batch: readonly Run[]): void {
+    // An aborted call may still be trying to lock an earlier item.
+    if (this.#at - this.#abortedAt <= this.#timing.lagMs) return
     const { priority, data } = started.item
     const jobs = [...this.#jobs.values()].filter(({ item }) => item.delayedBy === undefined)
     const mayStarve = jobs.some(

@@ -215,8 +215,17 @@ class Replay {
 
   #write({ data, stored }: ChangeOf<'write'>, commit: Commit): void {
     const call = [...this.#open].find((one): one is Put => one.name === 'put' && one.data === data)
+    // If the outcome of a merged replacement is unknown, its data is sent again for the earlier ones.
+    const isMerged = (one: Call): boolean =>
+      one.caller === call?.caller &&
+      isReplacement(one) &&
+      idOf(one) === idOf(call) &&
+      one.number < call.number
+    const mayRepeat = call?.outcome === 'unknown' && [...this.#open].some(isMerged)
     ensure(
-      call && call.outcome !== 'withdrawn' && this.#traceOf(call).point === undefined,
+      call &&
+        call.outcome !== 'withdrawn' &&
+        (this.#traceOf(call).point === undefined || mayRepeat),
       () => `${data} was stored twice, or although its put had ended`,
     )
     // Replacements that wait may be merged. It is not known whether those with an unknown outcome were.
@@ -320,9 +329,8 @@ class Replay {
       ensure(!item.delayedBy, () => `due time: ${item.data} was taken during its delay`)
       this.#progress.onTake(item)
       this.#traceOf(take).changed.push(item)
-    } else if (this.#bulkChange('clear', item, commit)) {
-      // The call has checked the item's state.
-    } else if (this.#changeById('cancel', item, commit)) return void this.#model.cancel(item.id!)
+    } else if (this.#bulkChange('clear', item, commit)) return this.#model.remove(item)
+    else if (this.#changeById('cancel', item, commit)) return void this.#model.cancel(item.id!)
     else if (take !== undefined) this.#traceOf(take).changed.push(item)
     else
       ensure(this.#hasSucceeded(item), () => `${item.data} is lost: nobody has asked to remove it`)

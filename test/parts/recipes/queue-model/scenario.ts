@@ -103,7 +103,7 @@ export function scenarioOf(seed: number): Scenario {
     jobMs,
     ids: dice.pick([2, 4, 12]),
     keys: dice.pick([1, 3, 8]),
-    busyIds: dice.chance(0.35) ? Math.min(takers * concurrency + dice.integer(2), 4) : 0,
+    busyIds: dice.chance(0.35) ? Math.min(takers * concurrency + dice.range(1, 2), 5) : 0,
     batchMax: sometimes(8, 20),
     operations: OPERATIONS.filter(() => dice.chance(0.5)),
     chances: {

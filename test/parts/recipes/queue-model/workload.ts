@@ -173,8 +173,8 @@ export class Workload {
   ): Promise<T | undefined> {
     const ending = new AbortController()
     let isOver = false
-    const cease = (): void => {
-      if (!isOver) this.#history.add({ kind: 'cease', taker })
+    const end = (kind: 'cease' | 'abort') => (): void => {
+      if (!isOver) this.#history.add({ kind, taker })
       isOver = true
       ending.abort(ENOUGH)
     }
@@ -183,10 +183,10 @@ export class Workload {
       while (goesOn() && !isOver)
     }
     this.#history.add({ kind: 'ask', taker })
-    watch().then(cease, cease)
+    watch().then(end('abort'), end('abort'))
     return take(ending.signal)
       .catch((error: unknown) => (error === ENOUGH ? undefined : Promise.reject(error)))
-      .finally(cease)
+      .finally(end('cease'))
   }
 
   async #takeByHand(queue: RecordedQueue, taker: Taker): Promise<void> {
@@ -219,7 +219,7 @@ export class Workload {
   }
 
   async #work(queue: RecordedQueue, taker: Taker, item: Item): Promise<void> {
-    const [dice, { jobMs, timeout }] = [this.#dice, this.#scenario]
+    const [dice, { jobMs, timeout, operations }] = [this.#dice, this.#scenario]
     const run = this.start(queue, taker, item)
     if (timeout !== undefined)
       item.signal.addEventListener('abort', () => {
@@ -233,6 +233,9 @@ export class Workload {
     // These calls race with the result of the job.
     if (this.#chance('followUp') && mayPut())
       this.#burst(queue, run.id ?? this.#someId(), false).catch(onError)
+    // So does the pause of a job whose receiver has asked it to wait.
+    if (operations.includes('timed pause') && dice.chance(0.04) && queue.user.goesOn())
+      queue.pause(dice.range(1, 800)).catch(onError)
     const ending = (run.ending = this.#endingOf(run))
     if (ending === 'fail') throw new Error('the receiver is down')
     if (ending === 'unlock') return item.requeue()
@@ -299,7 +302,8 @@ export class Workload {
   }
 
   async #pause(queue: RecordedQueue): Promise<void> {
-    const pausing = queue.pause(undefined)
+    // The pause races with the locks of these items.
+    const pausing = allEnded([this.#burst(queue, this.#someId(), false), queue.pause(undefined)])
     if (this.#dice.chance(0.8)) {
       await pausing
       await queue.user.sleep(this.#dice.integer(1200))
