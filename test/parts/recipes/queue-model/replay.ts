@@ -160,7 +160,7 @@ class Replay {
     const at = this.#models.slice(least).findIndex((model) => isWithoutEffect(call, model, span))
     ensure(at >= 0, () => {
       const states = new Set(span.models.map((model) => show(model.withId(idOf(call)))))
-      return `result: ${describeCall(call)} gave ${call.result}, but has had no effect in its turn; the model had ${[...states].join(', ')}`
+      return `result: ${describeCall(call)} gave ${show(call.result)}, but has had no effect in its turn; the model had ${[...states].join(', ')}`
     })
     return (trace.point = least + at)
   }
@@ -303,9 +303,8 @@ class Replay {
     const isFailing = item.holder === commit.session && this.#running.get(item.number)?.ending
     if (isFailing === 'fail') return
     // A `runNow` may learn only from its write that the retry was due.
-    const isVain = (one: Call): boolean =>
-      one.name === 'runNow' && one.id === item.id && one.result !== true
-    if (commit.time >= item.dueAt && this.#callFor(commit, isVain))
+    const first = this.#callFor(commit, (one) => one.name === 'runNow' && one.id === item.id)
+    if (commit.time >= item.dueAt && first !== undefined && first.result !== true)
       return void this.#model.endDelay(item)
     const call = this.#changeById('runNow', item, commit)
     ensure(call, () => `due time: the retry delay of ${item.data} has ended without runNow`)
@@ -329,12 +328,21 @@ class Replay {
       ensure(!item.delayedBy, () => `due time: ${item.data} was taken during its delay`)
       this.#progress.onTake(item)
       this.#traceOf(take).changed.push(item)
-    } else if (this.#bulkChange('clear', item, commit)) return this.#model.remove(item)
+    } else if (!this.#isCancelling(item, commit) && this.#bulkChange('clear', item, commit))
+      return this.#model.remove(item)
     else if (this.#changeById('cancel', item, commit)) return void this.#model.cancel(item.id!)
     else if (take !== undefined) this.#traceOf(take).changed.push(item)
     else
       ensure(this.#hasSucceeded(item), () => `${item.data} is lost: nobody has asked to remove it`)
     this.#model.remove(item)
+  }
+
+  /** True if the session's oldest call for the item's id is a `cancel` that is going to succeed. */
+  #isCancelling({ id }: Item, commit: Commit): boolean {
+    const isPending = (one: Call): boolean =>
+      id !== undefined && idOf(one) === id && this.#traceOf(one).point === undefined
+    const call = this.#callFor(commit, isPending)
+    return call?.name === 'cancel' && call.result === true
   }
 
   /** True if a `clear` or `retryAll` covers the item. */
