@@ -149,7 +149,7 @@ export class SharedSettings<T = unknown, Input = T> {
   update(change: (value: T) => Input | Promise<Input>, options?: TimeoutOptions): Promise<T> {
     const { service, config, initial, check, preserve } = this.#parts
     const place = { session: service.session, path: this.path, validate: check, preserve }
-    const changeValue = allowingChanges(change, SharedSettings.prototype, 'update')
+    const changeValue = allowingChanges(this.path, change, SharedSettings.prototype, 'update')
     return service.call(this.path, options, async (given) => {
       checkTimeoutOptions(given)
       checkFunction('the first argument of update', change)

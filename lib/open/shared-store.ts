@@ -12,7 +12,7 @@ import type {
   StoreSetOptions,
   StoreWriteOptions,
 } from '../recipes/sharing/store.js'
-import { allowingChanges, checkWriteBack } from '../recipes/state/frozen-values.js'
+import { allowingChanges, checkWriteBack, repeatsItself } from '../recipes/state/frozen-values.js'
 import { listening, repeat, untilAborted } from './background.js'
 import type { Running } from './background.js'
 import type { Check } from './named-objects.js'
@@ -88,19 +88,20 @@ export class SharedStore<T = unknown, Input = T> {
     change: (value: T | undefined) => Next | PromiseLike<Next>,
     options?: StoreWriteOptions,
   ): Promise<Next> {
-    const changeValue = allowingChanges(change, SharedStore.prototype, 'update')
+    const changeValue = allowingChanges(this.path, change, SharedStore.prototype, 'update')
     return this.#service.call(this.path, options, (given) => {
       checkFunction('the second argument of update', change)
       const check = this.#check
       const [timed, limits] = this.#service.limitChange(changeValue, given)
-      if (check === undefined) return this.#store.update<never>(key, timed as never, limits)
+      if (check === undefined)
+        return this.#store.update<never>(key, repeatsItself(timed) as never, limits)
       const checked = async (value: T | undefined): Promise<never> => {
         if (value !== undefined) checkSecondPass(check, value)
         const next = await timed(value)
         if (next !== undefined) checkSecondPass(check, check(asStored(next)))
         return next as never
       }
-      return this.#store.update(key, checked, limits)
+      return this.#store.update(key, repeatsItself(checked), limits)
     })
   }
 

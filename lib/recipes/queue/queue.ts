@@ -112,7 +112,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   put(data: Data, options: PutOnceOptions): Promise<string | undefined>
   /**
    * Adds an item. Resolves when the item is on the disks of a majority. Any number of calls may be made at once; they
-   * take effect in their order.
+   * take effect in their order. Only a put with another id and key may pass a replacement that has to wait.
    *
    * @returns The path of the item. A delayed item gets another path when it is due.
    */

@@ -255,7 +255,7 @@ export class Store<T = unknown> {
     change: (value: T | undefined) => Next | PromiseLike<Next>,
     options?: StoreWriteOptions,
   ): Promise<Next> {
-    const changeValue = allowingChanges(change, Store.prototype, 'update')
+    const changeValue = allowingChanges(this.path, change, Store.prototype, 'update')
     return attempt(() => {
       checkKey(key)
       checkFunction('the second argument of update', change)

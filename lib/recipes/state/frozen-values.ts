@@ -11,18 +11,28 @@ type Fields = Record<string, unknown>
 const FROZEN_MESSAGE =
   /read.?only property|not extensible|(cannot|unable to) (delete|redefine|remove) prop/i
 
+const repeating = new WeakSet<object>()
+
+/** Marks a function that calls a result of `allowingChanges`, and so must not be repeated once more. */
+export function repeatsItself<F extends object>(change: F): F {
+  repeating.add(change)
+  return change
+}
+
 /**
  * Lets the function of an `update` change its argument. It first gets the frozen value, because programs compare its parts
- * with those of earlier reads. If it may have tried to change that value, it runs again with a copy.
+ * with those of earlier reads. If it may have tried to change that value, it runs again with a copy. That includes each
+ * function that returns its argument, because libraries such as lodash assign outside strict mode.
  *
  * @param method The name of the method of `prototype` that the program has called.
  */
 export function allowingChanges<T, Result, Name extends string>(
+  path: string,
   change: (value: T) => Result,
   prototype: Record<Name, (...args: never[]) => unknown>,
   method: Name,
 ): (value: T) => Result {
-  if (typeof change !== 'function') return change
+  if (typeof change !== 'function' || repeating.has(change)) return change
   const isSloppy = isCallerSloppy(prototype[method])
   return (value) => {
     if (!isPlain(value)) return change(value)
@@ -32,14 +42,20 @@ export function allowingChanges<T, Result, Name extends string>(
       const draft = early ?? new Draft(value)
       return settle(
         () => change(draft.value),
-        // `undefined` would delete a key, although the function has probably forgotten its `return`.
-        (result) => (draft.isChanged && result !== undefined ? result : first()),
+        (result) => {
+          if (!draft.isChanged) return first()
+          if (result !== undefined) return result
+          warnOfMissingResult(path)
+          return first()
+        },
         (error) => (draft.isChanged ? raise(error) : first()),
       )
     }
+    const isSuspect = (result: unknown): boolean =>
+      result === value || (isSloppy && (result === undefined || isSameJson(result, value)))
     return settle(
       () => change(value),
-      (result) => (isSloppy && isSameJson(result, value) ? repeat(() => result) : result),
+      (result) => (isSuspect(result) ? repeat(() => result) : result),
       (error) => (isFrozenError(error) ? repeat(() => raise(error)) : raise(error)),
     ) as Result
   }
@@ -63,11 +79,18 @@ function settle(
 
 function isSameJson(left: unknown, right: unknown): boolean {
   try {
-    return left === right || JSON.stringify(left) === JSON.stringify(right)
+    return JSON.stringify(left) === JSON.stringify(right)
   } catch {
     // The write refuses such a result, with a better message.
     return false
   }
+}
+
+function warnOfMissingResult(path: string): void {
+  warnOnce(
+    `the function of an update of ${path} has returned undefined, although it has changed its argument. To store the change, return the argument`,
+    'an update changes its argument and returns undefined',
+  )
 }
 
 function raise(error: unknown): never {

@@ -187,7 +187,7 @@ for (const [mode, call] of [
           ...args,
           (value: User) => (runs++, value === seen ? value : CHANGED),
         )
-        t.deepEqual([runs, await read()], [mode === 'strict' ? 1 : 2, user()])
+        t.deepEqual([runs, await read()], [2, user()])
       }
     },
   )
@@ -204,6 +204,39 @@ inBoth(test, 'an update stores assignments that sloppy mode has ignored', async 
     t.deepEqual(await read(), { credits: 7, tags: [{ name: 'new' }, { name: 'paid' }] })
   }
 })
+
+inBoth(
+  test,
+  'an update stores the assignments of a library outside strict mode',
+  async (t, { one }) => {
+    const set = runInThisContext('(object, name, value) => (object[name] = value, object)')
+    for (const { object, args, read } of await updaters(one)) {
+      let runs = 0
+      await callStrict(
+        object,
+        'update',
+        ...args,
+        (value: User) => (runs++, set(value, 'credits', 1)),
+      )
+      t.deepEqual([runs, (await read()).credits], [2, 1])
+    }
+  },
+)
+
+inBoth(
+  test.serial,
+  'an update outside strict mode that forgets its result warns',
+  async (t, { one }) => {
+    forgetWarnings()
+    const warnings = warningsLike(t, /although it has changed its argument/)
+    const store = one.store<User>('s')
+    await Promise.all([store.set('ann', user()), store.set('bob', user())])
+    await callSloppy(store, 'update', 'ann', () => undefined)
+    t.deepEqual(await warnings(), [])
+    await callSloppy(store, 'update', 'bob', runInThisContext('(user) => { user.credits-- }'))
+    t.deepEqual([(await warnings()).length, await store.keys()], [1, []])
+  },
+)
 
 inBoth(test, 'a value that is frozen in parts is changed once', async (t, { one }) => {
   const store = new Store(one.zk, '/store', { validate: (value) => ({ ...same(value) }) })

@@ -3,7 +3,7 @@
  *
  * A *repeat* is a further run of an item, after a failure or after a `replace` during its run. It keeps its age, so repeats
  * could pass over younger items for ever. An item *starves* from a few seconds after the first repeat of its priority that
- * began while it waited. Then first attempts and repeats take turns, and the repeat that has been free longest goes first.
+ * began while it waited, unless first attempts have had most runs since. Then first attempts and repeats take turns, and the repeat that has been free longest goes first.
  */
 import { assert } from '../../../core/base/assert.js'
 import { SlotHeap } from '../../../core/base/slot-heap.js'
@@ -13,10 +13,15 @@ import type { Entry, Repeat } from './index-entry.js'
 
 /** Items are found to starve in groups, so an item may wait up to twice as long. */
 const STARVING_MS = 2000
+/** So many first attempts make up for one repeat. When they have made up for all, no item starves. */
+const DEBT_PER_REPEAT = 2
+const DEBT_MAX = 1000
 
 /** The fairness within one priority. */
 interface Turns {
   isFirstAttemptNext: boolean
+  /** The number of first attempts that would make up for the repeats. */
+  debt: number
   /** The items with a `waitsSince` up to this number starve. */
   starvingUpTo: number
   /** The items that a repeat has passed over since, and the monotonic time from which they starve. */
@@ -77,15 +82,16 @@ export class FreeItems {
 
   /** Call it when the program gets a claimed item. A lock that is given back before that uses no turn. */
   onRun(entry: Entry): void {
-    const isRepeat = this.#isRepeat(entry)
+    const [priority, isRepeat] = [priorityOf(entry), this.#isRepeat(entry)]
     let turns = this.#turnsOf(entry)
     if (isRepeat) {
-      turns ??= { isFirstAttemptNext: true, starvingUpTo: -1, passed: undefined }
+      turns ??= { isFirstAttemptNext: true, debt: 0, starvingUpTo: -1, passed: undefined }
+      turns.debt = Math.min(turns.debt + DEBT_PER_REPEAT, DEBT_MAX)
       turns.passed ??= { upTo: this.now++, starvesAt: this.#clock.mono() + STARVING_MS }
-      this.#turns.set(priorityOf(entry), turns)
-    }
+      this.#turns.set(priority, turns)
+    } else if (turns !== undefined && --turns.debt === 0) this.#turns.delete(priority)
     if (turns !== undefined) turns.isFirstAttemptNext = isRepeat
-    // An item that was lost since its lock may be free again.
+    // If the lock has been lost meanwhile, the item is in a heap again, whose order must not change.
     if (entry.slot >= 0) return
     entry.repeat ??= { entry, slot: -1 }
     entry.waitsSince = 0
@@ -95,7 +101,7 @@ export class FreeItems {
     assert(this.#repeats.size === this.#repeatsByWait.size, 'each free repeat is in both heaps')
   }
 
-  /** An item that the program has only given back is none, because `requeue` promises to keep its place. */
+  /** A plain `requeue` does not make an item a repeat, because it promises that the item keeps its place. */
   #isRepeat(entry: Entry): boolean {
     return entry.retry !== undefined && (entry.repeat !== undefined || this.#hasFailed(entry))
   }

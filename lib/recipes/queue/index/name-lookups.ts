@@ -1,6 +1,7 @@
 /**
- * Finds the names that belong to one id or one item, without a listing for each call. No znode can point to them: a sequence
- * number is not known before its txn, and earlier releases rename items. So a session lists a long folder once, and follows it.
+ * Finds the names that belong to one id or one item, without a listing for each call. An id's tag cannot store the name of
+ * its item: the sequence number is not known before the txn, and earlier releases rename items. So a session lists a long
+ * folder once, and then follows its changes.
  */
 import { joinPath } from '../../../core/protocol/path.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
@@ -58,7 +59,8 @@ export async function fetchNamesOf(
   if (size === 0) return []
   const index = folder === DEAD_LETTERS ? undefined : knownIndex(session.current, queue)
   if (index?.hasLoaded === true) return owners.flatMap((owner) => index.namesOf(folder, owner))
-  if (size > LISTED_MAX) return lookupOf(session, queue, folder).namesOf(owners, index)
+  if (size > LISTED_MAX)
+    return lookupOf(session, queue, folder).namesOf(owners, index !== undefined)
   const wanted = new Set<unknown>(owners)
   return (await fetchChildren(session, path)).filter((name) => wanted.has(OWNERS[folder](name)))
 }
@@ -89,7 +91,10 @@ async function nameOfId(
   if (index?.hasLoaded === true) return index.nameOfId(idTag)
   // The index of a long queue takes seconds to load. On a replica, the part that it has is up to date.
   const early = session.hasWholeTree ? index?.tags.byName.get(idTag)?.entry : undefined
-  return early?.name ?? (await lookupOf(session, queue, ITEMS).namesOf([idTag], index)).at(-1)
+  return (
+    early?.name ??
+    (await lookupOf(session, queue, ITEMS).namesOf([idTag], index !== undefined)).at(-1)
+  )
 }
 
 function lookupOf(session: Coordinator, queue: string, folder: Folder): Lookup {
@@ -103,6 +108,7 @@ class Lookup {
   readonly #names = new Map<string, string | Set<string>>()
   readonly #users: Users
   readonly #following: Following
+  #endReason: Error | undefined
 
   constructor(session: Coordinator, queue: string, folder: Folder, forget: () => void) {
     this.#users = new Users(session, () => {
@@ -115,17 +121,21 @@ class Lookup {
       onName: (_, name, isThere) =>
         folder === ITEMS ? undefined : this.#onName(OWNERS[folder](name), name, isThere),
       known: () => [...this.#names.values()].flatMap(listOf),
-      onEnd: () => this.#users.end(),
+      onEnd: (error) => {
+        this.#endReason = error
+        this.#users.end()
+      },
     })
   }
 
-  /** @param loading An index that is loading, and will soon answer the calls. */
-  async namesOf(owners: readonly string[], loading: object | undefined): Promise<string[]> {
+  /** @param isIndexLoading True if an index will soon answer the calls, so that this lookup need not stay for long. */
+  async namesOf(owners: readonly string[], isIndexLoading: boolean): Promise<string[]> {
     const endUse = this.#users.add()
     this.#users.lingerMs = idleMsOf(0)
     await this.#following.caughtUp()
-    this.#users.lingerMs &&= idleMsOf(loading ? 0 : this.#names.size)
+    this.#users.lingerMs &&= idleMsOf(isIndexLoading ? 0 : this.#names.size)
     endUse()
+    if (this.#endReason !== undefined) throw this.#endReason
     return owners.flatMap((owner) => listOf(this.#names.get(owner)))
   }
 

@@ -65,17 +65,27 @@ export async function fetchIsPaused(session: Coordinator, queue: string): Promis
   return stat !== null || (timed?.restMs ?? 0) > 0
 }
 
-/** Deletes the present timed pause when it is over. Call it for each new one, which may end earlier than the one before. */
-export function awaitPauseEnd(session: Coordinator, queue: string): void {
-  timers.get(session, queue)?.abort()
+/**
+ * Deletes the present timed pause when it is over. Call it for each new one, which may end earlier than the one before.
+ *
+ * @param isShown Tells whether an index still shows a pause. A client gets no event if one has replaced another during an outage.
+ */
+export function awaitPauseEnd(session: Coordinator, queue: string, isShown?: () => boolean): void {
+  const kind = isShown ? 'index' : ''
+  timers.get(session, queue, kind)?.abort()
   const timer = new AbortController()
-  const forget = timers.set(session, queue, timer)
+  const forget = timers.set(session, queue, timer, kind)
   const path = pathIn(queue, LOCKS, PAUSED_FOR)
+  /** Returns the time until the next look, if one is needed. */
   const endIfOver = async (): Promise<number | undefined> => {
     const pause = await fetchTimedPause(session, queue)
-    if (pause === undefined || pause.restMs > 0) return pause?.restMs
-    const ops = [checkSameZnode(path, pause.czxid), op.delete(path, pause.version)]
-    return (await write(session, queue, ops)) ? undefined : 1
+    if (pause === undefined) return isShown?.() === true ? RETRY_MS : undefined
+    if (pause.restMs <= 0)
+      await write(session, queue, [
+        checkSameZnode(path, pause.czxid),
+        op.delete(path, pause.version),
+      ])
+    return Math.max(pause.restMs, 1)
   }
   const run = async (): Promise<void> => {
     for (let restMs; (restMs = await endIfOver().catch(() => RETRY_MS)) !== undefined;)
@@ -126,10 +136,11 @@ function write(
   ops: readonly Op[],
   signal?: AbortSignal,
 ): Promise<boolean> {
+  const races: readonly unknown[] = ops[0]!.kind === 'create' ? ['NODE_EXISTS'] : RACES
   return withReserve(queue, (reserving) =>
     multiInFolders(session, [...ops, ...reserving], true, signal),
   ).then(
     () => true,
-    (error: unknown) => (RACES.includes(codeOf(error)) ? false : Promise.reject(error)),
+    (error: unknown) => (races.includes(codeOf(error)) ? false : Promise.reject(error)),
   )
 }

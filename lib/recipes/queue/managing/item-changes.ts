@@ -129,7 +129,7 @@ export async function endDelay(
       : [op.check(path, version), op.create(wait, ''), ...unlocking]
   const send = (reserving: readonly Op[]): Promise<Results> =>
     multiInFolders(session, [...ops, ...reserving], item.isTemporary, signal)
-  // Waits stay, so only a few may use the reserve.
+  // A wait remains until its item has run. So only a few of them may take room from the reserve of a full state.
   const waits = (await fetchStat(session, parentOf(wait)))?.numChildren ?? 0
   const [, made] = await (item.delayMs > 0 || waits < RESERVED_WAITS
     ? withReserve(queue, send)

@@ -1,9 +1,12 @@
 /**
- * Keeps the order of one session's calls for an id, and of its puts for a key. A session's requests keep their order, but a
- * `cancel`, a `runNow` and a replacement need several. So a later call with the same id waits, and waiting replacements are merged.
+ * Keeps the order of one session's calls. Its requests keep their order by themselves, but a `cancel`, a `runNow` and a
+ * replacement need several requests. So the unsettled calls are in three kinds of lists:
  *
- * A replacement may have to put its item again. A later put with its key does not wait for its answer, but checks that the
- * replacement has created its tag. If that check fails, the put waits, and is sent again.
+ * - **By id.** A call waits for the earlier ones with its id. Replacements that wait next to each other are merged.
+ * - **By key.** A replacement may have to put its item again, and a later put with its key must not overtake that. Such a put
+ *   is sent at once, but checks that the previous one has created its tag. If that check fails, it waits and is sent again.
+ * - **Held.** In `cancel(a); put(a); put(b)`, the last put waits too. It does not if a replacement of `a` comes first, because a
+ *   burst of replacements would hold up all puts.
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { onAbort } from '../../../app/api/abort.js'
@@ -36,7 +39,7 @@ interface Link {
   next: Link | undefined
 }
 
-/** The list of the puts behind one that waits for a `cancel`. The other lists are named by the tag of an id or a key. */
+/** The name of the list of held puts. The other lists are named by the tag of an id or a key. */
 const HELD = ''
 
 /** The last link of each list, while a queue has unsettled calls. */
@@ -64,6 +67,7 @@ export async function changeInOrder<T>(
 ): Promise<T> {
   const call = new Call(session, queue)
   const link = call.join(idTag)
+  call.followsReplacement = link.previous?.call.followsReplacement === true
   try {
     if (link.previous)
       await abortable(
@@ -81,6 +85,8 @@ class Call {
   protected readonly queue: string
   /** Call it when something has changed that this call may wait for. */
   wake: (() => void) | undefined
+  /** True if this call is a replacement, or has followed one with its id. */
+  followsReplacement = false
 
   constructor(session: Coordinator, queue: string) {
     this.session = session
@@ -116,14 +122,17 @@ class Put extends Call implements KeyOrder {
   readonly #item: NewItem
   readonly #replace: Replace | undefined
   readonly #byId: Link | undefined
-  /** Only a put that may be sent late or again has one, and those with its key that follow it. */
-  readonly #byKey: Link | undefined
+  /** Only a put that may be sent late or again is in that list, and those with its key that follow it. */
+  #byKey: Link | undefined
+  /** Shared by that list. After a failed check, nothing is sent until all are answered. Then they leave together, so that no consumer removes a tag in between. */
+  readonly #sent: { unanswered: number; hasFailed: boolean }
   #held: Link | undefined
-  /** The `cancel` for which this put holds up all later ones. Behind more than one call it would do that for too long. */
-  readonly #cancel: Link | undefined
+  /** True if later puts wait while this one waits for its id. */
+  readonly #holdsOthers: boolean
   /** The calls that have had to wait, each with the function that stops listening to its signal. */
   readonly #callers = new Map<Caller, (() => void) | undefined>()
   #hasBegun = false
+  /** True while the put is on its way, and after its last answer. */
   #isSent = false
 
   constructor(session: Coordinator, queue: string, item: NewItem, replace: Replace | undefined) {
@@ -134,14 +143,23 @@ class Put extends Call implements KeyOrder {
     this.#replace = replace
     this.#byId = idTag === undefined ? undefined : this.join(idTag)
     const before = this.#byId?.previous
-    if (before && !(before.call instanceof Put) && this.#mayFollow(before.previous))
-      this.#cancel = before
-    if (this.#cancel || last?.has(HELD)) this.#held = this.join(HELD)
-    if (keyStart !== undefined && (replace || last?.has(keyStart) || !this.#mayFollow(before)))
+    const [mustWait, isBehindReplacement] = [
+      !this.#mayFollow(before),
+      before?.call.followsReplacement === true,
+    ]
+    this.followsReplacement = isBehindReplacement || replace !== undefined
+    this.#holdsOthers = mustWait && !isBehindReplacement
+    if (this.#holdsOthers || last?.has(HELD)) this.#held = this.join(HELD)
+    if (
+      keyStart !== undefined &&
+      (replace || last?.has(keyStart) || (mustWait && isBehindReplacement))
+    )
       this.#byKey = this.join(keyStart)
+    const { previous } = this
+    this.#sent = previous ? previous.#sent : { unanswered: 0, hasFailed: false }
   }
 
-  get previous(): KeyOrder | undefined {
+  get previous(): Put | undefined {
     return this.#byKey?.previous?.call as Put | undefined
   }
 
@@ -174,7 +192,7 @@ class Put extends Call implements KeyOrder {
   /** Sends the newest data for all callers. If that fails, the one before has its turn. */
   async #runLater(): Promise<void> {
     await this.until(() => this.#callers.size === 0 || this.#isReady())
-    // Older data must not overwrite this, because it may have been stored.
+    // After `OUTCOME_UNKNOWN` that data may be stored. The earlier callers then send it again, instead of their older data.
     let unconfirmed: NewItem | undefined
     for (const [caller, stop] of [...this.#callers].reverse()) {
       if (!this.#callers.delete(caller)) continue
@@ -208,24 +226,47 @@ class Put extends Call implements KeyOrder {
           this.until(() => this.#isKeyReady()),
           item.signal,
         )
-      this.#isSent = true
-      this.#byKey?.next?.call.wake?.()
-      const path = await putItem(this.session, this.queue, item, this)
+      const path = await this.#send(item)
       if (path !== TOO_EARLY && (path !== undefined || !this.#replace)) return path
-      this.#isSent = false
       const replaced = path === TOO_EARLY ? undefined : await this.#replace!(item)
       if (replaced !== undefined) return replaced
     }
   }
 
+  async #send(item: NewItem): Promise<string | undefined> {
+    // An ordinary put without a check is never sent again, so the next one needs no check either.
+    if (this.#byKey && !this.#replace && !this.previous) this.#byKey = void this.leave(this.#byKey)
+    const [link, sent] = [this.#byKey, this.#sent]
+    if (link === undefined) return putItem(this.session, this.queue, item)
+    this.#isSent = true
+    link.next?.call.wake?.()
+    sent.unanswered += 1
+    try {
+      const path = await putItem(this.session, this.queue, item, this)
+      sent.hasFailed ||= path === TOO_EARLY
+      this.#isSent = path !== TOO_EARLY && (path !== undefined || !this.#replace)
+      return path
+    } finally {
+      if (--sent.unanswered === 0 && sent.hasFailed) {
+        sent.hasFailed = false
+        for (let each: Link | undefined = link; each; each = each.previous) each.call.wake?.()
+        link.next?.call.wake?.()
+      }
+    }
+  }
+
   #isReady(): boolean {
     if (this.#held?.previous) return false
-    if (this.#mayFollow(this.#byId?.previous) && this.#isKeyReady()) return true
-    if (this.#cancel === undefined || this.#cancel !== this.#byId?.previous) this.#stopHolding()
+    const isNextOfId = this.#mayFollow(this.#byId?.previous)
+    if (isNextOfId && this.#isKeyReady()) return true
+    if (isNextOfId || !this.#holdsOthers) this.#stopHolding()
     return false
   }
 
-  /** True if that earlier call with the same id has sent its only request, or the check of their key orders both. */
+  /**
+   * True if this put need not wait for the answer to that earlier call with its id. That call must be an ordinary put that has
+   * left. If it may be sent again, both must have the same key, whose list then keeps their order.
+   */
   #mayFollow(link: Link | undefined): boolean {
     const call = link?.call
     if (!(call instanceof Put)) return call === undefined
@@ -234,8 +275,8 @@ class Put extends Call implements KeyOrder {
   }
 
   #isKeyReady(): boolean {
-    const call = this.#byKey?.previous?.call
-    return !(call instanceof Put) || call.#isSent
+    const { previous } = this
+    return !this.#sent.hasFailed && (previous === undefined || previous.#isSent)
   }
 
   #stopHolding(): void {

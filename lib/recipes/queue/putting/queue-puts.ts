@@ -219,13 +219,14 @@ class Puts {
     const stem = `${this.#folderOf(item)}/${itemLabel(priority, delayMs, tags)}`
     if (anchor === undefined) return this.#session.create(stem, data, { sequential: true, signal })
     if (order) order.keyTag = tags.keyTag
+    // If the previous put has no tag yet, the check must fail.
     const previousTag = order?.previous && (order.previous.keyTag ?? 'unsent')
     const check = previousTag && op.check(pathIn(this.#queue, TEMPORARY_ITEMS, previousTag))
     // After an expiry the folder may come and go. The first check lets all puts on their way fail alike, so none overtakes.
     const ops = [
       op.check(anchor.path),
       ...tagCreations(this.#queue, tags, rider),
-      // It comes after the tags, because a put whose id is taken need not wait.
+      // If the id is taken, that refusal must come first. Such a put creates nothing, so it need not be sent again.
       ...(check ? [check] : []),
       op.create(isTemporary ? stem + unique : stem, data, { sequential: !isTemporary }),
     ]

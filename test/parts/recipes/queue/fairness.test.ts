@@ -99,3 +99,20 @@ test('a broken invariant of the index ends its consumer, and the next one works'
   t.like(await ending, { name: 'InvariantError' })
   t.is(String(await queue.take()), 'a')
 })
+
+inBoth(
+  'an occasional retry leaves the order of a long backlog alone',
+  async (t, { world, queue, worker }) => {
+    for (let at = 0; at < 40; at++) await queue.put(String(at))
+    const runs: number[] = []
+    void worker.consume(async (data, { attempt }) => {
+      const at = Number(data)
+      runs.push(at)
+      await world.advance(100)
+      if ((at === 0 && attempt < 2) || ((at === 30 || at === 31) && attempt < 4))
+        throw new Error('not now')
+    }, RETRYING)
+    await world.until(() => runs.includes(39))
+    t.true(runs.lastIndexOf(31) < runs.indexOf(34), String(runs))
+  },
+)

@@ -264,3 +264,23 @@ inBoth('a process without a consumer follows long folders', async (t, { world, q
   await worker.clear('dead', { filter: ({ data }) => String(data) === 'again' })
   t.deepEqual([String((await queue.get('0'))?.data), await queue.get('none')], ['0', undefined])
 })
+
+test('get rejects if its client closes while it loads the names', async (t) => {
+  const outcomes = new Set<unknown>()
+  for (let lateMs = 100; lateMs <= 300; lateMs += 50) {
+    const { world, client, machine, other } = await simulated(t)
+    const queue = new Queue(other, '/jobs')
+    await Promise.all(Array.from({ length: 120 }, (_, at) => queue.put('', { id: String(at) })))
+    void queue.consume(callReceiver, { attempts: 1, concurrency: 50 })
+    await world.advance(1000)
+    machine.distanceMs = 25
+    const getting = new Queue(client, '/jobs').get('5').then(
+      (item) => item?.state,
+      () => 'rejects',
+    )
+    await world.advance(lateMs)
+    await client.close()
+    outcomes.add(await getting)
+  }
+  t.deepEqual([outcomes.has('rejects'), outcomes.has(undefined)], [true, false])
+})

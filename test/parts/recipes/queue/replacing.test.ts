@@ -25,12 +25,12 @@ inBoth(
   },
 )
 
-inBoth('a put waits behind one cancel, but not behind a burst of them', async (t, { queue }) => {
+inBoth('puts keep their order behind cancels', async (t, { queue }) => {
   const renew = (data: string) => Promise.all([queue.cancel('a'), queue.put(data, { id: 'a' })])
   await Promise.all([renew('first'), queue.put('second')])
   t.deepEqual(await valuesIn(queue, 'waiting'), ['first', 'second'])
   await Promise.all([...times(20, (at) => renew(String(at))), queue.put('third')])
-  t.deepEqual(await valuesIn(queue, 'waiting'), ['second', 'third', '19'])
+  t.deepEqual(await valuesIn(queue, 'waiting'), ['second', '19', 'third'])
 })
 
 inBoth('the newest merged replacement that can be stored counts', async (t, { queue }) => {
@@ -107,3 +107,24 @@ test('merged replacements return the paths of their own namespaces', async (t) =
   const paths = await Promise.all([outer, outer, inner].map((one) => one.put('', REPLACE)))
   t.is(paths[1], `/app${paths[2]}`)
 })
+
+for (const replacing of [1, 200]) {
+  test(`a distant producer keeps its pace in one key beside a fast consumer, with ${replacing} replacements`, async (t) => {
+    const { world, client, machine, other } = await simulated(t)
+    machine.distanceMs = 25
+    const runs: number[] = []
+    void new Queue(other, '/jobs').consume((data) => void runs.push(Number(data)))
+    const queue = new Queue(client, '/jobs')
+    const puts = []
+    for (let at = 0; at < 200; at++) {
+      puts.push(queue.put(String(at), { id: String(at), key: 'k', replace: at < replacing }))
+      await world.advance(20)
+    }
+    await world.advance(1000)
+    t.deepEqual(
+      runs,
+      times(200, (at) => at),
+    )
+    await Promise.all(puts)
+  })
+}

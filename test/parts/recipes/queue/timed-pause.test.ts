@@ -1,6 +1,7 @@
 // `Queue.pause({ duration })`: a pause that ends by itself.
 import test from 'ava'
 import { Queue } from '../../../../lib/recipes/index.js'
+import { simulated } from '../../client/simulated.js'
 import { codeOf, namesIn, scene, stepClock } from '../support.js'
 import { HOUR_MS, inBoth } from './support.js'
 
@@ -91,3 +92,27 @@ inBoth(
       t.is(await codeOf(queue.pause({ duration: duration as number })), 'BAD_ARGUMENTS')
   },
 )
+
+test('a client ends a pause that has replaced another while it was cut off', async (t) => {
+  const { world, client, machine, other } = await simulated(t)
+  machine.distanceMs = 25
+  const pauseAndLeave = async () => {
+    await using session = await other.replica.openSession()
+    await new Queue(session, '/jobs').pause({ duration: 3000 })
+  }
+  await pauseAndLeave()
+  await new Queue(other, '/jobs').put('a')
+  let runs = 0
+  void new Queue(client, '/jobs').consume(() => void runs++)
+  await world.until(() => other.existsSync('/jobs/locks/paused-for') === null)
+  machine.cut()
+  await pauseAndLeave()
+  await world.advance(5000)
+  t.is(runs, 1)
+})
+
+test('a pause below a missing chroot rejects', async (t) => {
+  const queue = new Queue((await simulated(t, { chroot: '/missing/root' })).client, '/jobs')
+  for (const options of [{}, { duration: 1000 }])
+    t.is(await codeOf(queue.pause(options)), 'NO_NODE')
+})
