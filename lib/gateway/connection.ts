@@ -18,6 +18,7 @@ import type { RemoteClient, RemoteEnd, RemoteSession } from '../app/view/gateway
 import { isClientHello } from '../shell/tls/acceptor.js'
 import { certifiedOf } from '../shell/tls/subject.js'
 import { wallMs } from '../shell/time/real-time.js'
+import { Backlog } from './backlog.js'
 import {
   CONNECT_BYTES_MAX,
   OUTPUT_BYTES_LIMIT,
@@ -40,6 +41,8 @@ import { decodeConnectRequest } from '../shell/jute/connect.js'
 import type { ConnectRequest } from '../shell/jute/connect.js'
 import { FrameCutter } from '../shell/jute/frames.js'
 import { JuteError } from '../shell/jute/jute-error.js'
+import { NAME_LENGTH_BYTES } from '../shell/jute/large-messages.js'
+import type { PagedAnswer } from '../shell/jute/large-messages.js'
 import { JuteWriter } from '../shell/jute/writer.js'
 import type { ConnectionReport, GatewayReport } from './report.js'
 import { isKnownWord, isWord } from './words.js'
@@ -76,6 +79,8 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   readonly #socket: Socket
   readonly #host: ConnectionHost
   readonly #cutter: FrameCutter
+  /** Its output comes before that in `#writer`. */
+  readonly #backlog: Backlog = new Backlog()
   readonly #writer: JuteWriter = new JuteWriter()
   readonly #processor: RequestProcessor
   #phase: Phase = 'greeting'
@@ -200,6 +205,18 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     else this.#scheduleReadAndFlush()
   }
 
+  /** A name that waits is only a reference to a string of the tree. So its text does not count as output yet. */
+  writePages({ pages, nameCount }: PagedAnswer): void {
+    if (this.#isOver) return
+    const { length } = this.#writer
+    if (length > 0) this.#backlog.push([this.#writer.take()].values(), length)
+    this.#backlog.push(pages, NAME_LENGTH_BYTES * nameCount)
+  }
+
+  acceptFrames(bytesMax: number): void {
+    this.#cutter.frameBytesMax = bytesMax
+  }
+
   settled(): void {
     if (this.#isHeld) this.#scheduleReadAndFlush()
   }
@@ -234,8 +251,8 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   }
 
   /**
-   * Sends the output that was written before, then closes the socket. The session stays, unless the client has closed
-   * it.
+   * Sends the output that was written before, then closes the socket. The output ends early at pages for which the socket has
+   * no room. The session stays, unless the client has closed it.
    */
   end(): void {
     if (this.#isOver) return
@@ -275,7 +292,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
 
   /** The number of output bytes that are still buffered, here or in the socket. */
   get #waiting(): number {
-    return this.#writer.length + this.#socket.writableLength
+    return this.#backlog.bytes + this.#writer.length + this.#socket.writableLength
   }
 
   #onData(chunk: Uint8Array): void {
@@ -401,12 +418,19 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   }
 
   #flush(): void {
-    if (this.#writer.length === 0 || this.#isOver) return
+    if (this.#isOver) return
+    for (let chunk; this.#socket.writableLength < WRITE_BYTES && (chunk = this.#backlog.shift());)
+      this.#send(chunk)
+    if (this.#backlog.isEmpty && this.#writer.length > 0) this.#send(this.#writer.take())
+  }
+
+  #send(chunk: Uint8Array): void {
     if (this.#writes === 0) this.#progressAt = this.now()
     this.#writes += 1
-    this.#socket.write(this.#writer.take(), () => {
+    this.#socket.write(chunk, () => {
       this.#writes -= 1
       this.#progressAt = this.now()
+      if (!this.#backlog.isEmpty) this.#scheduleReadAndFlush()
     })
   }
 

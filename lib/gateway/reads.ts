@@ -9,6 +9,7 @@ import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
 import type { RemoteSession } from '../app/view/gateway-port.js'
 import { MULTI_READ_BYTES_MAX } from './bounds.js'
 import { encodeLease, LEASE_PATH, NO_STAT } from '../shell/jute/extensions.js'
+import { NAME_LENGTH_BYTES } from '../shell/jute/large-messages.js'
 import { WIRE_ERROR } from '../shell/jute/opcodes.js'
 import type { ReadOperation } from '../shell/jute/operations.js'
 import type { ReplyBody } from '../shell/jute/replies.js'
@@ -39,8 +40,11 @@ export function refusal(err: number): Answer {
   return { err, body: undefined }
 }
 
-/** @throws ZooKeeperError if the znode is missing, its ACL forbids the read, or the session has too many watches. */
-export function evaluate(session: RemoteSession, request: ReadRequest): Answer {
+/**
+ * @param hasPages True if the connection sends long listings in pages.
+ * @throws ZooKeeperError if the znode is missing, its ACL forbids the read, or the session has too many watches.
+ */
+export function evaluate(session: RemoteSession, request: ReadRequest, hasPages: boolean): Answer {
   switch (request.kind) {
     case 'exists':
       return exists(session, request.path, request.watch)
@@ -74,7 +78,7 @@ export function evaluate(session: RemoteSession, request: ReadRequest): Answer {
     case 'getEphemerals':
       return answer({ kind: 'getEphemerals', paths: ephemerals(session, request.prefix) })
     case 'multiRead':
-      return multiRead(session, request.operations)
+      return multiRead(session, request.operations, hasPages)
   }
 }
 
@@ -105,25 +109,29 @@ function ephemerals(session: RemoteSession, prefix: string): string[] {
 
 /**
  * Answers `multiRead`. If the answer would be too large, the whole request is refused, because the connection keeps a
- * copy of the answer in memory.
+ * copy of the answer in memory. Of the names that go into pages, it keeps only references.
  */
-function multiRead(session: RemoteSession, operations: readonly ReadOperation[]): Answer {
+function multiRead(
+  session: RemoteSession,
+  operations: readonly ReadOperation[],
+  hasPages: boolean,
+): Answer {
   if (operations.length > MULTI_OPERATIONS_MAX) return refusal(ERRNO.BAD_ARGUMENTS)
   const results: OperationResult[] = []
   let bytes = 0
   for (const operation of operations) {
     const result = readOne(session, operation)
     results.push(result)
-    bytes += bytesOf(result)
+    bytes += bytesOf(result, hasPages ? NAME_LENGTH_BYTES : Infinity)
     if (bytes > MULTI_READ_BYTES_MAX) return refusal(ERRNO.BAD_ARGUMENTS)
   }
   return answer({ kind: 'multiRead', results })
 }
 
-function bytesOf(result: OperationResult): number {
+function bytesOf(result: OperationResult, nameBytesMax: number): number {
   if (result.kind === 'getData') return result.data?.length ?? 0
   if (result.kind !== 'getChildren') return 0
-  return result.children.reduce((sum, name) => sum + name.length, 0)
+  return result.children.reduce((sum, name) => sum + Math.min(name.length, nameBytesMax), 0)
 }
 
 /** Evaluates one read of a `multiRead`. A failed read does not stop the other reads. No watch is set. */

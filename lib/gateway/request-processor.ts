@@ -22,8 +22,15 @@ import { NO_REQUEST, shortNameOf } from './counters.js'
 import type { Counters, LastRequest } from './counters.js'
 import { DigestMd5Login } from './digest-md5.js'
 import type { LoginStep } from './digest-md5.js'
-import { isReceipt } from '../shell/jute/extensions.js'
+import { isReceipt, NO_STAT } from '../shell/jute/extensions.js'
 import { JuteError } from '../shell/jute/jute-error.js'
+import {
+  divideIntoPages,
+  isRewrite,
+  LARGE_MESSAGES_PATH,
+  rewriteBytesMax,
+} from '../shell/jute/large-messages.js'
+import type { PagedAnswer } from '../shell/jute/large-messages.js'
 import { WIRE_ERROR, XID } from '../shell/jute/opcodes.js'
 import { writeNotification, writeReply } from '../shell/jute/replies.js'
 import { decodeRequest } from '../shell/jute/requests.js'
@@ -54,6 +61,10 @@ export interface Link {
   now(): number
   /** Appends to the output. If `append` throws, nothing is written, and `onError` is called. Its default is `fault`. */
   write(append: (writer: JuteWriter) => void, onError?: (error: unknown) => void): void
+  /** Appends pages to the output. Their answer must be written next. */
+  writePages(answer: PagedAnswer): void
+  /** Changes the limit on the size of later frames. */
+  acceptFrames(bytesMax: number): void
   /** Called when requests were answered. Resumes reading if the reason for a pause has ended. */
   settled(): void
   refuse(reason: CloseReason, detail: string): void
@@ -91,6 +102,8 @@ export class RequestProcessor {
   #outstandingBytes = 0
   #isClosing = false
   #isReconfiguring = false
+  /** True once the client has turned that extension on. */
+  #hasLargeMessages = false
   /** The SASL login in progress. */
   #saslLogin: DigestMd5Login | undefined
   #last: LastRequest = NO_REQUEST
@@ -161,6 +174,11 @@ export class RequestProcessor {
     if (session === undefined || this.#isClosing) return
     const decoded = decodeRequest(frame)
     const request: OneRequest = decoded.request
+    const { frameBytesMax } = this.#link.gateway.options
+    if (frame.length > frameBytesMax && !isRewrite(decoded.request)) {
+      const message = `a frame of ${frame.length} bytes exceeds the limit of ${frameBytesMax} bytes`
+      throw new JuteError('FRAME_TOO_LARGE', message)
+    }
     // The answer to a ping always has the same xid.
     const xid = request.kind === 'ping' ? XID.ping : decoded.xid
     session.touch()
@@ -320,8 +338,16 @@ export class RequestProcessor {
       case 'setWatches2':
         return watch(session, request, zxid, (event) => this.notify(event))
       default:
-        return evaluate(session, request)
+        return request.kind === 'getData' && request.path === LARGE_MESSAGES_PATH
+          ? this.#allowLargeMessages()
+          : evaluate(session, request, this.#hasLargeMessages)
     }
+  }
+
+  #allowLargeMessages(): Answer {
+    this.#hasLargeMessages = true
+    this.#link.acceptFrames(rewriteBytesMax(this.#link.gateway.options.frameBytesMax))
+    return { err: 0, body: { kind: 'getData', data: undefined, stat: NO_STAT } }
   }
 
   /**
@@ -391,8 +417,10 @@ export class RequestProcessor {
     this.#last = { operation: shortNameOf(kind), xid, zxid, at: wallMs(), latencyMs }
     this.#link.counters.answered(latencyMs)
     this.#link.gateway.counters.answered(latencyMs)
+    const paged = this.#hasLargeMessages && body !== undefined ? divideIntoPages(body) : undefined
+    if (paged !== undefined) this.#link.writePages(paged)
     this.#link.write(
-      (writer) => writeReply(writer, { xid, zxid, err }, body),
+      (writer) => writeReply(writer, { xid, zxid, err }, paged?.body ?? body),
       (error) => {
         if (hasSetReceipt(pending)) return this.#link.fault(error)
         const header = { xid, zxid, err: this.#defect(pending, error).err }

@@ -33,11 +33,6 @@ const FAULTS_OF_THE_QUEUE = [
   /^\w+ \w+ (Shared)?Queue\.put: replace waiting id, in a producer/,
   // The reads grow faster than the items.
   /^replica work Queue\.clear: (delayed|waiting)/,
-  // One answer has all names of a folder, or of the whole queue.
-  /^client message (Shared)?Queue\.counts/,
-  /^client message (Shared)?Queue\.list/,
-  /^client message (Shared)?Queue\.clear/,
-  /^client message (Shared)?Queue\.(retryAll|deadLetters)/,
 ]
 
 /** Like `FAULTS_OF_THE_QUEUE`, for what follows from ZooKeeper's protocol. */

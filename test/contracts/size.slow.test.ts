@@ -59,14 +59,7 @@ const EXEMPT = {
     'KeyvStore.constructor SessionStore.constructor RateLimitStore.constructor createStore createAdapter',
 }
 
-/** Each pattern is matched against `<kind> <title of the row>`, and must match a violation. */
-const FAULTS_OF_THE_QUEUE = [
-  // The request that moves a failed item has its data and its error, and is larger than the one that put it.
-  /^client Queue\.put: value/,
-  /^client SharedQueue\.put: value/,
-]
-
-/** Like `FAULTS_OF_THE_QUEUE`, for limits that are not this library's to raise. */
+/** The limits that are not this library's to raise. Each pattern must match the `<kind> <title of the row>` of a violation. */
 const UNAVOIDABLE = [
   // The names of an item's locks and errors are longer than its own, and all releases refuse a path of over 4,096 bytes.
   // The names of `open` leave room for them.
@@ -105,12 +98,13 @@ test('the largest text that a call accepts survives every later step', async (t)
     for (const [title, error] of await move(samples, kind, temporaryDirectory(t)))
       note(title, error)
   }
-  const known = [...FAULTS_OF_THE_QUEUE, ...UNAVOIDABLE]
   t.deepEqual(
     {
       gaps: gapsIn(Object.keys(ROWS), EXEMPT),
-      violations: [...found].filter(([name]) => !known.some((pattern) => pattern.test(name))),
-      repaired: known.filter((pattern) => ![...found.keys()].some((name) => pattern.test(name))),
+      violations: [...found].filter(([name]) => !UNAVOIDABLE.some((pattern) => pattern.test(name))),
+      repaired: UNAVOIDABLE.filter(
+        (pattern) => ![...found.keys()].some((name) => pattern.test(name)),
+      ),
     },
     { gaps: [], violations: [], repaired: [] },
   )

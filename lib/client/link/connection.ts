@@ -11,6 +11,12 @@ import { decodeConnectResponse, encodeConnectRequest } from '../../shell/jute/co
 import type { ConnectRequest, ConnectResponse } from '../../shell/jute/connect.js'
 import { FrameCutter } from '../../shell/jute/frames.js'
 import { JuteError } from '../../shell/jute/jute-error.js'
+import {
+  isRewrite,
+  LARGE_MESSAGES_PATH,
+  ReceivedPages,
+  rewriteBytesMax,
+} from '../../shell/jute/large-messages.js'
 import { hexOfLong } from '../../shell/jute/long.js'
 import { WIRE_ERROR, XID } from '../../shell/jute/opcodes.js'
 import { decodeNotification, decodeReply, decodeReplyHeader } from '../../shell/jute/replies.js'
@@ -38,7 +44,7 @@ export interface ConnectionOptions {
   readonly timeoutMs: number
   /** After this part of the session timeout, a silent connection is dropped. */
   readonly silence: Silence
-  /** Default: 64 MiB, because lists of children may be long. */
+  /** Default: 64 MiB, because lists of children may be long. A `multiRead` may get that much for each of its listings. */
   readonly replyBytesMax?: number | undefined
   /** The xid before the first one. Default: 0. */
   readonly xid?: number | undefined
@@ -98,13 +104,17 @@ export class Connection implements ChannelListener {
   #isOverdue: boolean = false
   #isFlushScheduled: boolean = false
   #isEnded: boolean = false
+  /** True once the server has agreed to that extension. */
+  #hasLargeMessages: boolean = false
+  /** The pages that have come for the next answer. */
+  #pages: ReceivedPages | undefined
 
   constructor(options: ConnectionOptions, listener: ConnectionListener) {
     const { clock, network, target, timeoutMs } = options
     this.#options = options
     this.#listener = listener
     this.#xid = options.xid ?? 0
-    this.#cutter = new FrameCutter(options.replyBytesMax ?? REPLY_BYTES_MAX_DEFAULT)
+    this.#cutter = new FrameCutter()
     this.#heardMono = clock.mono()
     this.#sentMono = this.#heardMono
     this.#waitingMono = this.#heardMono
@@ -137,6 +147,8 @@ export class Connection implements ChannelListener {
     const start = this.#writer.length
     writeRequest(this.#writer, xid, request)
     const bytes = this.#writer.length - start - LENGTH_BYTES
+    if (bytes > bytesMax && this.#hasLargeMessages && isRewrite(request))
+      bytesMax = rewriteBytesMax(bytesMax)
     if (bytes > bytesMax) {
       this.#writer.truncate(start)
       throw tooLarge(request, bytes, bytesMax)
@@ -149,6 +161,13 @@ export class Connection implements ChannelListener {
     if (!this.#isFlushScheduled) microtask(this.#flush)
     this.#isFlushScheduled = true
     return bytes
+  }
+
+  /** Turns on the gateway's extension for long listings and large writes, if the server has it. */
+  askForLargeMessages(): void {
+    this.send({ kind: 'getData', path: LARGE_MESSAGES_PATH, watch: false }, (reply) => {
+      this.#hasLargeMessages = reply?.err === 0
+    })
   }
 
   ping(): void {
@@ -178,6 +197,7 @@ export class Connection implements ChannelListener {
     this.#cutter.push(chunk)
     try {
       while (!this.#isEnded) {
+        this.#cutter.frameBytesMax = this.#replyBytesMax
         const frame = this.#cutter.next()
         if (frame === undefined) return
         if (this.#timeoutMs === 0) this.#onGreeted(decodeConnectResponse(frame))
@@ -189,6 +209,15 @@ export class Connection implements ChannelListener {
       const other = this.#timeoutMs === 0 ? otherProtocol(this.#cutter.headerText) : undefined
       this.end(connectionLoss(other ?? `the server sent invalid data: ${error.message}`, error))
     }
+  }
+
+  /** Folders that can be listed one by one can also be listed together. */
+  get #replyBytesMax(): number {
+    const { replyBytesMax = REPLY_BYTES_MAX_DEFAULT } = this.#options
+    const request = this.#pending.first?.request
+    if (request?.kind !== 'multiRead') return replyBytesMax
+    const listings = request.operations.filter(({ kind }) => kind === 'getChildren')
+    return replyBytesMax * Math.max(listings.length, 1)
   }
 
   /** Gives the answer of a gateway to a read that asks for too much. Otherwise it would break each later connection. */
@@ -235,13 +264,18 @@ export class Connection implements ChannelListener {
   #onFrame(frame: Uint8Array): void {
     const { xid } = decodeReplyHeader(frame)
     if (xid === XID.notification) return this.#listener.onEvent(decodeNotification(frame))
+    if (xid === XID.page && this.#hasLargeMessages)
+      return (this.#pages ??= new ReceivedPages()).add(frame)
     const index = xid > 0 ? -1 : this.#unnumbered.findIndex((each) => each.xid === xid)
     const pending = index === -1 ? this.#pending.first : this.#unnumbered[index]
     if (pending?.xid !== xid) {
       throw new JuteError('BAD_VALUE', `the answer to request ${xid} is out of order`)
     }
     // The request stays pending until here, so that its receiver is called if the connection ends.
-    const reply = decodeReply(frame, pending.request.kind)
+    let reply = decodeReply(frame, pending.request.kind)
+    if (this.#pages !== undefined && reply.body !== undefined)
+      reply = { ...reply, body: this.#pages.complete(reply.body) }
+    this.#pages = undefined
     checkResults(pending.request, reply)
     this.#listener.onReply(pending.request, reply)
     if (this.#isEnded) return

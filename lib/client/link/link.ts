@@ -298,6 +298,7 @@ export class Link {
       const ephemerals = this.#ephemerals
       this.#renewal = new Renewal({ connection, clock, timeoutMs, ephemerals, confirm })
       this.#renewal.start(greeted, isNew)
+      connection.askForLargeMessages()
     }
     // What a refusal means depends on the kind of the server, which the first renewal finds out.
     this.#watches.sendAdditions()

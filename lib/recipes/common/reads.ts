@@ -125,7 +125,10 @@ export async function fetchTexts(
   )
 }
 
-/** Lists folders at one moment. One that does not exist has no names. */
+/**
+ * Lists folders at one moment. One that does not exist has no names. If the server refuses so large an answer, as gateways
+ * up to 0.4.0 do above 16 MiB, each folder is listed at a moment of its own, in the given order.
+ */
 export async function fetchListings(
   session: Coordinator,
   paths: readonly string[],
@@ -133,7 +136,11 @@ export async function fetchListings(
 ): Promise<(readonly string[])[]> {
   if (session.hasWholeTree) return paths.map((path) => childrenOf(session, path))
   const reads = paths.map((path) => op.getChildren(path))
-  const results = await session.patient.multiRead(reads, { signal })
+  const results = await session.patient.multiRead(reads, { signal }).catch((error: unknown) => {
+    if (codeOf(error) !== 'BAD_ARGUMENTS') throw error
+  })
+  if (results === undefined)
+    return Promise.all(paths.map((path) => fetchChildren(session, path, signal)))
   return results.map((result, index) =>
     result.kind === 'error' ? (unlessMissing(result.code, paths[index]) ?? []) : result.children,
   )

@@ -5,7 +5,7 @@
  *   the members. Every other server answers `NO_NODE`, and a gateway of 0.2.0 tells only the age.
  * - A `check` can name a zxid before its path. A gateway that tells the limit understands that.
  *
- * The gateway also knows the names of our client's receipts.
+ * The gateway also knows the names of our client's receipts. large-messages.ts has a further extension.
  */
 import type { WireStat } from './records.js'
 

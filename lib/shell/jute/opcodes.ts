@@ -42,6 +42,8 @@ export const XID = {
   ping: -2,
   auth: -4,
   setWatches: -8,
+  /** Only a gateway sends it, and only to a client that has asked for it (large-messages.ts). */
+  page: -1000,
 } as const
 
 /** The numbers of `KeeperException.Code`. Where ZooKeeperError has the same code, the name is the same. */

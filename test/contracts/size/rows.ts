@@ -73,11 +73,14 @@ function queueRow(api: 'Queue' | 'SharedQueue', part: Part): SizeRow {
     },
     later: async (place, text) => {
       const queue = queueOf(place, text)
-      const { id } = itemOf(text)
+      const { value, id, key } = itemOf(text)
+      await queue.put(value, { id, key, replace: true })
       assert.equal((await collect<unknown>(queue.list('waiting'))).length, 1)
       if (queue instanceof recipes.Queue) {
         await (await queue.takeLocked()).requeue({ atEnd: true })
+        await (await queue.takeLocked()).requeue({ delay: 10 })
         await (await queue.takeLocked()).requeue({ delay: HOUR_MS })
+        await queue.put(value, { id, key, replace: true })
         assert(await queue.runNow(id))
         await (await queue.takeLocked()).bury(new Error('€'.repeat(10_000)))
         assert.equal(await queue.retryAll(), 1)

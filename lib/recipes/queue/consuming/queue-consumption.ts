@@ -343,9 +343,10 @@ export class ConsumeLoop {
     return item.bury(failure.error)
   }
 
-  /** NO_NODE: another client has deleted the item. CONNECTION_LOSS: the replica has diverged, and refuses reads. */
+  /** NO_NODE: another client has deleted the item. CONNECTION_LOSS: the replica has diverged, and refuses reads. DATA_TOO_LARGE: the item was set aside. */
   readonly #unlessHarmless = (error: unknown): void => {
-    if (codeOf(error) !== 'NO_NODE' && codeOf(error) !== 'CONNECTION_LOSS') this.#fail(error)
+    const harmless: unknown[] = ['NO_NODE', 'CONNECTION_LOSS', 'DATA_TOO_LARGE']
+    if (!harmless.includes(codeOf(error))) this.#fail(error)
   }
 
   /** @returns `undefined` if the consumer has resolved. */

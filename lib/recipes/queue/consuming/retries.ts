@@ -4,6 +4,7 @@
  * A death leaves a mark on every item that was running. So an item has its last chance alone, and only a death alone makes
  * it a dead letter.
  */
+import { codeOf } from '../../../core/base/kind.js'
 import { badArguments, checkDuration, describe } from '../../../app/api/arguments.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
@@ -92,7 +93,14 @@ export function storeFailure(
     }
     // Apache ZooKeeper cannot check the lock's czxid. There the mark or the version lets a repetition fail.
     const counting = op.setData(item.path, item.storedData(), place.mark ? -1 : stat.version)
-    const [result] = await write([...checks, counting, ...unlockingOf(place)])
+    const [result] = await write([...checks, counting, ...unlockingOf(place)]).catch(
+      async (refusal: unknown) => {
+        if (codeOf(refusal) !== 'DATA_TOO_LARGE') throw refusal
+        // Alone, this write is smaller than a client's put of the item.
+        const results = await write([op.setData(item.path, place.stored, stat.version)])
+        return write([...checks, ...unlockingOf(place)]).then(() => results)
+      },
+    )
     if (result?.kind === 'setData') index.learn(entry, result.stat)
   })
 }

@@ -209,7 +209,7 @@ class Delays {
     }
   }
 
-  /** @returns `undefined` if the item is gone. */
+  /** @returns `undefined` if the item is gone, or too large for this process to move. */
   async #write(
     delayed: Delayed,
     opsOf: (path: string, data: Buffer) => Op[],
@@ -223,7 +223,12 @@ class Delays {
       this.#session.origin.isZooKeeper()
         ? multiInFolders(this.#session, [...ops, ...reserving], true)
         : this.#session.patient.multi([...ops, ...reserving]),
-    ).catch(unlessGone)
+    ).catch((error: unknown) => {
+      if (codeOf(error) !== 'DATA_TOO_LARGE') return unlessGone(error)
+      return void warn(
+        `the item ${path} stays delayed, because it is too large to be moved at this server: ${explain(error)}`,
+      )
+    })
   }
 
   #pathOf({ name }: Delayed): string {

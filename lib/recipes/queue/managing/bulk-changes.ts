@@ -5,6 +5,7 @@ import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import { outcomeUnknown } from '../../../app/api/refusal.js'
+import { warn } from '../../../app/api/warning.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { sendBatch } from '../../common/batches.js'
 import type { Part } from '../../common/batches.js'
@@ -191,7 +192,9 @@ async function tryToRevive(
   } catch (error) {
     if (RACES.includes(codeOf(error))) return 'skipped'
     if (codeOf(error) === 'QUOTA_EXCEEDED') return 'full'
-    throw error
+    if (codeOf(error) !== 'DATA_TOO_LARGE') throw error
+    warn(`the dead letter ${args[2]} stays, because it is too large to be moved at this server`)
+    return 'skipped'
   }
 }
 

@@ -120,7 +120,8 @@ export async function endDelay(
 ): Promise<boolean> {
   const { state, path, czxid, version } = await abortable(locate(session, queue, item), signal)
   // A failed item counts as waiting while no consumer runs, but the next consumer would wait for its retry.
-  if (state === 'running' || (item.delayMs === 0 && version === 0)) return false
+  if (state === 'running' || (state === 'waiting' && item.delayMs === 0 && version === 0))
+    return false
   const wait = pathIn(queue, RETRIES, waitName(item.name, version, 0))
   const found = await fetchZnode(session, item.delayMs > 0 ? path : wait, signal)
   if (item.delayMs === 0 && found !== undefined) return false

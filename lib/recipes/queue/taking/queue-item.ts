@@ -1,5 +1,5 @@
 /** A queue item that is locked for this process. It stays in the queue until `done`. */
-import { codeOf } from '../../../core/base/kind.js'
+import { codeOf, reasonOf } from '../../../core/base/kind.js'
 import { joinPath, nameOf } from '../../../core/protocol/path.js'
 import { SCAFFOLD } from '../../../core/protocol/retention.js'
 import { onAbort } from '../../../app/api/abort.js'
@@ -27,11 +27,13 @@ import {
 import type { FoundRider } from '../znodes/queue-folders.js'
 import type { Failure, Facts } from '../znodes/queue-format.js'
 import { withReserve } from '../../common/reserve.js'
-import { describe } from '../../../app/api/arguments.js'
+import { argumentError, describe } from '../../../app/api/arguments.js'
 import { warn } from '../../../app/api/warning.js'
 
 /** A longer error is cut before it goes into the reserve of a full state. */
 const RESERVED_ERROR_UNITS_MAX = 700
+/** So much of an error is kept if the item almost fills a request. */
+const ERROR_UNITS_MIN = 50
 /** Above this share of its limit, the state gets no further stacks. */
 const STACKS_STATE_SHARE = 0.5
 
@@ -179,7 +181,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   }
 
   /**
-   * Ends this handle, and lets `write` store the item's result. Unlocks the item if that fails. Used only by `Queue`.
+   * Ends this handle, and lets `write` store the item's result. If that fails, the item is unlocked or set aside. Used only by `Queue`.
    *
    * @returns `undefined` if `put` has replaced the item meanwhile. It then stays, and runs again.
    * @throws ZooKeeperError if `held` is false.
@@ -189,8 +191,9 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     this.#isSettling = true
     this.#ownership.surrender()
     try {
-      return await write()
+      return await write().catch((error: unknown) => setAsideIfTooLarge(this.place, error))
     } catch (error) {
+      if (codeOf(error) === 'DATA_TOO_LARGE') throw error
       const unlocking = unlock(this.place)
       if (codeOf(error) !== 'BAD_VERSION') throw error
       await unlocking
@@ -307,6 +310,24 @@ function writeInReserve({ claim }: OwnLock, ops: readonly Op[]): ReturnType<type
 }
 
 /**
+ * A server without the extension for large messages cannot move or rewrite an item that almost fills a request. Unlocked, the
+ * item would run again at once, for ever. So it gets a persistent lock of version 1, which makes it count as delayed.
+ */
+async function setAsideIfTooLarge(place: LockedPlace, error: unknown): Promise<never> {
+  if (codeOf(error) !== 'DATA_TOO_LARGE') throw error
+  const { claim, lock, lockZxid } = place
+  const message = `the item ${claim.path} is set aside until runNow, cancel or clear, because it is too large to be moved at this server: ${reasonOf(error)}`
+  const keeping = [...unlockingOf(place), op.create(lock, ''), op.setData(lock, message)]
+  await writeInReserve(place, [
+    checkSameZnode(lock, lockZxid),
+    ...unreplacedCheck(place),
+    ...keeping,
+  ])
+  warn(message)
+  throw argumentError('DATA_TOO_LARGE', message)
+}
+
+/**
  * The leader accepts every multi that does not grow the state. So an error could take the room of the lock and the mark,
  * until no consumer finds room for those. Therefore the unlocking is a write of its own.
  */
@@ -329,22 +350,28 @@ async function bury(place: LockedPlace, data: Buffer, error: unknown): Promise<v
   const onClose = (): void => removeMark(place)
   const endJob = session.jobs.begin({ name: `the item ${place.claim.path}`, onClose })
   try {
-    const isWritten =
-      (await fits(multiInFolders(session, opsFor(failure), item.isTemporary))) ||
-      (await fits(writeInReserve(place, opsFor(small))))
-    await (isWritten ? unlock(place) : buryWithoutError(place, data, failure.attempts))
+    const refusal =
+      (await refusalOf(multiInFolders(session, opsFor(failure), item.isTemporary))) &&
+      (await refusalOf(writeInReserve(place, opsFor(small))))
+    if (refusal === 'QUOTA_EXCEEDED') return await buryWithoutError(place, data, failure.attempts)
+    if (refusal === 'DATA_TOO_LARGE')
+      await writeInReserve(
+        place,
+        opsFor({ ...small, error: small.error.slice(0, ERROR_UNITS_MIN) }),
+      )
+    await unlock(place)
   } finally {
     endJob()
   }
 }
 
-async function fits(writing: Promise<unknown>): Promise<boolean> {
+/** Resolves with the error code if the state or the request has no room for the write. */
+async function refusalOf(writing: Promise<unknown>): Promise<unknown> {
   try {
-    await writing
-    return true
-  } catch (refusal) {
-    if (codeOf(refusal) !== 'QUOTA_EXCEEDED') throw refusal
-    return false
+    return void (await writing)
+  } catch (error) {
+    if (codeOf(error) !== 'QUOTA_EXCEEDED' && codeOf(error) !== 'DATA_TOO_LARGE') throw error
+    return codeOf(error)
   }
 }
 

@@ -1,0 +1,27 @@
+/** The output of a connection that waits until its socket has room: the pages of listings, and what was written between them. */
+import { Fifo } from '../core/base/fifo.js'
+
+export class Backlog {
+  /** The size with which the entries count against the limits on output. */
+  bytes: number = 0
+  readonly #entries = new Fifo<{ readonly chunks: Iterator<Uint8Array>; readonly bytes: number }>()
+
+  get isEmpty(): boolean {
+    return this.#entries.length === 0
+  }
+
+  push(chunks: Iterator<Uint8Array>, bytes: number): void {
+    this.#entries.push({ chunks, bytes })
+    this.bytes += bytes
+  }
+
+  /** Takes the next chunk. Returns `undefined` if there is none. */
+  shift(): Uint8Array | undefined {
+    for (let entry; (entry = this.#entries.first) !== undefined; this.#entries.shift()) {
+      const next = entry.chunks.next()
+      if (next.done !== true) return next.value
+      this.bytes -= entry.bytes
+    }
+    return undefined
+  }
+}

@@ -1,0 +1,29 @@
+// Long queues and large jobs at Apache ZooKeeper.
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { connect } from '../../../lib/client/index.js'
+import type { Client } from '../../../lib/client/index.js'
+import { startZooKeeper, zooKeeperMissing } from './apache-zookeeper.js'
+import { checkLargeJobs, checkLongQueue } from './large-queues.js'
+
+const withApache = zooKeeperMissing() === undefined ? test.serial : test.serial.skip
+
+// The server's usual heap is too small for these names and their listing. This variable overrides the command line.
+process.env['_JAVA_OPTIONS'] = '-Xmx768m'
+
+async function start(t: ExecutionContext): Promise<Client> {
+  t.timeout(300_000)
+  const server = await startZooKeeper()
+  t.teardown(() => server.stop())
+  const client = await connect(`127.0.0.1:${server.port}`, { sessionTimeout: 60_000 })
+  t.teardown(() => client.close())
+  return client
+}
+
+withApache('a queue whose folders together exceed 64 MiB can be counted and cleared', async (t) => {
+  await checkLongQueue(t, await start(t), 33 * 2 ** 20)
+})
+
+withApache('a job that is too large to be moved holds up no other', async (t) => {
+  await checkLargeJobs(t, await start(t))
+})
