@@ -37,11 +37,8 @@ const FAULTS_OF_THE_QUEUE = [
 
 /** Like `FAULTS_OF_THE_QUEUE`, for what follows from ZooKeeper's protocol. */
 const UNAVOIDABLE = [
-  // The protocol has no paging, so one answer has all children of a znode, or all ephemerals of a session.
-  /^client message Coordinator\.(getChildren|deleteRecursive): of their parent/,
+  // One answer has all ephemerals of a session.
   /^client message Coordinator\.getEphemerals/,
-  /^client message (Cache|ConfigSet|GroupMembership|LeaderElection)\.\{constructor,ready\}/,
-  /^client message (Locks\.query|Queue\.takeLocked: the first)/,
   // Only a listing shows the contender before one's own, or the first one. Curator and kazoo share this layout. A replica
   // lists once, and follows the contenders while one of its calls waits.
   /^client \w+ .*LockBase\.(acquire|tryAcquire): /,

@@ -5,7 +5,7 @@
  * - The names of a long listing come in *pages*. These frames directly precede the answer, which then has no names. So a
  *   listing still shows one moment, keeps its place among answers and events, and takes one round trip.
  * - A recipe must be able to move or rewrite the largest data that it could create, and that takes more operations than the
- *   creation did. So such a request may exceed the limit on requests.
+ *   creation did. So such a *rewrite* may exceed the limit on requests.
  */
 import { REQUEST_BYTES_MAX } from '../../core/base/limits.js'
 import { isReceipt } from './extensions.js'
@@ -27,14 +27,9 @@ const REWRITE_EXTRA_BYTES = 128 * 1024
 
 type Names = readonly string[]
 
-/** True for a multi with a receipt that has several operations of its own, and deletes or sets a znode. */
-export function isRewrite(request: ClientRequest): boolean {
-  if (request.kind !== 'multi') return false
-  const own = request.operations.filter(({ path }) => !isReceipt(path))
-  const hasReceipt = own.length < request.operations.length
-  return (
-    hasReceipt && own.length > 1 && own.some(({ kind }) => kind === 'delete' || kind === 'setData')
-  )
+/** Only the client knows which writes are rewrites. For the gateway, each multi with a receipt may be one. */
+export function mayBeRewrite(request: ClientRequest): boolean {
+  return request.kind === 'multi' && isReceipt(request.operations[0]?.path ?? '')
 }
 
 /** Returns the limit for a rewrite, given that for other requests. */

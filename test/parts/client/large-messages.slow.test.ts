@@ -5,10 +5,11 @@ import { DATA_BYTES_MAX } from '../../../lib/core/base/limits.js'
 import { serve } from '../../../lib/gateway/index.js'
 import { join, op } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
+import { rewrite } from '../../../lib/recipes/common/multis.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { collect, finished } from '../../contracts/stage.js'
 import { codeOf, temporaryDirectory } from '../../support.js'
-import { simulated } from './simulated.js'
+import { connectFrom, simulated } from './simulated.js'
 
 /** Creates children with names of 4,000 bytes, and returns the names. */
 async function fill(zk: Session, folder: string, count: number): Promise<string[]> {
@@ -90,18 +91,15 @@ test('a client takes the largest job of a replica through every step', async (t)
   t.true(letter?.data.equals(data))
 })
 
-test('only the rewrites of recipes may exceed the limit on requests', async (t) => {
-  const gateway = { frameBytesMax: 20_000 }
-  const { world, client } = await simulated(t, { gateway })
+test('only a rewrite may exceed the limit on requests', async (t) => {
   const data = Buffer.alloc(30_000)
+  const ops = [op.delete('/a'), op.create('/a', data)]
+  const limits = { gateway: { frameBytesMax: 20_000 }, maxRequestBytes: 20_000 }
+  const { world, gateways, machine, client } = await simulated(t, limits)
   await client.create('/a')
-  const rewrite = [op.delete('/a'), op.create('/a', data)]
-  const outcome = (call: Promise<unknown>) => finished(world, codeOf(call))
-  t.is(await outcome(client.multi(rewrite)), 'OUTCOME_UNKNOWN')
-  t.is(
-    await outcome(client.patient.multi([op.check('/a'), op.create('/b', data)])),
-    'DATA_TOO_LARGE',
-  )
-  await finished(world, client.patient.multi(rewrite))
+  t.is(await codeOf(client.patient.multi(ops)), 'DATA_TOO_LARGE')
+  const unaware = await connectFrom(machine, gateways.connectString)
+  t.is(await finished(world, codeOf(unaware.multi(ops))), 'OUTCOME_UNKNOWN')
+  await rewrite(client, ops)
   t.is((await client.exists('/a'))?.dataLength, data.length)
 })

@@ -104,6 +104,7 @@ function spawnJava(directory: string, port: number, lines: readonly string[]): C
     [
       ...loginArguments(lines),
       ...JAVA_ARGUMENTS,
+      ...lines.filter((line) => line.startsWith('-Xmx')),
       ...lines.filter((line) => /^(znode|jute)\./.test(line)).map((line) => `-D${line}`),
       'org.apache.zookeeper.server.ZooKeeperServerMain',
       configuration,

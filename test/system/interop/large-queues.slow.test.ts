@@ -8,12 +8,10 @@ import { checkLargeJobs, checkLongQueue } from './large-queues.js'
 
 const withApache = zooKeeperMissing() === undefined ? test.serial : test.serial.skip
 
-// The server's usual heap is too small for these names and their listing. This variable overrides the command line.
-process.env['_JAVA_OPTIONS'] = '-Xmx768m'
-
 async function start(t: ExecutionContext): Promise<Client> {
   t.timeout(300_000)
-  const server = await startZooKeeper()
+  // The usual heap is too small for the long listings.
+  const server = await startZooKeeper(['-Xmx1g'])
   t.teardown(() => server.stop())
   const client = await connect(`127.0.0.1:${server.port}`, { sessionTimeout: 60_000 })
   t.teardown(() => client.close())

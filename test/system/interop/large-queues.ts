@@ -64,26 +64,26 @@ export async function checkLargeJobs(t: ExecutionContext, client: Client): Promi
     },
     { attempts: 2, retryDelay: 1, signal: ending.signal, onError() {} },
   )
-  const hasCounts = (delayed: number, dead: number) => async () =>
-    String(Object.values(await queue.counts())) === String([0, 0, delayed, dead])
+  const hasCounts = (waiting: number, delayed: number, dead: number) => async () =>
+    String(Object.values(await queue.counts())) === String([waiting, 0, delayed, dead])
   const isSettled = async () => (await warnings()).some((text) => text.includes('is set aside'))
   await eventually('the largest job is set aside', isSettled, WAIT_MS)
-  await eventually('the others have ended', hasCounts(2, 2), WAIT_MS)
+  await eventually('the others have ended', hasCounts(1, 1, 2), WAIT_MS)
   t.deepEqual(runs, { largest: 2, large: 2, larger: 2, small: 1 })
   const letters = await collect(queue.list('dead'))
   t.deepEqual(Object.fromEntries(letters.map(({ id, error }) => [id, error?.length])), {
     large: 300,
     larger: 50,
   })
-  t.regex(String(await warnings()), /after-1-\d+ stays delayed/)
+  t.regex(String(await warnings()), /after-1-\d+ cannot end its delay/)
   t.is((await queue.get('largest'))?.data.length, length)
 
   fails = false
+  t.is(await queue.clear('waiting'), 1)
   t.true(await queue.runNow('largest'))
   t.is(await queue.retryAll(), 2)
-  t.is(await queue.clear('delayed'), 1)
-  await eventually('the queue is empty', hasCounts(0, 0), WAIT_MS)
+  await eventually('the queue is empty', hasCounts(0, 0, 0), WAIT_MS)
   t.deepEqual(runs, { largest: 3, large: 3, larger: 3, small: 1 })
   ending.abort()
-  await t.throwsAsync(consuming, { name: 'AbortError' })
+  t.is(await consuming.catch((error: unknown) => error), ending.signal.reason)
 }

@@ -14,6 +14,7 @@ import type { Op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { warn } from '../../../app/api/warning.js'
 import type { Results } from '../../common/batches.js'
+import { rewrite } from '../../common/multis.js'
 import { PerPath } from '../../common/per-path.js'
 import { fetchZnode, isThere, unlessGone } from '../../common/reads.js'
 import { inSlices } from '../../common/slices.js'
@@ -222,11 +223,11 @@ class Delays {
       // Only at Apache ZooKeeper can the item move to another folder.
       this.#session.origin.isZooKeeper()
         ? multiInFolders(this.#session, [...ops, ...reserving], true)
-        : this.#session.patient.multi([...ops, ...reserving]),
+        : rewrite(this.#session, [...ops, ...reserving]),
     ).catch((error: unknown) => {
       if (codeOf(error) !== 'DATA_TOO_LARGE') return unlessGone(error)
       return void warn(
-        `the item ${path} stays delayed, because it is too large to be moved at this server: ${explain(error)}`,
+        `the item ${path} cannot end its delay, because it is too large to be moved at this server: ${explain(error)}`,
       )
     })
   }

@@ -6,7 +6,7 @@ import { handled } from '../../../app/api/deferred.js'
 import { mayRead } from '../../../app/session/permitted-reads.js'
 import type { Op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import { failedOp } from '../../common/multis.js'
+import { failedOp, rewrite } from '../../common/multis.js'
 import { createParent, prepareParents, withParents } from '../../common/parents.js'
 import { fetchListings, fetchZnode } from '../../common/reads.js'
 import { inSlices } from '../../common/slices.js'
@@ -129,7 +129,7 @@ export function multiInFolders(
   const create = (path: string): Promise<unknown>[] => createFolder(session, path, isTemporary)
   return withParents(
     () => prepareParents(session, () => foldersOf(ops).flatMap(create)),
-    () => session.patient.multi(ops, { signal }),
+    () => rewrite(session, ops, signal),
     signal,
     (error) => failedOp(ops, error)?.kind === 'create',
   )
