@@ -26,7 +26,7 @@ import { isReceipt, NO_STAT } from '../shell/jute/extensions.js'
 import { JuteError } from '../shell/jute/jute-error.js'
 import {
   divideIntoPages,
-  mayBeRewrite,
+  isRewrite,
   LARGE_MESSAGES_PATH,
   rewriteBytesMax,
 } from '../shell/jute/large-messages.js'
@@ -175,7 +175,7 @@ export class RequestProcessor {
     const decoded = decodeRequest(frame)
     const request: OneRequest = decoded.request
     const { frameBytesMax } = this.#link.gateway.options
-    if (frame.length > frameBytesMax && !mayBeRewrite(decoded.request)) {
+    if (frame.length > frameBytesMax && !isRewrite(decoded.request)) {
       const message = `a frame of ${frame.length} bytes exceeds the limit of ${frameBytesMax} bytes`
       throw new JuteError('FRAME_TOO_LARGE', message)
     }

@@ -11,7 +11,12 @@ import { decodeConnectResponse, encodeConnectRequest } from '../../shell/jute/co
 import type { ConnectRequest, ConnectResponse } from '../../shell/jute/connect.js'
 import { FrameCutter } from '../../shell/jute/frames.js'
 import { JuteError } from '../../shell/jute/jute-error.js'
-import { LARGE_MESSAGES_PATH, ReceivedPages } from '../../shell/jute/large-messages.js'
+import {
+  isRewrite,
+  LARGE_MESSAGES_PATH,
+  ReceivedPages,
+  rewriteBytesMax,
+} from '../../shell/jute/large-messages.js'
 import { hexOfLong } from '../../shell/jute/long.js'
 import { WIRE_ERROR, XID } from '../../shell/jute/opcodes.js'
 import { decodeNotification, decodeReply, decodeReplyHeader } from '../../shell/jute/replies.js'
@@ -99,6 +104,7 @@ export class Connection implements ChannelListener {
   #isOverdue: boolean = false
   #isFlushScheduled: boolean = false
   #isEnded: boolean = false
+  /** True once the server has agreed to that extension. */
   #hasLargeMessages: boolean = false
   /** The pages that have come for the next answer. */
   #pages: ReceivedPages | undefined
@@ -121,11 +127,6 @@ export class Connection implements ChannelListener {
     return this.#heardMono
   }
 
-  /** True once the server has agreed to that extension. */
-  get hasLargeMessages(): boolean {
-    return this.#hasLargeMessages
-  }
-
   /** True if no answer is outstanding. */
   get isIdle(): boolean {
     return this.#pending.length === 0 && this.#unnumbered.length === 0
@@ -146,6 +147,8 @@ export class Connection implements ChannelListener {
     const start = this.#writer.length
     writeRequest(this.#writer, xid, request)
     const bytes = this.#writer.length - start - LENGTH_BYTES
+    if (bytes > bytesMax && this.#hasLargeMessages && isRewrite(request))
+      bytesMax = rewriteBytesMax(bytesMax)
     if (bytes > bytesMax) {
       this.#writer.truncate(start)
       throw tooLarge(request, bytes, bytesMax)

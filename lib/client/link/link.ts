@@ -7,7 +7,6 @@ import type { Moment } from '../../app/api/lease.js'
 import type { TimerHandle } from '../../app/session/port.js'
 import type { ConnectResponse } from '../../shell/jute/connect.js'
 import { FRAME_BYTES_MAX_DEFAULT } from '../../shell/jute/frames.js'
-import { mayBeRewrite, rewriteBytesMax } from '../../shell/jute/large-messages.js'
 import { hexOfLong } from '../../shell/jute/long.js'
 import type { Long } from '../../shell/jute/long.js'
 import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
@@ -163,19 +162,16 @@ export class Link {
    * bytes in a reply are a part of the received chunk. A read with `watch: true` is counted in `watches`. If the call
    * throws, nothing was sent.
    *
-   * @param isRewrite If true, a gateway allows more than `requestBytesMax` (large-messages.ts).
    * @returns The size of the request in bytes.
    * @throws ZooKeeperError `BAD_ARGUMENTS` if the request has more than `requestBytesMax`.
    */
-  send(request: Askable, receiver: Receiver, isRewrite: boolean = false): number {
+  send(request: Askable, receiver: Receiver): number {
     const connection = this.#connection
     assert(this.isConnected && connection !== undefined, 'a link must be connected to send')
     this.#ephemerals.onSend(request)
     if ('watch' in request && request.watch)
       return this.#watches.read(connection, request, receiver)
-    const hasRoom = isRewrite && connection.hasLargeMessages && mayBeRewrite(request)
-    const bytesMax = hasRoom ? rewriteBytesMax(this.requestBytesMax) : this.requestBytesMax
-    return connection.send(request, receiver, bytesMax)
+    return connection.send(request, receiver, this.requestBytesMax)
   }
 
   /**

@@ -23,7 +23,7 @@ import type { RequestQueue } from '../../app/session/request-queue.js'
 import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { Reply } from '../../shell/jute/replies.js'
 import type { Copy } from '../copy/copy.js'
-import type { Askable, Link, Receiver } from '../link/link.js'
+import type { Askable, Link } from '../link/link.js'
 import { Ephemerals } from './ephemerals.js'
 import { Flights } from './flights.js'
 import type { Flight, ReadBody, ReadResult } from './flights.js'
@@ -216,7 +216,8 @@ export class Pipeline {
 
   #startWithReceipt(flight: Flight, own: readonly Operation[], receipt: Receipt): boolean {
     const wired = own.map((operation) => wireOperation(operation, this.#link))
-    const operations = withReceipt(wired, receipt, this.#unanswered > 0 ? this.#latest : undefined)
+    const earlier = this.#unanswered > 0 ? this.#latest : undefined
+    const operations = withReceipt(wired, receipt, earlier, 'isRewrite' in flight.request.body)
     const isHandled = this.#transmit(flight, { kind: 'multi', operations }, this.#unanswered > 0)
     if (flight.state !== 'sent') this.#receipts.giveBack(receipt, receipt.version)
     else {
@@ -235,18 +236,17 @@ export class Pipeline {
     flight.state = 'sent'
     const tries = ++flight.tries
     let onCounted: ReturnType<Ephemerals['count']>
-    const receiver: Receiver = (reply) => {
-      onCounted?.(reply)
-      if (flight.state !== 'sent' || flight.tries !== tries) return
-      if (reply === undefined) return void (flight.state = 'lost')
-      this.#takenBytes = Math.max(this.#takenBytes, flight.bytes)
-      const wasThrottled = isThrottled(this.#link, request, reply.err)
-      if (wasThrottled) this.#pauseSending()
-      if (flight.receipt !== undefined) this.#onReceipt(flight, reply)
-      else if (!wasThrottled || !this.#repeatThrottled(flight)) this.#onAnswer(flight, reply)
-    }
     try {
-      flight.bytes = this.#link.send(request, receiver, 'isRewrite' in flight.request.body)
+      flight.bytes = this.#link.send(request, (reply) => {
+        onCounted?.(reply)
+        if (flight.state !== 'sent' || flight.tries !== tries) return
+        if (reply === undefined) return void (flight.state = 'lost')
+        this.#takenBytes = Math.max(this.#takenBytes, flight.bytes)
+        const wasThrottled = isThrottled(this.#link, request, reply.err)
+        if (wasThrottled) this.#pauseSending()
+        if (flight.receipt !== undefined) this.#onReceipt(flight, reply)
+        else if (!wasThrottled || !this.#repeatThrottled(flight)) this.#onAnswer(flight, reply)
+      })
       onCounted = this.#ephemerals.count(operationsOf(flight.request.body) ?? [])
       return true
     } catch (error) {

@@ -15,6 +15,7 @@ import { OPEN_ACL } from '../../core/protocol/acl.js'
 import { joinPath } from '../../core/protocol/path.js'
 import { warn } from '../../app/api/warning.js'
 import type { Clock } from '../../app/session/port.js'
+import { REWRITE_DATA } from '../../shell/jute/large-messages.js'
 import { hexOfLong } from '../../shell/jute/long.js'
 import { CREATE_FLAGS, errorName, WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { WriteOperation } from '../../shell/jute/operations.js'
@@ -48,15 +49,16 @@ export function withReceipt(
   operations: readonly WriteOperation[],
   own: Receipt,
   earlier: Receipt | undefined,
+  isRewrite: boolean,
 ): WriteOperation[] {
-  const all = [setAt(own, own.version), ...operations]
+  const all = [setAt(own, own.version, isRewrite ? REWRITE_DATA : undefined), ...operations]
   if (earlier !== undefined)
     all.push({ kind: 'check', path: earlier.path, version: earlier.version + 1 })
   return all
 }
 
-function setAt({ path }: Receipt, version: number): WriteOperation {
-  return { kind: 'setData', path, data: undefined, version }
+function setAt({ path }: Receipt, version: number, data?: Uint8Array): WriteOperation {
+  return { kind: 'setData', path, data, version }
 }
 
 export class Receipts {

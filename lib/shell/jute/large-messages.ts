@@ -27,9 +27,12 @@ const REWRITE_EXTRA_BYTES = 128 * 1024
 
 type Names = readonly string[]
 
-/** Only the client knows which writes are rewrites. For the gateway, each multi with a receipt may be one. */
-export function mayBeRewrite(request: ClientRequest): boolean {
-  return request.kind === 'multi' && isReceipt(request.operations[0]?.path ?? '')
+/** A rewrite sets its receipt to this empty data. Other writes set it to null. No other server treats the two differently. */
+export const REWRITE_DATA: Uint8Array = new Uint8Array(0)
+
+export function isRewrite(request: ClientRequest): boolean {
+  const first = request.kind === 'multi' ? request.operations[0] : undefined
+  return first?.kind === 'setData' && first.data !== undefined && isReceipt(first.path)
 }
 
 /** Returns the limit for a rewrite, given that for other requests. */
