@@ -226,9 +226,10 @@ class Delays {
         : rewrite(this.#session, [...ops, ...reserving]),
     ).catch((error: unknown) => {
       if (codeOf(error) !== 'DATA_TOO_LARGE') return unlessGone(error)
-      return void warn(
+      warn(
         `the item ${path} cannot end its delay, because it is too large to be moved at this server: ${explain(error)}`,
       )
+      return undefined
     })
   }
 
