@@ -235,7 +235,10 @@ class Put extends Call implements KeyOrder {
 
   async #send(item: NewItem): Promise<string | undefined> {
     // An ordinary put without a check is never sent again, so the next one needs no check either.
-    if (this.#byKey && !this.#replace && !this.previous) this.#byKey = void this.leave(this.#byKey)
+    if (this.#byKey && !this.#replace && !this.previous) {
+      this.leave(this.#byKey)
+      this.#byKey = undefined
+    }
     const [link, sent] = [this.#byKey, this.#sent]
     if (link === undefined) return putItem(this.session, this.queue, item)
     this.#isSent = true
