@@ -23,22 +23,10 @@ const EXEMPT = {
     QueueItem.{path,id,key,session,token,attempt,held,lost,signal}`,
 }
 
-/** Each pattern is matched against `<kind> <rule> <title of the row>`, and must match a violation. */
-const FAULTS_OF_THE_QUEUE = [
-  // One answer has all names of a folder, or of the whole queue.
-  /^client message (Shared)?Queue\.counts/,
-  /^client message (Shared)?Queue\.list/,
-  /^client message (Shared)?Queue\.clear/,
-  /^client message (Shared)?Queue\.(retryAll|deadLetters)/,
-]
-
-/** Like `FAULTS_OF_THE_QUEUE`, for what follows from ZooKeeper's protocol. */
+/** What follows from ZooKeeper's protocol. Each pattern is matched against `<kind> <rule> <title of the row>`, and must match a violation. */
 const UNAVOIDABLE = [
-  // The protocol has no paging, so one answer has all children of a znode, or all ephemerals of a session.
-  /^client message Coordinator\.(getChildren|deleteRecursive): of their parent/,
+  // One answer has all ephemerals of a session.
   /^client message Coordinator\.getEphemerals/,
-  /^client message (Cache|ConfigSet|GroupMembership|LeaderElection)\.\{constructor,ready\}/,
-  /^client message (Locks\.query|Queue\.takeLocked: the first)/,
   // Only a listing shows the contender before one's own, or the first one. Curator and kazoo share this layout. A replica
   // lists once, and follows the contenders while one of its calls waits.
   /^client \w+ .*LockBase\.(acquire|tryAcquire): /,
@@ -60,13 +48,14 @@ test('each call costs as much as its subject, however many others exist', async 
         found.set(`${kind} ${rule} ${title}`, figures)
     }
   }
-  const known = [...FAULTS_OF_THE_QUEUE, ...UNAVOIDABLE]
   t.log(`${new Set(titles).size} rows`)
   t.deepEqual(
     {
       gaps: gapsIn(titles, EXEMPT),
-      violations: [...found].filter(([name]) => !known.some((pattern) => pattern.test(name))),
-      repaired: known.filter((pattern) => ![...found.keys()].some((name) => pattern.test(name))),
+      violations: [...found].filter(([name]) => !UNAVOIDABLE.some((pattern) => pattern.test(name))),
+      repaired: UNAVOIDABLE.filter(
+        (pattern) => ![...found.keys()].some((name) => pattern.test(name)),
+      ),
     },
     { gaps: [], violations: [], repaired: [] },
   )

@@ -216,7 +216,8 @@ export class Pipeline {
 
   #startWithReceipt(flight: Flight, own: readonly Operation[], receipt: Receipt): boolean {
     const wired = own.map((operation) => wireOperation(operation, this.#link))
-    const operations = withReceipt(wired, receipt, this.#unanswered > 0 ? this.#latest : undefined)
+    const earlier = this.#unanswered > 0 ? this.#latest : undefined
+    const operations = withReceipt(wired, receipt, earlier, 'isRewrite' in flight.request.body)
     const isHandled = this.#transmit(flight, { kind: 'multi', operations }, this.#unanswered > 0)
     if (flight.state !== 'sent') this.#receipts.giveBack(receipt, receipt.version)
     else {

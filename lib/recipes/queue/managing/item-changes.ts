@@ -117,7 +117,6 @@ export async function endDelay(
   if (state === 'running' || (!mayWait && dueAt === undefined)) return false
   const wait = pathIn(queue, RETRIES, waitName(item.name, version, 0))
   const found = await fetchZnode(session, item.delayMs > 0 ? path : wait, signal)
-  if (item.delayMs === 0 && found !== undefined) return false
   const unlocking = item.delayMs > 0 ? [] : await keptLockDeletion(session, queue, item)
   const ops =
     item.delayMs > 0
@@ -126,10 +125,11 @@ export async function endDelay(
           op.delete(path),
           itemCreation(session, queue, item, found?.data ?? '', `${czxid}.0`),
         ]
-      : [op.check(path, version), op.create(wait, ''), ...unlocking]
+      : [op.check(path, version), ...(found ? [] : [op.create(wait, '')]), ...unlocking]
+  if (ops.length === 1) return false
   const send = (reserving: readonly Op[]): Promise<Results> =>
     multiInFolders(session, [...ops, ...reserving], item.isTemporary, signal)
-  // Waits stay, so only a few may use the reserve.
+  // A wait remains until its item has run. So only a few of them may take room from the reserve of a full state.
   const waits = (await fetchStat(session, parentOf(wait)))?.numChildren ?? 0
   const [, made] = await (item.delayMs > 0 || waits < RESERVED_WAITS
     ? withReserve(queue, send)
@@ -212,6 +212,8 @@ async function replacementOf(
   const stale = markNames.map((name) => pathIn(queue, MARKS, name))
   const oldWait = rider.replaced && pathIn(queue, RETRIES, rider.replaced)
   if (oldWait && (await fetchStat(session, oldWait))) stale.push(oldWait)
+  // A persistent lock has set the old data aside.
+  if (lockStat && Number(lockStat.ephemeralOwner) === 0) stale.push(lock)
   return [
     op.setData(path, fresh.data ?? '', stat.version),
     tagging(wait),

@@ -79,3 +79,15 @@ test('an unknown or invalid option of requeue warns once, and the item keeps its
   t.is(said.length, 2)
   t.regex(said.join('\n'), /option 'after'.*\n.*option 'delay'.*not "5"$/)
 })
+
+test('items with ids can be put off below a full quota', async (t) => {
+  const { world, sessions } = await scene(t)
+  await sessions[0].create('/jobs', '')
+  await sessions[0].setQuota('/jobs', { hardBytes: 100 })
+  const queue = new Queue(sessions[0], '/jobs')
+  for (let at = 0; at < 10; at++) await queue.put('0123456789', { id: String(at) })
+  let runs = 0
+  void queue.consume((_, item) => (++runs <= 3 ? item.requeue({ delay: 1000 }) : undefined))
+  await world.advance(5000)
+  t.is(runs, 13)
+})
