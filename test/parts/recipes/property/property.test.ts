@@ -7,9 +7,11 @@ import { LOCK_PROPERTIES } from './locks.js'
 
 const OPTIONS = IS_THOROUGH ? {} : { faultMs: 2500 }
 /** `npm test` runs only these properties. */
-const SHORT = ['locks', 'queue', 'consume', 'schedule']
+const SHORT = ['locks', 'consume', 'schedule']
 
 for (const property of PROPERTIES) {
+  // Its seeds choose their own options, and it has its own test.
+  if (property.optionsOf !== undefined) continue
   if (IS_SHORT && !SHORT.includes(property.name)) continue
   const isLock = LOCK_PROPERTIES.some(({ name }) => name === property.name)
   const seeds = IS_THOROUGH ? (isLock ? 6 : 3) : 1

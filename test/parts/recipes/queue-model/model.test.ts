@@ -1,0 +1,20 @@
+// Runs a few seeds of the queue against its model. `npm run long -- recipes --recipe queue` runs many.
+import test from 'ava'
+import { IS_THOROUGH } from '../../../thorough.js'
+import { runProperty } from '../property/frame.js'
+import { queueProperty } from './property.js'
+
+/** These are quick. They have faults, clients, busy ids, and a long calm time with a failing receiver. */
+const SHORT_SEEDS = [1, 7, 74]
+const SEEDS = IS_THOROUGH ? Array.from({ length: 30 }, (_, at) => at + 1) : SHORT_SEEDS
+
+for (const seed of SEEDS) {
+  test.serial(
+    `the queue behaves like its model, and no job starves, with seed ${seed}`,
+    async (t) => {
+      const { violation, achieved } = await runProperty(queueProperty, seed)
+      t.is(violation, undefined)
+      t.true(achieved > 0)
+    },
+  )
+}
