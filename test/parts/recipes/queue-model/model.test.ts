@@ -4,8 +4,8 @@ import { IS_THOROUGH } from '../../../thorough.js'
 import { runProperty } from '../property/frame.js'
 import { queueProperty } from './property.js'
 
-/** These are quick. They have faults, clients, busy ids, and a long calm time with a failing receiver. */
-const SHORT_SEEDS = [1, 7, 74]
+/** Both have clients and busy ids. The first has faults, and the second a long calm time with a failing receiver. */
+const SHORT_SEEDS = [1, 74]
 const SEEDS = IS_THOROUGH ? Array.from({ length: 30 }, (_, at) => at + 1) : SHORT_SEEDS
 
 for (const seed of SEEDS) {

@@ -8,7 +8,7 @@
  * 2. Order. No job starts before a ready one with a more urgent priority, and first attempts start in their order. Repeats
  *    keep their place too, unless a job of that priority has waited for `STARVING_MS` since a repeat began.
  * 3. No starving. A taker may pass over a ready job with repeats for two periods of `STARVING_MS`, each of which begins with a
- *    repeat. After that:
+ *    repeat. They begin anew if repeats have had only a third of its runs since. After them:
  *    - while a first attempt waits, the taker starts at most one repeat for each first attempt that starts anywhere;
  *    - while a repeat waits, the taker repeats each other item at most once, and starts at most one younger first attempt
  *      for each repeat.
@@ -42,6 +42,8 @@ export interface Timing {
 interface Passes {
   /** The beginnings of the two periods. */
   readonly periods: number[]
+  /** Twice the repeats since the first period began, less the first attempts. */
+  surplus: number
   /** The starts after those periods: the repeats by their items, and the younger first attempts. */
   readonly repeats: number[]
   firstAttempts: number
@@ -233,12 +235,22 @@ export class Progress {
 
   #checkStarving(waiting: Job, started: Job, { taker, startedAt }: Run): void {
     const { item, readyAt, passes } = waiting
+    const isRepeat = isSurelyRepeat(started, taker)
+    const earlier = passes.get(taker)
+    if (earlier !== undefined) earlier.surplus += isRepeat ? 2 : -1
+    if (earlier !== undefined && earlier.surplus <= 0) passes.delete(taker)
+    if (!isRepeat && !passes.has(taker)) return
     if (this.#at - readyAt <= this.#timing.lagMs || item.delayedBy !== undefined) return
     if (item.holder !== undefined || item.deaths > 0 || this.#mayYield(waiting, taker)) return
     const turns = { firstAttempts: 0, repeats: 0 }
-    const own = passes.get(taker) ?? { periods: [], repeats: [], firstAttempts: 0, turns }
+    const own = passes.get(taker) ?? {
+      periods: [],
+      surplus: 2,
+      repeats: [],
+      firstAttempts: 0,
+      turns,
+    }
     passes.set(taker, own)
-    const isRepeat = isSurelyRepeat(started, taker)
     if (!this.#areOver(own.periods)) {
       const isNextPeriod = this.#at >= (own.periods[0] ?? -Infinity) + STARVING_MS
       if (isRepeat && isNextPeriod && own.periods.length < 2) own.periods.push(startedAt)

@@ -29,6 +29,8 @@ interface Trace {
   readonly mayWait: boolean
   /** The index of the state in which it has taken effect. */
   point?: number
+  /** True if the change at that point may have another cause. */
+  isGuessed?: boolean
   /** The items that it has changed. */
   readonly changed: Item[]
 }
@@ -178,7 +180,8 @@ class Replay {
   /** Returns the `cancel` or `runNow` that has changed the item, and lets it take effect. */
   #changeById(name: 'cancel' | 'runNow', item: Item, commit: Commit): Call | undefined {
     const call = this.#callFor(commit, (one) => {
-      const isUnused = this.#traceOf(one).point === undefined
+      const { point, isGuessed } = this.#traceOf(one)
+      const isUnused = point === undefined || isGuessed === true
       return one.name === name && one.id === item.id && one.result !== false && isUnused
     })
     if (call !== undefined) this.#takeEffect(call)
@@ -290,9 +293,13 @@ class Replay {
 
   #lineUp(item: Item, stored: Stored, commit: Commit): void {
     ensure(item.delayedBy, () => `${item.data} has lost its place, although it had no delay`)
-    const isAsked = this.#changeById('runNow', item, commit) !== undefined
+    const isDue = commit.time >= item.dueAt
+    const isNext = this.#nextCallFor(item, commit)?.name === 'runNow'
+    const call = isNext || !isDue ? this.#changeById('runNow', item, commit) : undefined
+    // An item that is due may also have lined up by itself, and the call may end a later delay.
+    if (call !== undefined) this.#traceOf(call).isGuessed = isDue
     ensure(
-      isAsked || commit.time >= item.dueAt,
+      call !== undefined || isDue,
       () => `due time: ${item.data} has lined up ${item.dueAt - commit.time} ms early`,
     )
     ensureStored(this.#model.endDelay(item), stored, commit)
@@ -322,13 +329,14 @@ class Replay {
       const isUnused = this.#traceOf(call).changed.length === 0
       return call.name === 'take' && (call.result ?? item.data) === item.data && isUnused
     })
+    const isCancelling = this.#nextCallFor(item, commit)?.name === 'cancel'
     if (take?.outcome === 'resolved') {
       const blocker = this.#model.blockerOf(item)
       ensure(!blocker, () => `order of a key: ${item.data} was taken before ${blocker?.data}`)
       ensure(!item.delayedBy, () => `due time: ${item.data} was taken during its delay`)
       this.#progress.onTake(item)
       this.#traceOf(take).changed.push(item)
-    } else if (!this.#isCancelling(item, commit) && this.#bulkChange('clear', item, commit))
+    } else if (!isCancelling && this.#bulkChange('clear', item, commit))
       return this.#model.remove(item)
     else if (this.#changeById('cancel', item, commit)) return void this.#model.cancel(item.id!)
     else if (take !== undefined) this.#traceOf(take).changed.push(item)
@@ -337,12 +345,12 @@ class Replay {
     this.#model.remove(item)
   }
 
-  /** True if the session's oldest call for the item's id is a `cancel` that is going to succeed. */
-  #isCancelling({ id }: Item, commit: Commit): boolean {
-    const isPending = (one: Call): boolean =>
-      id !== undefined && idOf(one) === id && this.#traceOf(one).point === undefined
-    const call = this.#callFor(commit, isPending)
-    return call?.name === 'cancel' && call.result === true
+  /** Returns the session's oldest call for the item's id that is still going to write. */
+  #nextCallFor({ id }: Item, commit: Commit): Call | undefined {
+    return this.#callFor(commit, (one) => {
+      const isPending = Boolean(one.result) && this.#traceOf(one).point === undefined
+      return id !== undefined && idOf(one) === id && isPending
+    })
   }
 
   /** True if a `clear` or `retryAll` covers the item. */
