@@ -121,7 +121,7 @@ export const QUEUE_PLANTED: readonly PlantedBug[] = [
   },
   {
     name: 'dead-letter-keeps-id',
-    recipe: 'queue',
+    recipe: 'queue-ids',
     bug: 'a dead letter does not free its id',
     file: 'queue/taking/queue-item.js',
     edits: [
