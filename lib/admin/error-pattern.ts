@@ -56,8 +56,8 @@ export function oldPatternOf(error: string): string {
 /** Finds the places in which similar texts have many different words. Add all texts before you merge one. */
 class WordPlaces {
   readonly #wordsMax: number
-  /** The words of each place, by the text without those words. */
-  readonly #places = new Map<string, Set<string>[]>()
+  /** The words of each place, by the text without those words. Statuses count apart, so that other codes cannot hide one. */
+  readonly #places = new Map<string, (readonly [others: Set<string>, statuses: Set<string>])[]>()
 
   constructor(wordsMax: number) {
     this.#wordsMax = wordsMax
@@ -67,17 +67,26 @@ class WordPlaces {
     const { fixed, words } = partsOf(text)
     if (words.length === 0) return
     const shape = fixed.join('*')
-    const places = this.#places.get(shape) ?? words.map(() => new Set<string>())
+    const places =
+      this.#places.get(shape) ?? words.map(() => [new Set<string>(), new Set<string>()] as const)
     this.#places.set(shape, places)
-    for (const [at, place] of places.entries())
-      if (place.size <= this.#wordsMax) place.add(words[at]!)
+    for (const [at, word] of words.entries()) {
+      const place = places[at]![STATUS.test(word) ? 1 : 0]
+      if (place.size <= this.#wordsMax) place.add(word)
+    }
   }
 
-  /** Returns the text with `*` in the places that have too many words. */
+  /** Returns the text with `*` in the places that have too many words. A status that release 0.4.0 has kept always stays. */
   merged(text: string): string {
     const parts = partsOf(text)
     const places = this.#places.get(parts.fixed.join('*'))
-    return textOf(parts, (_, at) => (places?.[at]?.size ?? 0) <= this.#wordsMax)
+    return textOf(parts, (word, at) => {
+      const isStatus = STATUS.test(word)
+      if ((places?.[at]?.[isStatus ? 1 : 0].size ?? 0) <= this.#wordsMax) return true
+      if (!isStatus) return false
+      const before = (at > 0 ? '*' : '') + parts.fixed[at]!.slice(-BEFORE_CODE_UNITS)
+      return oldPatternOf(before + word + parts.fixed[at + 1]!.slice(0, 2)).includes(word)
+    })
   }
 }
 
@@ -115,7 +124,9 @@ export async function errorLinesOf(
   })
   const lines = new Map<string, ErrorLine>()
   await each(entries, ({ error, count, pattern }) => {
-    const text = placesByGroup.get(pattern)!.merged(error)
+    const merged = placesByGroup.get(pattern)!.merged(error)
+    // A line without a word, such as `*` for `ORA-00060`, would show nothing.
+    const text = /\p{L}/u.test(merged) ? merged : error
     const known = lines.get(text)
     lines.set(text, {
       count: count + (known?.count ?? 0),

@@ -251,13 +251,13 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   }
 
   /**
-   * Sends the output that was written before, then closes the socket. The output ends early at pages for which the socket has
-   * no room. The session stays, unless the client has closed it.
+   * Sends the output that was written before, then closes the socket. The session stays, unless the client has closed
+   * it.
    */
   end(): void {
     if (this.#isOver) return
     this.#processor.leave()
-    this.#flush()
+    this.#flush(Infinity)
     this.#phase = 'ending'
     this.#since = this.now()
     this.#socket.end()
@@ -417,9 +417,10 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     })
   }
 
-  #flush(): void {
+  /** @param roomBytes Further pages wait while the socket has buffered so much. */
+  #flush(roomBytes: number = WRITE_BYTES): void {
     if (this.#isOver) return
-    for (let chunk; this.#socket.writableLength < WRITE_BYTES && (chunk = this.#backlog.shift());)
+    for (let chunk; this.#socket.writableLength < roomBytes && (chunk = this.#backlog.shift());)
       this.#send(chunk)
     if (this.#backlog.isEmpty && this.#writer.length > 0) this.#send(this.#writer.take())
   }

@@ -3,6 +3,7 @@ import { GroupPatterns, fitsPattern, oldPatternOf, patternOf } from '../../admin
 import { escaped } from '../../core/base/brief.js'
 import { excerpt } from './records.js'
 
+export const CELL_LENGTH = 60
 /** Release 0.4.0 printed this many characters of a group. */
 const OLD_LINE_LENGTH = 200
 
@@ -54,7 +55,7 @@ export class ErrorGroups {
     if (statuses !== null) return statuses.includes(text)
     const line = escaped(error)
     if (contains(error, text) || contains(line, text)) return true
-    if (text.length > 1 && text.endsWith('…') && line.startsWith(text.slice(0, -1))) return true
+    if (text === excerpt(error, CELL_LENGTH)) return true
     if ([error, oldPatternOf(error)].some((one) => contains(excerpt(one, OLD_LINE_LENGTH), text)))
       return true
     if (!text.includes('*')) return false

@@ -12,7 +12,7 @@ import { isSet, textsOf } from '../command.js'
 import { usageFailure } from '../failure.js'
 import { jsonIn, roundedIntegerIn } from '../json-values.js'
 import { confirmDeletion } from './confirm.js'
-import { ErrorGroups } from './error-groups.js'
+import { CELL_LENGTH, ErrorGroups } from './error-groups.js'
 import { notFound } from './operate.js'
 import type { Kind, Target } from './operate.js'
 import {
@@ -27,7 +27,6 @@ import {
 import type { Facts } from './records.js'
 
 const GROUPS_MAX = 10
-const CELL_LENGTH = 60
 /** Progress is shown after each such number of items. */
 const PROGRESS_ITEMS = 200
 const FILTERS = ['error', 'id']
@@ -141,8 +140,8 @@ async function clear(target: Target, state: Exclude<QueueState, 'running'>): Pro
   output.result({ name, deleted, errors }, () => `deleted ${counted(deleted, nounOf(state))}\n`)
 }
 
-function errorRowOf({ count, distinct, error }: ErrorLine): Facts {
-  return { count, distinct, error }
+function errorRowOf({ count, distinct, error, example }: ErrorLine): Facts {
+  return { count, distinct, error, example }
 }
 
 /** What `--error` and `--id` ask for. */

@@ -21,8 +21,8 @@ export function repeatsItself<F extends object>(change: F): F {
 
 /**
  * Lets the function of an `update` change its argument. It first gets the frozen value, because programs compare its parts
- * with those of earlier reads. If it may have tried to change that value, it runs again with a copy. That includes each
- * function that returns its argument, because libraries such as lodash assign outside strict mode.
+ * with those of earlier reads. If it may have tried to change that value, it runs again with a copy. A caller in strict
+ * mode gets that second run only after an error, because the run could otherwise repeat a slow or counted function.
  *
  * @param method The name of the method of `prototype` that the program has called.
  */
@@ -52,7 +52,7 @@ export function allowingChanges<T, Result, Name extends string>(
       )
     }
     const isSuspect = (result: unknown): boolean =>
-      result === value || (isSloppy && (result === undefined || isSameJson(result, value)))
+      isSloppy && (result === undefined || result === value || isSameJson(result, value))
     return settle(
       () => change(value),
       (result) => (isSuspect(result) ? repeat(() => result) : result),

@@ -34,11 +34,11 @@ test('errors form one group unless their words, statuses or codes differ', (t) =
 })
 
 test('ids that look like a status do not split a group, and its text chooses all of it', (t) => {
-  const errors = many((id) => `no user: ${id}, API error ${id % 4 === 0 ? 404 : 503}`)
+  const errors = many((id) => `no user ${id}, API error ${id % 4 === 0 ? 404 : 503}`)
   const groups = groupsOf(errors)
   const expected = [
-    { count: 1500, lastAt: undefined, error: 'no user: *, API error 503' },
-    { count: 500, lastAt: undefined, error: 'no user: *, API error 404' },
+    { count: 1500, lastAt: undefined, error: 'no user *, API error 503' },
+    { count: 500, lastAt: undefined, error: 'no user *, API error 404' },
   ]
   t.deepEqual(groups.largestFirst(), expected)
   for (const { count, error } of expected)
@@ -71,4 +71,30 @@ test('a text that release 0.4.0 printed chooses what it chose there', (t) => {
 test('an error is chosen by the cell that a list shows, and by escapes far from its beginning', (t) => {
   const error = `${START}late`
   for (const text of [excerpt(error, 60), '36\\nlate']) t.true(groupsOf([]).hasText(error, text))
+})
+
+test('many codes in one place hide no status, and no status that 0.4.0 has kept', (t) => {
+  const codes = many((id) => `API error ${9000 + id}`)
+  t.deepEqual(
+    groupsOf([...codes, 'API error 503'])
+      .largestFirst()
+      .map(({ error }) => error),
+    ['API error *', 'API error 503'],
+  )
+  const users = many((id) => `no user: ${id}`)
+  const groups = groupsOf(users)
+  t.is(users.filter((error) => groups.hasText(error, 'no user: *')).length, 1700)
+})
+
+test('errors without a fixed word are listed one by one', async (t) => {
+  const errors = Array.from({ length: 30 }, (_, id) => `ORA-014${id}`)
+  const lines = await errorLinesOf(new Map(errors.map((error) => [error, 1])))
+  t.deepEqual(
+    lines.map(({ error }) => error),
+    errors,
+  )
+})
+
+test('an error that ends in an ellipsis chooses no longer one', (t) => {
+  t.false(groupsOf([]).hasText('Connecting to db failed', 'Connecting…'))
 })

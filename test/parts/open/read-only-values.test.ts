@@ -187,7 +187,7 @@ for (const [mode, call] of [
           ...args,
           (value: User) => (runs++, value === seen ? value : CHANGED),
         )
-        t.deepEqual([runs, await read()], [2, user()])
+        t.deepEqual([runs, await read()], [mode === 'strict' ? 1 : 2, user()])
       }
     },
   )
@@ -204,24 +204,6 @@ inBoth(test, 'an update stores assignments that sloppy mode has ignored', async 
     t.deepEqual(await read(), { credits: 7, tags: [{ name: 'new' }, { name: 'paid' }] })
   }
 })
-
-inBoth(
-  test,
-  'an update stores the assignments of a library outside strict mode',
-  async (t, { one }) => {
-    const set = runInThisContext('(object, name, value) => (object[name] = value, object)')
-    for (const { object, args, read } of await updaters(one)) {
-      let runs = 0
-      await callStrict(
-        object,
-        'update',
-        ...args,
-        (value: User) => (runs++, set(value, 'credits', 1)),
-      )
-      t.deepEqual([runs, (await read()).credits], [2, 1])
-    }
-  },
-)
 
 inBoth(
   test.serial,
