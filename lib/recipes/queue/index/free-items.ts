@@ -33,7 +33,9 @@ export class FreeItems {
   now = 1
   readonly #clock: Clock
   readonly #hasFailed: (entry: Entry) => boolean
-  readonly #firstAttempts = new SlotHeap<Entry>(compareEntries)
+  /** The first attempts. The kinds are apart, because a new lasting item comes before a temporary one that starves. */
+  readonly #lasting = new SlotHeap<Entry>(compareEntries)
+  readonly #temporary = new SlotHeap<Entry>(compareEntries)
   readonly #repeats = new SlotHeap<Entry>(compareEntries)
   readonly #repeatsByWait = new SlotHeap<Repeat>(compareWaits)
   readonly #turns = new Map<number, Turns>()
@@ -45,31 +47,41 @@ export class FreeItems {
   }
 
   get size(): number {
-    return this.#firstAttempts.size + this.#repeats.size
+    return this.#lasting.size + this.#temporary.size + this.#repeats.size
   }
 
   add(entry: Entry): void {
     entry.waitsSince ||= ++this.now
-    if (!this.#isRepeat(entry)) return this.#firstAttempts.add(entry)
-    if (!isAmongRepeats(entry)) this.#firstAttempts.delete(entry)
+    if (!this.#isRepeat(entry)) return this.#firstAttemptsOf(entry).add(entry)
+    if (!isAmongRepeats(entry)) this.#firstAttemptsOf(entry).delete(entry)
     this.#repeats.add(entry)
     this.#repeatsByWait.add((entry.repeat ??= { entry, slot: -1 }))
   }
 
   delete(entry: Entry): void {
-    if (!isAmongRepeats(entry)) return this.#firstAttempts.delete(entry)
+    if (!isAmongRepeats(entry)) return this.#firstAttemptsOf(entry).delete(entry)
     this.#repeats.delete(entry)
     this.#repeatsByWait.delete(entry.repeat!)
   }
 
   /** @param previous The item that the same batch takes before this one. */
   next(previous?: Entry): Entry | undefined {
-    const [first, repeat] = [this.#firstAttempts.first, this.#repeats.first]
+    const [lasting, temporary, repeat] = [
+      this.#lasting.first,
+      this.#temporary.first,
+      this.#repeats.first,
+    ]
+    const first =
+      lasting && temporary && compareEntries(temporary, lasting) < 0
+        ? temporary
+        : (lasting ?? temporary)
     if (repeat === undefined || (first && compareEntries(first, repeat) < 0)) return first
     const priority = priorityOf(repeat)
-    if (first && priorityOf(first) === priority && this.isStarving(first)) {
+    const starves = (entry?: Entry): boolean =>
+      entry !== undefined && priorityOf(entry) === priority && this.isStarving(entry)
+    if (starves(lasting) || starves(temporary)) {
       const follows = previous !== undefined && priorityOf(previous) === priority
-      if (follows ? this.#isRepeat(previous) : this.#turnsOf(first)!.isFirstAttemptNext)
+      if (follows ? this.#isRepeat(previous) : this.#turnsOf(repeat)!.isFirstAttemptNext)
         return first
     }
     const longest = this.#repeatsByWait.first!.entry
@@ -104,6 +116,10 @@ export class FreeItems {
   /** A plain `requeue` does not make an item a repeat, because it promises that the item keeps its place. */
   #isRepeat(entry: Entry): boolean {
     return entry.retry !== undefined && (entry.repeat !== undefined || this.#hasFailed(entry))
+  }
+
+  #firstAttemptsOf({ rank }: Entry): SlotHeap<Entry> {
+    return rank % 2 === 0 ? this.#lasting : this.#temporary
   }
 
   #turnsOf(entry: Entry): Turns | undefined {

@@ -116,3 +116,20 @@ inBoth(
     t.true(runs.lastIndexOf(31) < runs.indexOf(34), String(runs))
   },
 )
+
+inBoth(
+  'a trickle of lasting jobs does not hide a temporary one that starves',
+  async (t, { world, queue, worker }) => {
+    for (let at = 0; at < 3; at++) await worker.put('failing')
+    await queue.put('temporary')
+    let hasRun = false
+    void worker.consume(async (data) => {
+      hasRun ||= String(data) === 'temporary'
+      await world.advance(100)
+      if (String(data) === 'failing') throw new Error('not now')
+    }, RETRYING)
+    for (let round = 0; round < 6; round++)
+      await Promise.all([worker.put('lasting'), world.advance(1000)])
+    t.true(hasRun)
+  },
+)
