@@ -235,7 +235,7 @@ export const QUEUE_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue',
     bug: 'repeats keep their place, however long a first attempt waits',
     file: 'queue/index/free-items.js',
-    edits: [['&& this.isStarving(first)', '&& false']],
+    edits: [['starves(lasting) || starves(temporary)', 'false']],
   },
   {
     name: 'oldest-repeat-first',
