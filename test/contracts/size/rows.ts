@@ -80,7 +80,7 @@ function queueRow(api: 'Queue' | 'SharedQueue', part: Part): SizeRow {
         await (await queue.takeLocked()).requeue({ atEnd: true })
         await (await queue.takeLocked()).requeue({ delay: 10 })
         await (await queue.takeLocked()).requeue({ delay: HOUR_MS })
-        await queue.put(value, { id, key, replace: true })
+        await queue.put(value, { id, key, replace: true, delay: HOUR_MS })
         assert(await queue.runNow(id))
         await (await queue.takeLocked()).bury(new Error('€'.repeat(10_000)))
         assert.equal(await queue.retryAll(), 1)

@@ -50,6 +50,7 @@ test('a replica of 0.4.0 finishes the large jobs that a client could not move', 
   t.is(await queue.retryAll(), 1)
   t.is((await warnings()).length, 2)
   t.deepEqual(await old.counts(), { waiting: 1, running: 0, delayed: 1, dead: 1 })
+  t.true(await queue.cancel('small'))
   t.true(await queue.runNow('aside'))
   for (const release of [
     () => queue.runNow('aside'),
