@@ -235,7 +235,11 @@ class Puts {
       assert(made?.kind === 'create', 'the result of a create must have its kind')
       return made.path
     } catch (error) {
-      if (check && codeOf(error) === 'NO_NODE' && failedOp(ops, error) === check) return TOO_EARLY
+      // A put that is too large may fit later, without the check.
+      const isTheCheck =
+        codeOf(error) === 'DATA_TOO_LARGE' ||
+        (codeOf(error) === 'NO_NODE' && failedOp(ops, error) === check)
+      if (check && isTheCheck) return TOO_EARLY
       throw error
     }
   }

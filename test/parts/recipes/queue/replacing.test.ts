@@ -128,3 +128,12 @@ for (const replacing of [1, 200]) {
     await Promise.all(puts)
   })
 }
+
+test('a put that almost fills a request also fits behind a replacement with its key', async (t) => {
+  const { client } = await simulated(t, { maxRequestBytes: 20_000 })
+  const queue = new Queue(client, '/jobs')
+  const put = (bytes: number) => queue.put('x'.repeat(bytes), { key: 'k' })
+  let bytes = 20_000
+  while (!(await put(bytes).catch(() => false))) bytes -= 20
+  await t.notThrowsAsync(Promise.all([queue.put('', { ...REPLACE, key: 'k' }), put(bytes - 10)]))
+})
