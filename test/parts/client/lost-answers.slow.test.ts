@@ -13,7 +13,7 @@ for (let seed = 1; seed <= SEEDS; seed++) {
     async (t) => {
       const { world, machine, client, other } = await simulated(t, { seed, sessionTimeout: 60_000 })
       const random = new Random(seed)
-      let moves = 0
+      let [moves, writes] = [0, 0]
       client.on('state', (state) => (moves += state === 'connected' ? 1 : 0))
       machine.onWrite = () => {
         // A slow way to the server lets a first try arrive after the client has moved on.
@@ -21,6 +21,8 @@ for (let seed = 1; seed <= SEEDS; seed++) {
           up: random.next() < 0.1 ? random.integer(60) : 0,
           down: random.integer(3),
         }
+        // Chance alone leaves a few seeds without any loss.
+        if (++writes === 10 && moves === 0) return machine.cut()
         if (random.next() > 0.08) return
         if (random.next() < 0.5) machine.cut()
         else
