@@ -45,8 +45,10 @@ export function allowingChanges<T, Result, Name extends string>(
         (result) => {
           if (!draft.isChanged) return first()
           if (result !== undefined) return result
+          // If the first run has thrown, its error is the better report.
+          const kept = first()
           warnOfMissingResult(path)
-          return first()
+          return kept
         },
         (error) => (draft.isChanged ? raise(error) : first()),
       )
