@@ -78,7 +78,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   readonly gateway: GatewayReport
   readonly #socket: Socket
   readonly #host: ConnectionHost
-  readonly #cutter: FrameSplitter
+  readonly #splitter: FrameSplitter
   /** Queued output, which is sent before the output in `#writer`. */
   readonly #backlog: Backlog = new Backlog()
   readonly #writer: JuteWriter = new JuteWriter()
@@ -104,7 +104,9 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     this.remoteAddress = plainAddress(socket.remoteAddress)
     this.remotePort = socket.remotePort ?? 0
     this.identities = [{ scheme: 'ip', id: this.remoteAddress }, ...certifiedOf(socket)]
-    this.#cutter = new FrameSplitter(Math.min(CONNECT_BYTES_MAX, host.report.options.frameBytesMax))
+    this.#splitter = new FrameSplitter(
+      Math.min(CONNECT_BYTES_MAX, host.report.options.frameBytesMax),
+    )
     this.#processor = new RequestProcessor(this)
     socket.setNoDelay(true)
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
@@ -217,7 +219,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   }
 
   acceptFrames(bytesMax: number): void {
-    this.#cutter.frameBytesMax = bytesMax
+    this.#splitter.frameBytesMax = bytesMax
   }
 
   settled(): void {
@@ -300,10 +302,10 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
 
   #onData(chunk: Uint8Array): void {
     if (this.#isOver) return
-    if (this.#phase === 'greeting' && !this.#cutter.isInsideFrame && isClientHello(chunk)) {
+    if (this.#phase === 'greeting' && !this.#splitter.isInsideFrame && isClientHello(chunk)) {
       return this.refuse('TLS_MISMATCH', 'the client uses TLS, but this gateway does not')
     }
-    this.#cutter.push(chunk)
+    this.#splitter.push(chunk)
     this.#pump()
   }
 
@@ -326,13 +328,13 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
    * @returns true if a frame was read. After a four-letter word the connection ends, so the result is false.
    */
   #step(): boolean {
-    const word = this.#phase === 'greeting' ? this.#cutter.word() : undefined
+    const word = this.#phase === 'greeting' ? this.#splitter.word() : undefined
     if (word !== undefined && isKnownWord(word)) {
       this.#received()
       this.#answer(word)
       return false
     }
-    const frame = this.#cutter.next()
+    const frame = this.#splitter.next()
     if (frame === undefined) return false
     this.#received()
     if (this.#phase === 'greeting') this.#handshake(frame)
@@ -372,7 +374,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   }
 
   #handshake(frame: Uint8Array): void {
-    this.#cutter.frameBytesMax = this.gateway.options.frameBytesMax
+    this.#splitter.frameBytesMax = this.gateway.options.frameBytesMax
     const asked = decodeConnectRequest(frame)
     this.#phase = 'opening'
     admit(asked, this.gateway, this)
@@ -450,7 +452,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   }
 
   #onClosed(): void {
-    const isCut = !this.#isOver && this.#cutter.isInsideFrame
+    const isCut = !this.#isOver && this.#splitter.isInsideFrame
     if (isCut) this.#host.refused('TRUNCATED')
     this.#processor.leave()
     this.#phase = 'closed'

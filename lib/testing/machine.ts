@@ -33,7 +33,7 @@ export class Machine {
   slowUntil = 0
   /** No disk write completes before this simulation time, ms. */
   stalledUntil = 0
-  trouble: DiskFault | undefined
+  diskFault: DiskFault | undefined
   /** The committed zxid that the last replica on this machine has published as the only voter. Valid until the next replica starts. */
   published: Published | undefined
   /** If set, this function corrupts messages on their way to this replica. */

@@ -67,7 +67,7 @@ export class WriteQueue {
   /** Completes the oldest pending write. `push` schedules one call of this method per write. */
   #end(): void {
     if (this.#isOver) return
-    const { disk, stalledUntil, trouble } = this.#machine
+    const { disk, stalledUntil, diskFault } = this.#machine
     // The disk stalled during this write.
     if (stalledUntil > this.#world.now) {
       this.#world.scheduler.at(stalledUntil, () => this.#end())
@@ -75,15 +75,15 @@ export class WriteQueue {
     }
     const oldest = this.#pending.shift()
     assert(oldest !== undefined, 'a disk write must be pending when its completion event runs')
-    if (trouble?.isWritten !== false) {
+    if (diskFault?.isWritten !== false) {
       disk.write(oldest.writes)
       this.#events.written(oldest.writes)
     }
-    if (trouble === undefined) return this.#events.persisted(oldest.ticket)
+    if (diskFault === undefined) return this.#events.persisted(oldest.ticket)
     this.#isOver = true
-    this.#machine.trouble = undefined
-    const reason = trouble.kind === 'full' ? 'the disk is full' : 'fsync failed'
-    this.#events.failed(reason, trouble.passesAfterMs)
-    trouble.onFailed()
+    this.#machine.diskFault = undefined
+    const reason = diskFault.kind === 'full' ? 'the disk is full' : 'fsync failed'
+    this.#events.failed(reason, diskFault.passesAfterMs)
+    diskFault.onFailed()
   }
 }

@@ -87,7 +87,7 @@ export class Connection implements ChannelListener {
   readonly #options: ConnectionOptions
   readonly #listener: ConnectionListener
   readonly #channel: Channel
-  readonly #cutter: FrameSplitter
+  readonly #splitter: FrameSplitter
   readonly #writer: JuteWriter = new JuteWriter()
   readonly #pending = new Fifo<Pending>()
   /** Pings and credentials have fixed xids. Each kind is answered in its order, but may overtake other requests. */
@@ -114,7 +114,7 @@ export class Connection implements ChannelListener {
     this.#options = options
     this.#listener = listener
     this.#xid = options.xid ?? 0
-    this.#cutter = new FrameSplitter()
+    this.#splitter = new FrameSplitter()
     this.#heardMono = clock.mono()
     this.#sentMono = this.#heardMono
     this.#waitingMono = this.#heardMono
@@ -194,11 +194,11 @@ export class Connection implements ChannelListener {
   onData(chunk: Uint8Array): void {
     this.#heardMono = this.#options.clock.mono()
     this.#isOverdue = false
-    this.#cutter.push(chunk)
+    this.#splitter.push(chunk)
     try {
       while (!this.#isEnded) {
-        this.#cutter.frameBytesMax = this.#replyBytesMax
-        const frame = this.#cutter.next()
+        this.#splitter.frameBytesMax = this.#replyBytesMax
+        const frame = this.#splitter.next()
         if (frame === undefined) return
         if (this.#timeoutMs === 0) this.#onConnectResponse(decodeConnectResponse(frame))
         else this.#onFrame(frame)
@@ -206,7 +206,7 @@ export class Connection implements ChannelListener {
     } catch (error) {
       if (!(error instanceof JuteError)) throw error
       if (error.code === 'FRAME_TOO_LARGE') this.#refuseLongRead()
-      const other = this.#timeoutMs === 0 ? otherProtocol(this.#cutter.headerText) : undefined
+      const other = this.#timeoutMs === 0 ? otherProtocol(this.#splitter.headerText) : undefined
       this.end(connectionLoss(other ?? `the server sent invalid data: ${error.message}`, error))
     }
   }

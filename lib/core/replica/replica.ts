@@ -444,7 +444,7 @@ function isForInstance(input: Input): input is InstanceInput {
   const { kind } = input
   return (
     kind === 'listed' ||
-    kind === 'card' ||
+    kind === 'descriptor' ||
     kind === 'probed' ||
     kind === 'archive' ||
     kind === 'leave' ||

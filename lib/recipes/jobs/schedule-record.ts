@@ -56,17 +56,17 @@ export interface ScheduleRecord {
 /**
  * Parses a record.
  *
- * @param turn The token of the present owner. A run of an earlier owner counts as failed, and a request to an earlier owner is void.
+ * @param ownerToken The fencing token of the present owner. A run of an earlier owner counts as failed, and a request to an earlier owner is void.
  */
-export function parseRecord(data: string, turn: number | undefined): ScheduleRecord {
+export function parseRecord(data: string, ownerToken: number | undefined): ScheduleRecord {
   const fields = parseFields(data)
-  const isPresent = turn !== undefined && fields['turn'] === turn
+  const isPresent = ownerToken !== undefined && fields['turn'] === ownerToken
   const running = parseStartedRun(fields['running'])
   const record = {
     expression: asString(fields['expression']),
     timeZone: asString(fields['timeZone']),
     settled: SettledTimes.from(fields['settled']),
-    turn,
+    turn: ownerToken,
     running,
     isRequested: (isPresent && fields['isRequested'] === true) || undefined,
     lastRun: parseEndedRun(fields['lastRun']),

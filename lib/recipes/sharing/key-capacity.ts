@@ -83,7 +83,7 @@ interface Growth extends Size {
 }
 
 /** Per-thread accounting for the sets that are in a heap with a limit. */
-const thread = { rooms: new Set<KeyCapacity>(), decodedBytes: 0, usedBytesAtMove: 0 }
+const thread = { capacities: new Set<KeyCapacity>(), decodedBytes: 0, usedBytesAtMove: 0 }
 const heapPool: Pool = { takenBytes: 0, nonEvictingBytes: 0 }
 const statePools = new WeakMap<StateBudget, Pool>()
 /** For each session, the heap bytes of the sets that it is compacting. */
@@ -161,8 +161,8 @@ export class KeyCapacity {
     this.#oldLimits.count(table, this.evicts)
     this.#counted = { bytes, heapBytes }
     this.#table = table
-    if (heapBytes > 0) thread.rooms.add(this)
-    else thread.rooms.delete(this)
+    if (heapBytes > 0) thread.capacities.add(this)
+    else thread.capacities.delete(this)
     if (grownBytes > 0) this.#checkHeap(0)
   }
 
@@ -206,7 +206,7 @@ export class KeyCapacity {
     if (!heapBudget.isOverflowing(session, MOVING_SHARE * session.scope.state.heapBytes)) return
     thread.usedBytesAtMove = heapBudget.usedBytes
     let bytes = 0
-    for (const capacity of thread.rooms) {
+    for (const capacity of thread.capacities) {
       for (const row of capacity.#table?.rows.values() ?? []) {
         bytes += row.moveOutOfHeap()
         if (bytes >= MOVED_BYTES) return
@@ -226,7 +226,7 @@ export class KeyCapacity {
     const freeBytes = Math.max(budget - heapBudget.usedBytes, DECODED_SHARE_MIN * budget)
     if (thread.decodedBytes < Math.min(freeBytes, DECODED_SHARE_MAX * budget)) return
     thread.decodedBytes = 0
-    for (const capacity of thread.rooms)
+    for (const capacity of thread.capacities)
       for (const row of capacity.#table?.rows.values() ?? []) row.decoded = undefined
   }
 

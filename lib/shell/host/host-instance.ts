@@ -68,9 +68,9 @@ export class HostInstance {
       case 'probe':
         return void this.#transport.probe?.(effect.address).then((result) => {
           return this.#enqueue({
-            kind: 'card',
+            kind: 'descriptor',
             address: effect.address,
-            card: undefined,
+            descriptor: undefined,
             ...result,
           })
         })

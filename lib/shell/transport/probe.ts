@@ -59,7 +59,7 @@ export function readQuestion(
     throw new HandshakeError('BAD_PROOF', `a probe came with another secret. ${SECRET_ADVICE}`)
   try {
     const asker = decodeAsker(frame.subarray(QUESTION.length + NONCE_BYTES, -SEAL_BYTES))
-    const purpose = `card ${nonce.toString('hex')}`
+    const purpose = answerPurpose(nonce)
     return {
       asker,
       answer: (descriptor) => framed(Buffer.from(JSON.stringify(descriptor)), secret, purpose),
@@ -99,10 +99,10 @@ export function probe(
       const body = Buffer.concat([QUESTION, nonce, Buffer.from(JSON.stringify(asker))])
       open.write(framed(body, secret, 'question'))
       const reader = new FrameReader(DESCRIPTOR_BYTES_MAX, (frame) => {
-        const isProved = isSealed(frame, secret, `card ${nonce.toString('hex')}`)
+        const isProved = isSealed(frame, secret, answerPurpose(nonce))
         end(
           isProved
-            ? { card: decodeNodeDescriptor(frame.subarray(0, -SEAL_BYTES)) }
+            ? { descriptor: decodeNodeDescriptor(frame.subarray(0, -SEAL_BYTES)) }
             : { failure: 'it has another secret' },
         )
       })
@@ -111,7 +111,7 @@ export function probe(
           reader.feed(chunk)
         } catch {
           // A replica that refuses a certificate says why in plain text.
-          end({ failure: `it sent no card: ${printable(chunk.toString('latin1'))}` })
+          end({ failure: `it sent no node descriptor: ${printable(chunk.toString('latin1'))}` })
         }
       })
     }
@@ -150,4 +150,9 @@ function isSealed(frame: Uint8Array, secret: Uint8Array, purpose: string): boole
 
 function sealOf(body: Uint8Array, secret: Uint8Array, purpose: string): Uint8Array {
   return createHmac('sha256', secret).update(`vivarium ${purpose}`).update(body).digest()
+}
+
+/** The text that the HMAC of an answer covers besides the node descriptor. It is part of the wire format. */
+function answerPurpose(nonce: Buffer): string {
+  return `card ${nonce.toString('hex')}`
 }

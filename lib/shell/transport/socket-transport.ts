@@ -178,7 +178,7 @@ export class SocketTransport implements Transport {
           credentials,
           onSocket,
         })
-        if ('card' in result && this.#options.otherSecrets?.includes(secret))
+        if ('descriptor' in result && this.#options.otherSecrets?.includes(secret))
           this.#answeredSecrets.set(text, secret)
         if (result.isUnanswered !== true) return result
         last = result

@@ -87,7 +87,7 @@ export interface TransportEvents {
   probed?(asker: Asker): NodeDescriptor | undefined
 }
 
-export type ProbeResult = { readonly card: NodeDescriptor } | { readonly failure: string }
+export type ProbeResult = { readonly descriptor: NodeDescriptor } | { readonly failure: string }
 
 export interface Transport {
   /**

@@ -60,10 +60,10 @@ function connectThrough(
   return connectIn(surroundings, gateways.connectString, { sessionTimeout: TIMEOUT_MS })
 }
 
-function framesIn(cutter: FrameSplitter, chunk: Uint8Array): Uint8Array[] {
+function framesIn(splitter: FrameSplitter, chunk: Uint8Array): Uint8Array[] {
   const frames: Uint8Array[] = []
-  cutter.push(chunk)
-  for (let frame; (frame = cutter.next()) !== undefined;) frames.push(frame)
+  splitter.push(chunk)
+  for (let frame; (frame = splitter.next()) !== undefined;) frames.push(frame)
   return frames
 }
 

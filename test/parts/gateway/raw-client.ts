@@ -22,7 +22,7 @@ export class RawClient {
   readonly socket: Socket
   /** Resolves when the other side has closed the connection. */
   readonly closed: Promise<void>
-  readonly #cutter = new FrameSplitter(64 * 1024 * 1024)
+  readonly #splitter = new FrameSplitter(64 * 1024 * 1024)
   readonly #waiting: (() => void)[] = []
   #isClosed = false
   #xid = 0
@@ -32,7 +32,7 @@ export class RawClient {
     this.socket = tls === undefined ? connect(place) : connectTls({ ...place, ...tls })
     this.socket.on('error', () => undefined)
     this.socket.on('data', (chunk) => {
-      this.#cutter.push(chunk)
+      this.#splitter.push(chunk)
       this.#wake()
     })
     this.closed = new Promise((resolve) => {
@@ -92,7 +92,7 @@ export class RawClient {
   /** @returns The next frame; `undefined` if the connection is closed and all frames were read. */
   async frame(): Promise<Uint8Array | undefined> {
     for (;;) {
-      const frame = this.#cutter.next()
+      const frame = this.#splitter.next()
       if (frame !== undefined || this.#isClosed) return frame
       await new Promise<void>((resolve) => this.#waiting.push(resolve))
     }

@@ -28,12 +28,12 @@ export async function scriptedServer(
   const sockets = new Set<Socket>()
   const server = createServer((socket) => {
     sockets.add(socket)
-    const cutter = new FrameSplitter()
+    const splitter = new FrameSplitter()
     let isGreeted = false
     socket.on('error', () => undefined)
     socket.on('data', (chunk) => {
-      cutter.push(chunk)
-      for (let frame = cutter.next(); frame !== undefined; frame = cutter.next()) {
+      splitter.push(chunk)
+      for (let frame = splitter.next(); frame !== undefined; frame = splitter.next()) {
         if (isGreeted) onRequest(socket, decodeRequest(frame))
         else socket.write(greeting)
         isGreeted = true

@@ -87,11 +87,11 @@ export class StandIn implements Network, Clock {
     this.dials.push({ address, at: this.mono() })
     const isDown = this.down.has(address)
     this.setTimer(1, () => (isDown ? listener.onClose(new Error('refused')) : listener.onOpen()))
-    const cutter = new FrameSplitter()
+    const splitter = new FrameSplitter()
     let [isGreeted, isStuck] = [false, false]
     const receive = (bytes: Uint8Array): void => {
-      cutter.push(bytes)
-      for (let frame = cutter.next(); frame !== undefined && !isStuck; frame = cutter.next()) {
+      splitter.push(bytes)
+      for (let frame = splitter.next(); frame !== undefined && !isStuck; frame = splitter.next()) {
         const answer = isGreeted ? this.#answer(decodeRequest(frame)) : this.#greet(frame)
         isGreeted = true
         if (answer === undefined) isStuck = true

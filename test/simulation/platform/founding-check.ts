@@ -21,7 +21,7 @@ export class FoundingCheck {
   stepped(now: number, process: Process, input: Input): void {
     const known = this.#knowledge.get(process) ?? nothingKnown()
     this.#knowledge.set(process, known)
-    if (input.kind === 'card') known.descriptors.set(input.address, input.card)
+    if (input.kind === 'descriptor') known.descriptors.set(input.address, input.descriptor)
     if (input.kind === 'listed') {
       const listed = input.failure === undefined ? input.addresses.toSorted() : undefined
       if (listed?.join() !== known.listed?.join()) known.changedAt = now

@@ -135,7 +135,7 @@ export class InstanceHost {
         target?.process.input({ kind: 'probed', address: this.options.address, incarnationKey })
       const failure = descriptor === undefined ? 'no answer' : undefined
       const answer = (): void =>
-        this.process.input({ kind: 'card', address, card: descriptor, failure })
+        this.process.input({ kind: 'descriptor', address, descriptor, failure })
       if (this.#isSilent(address)) this.#after(PROBE_TIMEOUT_MS, answer)
       else this.#soon(answer)
     })

@@ -62,11 +62,11 @@ export type InstanceInput =
       readonly addresses: readonly string[]
       readonly failure?: string | undefined
     }
-  /** Answers `probe`. `card` is the node descriptor; without one, `failure` says why. */
+  /** Answers `probe`. Without a node descriptor, `failure` says why. */
   | {
-      readonly kind: 'card'
+      readonly kind: 'descriptor'
       readonly address: string
-      readonly card: NodeDescriptor | undefined
+      readonly descriptor: NodeDescriptor | undefined
       readonly failure?: string | undefined
     }
   /** That incarnation has probed this replica, and has got `Replica.descriptor`. */
@@ -81,7 +81,7 @@ export type InstanceInput =
 export type InstanceEffect =
   /** Ask for the list of addresses. The host must answer with one `listed`. */
   | { readonly kind: 'lookUp' }
-  /** Ask an address for its node descriptor. The host must answer with one `card`. */
+  /** Ask an address for its node descriptor. The host must answer with one `descriptor`. */
   | { readonly kind: 'probe'; readonly address: string }
   /** This instance could found an ensemble now. The host must answer with one `archive`, or fail. */
   | { readonly kind: 'askArchive'; readonly isFirst: boolean }

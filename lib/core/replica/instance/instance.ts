@@ -154,10 +154,10 @@ export class Instance {
     switch (input.kind) {
       case 'listed':
         return this.#roster.onListed(now.mono, input.addresses, input.failure)
-      case 'card':
-        this.#roster.onDescriptor(now.mono, input.address, input.card, input.failure)
-        if (loaded !== undefined && input.card?.service === this.#options.service)
-          this.#warn(now, warningOf(this.descriptorOf(loaded), input.card))
+      case 'descriptor':
+        this.#roster.onDescriptor(now.mono, input.address, input.descriptor, input.failure)
+        if (loaded !== undefined && input.descriptor?.service === this.#options.service)
+          this.#warn(now, warningOf(this.descriptorOf(loaded), input.descriptor))
         return
       case 'probed':
         return this.#roster.onProbed(now.mono, input.address, input.incarnationKey)

@@ -87,8 +87,8 @@ export class MarkerIndex {
   }
 
   assertInvariants(): void {
-    assert(this.#waitQueues.size <= this.byName.size, 'each key in use has a tag')
-    assert(this.#unmatched.size <= this.byName.size, 'each unmatched tag is known by its name')
+    assert(this.#waitQueues.size <= this.byName.size, 'each key in use has a marker')
+    assert(this.#unmatched.size <= this.byName.size, 'each unmatched marker is known by its name')
   }
 
   close(): void {

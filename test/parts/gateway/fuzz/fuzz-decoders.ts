@@ -112,12 +112,12 @@ function cutUp(random: Random, frame: Uint8Array): void {
 }
 
 function framesOf(chunks: readonly Uint8Array[]): string {
-  const cutter = new FrameSplitter()
+  const splitter = new FrameSplitter()
   const frames: string[] = []
   try {
     for (const chunk of chunks) {
-      cutter.push(chunk)
-      for (let frame = cutter.next(); frame !== undefined; frame = cutter.next()) {
+      splitter.push(chunk)
+      for (let frame = splitter.next(); frame !== undefined; frame = splitter.next()) {
         frames.push(Buffer.from(frame).toString('hex'))
       }
     }

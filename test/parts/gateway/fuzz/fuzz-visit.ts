@@ -142,7 +142,7 @@ async function farewell(visitor: Visitor, random: Random): Promise<number> {
 class Visitor {
   readonly closed: Promise<void>
   readonly #socket: Socket
-  readonly #cutter = new FrameSplitter(64 * 1024 * 1024)
+  readonly #splitter = new FrameSplitter(64 * 1024 * 1024)
   readonly #waiting = new Set<() => void>()
   readonly #xids: number[] = []
   #welcome: ConnectResponse | undefined
@@ -239,9 +239,9 @@ class Visitor {
   }
 
   #onChunk(chunk: Uint8Array): void {
-    this.#cutter.push(chunk)
+    this.#splitter.push(chunk)
     try {
-      for (let frame = this.#cutter.next(); frame !== undefined; frame = this.#cutter.next()) {
+      for (let frame = this.#splitter.next(); frame !== undefined; frame = this.#splitter.next()) {
         this.#onFrame(Buffer.from(frame))
       }
     } catch (error) {

@@ -103,7 +103,7 @@ export const oldCopy: Inject = (context) => {
   if (machine.disk.rot !== undefined || !machine.isVoting || !context.kill(machine)) return
   context.startAfter(machine, opensAfterMs)
   const mayRestore = (): boolean => {
-    return machine.trouble === undefined && context.budget.mayRestore(machine, copy)
+    return machine.diskFault === undefined && context.budget.mayRestore(machine, copy)
   }
   const restore = (): void => context.budget.restore(machine, copy)
   const restoreLater = (ms: number): void => {

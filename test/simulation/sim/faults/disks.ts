@@ -35,7 +35,7 @@ function fail(context: FaultContext, kind: DiskFault['kind'], isWritten: boolean
   const startsAfterMs = context.random.integer(500)
   const passesAfterMs = context.random.chance(0.7) ? endsAfterMs : undefined
   // Skips a replica that may not restart yet, because it would stay failed.
-  if (machine.trouble !== undefined || context.budget.isOldCopy(machine)) return
+  if (machine.diskFault !== undefined || context.budget.isOldCopy(machine)) return
   const onFailed = (): void => {
     const what = kind === 'full' ? 'is full' : `fails (${isWritten ? '' : 'not '}written)`
     const isOver = passesAfterMs === undefined
@@ -47,5 +47,5 @@ function fail(context: FaultContext, kind: DiskFault['kind'], isWritten: boolean
       context.startAfter(machine, startsAfterMs)
     })
   }
-  machine.trouble = { kind, isWritten, passesAfterMs, onFailed }
+  machine.diskFault = { kind, isWritten, passesAfterMs, onFailed }
 }

@@ -108,7 +108,7 @@ export class Faults {
     for (const machine of world.machines) {
       machine.slowUntil = 0
       machine.stalledUntil = 0
-      machine.trouble = undefined
+      machine.diskFault = undefined
       machine.garble = undefined
       machine.frozenWall = undefined
       for (const view of machine.process?.views ?? []) view.resume()

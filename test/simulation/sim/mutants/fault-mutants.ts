@@ -31,8 +31,8 @@ export const FAULT_MUTANTS: readonly Mutant[] = [
     file: 'testing/write-queue.js',
     edits: [
       [
-        'if (trouble === undefined)\n            return this.#events.persisted(oldest.ticket);',
-        'this.#events.persisted(oldest.ticket);\n        if (trouble === undefined)\n            return;',
+        'if (diskFault === undefined)\n            return this.#events.persisted(oldest.ticket);',
+        'this.#events.persisted(oldest.ticket);\n        if (diskFault === undefined)\n            return;',
       ],
     ],
   },
