@@ -221,7 +221,7 @@ class OwnShards {
       if (path !== this.#setup.owners) this.#updateFree(Number(nameOf(path)))
     })
     const [oldest] = group.members.values()
-    const others = (oldest?.metadata as { shards?: unknown } | undefined)?.shards
+    const others = countIn(oldest?.metadata)
     if (oldest !== undefined && others !== count) {
       const message = `the number of shards must be ${describe(others)}, as in the other processes, not ${count}`
       this.#ending.abort(badArguments(message))
@@ -295,8 +295,10 @@ class OwnShards {
     this.#isJoining = false
   }
 
+  /** Ignores members with another count: they are about to be refused, so no shard must be released for them. */
   #findPosition(): { rank: number; members: number } {
-    const members = [...this.#setup.group.members.values()]
+    const { group, count } = this.#setup
+    const members = [...group.members.values()].filter((one) => countIn(one.metadata) === count)
     const rank = members.findIndex(({ token }) => token === this.#membership.token)
     return { rank, members: members.length }
   }
@@ -393,6 +395,11 @@ class Pool {
     for (const number of taken) this.delete(number)
     return taken
   }
+}
+
+/** Returns the number of shards that a member has joined with. */
+function countIn(metadata: unknown): unknown {
+  return (metadata as { shards?: unknown } | null | undefined)?.shards
 }
 
 function aborted(signal: AbortSignal): Promise<void> {

@@ -102,6 +102,15 @@ test('wrong arguments are refused, and so is another number of shards than in th
   t.regex(String(other), /must be 10, as in the other processes, not 12/)
 })
 
+test('a process that is refused for its number of shards interrupts no job of the others', async (t) => {
+  const { world, sessions } = await scene(t)
+  const part = takePart(sessions[0])
+  await world.until(() => sizes([part]) === '10')
+  t.is(await codeOf(shards(sessions[1], 'orders', 12, () => undefined)), 'BAD_ARGUMENTS')
+  await world.advance(1000)
+  t.deepEqual([part.owned.size, part.taken], [10, 10])
+})
+
 test('a process takes part again if its session expires while it creates the parent of the owners', async (t) => {
   const { world, sessions } = await scene(t)
   const [session] = sessions
