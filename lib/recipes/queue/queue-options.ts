@@ -59,7 +59,7 @@ export interface PutOptions extends TimeoutOptions {
    */
   readonly priority?: number | undefined
   /**
-   * The time in ms before the item can be taken, by the leader's clock: up to ten years, and a negative time means now. When the
+   * The time in ms before the item can be taken, by the leader's clock: up to 3,650 days, and a negative time means now. When the
    * item is due, it goes behind all others of its priority.
    *
    * @default 0
@@ -91,8 +91,8 @@ export interface PutOnceOptions extends PutOptions {
   /**
    * If true, an existing item with this id gets the new data, `attempts` and `retryDelay`. It keeps its priority, key and
    * position, and its counts of failures and crashes restart at zero. If it is running, it runs once more afterwards. A `delay`
-   * counts from this call, which debounces the item. Without `delay`, an item that was put with a delay keeps its due time, and
-   * any other is due now. Requires `id`.
+   * counts from this call, which debounces the item. Without `delay`, an item that has been delayed ever since it was added keeps
+   * its due time, and any other is due now. Requires `id`.
    *
    * @default false
    */
@@ -154,7 +154,7 @@ export const CONSUME_OPTIONS: OptionSet<ConsumeOptions> = {
 export interface PauseOptions extends TimeoutOptions {
   /**
    * The time in ms after which the pause ends by itself, by the leader's clock and even if this process crashes. It may be up to
-   * ten years, and a negative time counts as 0. It never shortens another pause, and `resume` ends it early. By default the
+   * 3,650 days, and a negative time counts as 0. It never shortens another pause, and `resume` ends it early. By default the
    * pause lasts until `resume`.
    */
   readonly duration?: number | undefined

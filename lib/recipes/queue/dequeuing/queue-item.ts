@@ -449,7 +449,7 @@ export interface RequeueOptions {
    */
   readonly atEnd?: boolean | undefined
   /**
-   * The time in ms before the item can be taken again, up to ten years. It then goes behind all others of its priority. The
+   * The time in ms before the item can be taken again, up to 3,650 days. It then goes behind all others of its priority. The
    * delay is stored, so it outlives this process.
    *
    * @default 0

@@ -49,7 +49,7 @@ export interface BulkOptions<T = Buffer> extends TimeoutOptions {
 export interface KeepDead {
   /** The greatest number of dead letters to keep, from 0. The oldest are deleted first. By default there is no limit. */
   readonly count?: number | undefined
-  /** The time in ms for which a dead letter is kept, up to ten years. By default there is no limit. */
+  /** The time in ms for which a dead letter is kept, up to 3,650 days. By default there is no limit. */
   readonly age?: number | undefined
 }
 
