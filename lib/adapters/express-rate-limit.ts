@@ -11,7 +11,7 @@ export type RateLimitStoreOptions = HitsOptions
 
 /** The state of one client's current window, as express-rate-limit expects it. */
 export interface ClientHits {
-  /** The number of hits in the window. It stops at `limit + 1` while hits are refused from memory. */
+  /** The number of hits in the window. It stops growing while hits are refused from memory. */
   totalHits: number
   /** When the window ends, and the count restarts. */
   resetTime: Date
@@ -34,8 +34,8 @@ interface Settings {
  * `store`. Each call of `rateLimit` needs its own object, with its own path.
  *
  * A key's fixed window starts with its first hit, and keys may have any length. A key that has reached its limit is refused from memory,
- * so a flood costs no writes, and `used` stays at `limit + 1`. That does not apply if `limit` is a function, or with
- * `skipFailedRequests` or `skipSuccessfulRequests`.
+ * so a flood costs no writes, and `used` stops growing: at `limit + 1`, or higher after concurrent hits. That does not apply if `limit`
+ * is a function, or with `skipFailedRequests` or `skipSuccessfulRequests`.
  *
  * @example
  * ```ts

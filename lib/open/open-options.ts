@@ -59,7 +59,8 @@ export interface OpenOptions
   readonly session?: Coordinator | undefined
   /**
    * The time in ms after which a process that is blocked or cut off loses its session, and with it its locks and running jobs. It then
-   * continues with a new session. Raise it if jobs block the event loop for long. On one machine, a crash is noticed at once regardless.
+   * continues with a new session. Raise it if jobs block the event loop for long. Replicas on the same machine usually notice each other's
+   * crash at once, but a crashed client keeps its locks for this time.
    *
    * @default 30000 for the processes of one directory, and otherwise 10000
    */

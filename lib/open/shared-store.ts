@@ -119,7 +119,8 @@ export class SharedStore<T = unknown, Input = T> {
    * @returns `false` if `ifAbsent` or `ifVersion` has prevented the write.
    * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the key, the value or an option is invalid.
    * @throws ZooKeeperError `BAD_DATA`, or the error that `validate` throws, if `validate` refuses the value.
-   * @throws ZooKeeperError `QUOTA_EXCEEDED` if the key is new, and the store is full and does not evict.
+   * @throws ZooKeeperError `QUOTA_EXCEEDED` if the key is new, and the store is full and does not evict. Such a store can also refuse
+   *   a longer value for an existing key.
    * @throws A `TimeoutError` if nothing was written within the timeout, or ZooKeeperError `OUTCOME_UNKNOWN` if the write may still
    *   take effect.
    * @example

@@ -18,7 +18,7 @@ const RULE = oneAtATime(...LOCK_LABELS)
  *
  * Guaranteed: two handles are never `held` at one instant, also when processes crash, are suspended or lose their
  * connection. Tokens grow from holder to holder. When a holder dies, the next one follows as soon as the ensemble knows
- * of the death. On the same machine that is at once, otherwise after the session timeout.
+ * of the death. For a replica on the same machine that is usually at once, otherwise after the session timeout.
  *
  * Not guaranteed: that work which a former holder began has ended. Use `lost` and `token` for that.
  *

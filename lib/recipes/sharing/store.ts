@@ -57,7 +57,7 @@ export interface StoreOptions<T = unknown> extends PreserveOptions {
   readonly maxKeys?: number | undefined
   /**
    * Makes the store a cache: at `maxKeys` or at its memory limit, a new key evicts the keys that were written longest ago, instead of
-   * being refused. Unlike in an LRU cache, reads do not count as use.
+   * being refused. Unlike in an LRU cache, reads and `touch` do not count as use.
    *
    * @default false
    */
@@ -299,6 +299,7 @@ export class Store<T = unknown> {
    * @returns false if `ifAbsent` or `ifVersion` has prevented the write; otherwise true.
    * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if an argument is invalid or the value is too large.
    * @throws ZooKeeperError `QUOTA_EXCEEDED` for a new key if the store is full or has `maxKeys` keys, unless `evict` is set.
+   *   A full store can also refuse a longer value for an existing key.
    * @throws The error of `validate`, if it refuses the value.
    */
   set(key: string, value: T, options?: StoreSetOptions): Promise<boolean> {
