@@ -197,9 +197,9 @@ export class Ensemble {
   }
 
   /**
-   * Crashes the replica's process, like `kill -9`. Its sessions are `failed` at once: new calls reject with `REPLICA_FAILED`,
-   * and pending ones with `OUTCOME_UNKNOWN`. The ensemble ends these sessions after their timeout or, with `sameMachine`, as
-   * soon as it notices that the process died. Unfinished disk writes may be lost.
+   * Crashes the replica's process, like `kill -9`. Its sessions are `failed` at once: new calls and pending reads reject with
+   * `REPLICA_FAILED`, and pending writes with `OUTCOME_UNKNOWN`. The ensemble ends these sessions after their timeout or, with
+   * `sameMachine`, as soon as it notices that the process died. Unfinished disk writes may be lost.
    *
    * No other replica takes over the database, so writes wait while a majority of the voters is down.
    */

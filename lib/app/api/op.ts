@@ -43,9 +43,9 @@ export interface CreateOpOptions {
    */
   readonly container?: boolean | undefined
   /**
-   * Time to live (TTL) in ms, an integer from 1 to 2⁴⁰−1. The leader deletes the znode when it has had no children and no change of
-   * its data for this long, by the leader's wall clock. Cannot be combined with `ephemeral` or `container`. By default a znode has no
-   * TTL. Apache ZooKeeper refuses this option in its default configuration.
+   * Time to live (TTL) in ms, an integer from 1 to 2⁴⁰−1. The leader deletes the znode when its data has not been set for this long,
+   * by the leader's wall clock, and it has no children. Creating or deleting a child does not restart the time. Cannot be combined with
+   * `ephemeral` or `container`. By default a znode has no TTL. Apache ZooKeeper refuses this option in its default configuration.
    */
   readonly ttl?: number | undefined
   /**

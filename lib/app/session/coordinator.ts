@@ -73,7 +73,7 @@ export function isCoordinator(value: unknown): value is Coordinator {
  * Besides their own errors, calls can reject with:
  * - `BAD_ARGUMENTS` or `DATA_TOO_LARGE`, as a `TypeError`, for an invalid argument. Nothing is sent.
  * - `SESSION_EXPIRED`, `SESSION_CLOSED` or `REPLICA_FAILED` after the session has ended.
- * - `OVERLOADED` beyond 16,384 pending requests or waiting reads of the session, or 64 MiB of pending requests of the process.
+ * - `OVERLOADED` beyond 16,384 pending requests or waiting reads of the session, or 64 MiB of pending requests of the thread.
  *   {@link Coordinator.patient} waits instead.
  * - `CONNECTION_LOSS` for an asynchronous read without a leader, unless the session has the option `readOnly` or `resume`.
  * - `OUTCOME_UNKNOWN` for a write that may or may not have been applied: after an abort, `close` or a failure of the replica, if the

@@ -84,6 +84,7 @@ const dependants = new WeakMap<ClientHost, Set<SessionChain>>()
  *   change.
  * - A parent that a recipe has created is deleted when it is empty, even if your program has created a child in it. So create your own
  *   parents first.
+ * - A request, including a whole multi, is limited by the option `maxRequestBytes`. Its default is slightly too small for 1 MiB of data.
  * - The response to one read may have 64 MiB, and that to a `multiRead` at a gateway 16 MiB. A larger one rejects with
  *   `BAD_ARGUMENTS`. A gateway sends longer lists of children in pages, which still show one moment.
  * - Before Apache ZooKeeper 3.9, `event.zxid` is the last zxid that the client has seen. Before 3.7.2 and 3.8.2, a create in a plain
@@ -315,8 +316,9 @@ export class Client extends Coordinator {
    * server has the watch. The watch sees all later writes of this session. Await the promise to be sure that it also sees the
    * writes of other sessions.
    *
-   * The watch can miss changes while the client reconnects. The client then reports the differences that it can infer, with
-   * `missed: true`. A recursive watch always gets such a `NodeChildrenChanged` for its root: read the subtree again.
+   * The watch can miss changes while the client reconnects. It then gets the differences that can be inferred: from a gateway as
+   * ordinary events, or else from the client with `missed: true`. A recursive watch always gets a `NodeChildrenChanged` with
+   * `missed: true` for its root: read the subtree again.
    *
    * @throws ZooKeeperError if the server refuses the watch, for example `OVERLOADED` if the session has too many watches at a
    *   gateway.
