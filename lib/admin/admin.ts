@@ -12,7 +12,7 @@ import { badArguments, checkBoolean, checkOptions, describe } from '../app/api/a
 import { serviceOf } from '../app/session/service.js'
 import type { SharedSource } from '../app/session/service.js'
 import type { ReplicaHandle } from '../app/session/session.js'
-import { send } from './answer.js'
+import { send, sendWhenSettled } from './answer.js'
 import type { Answer } from './answer.js'
 import { clientPages } from './client-pages.js'
 import { refusedClient, refusedMethod } from './guard.js'
@@ -25,7 +25,7 @@ export interface AdminOptions {
    * The URL path at which the handler is mounted, such as `'/vivarium'`. Set it only if the server leaves this prefix in
    * `request.url`, as Fastify and `node:http` do. Express's `app.use('/vivarium', handler)` removes the prefix.
    *
-   * The path must begin with a slash. Without one it matches no request, and no error says so. A trailing slash is ignored.
+   * The slashes at its start and end are optional, and white space around it is ignored.
    *
    * @default ''
    */
@@ -146,7 +146,7 @@ export function admin(from: SharedSource | WithReplica, options: AdminOptions = 
   }
   if (token?.trim() === '') throw badArguments(`option 'token' must not be empty`)
   checkBoolean('write', write)
-  const prefix = path.replace(/\/+$/, '')
+  const prefix = prefixOf(path)
   const pages =
     service?.session.hasWholeTree === false
       ? clientPages(service.session, token)
@@ -176,12 +176,15 @@ export function admin(from: SharedSource | WithReplica, options: AdminOptions = 
     if (isRoot && !full.endsWith('/')) return send(request, response, withSlash(full))
     if (answer === undefined) return send(request, response, notFound(prefix, pages))
     if (!('then' in answer)) return send(request, response, answer)
-    void answer.then((resolved) => {
-      // The application may have ended the response before, for example after a timeout of its own.
-      if (!response.headersSent) send(request, response, resolved)
-    })
+    void sendWhenSettled(request, response, answer)
   }
   return Object.assign(handler, { close: pages.close })
+}
+
+/** Returns the option `path` with a slash at its start and none at its end; an empty string for the root. */
+function prefixOf(path: string): string {
+  const trimmed = path.trim()
+  return (trimmed.startsWith('/') ? trimmed : `/${trimmed}`).replace(/\/+$/, '')
 }
 
 /**

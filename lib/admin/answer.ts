@@ -1,4 +1,4 @@
-/** An HTTP response of the admin handler as a plain value (`Answer`), and the function that sends it. */
+/** An HTTP response of the admin handler as a plain value (`Answer`), and the functions that send it. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 
 export interface Answer {
@@ -30,4 +30,21 @@ export function send(
     ...headers,
   })
   response.end(request.method === 'HEAD' ? undefined : body)
+}
+
+/** Sends the answer of an asynchronous route. Never rejects, because an unhandled rejection would end the application's process. */
+export async function sendWhenSettled(
+  request: IncomingMessage,
+  response: ServerResponse,
+  pending: Promise<Answer>,
+): Promise<void> {
+  // The error's message is not sent, because it may contain private data.
+  const answer = await pending.catch(() => ({ status: 500, body: 'the handler has failed\n' }))
+  try {
+    // The application may have ended the response before, for example after a timeout of its own.
+    if (!response.headersSent) send(request, response, answer)
+  } catch {
+    // Middleware can wrap `writeHead` and `end` with code that throws.
+    response.destroy()
+  }
 }

@@ -188,6 +188,37 @@ test('if the handler is mounted below a path, all other paths belong to the appl
   handler.close()
 })
 
+test('the option `path` works with and without slashes and spaces around it', async (t) => {
+  for (const path of ['/v', 'v', '/v/', 'v/', ' /v/\n']) {
+    t.is((await answerTo('/v/livez', { path })).status, 200, path)
+    t.is((await answerTo('/v', { path })).status, 308, path)
+    t.is((await answerTo('/livez', { path })).status, 404, path)
+  }
+  for (const path of ['', '/']) t.is((await answerTo('/livez', { path })).status, 200, path)
+})
+
+test('an error in an asynchronous route gets status 500, and does not end the process', async (t) => {
+  const metrics = (): never => {
+    throw new Error('a defect')
+  }
+  const replica = { status: () => zk.replica.status(), metrics } as unknown as Session['replica']
+  const handler = admin({ replica })
+  t.teardown(() => handler.close())
+  t.is((await ask(handler, '/metrics')).status, 500)
+})
+
+test('a middleware that throws when the headers are written ends only its connection', async (t) => {
+  const handler = admin(zk)
+  t.teardown(() => handler.close())
+  const application: RequestListener = (asked, response) => {
+    response.writeHead = (): never => {
+      throw new Error('a hook has failed')
+    }
+    handler(asked, response)
+  }
+  await t.throwsAsync(ask(application, '/metrics'), { code: 'ECONNRESET' })
+})
+
 test('a wrong option is refused with its name', (t) => {
   for (const options of [{ token: '' }, { token: 7 }, { path: 7 }, { tokens: 'a' }]) {
     t.throws(() => admin(zk, options as AdminOptions), { message: /option/ })
