@@ -3,6 +3,7 @@ import { codeOf } from '../../core/base/kind.js'
 import { CONTAINER, KEPT } from '../../core/protocol/retention.js'
 import type { Session } from '../../app/session/session.js'
 import { retentionAt } from '../../app/view/whole-state.js'
+import { clearInterval, setInterval } from '../../shell/time/real-time.js'
 import { Smallest } from './smallest.js'
 import { pathMatcher } from './text-match.js'
 import type { Query } from './query.js'
@@ -13,6 +14,8 @@ export const ZNODE_PARAMETERS: readonly string[] = ['path', 'after', 'filter', '
 const DATA_BYTES_SHOWN = 64 * 1024
 const CHILDREN_DEFAULT = 200
 const CHILDREN_MAX = 1000
+/** How often a pending read of an ACL checks that the session still has a leader. */
+const LEADER_CHECK_MS = 100
 
 type Stat = NonNullable<ReturnType<Session['existsSync']>>
 type Acl = Awaited<ReturnType<Session['getACL']>>['acl']
@@ -86,11 +89,18 @@ export async function znodeReport(session: Session, query: Query): Promise<Znode
 
 /** Returns the ACL; `undefined` without a leader, because `getACL` needs one. */
 async function aclOf(session: Session, path: string): Promise<Acl | undefined> {
+  // With `resume: true`, the call would wait until there is a leader again.
+  const leaderless = new AbortController()
+  const timer = setInterval(() => {
+    if (session.state !== 'connected') leaderless.abort()
+  }, LEADER_CHECK_MS).unref()
   try {
-    return (await session.getACL(path)).acl
+    return (await session.getACL(path, { signal: leaderless.signal })).acl
   } catch (error) {
-    if (codeOf(error) === 'CONNECTION_LOSS') return undefined
+    if (leaderless.signal.aborted || codeOf(error) === 'CONNECTION_LOSS') return undefined
     throw error
+  } finally {
+    clearInterval(timer)
   }
 }
 

@@ -300,6 +300,22 @@ test('without a leader the tree can still be read', async (t) => {
   t.false('acl' in JSON.parse(body))
 })
 
+test('a session that waits for a leader does not hold up the view of a znode', async (t) => {
+  const world = await ensemble({ size: 3 })
+  t.teardown(() => world.close())
+  const one = await world.join(1, { resume: true })
+  await one.create('/kept', 'data')
+  const handler = admin(one)
+  t.teardown(() => handler.close())
+  const view = async (): Promise<ZnodeReport> => JSON.parse((await ask(handler, at('/kept'))).body)
+  t.truthy((await view()).acl)
+  await world.partition([1], [2, 3])
+  one.create('/pending').catch(() => undefined)
+  await world.until(() => !one.replica.status().established)
+  const { data, acl } = await view()
+  t.deepEqual([data.text, acl], ['data', undefined])
+})
+
 test('when its session has expired, the console continues with the same identities and namespace', async (t) => {
   const world = await ensemble({ size: 1 })
   t.teardown(() => world.close())
