@@ -56,9 +56,9 @@ export interface WorkersOptions {
    */
   readonly readyTimeout?: number | undefined
   /**
-   * The time in ms for which a worker that a signal has suspended (SIGSTOP, Ctrl-Z) may leave the others without a leader. It is
-   * then killed and replaced, with a warning. A worker that is only blocked, or waits at a breakpoint, is left alone. `Infinity`
-   * turns this off.
+   * The time in ms for which a worker that a signal has suspended (SIGSTOP, Ctrl-Z) may leave the others without a leader. It counts
+   * from when they notice, which takes about 3 s. The worker is then killed and replaced, with a warning. A worker that is only
+   * blocked, or waits at a breakpoint, is left alone. `Infinity` turns this off.
    *
    * @default 5000
    */
@@ -173,7 +173,8 @@ function checkExec(exec: unknown): string {
     const { href } = exec
     if (typeof href === 'string' && href.startsWith('file:')) return fileURLToPath(href)
   }
-  return resolve(checkText('exec', exec))
+  const text = checkText('exec', exec)
+  return text.startsWith('file:///') ? fileURLToPath(text) : resolve(text)
 }
 
 function checkText(name: string, value: unknown): string {

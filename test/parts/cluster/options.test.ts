@@ -1,4 +1,6 @@
 // The options of `startWorkers`.
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import { checkWorkersOptions } from '../../../lib/cluster/options.js'
 
@@ -23,4 +25,10 @@ test('without a directory, workers get no variable that would make a client a re
     checkWorkersOptions({ exec: 'worker.js', ...options }).program.env
   t.deepEqual(envOf({ workers: 3 }), {})
   t.deepEqual(envOf({ size: 3 }), { VIVARIUM_SIZE: '3' })
+})
+
+test('`exec` may be a file URL as a string, which `import.meta.resolve` returns', (t) => {
+  const path = resolve('my worker.js')
+  for (const exec of ['my worker.js', pathToFileURL(path), pathToFileURL(path).href])
+    t.is(checkWorkersOptions({ exec }).program.exec, path)
 })
