@@ -196,8 +196,11 @@ export class Ownership {
       const advice = `If this one began empty in place of that one, end all members, move their directories aside, and run \`${command}\``
       throw new TakeoverRefusal(`${reason}. ${advice}. ${ADVICE}`)
     }
-    if (!isCopy && (!isRelated || own.zxid <= activity.zxid))
+    if (!isCopy && (!isRelated || own.zxid <= activity.zxid)) {
+      // This history's zxids may overtake the owner's later. It must then know whether it has run beside the owner.
+      await this.#firstSeen(own, activity)
       throw new TakeoverRefusal(`${reason}. ${ADVICE}`, labelOf(own))
+    }
     if (!isRevival) await this.#checkStopped(env, own, isLeading, foreign)
     if (isCopy) return this.#keepOriginal(env, listing, backup)
     if (!(await this.#contains(env, own, backup)))

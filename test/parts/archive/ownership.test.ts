@@ -250,6 +250,41 @@ test('a former owner that returns saves aside, and is not told to restore', asyn
   t.notRegex(production.warnings.join(), /vivarium restore/)
 })
 
+test('a former owner takes the archive back from a stopped copy, and keeps its backup', async (t) => {
+  const site = new Site()
+  const original = await new Machine(site).run(false, 'first')
+  const snapshot = new Machine(site, original)
+  await original.run(false, 'second')
+  await snapshot.run(false, 'test')
+  await original.run(false, 'third')
+  t.deepEqual(site.newest, original.disk.writes)
+  await age(site, original, false)
+  t.true(site.has('test'))
+  t.regex(original.warnings.join(), /may have writes that this ensemble lacks/)
+})
+
+for (const ranBeside of [false, true]) {
+  const outcome = ranBeside
+    ? 'never takes over if it ran beside it'
+    : 'takes over, and keeps a copy'
+  test(`a former owner that overtakes the zxids of a restored one ${outcome}`, async (t) => {
+    const site = new Site()
+    const former = await new Machine(site).run(false, 'first')
+    const restored = new Machine(site, former)
+    Object.assign(restored.disk, { clusterId: 'b'.repeat(24) + 'a'.repeat(8), epoch: 10 })
+    restored.start(false).write('restored')
+    await site.pass(15)
+    if (ranBeside) former.start(false)
+    await site.pass(25)
+    await restored.stop()
+    if (ranBeside) await former.stop()
+    for (let life = 0; life < 12; life++) await former.run(false, 'former')
+    t.deepEqual(site.newest, (ranBeside ? restored : former).disk.writes)
+    await age(site, former, false)
+    t.true(site.has('restored'))
+  })
+}
+
 test('a backup that arrives after a takeover is kept', async (t) => {
   const site = new Site()
   const former = await new Machine(site).run(false, 'first')
