@@ -86,7 +86,7 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       [
         '        this.#zab.history.append(entries);\n',
-        "        this.#zab.history.append(entries);\n        if (stage.kind === 'broadcast') this.#zab.deliver(this.#zab.history.lastZxid);\n",
+        "        this.#zab.history.append(entries);\n        if (phase.kind === 'broadcast') this.#zab.deliver(this.#zab.history.lastZxid);\n",
       ],
     ],
   },
@@ -280,7 +280,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'half-a-multi',
     bug: 'a failed multi leaves its partial changes in the overlay',
     file: 'core/tree/leader/prepare.js',
-    edits: [['overlay.rollbackToSavepoint();', 'overlay.commitStage();']],
+    edits: [['overlay.rollbackToSavepoint();', 'overlay.releaseSavepoint();']],
   },
   {
     name: 'snapshot-without-sessions',
