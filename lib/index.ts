@@ -1,5 +1,6 @@
 /// <reference types="node" preserve="true" />
 /** The public API of vivarium: `open`, `join`, sessions, and their types. */
+/** Opens the queues, locks, schedules and state that all processes of a service share. */
 export { open } from './open/open.js'
 export type { OpenOptions } from './open/open-options.js'
 export type { ErrorContext } from './app/session/service.js'

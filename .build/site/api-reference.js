@@ -13,7 +13,7 @@ const NOTICE =
 const GROUPS = ['Functions', 'Classes', 'Variables', 'Interfaces', 'Type Aliases']
 /** Types that only serve the compiler, or that only the library can supply. They get no page. */
 const MACHINERY =
-  /\/(AlwaysSet|AnySession|Unchecked|Or|Adopt|EventsOf|InputOf|OutputOf|Listener|Ownership|LockAlgorithm|MakeHandle|SessionCore|SessionChain|SessionHost|SessionOrigin|TXN_ERROR_CODES)\.md$/
+  /\/(AlwaysSet|AnySession|Unchecked|Or|Adopt|InputOf|OutputOf|Listener|Ownership|LockAlgorithm|MakeHandle|SessionCore|SessionChain|SessionHost|SessionOrigin|TXN_ERROR_CODES)\.md$/
 
 const nameOf = (page) => basename(page, '.md')
 const entryOf = (page) => dirname(dirname(page))
