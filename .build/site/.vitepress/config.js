@@ -35,6 +35,8 @@ export default {
     linkify: false,
     attrs: { disable: true },
     anchor: { slugify },
+    // The highlighter has no grammar for PromQL. An empty one shows it as plain text.
+    languages: [{ name: 'promql', scopeName: 'source.promql', patterns: [], repository: {} }],
     config: configure,
   },
   vite: { build: { chunkSizeWarningLimit: 5000, reportCompressedSize: false } },
