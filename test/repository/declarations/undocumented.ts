@@ -13,7 +13,7 @@ const RESULT = /\): (?:\w+<)*\{$/
 const INTERSECTION = /(\w+) & \{$/
 
 /** A declaration, or a member at any depth. Each overload is one. */
-interface Item {
+export interface Item {
   /** The names from the declaration down to the member. */
   readonly names: readonly string[]
   readonly comment: string
@@ -71,7 +71,8 @@ function describes(type: Declaration | undefined, member: string): boolean {
   return isDescribed(own ?? { names: [member], comment: '', bases: items[0]?.bases ?? [] }, type)
 }
 
-function itemsOf(name: string, text: string): Item[] {
+/** Returns the declaration itself, followed by its members. */
+export function itemsOf(name: string, text: string): Item[] {
   const items: Item[] = []
   /** For each level of indentation, the names of its latest item and its latest line. */
   const names = [name]
