@@ -1,5 +1,8 @@
 /** An HTTP response of the admin handler as a plain value (`Answer`), and the functions that send it. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import createDebug from 'debug'
+
+const debug = createDebug('vivarium:admin')
 
 export interface Answer {
   readonly status: number
@@ -38,13 +41,17 @@ export async function sendWhenSettled(
   response: ServerResponse,
   pending: Promise<Answer>,
 ): Promise<void> {
-  // The error's message is not sent, because it may contain private data.
-  const answer = await pending.catch(() => ({ status: 500, body: 'the handler has failed\n' }))
+  const answer = await pending.catch((error: unknown) => {
+    debug('a route has failed: %O', error)
+    // The error's message is not sent, because it may contain private data.
+    return { status: 500, body: 'the handler has failed; DEBUG=vivarium:admin logs the error\n' }
+  })
   try {
     // The application may have ended the response before, for example after a timeout of its own.
     if (!response.headersSent) send(request, response, answer)
-  } catch {
+  } catch (error) {
     // Middleware can wrap `writeHead` and `end` with code that throws.
+    debug('a response cannot be sent: %O', error)
     response.destroy()
   }
 }

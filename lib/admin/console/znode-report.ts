@@ -3,7 +3,6 @@ import { codeOf } from '../../core/base/kind.js'
 import { CONTAINER, KEPT } from '../../core/protocol/retention.js'
 import type { Session } from '../../app/session/session.js'
 import { retentionAt } from '../../app/view/whole-state.js'
-import { clearInterval, setInterval } from '../../shell/time/real-time.js'
 import { Smallest } from './smallest.js'
 import { pathMatcher } from './text-match.js'
 import type { Query } from './query.js'
@@ -14,8 +13,6 @@ export const ZNODE_PARAMETERS: readonly string[] = ['path', 'after', 'filter', '
 const DATA_BYTES_SHOWN = 64 * 1024
 const CHILDREN_DEFAULT = 200
 const CHILDREN_MAX = 1000
-/** How often a pending read of an ACL checks that the session still has a leader. */
-const LEADER_CHECK_MS = 100
 
 type Stat = NonNullable<ReturnType<Session['existsSync']>>
 type Acl = Awaited<ReturnType<Session['getACL']>>['acl']
@@ -89,18 +86,21 @@ export async function znodeReport(session: Session, query: Query): Promise<Znode
 
 /** Returns the ACL; `undefined` without a leader, because `getACL` needs one. */
 async function aclOf(session: Session, path: string): Promise<Acl | undefined> {
-  // With `resume: true`, the call would wait until there is a leader again.
+  // With `resume: true`, the read would wait until there is a leader again. The abort has no effect on a read that did not wait.
   const leaderless = new AbortController()
-  const timer = setInterval(() => {
+  const abortWithoutLeader = (): void => {
     if (session.state !== 'connected') leaderless.abort()
-  }, LEADER_CHECK_MS).unref()
+  }
+  const reading = session.getACL(path, { signal: leaderless.signal })
+  session.on('state', abortWithoutLeader)
+  abortWithoutLeader()
   try {
-    return (await session.getACL(path, { signal: leaderless.signal })).acl
+    return (await reading).acl
   } catch (error) {
     if (leaderless.signal.aborted || codeOf(error) === 'CONNECTION_LOSS') return undefined
     throw error
   } finally {
-    clearInterval(timer)
+    session.off('state', abortWithoutLeader)
   }
 }
 
