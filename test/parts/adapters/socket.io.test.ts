@@ -208,6 +208,35 @@ test('a value that JSON cannot express and a listener that throws are reported, 
   t.deepEqual(b.errors.map(codeOf), ['OWN'])
 })
 
+test('a server whose `onError` throws still receives messages, and can be closed', async (t) => {
+  const rejections: unknown[] = []
+  const onRejection = (error: unknown): void => void rejections.push(error)
+  // AVA would fail the run for these rejections.
+  const others = process.listeners('unhandledRejection')
+  process.removeAllListeners('unhandledRejection').on('unhandledRejection', onRejection)
+  t.teardown(() => {
+    process.off('unhandledRejection', onRejection)
+    for (const other of others) process.on('unhandledRejection', other)
+  })
+  const [a, b] = await start(t)
+  const thrown = new Error('the logger has failed')
+  const onError = (): never => {
+    throw thrown
+  }
+  const { io } = await listen({ adapter: createAdapter(b.zk, '/io', { onError }) })
+  t.teardown(() => io.close())
+  await eventually('3 servers', async () => (await a.io.of('/').adapter.serverCount()) === 3)
+  io.on('fail', () => {
+    throw new Error('a listener has failed')
+  })
+  a.io.serverSideEmit('fail')
+  io.serverSideEmit('number', 1n)
+  await t.notThrowsAsync(a.io.fetchSockets())
+  await t.notThrowsAsync(io.close())
+  await eventually('both rejections', () => rejections.length >= 2)
+  t.deepEqual(rejections, [thrown, thrown])
+})
+
 test('closed servers are not counted, and leave no znodes', async (t) => {
   const [a, b, world] = await start(t)
   await a.io.fetchSockets()
