@@ -174,7 +174,12 @@ function checkExec(exec: unknown): string {
     if (typeof href === 'string' && href.startsWith('file:')) return fileURLToPath(href)
   }
   const text = checkText('exec', exec)
-  return text.startsWith('file:///') ? fileURLToPath(text) : resolve(text)
+  if (!/^file:\/\//i.test(text)) return resolve(text)
+  try {
+    return fileURLToPath(text)
+  } catch {
+    throw badArguments(`option 'exec' must be a path or the URL of a file, not ${describe(text)}`)
+  }
 }
 
 function checkText(name: string, value: unknown): string {

@@ -32,3 +32,12 @@ test('`exec` may be a file URL as a string, which `import.meta.resolve` returns'
   for (const exec of ['my worker.js', pathToFileURL(path), pathToFileURL(path).href])
     t.is(checkWorkersOptions({ exec }).program.exec, path)
 })
+
+test('a file URL in `exec` may have a host or upper case, and an invalid one is refused by name', (t) => {
+  const path = resolve('worker.js')
+  const { pathname } = pathToFileURL(path)
+  for (const exec of [`file://localhost${pathname}`, `FILE://${pathname}`])
+    t.is(checkWorkersOptions({ exec }).program.exec, path)
+  for (const exec of ['file:///100%.js', 'file:///a%2Fb.js'])
+    t.throws(() => checkWorkersOptions({ exec }), { code: 'BAD_ARGUMENTS', message: /'exec'/ })
+})
