@@ -1,8 +1,7 @@
 /** An HTTP response of the admin handler as a plain value (`Answer`), and the functions that send it. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import createDebug from 'debug'
-
-const debug = createDebug('vivarium:admin')
+import { explain } from '../core/base/explanation.js'
+import { warnOnce } from '../app/api/warning.js'
 
 export interface Answer {
   readonly status: number
@@ -42,16 +41,20 @@ export async function sendWhenSettled(
   pending: Promise<Answer>,
 ): Promise<void> {
   const answer = await pending.catch((error: unknown) => {
-    debug('a route has failed: %O', error)
+    warnOfFailure(error)
     // The error's message is not sent, because it may contain private data.
-    return { status: 500, body: 'the handler has failed; DEBUG=vivarium:admin logs the error\n' }
+    return { status: 500, body: 'the handler has failed\n' }
   })
   try {
     // The application may have ended the response before, for example after a timeout of its own.
     if (!response.headersSent) send(request, response, answer)
   } catch (error) {
     // Middleware can wrap `writeHead` and `end` with code that throws.
-    debug('a response cannot be sent: %O', error)
+    warnOfFailure(error)
     response.destroy()
   }
+}
+
+function warnOfFailure(error: unknown): void {
+  warnOnce(`the admin handler could not answer a request: ${explain(error)}`)
 }

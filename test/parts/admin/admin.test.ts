@@ -12,6 +12,7 @@ import { join } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
 import { Lock } from '../../../lib/recipes/index.js'
 import { ensemble } from '../../../lib/testing/index.js'
+import { warningsLike } from '../../support.js'
 import { ask } from './support.js'
 import type { Answer } from './support.js'
 
@@ -204,7 +205,9 @@ test('an error in an asynchronous route gets status 500, and does not end the pr
   const replica = { status: () => zk.replica.status(), metrics } as unknown as Session['replica']
   const handler = admin({ replica })
   t.teardown(() => handler.close())
+  const warnings = warningsLike(t, /could not answer a request: .*a defect/)
   t.is((await ask(handler, '/metrics')).status, 500)
+  t.is((await warnings()).length, 1)
 })
 
 test('a middleware that throws when the headers are written ends only its connection', async (t) => {
