@@ -295,7 +295,7 @@ class OwnShards {
     this.#isJoining = false
   }
 
-  /** Ignores members with another count: they are about to be refused, so no shard must be released for them. */
+  /** Ignores members with another count. Their call is normally refused right after they have joined, so no shard is released for them. */
   #findPosition(): { rank: number; members: number } {
     const { group, count } = this.#setup
     const members = [...group.members.values()].filter((one) => countIn(one.metadata) === count)

@@ -63,6 +63,16 @@ test.serial('only a path that a shell would have expanded gets a warning', async
   )
 })
 
+test.serial('a file URL in place of a path gets a warning', async (t) => {
+  const warnings = warningsLike(t, /only fileURLToPath/)
+  const wrong = ['file:///srv/data', '/app/file:/srv/data']
+  for (const path of [...wrong, 'profile:/a', 'file/a', 'file:a']) warnIfUnexpanded(path)
+  t.deepEqual(
+    (await warnings()).map((text) => / in (.*?),/.exec(text)?.[1]),
+    wrong,
+  )
+})
+
 test.serial(
   'credentials that begin with their scheme get a warning without the password',
   async (t) => {
