@@ -149,7 +149,7 @@ export const QUEUE_PLANTED: readonly PlantedBug[] = [
     edits: [['const paths = [', 'if (stats.at(-1)) return undefined; const paths = [']],
   },
   {
-    name: 'cancel-misses-taker',
+    name: 'cancel-misses-consumer',
     recipe: 'queue',
     bug: '`cancel` does not notice a lock that is newer than its read',
     file: 'queue/management/item-changes.js',

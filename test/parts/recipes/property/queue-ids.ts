@@ -57,7 +57,7 @@ function strayIn(session: Session): string | undefined {
   const needed = itemsIn(session).flatMap(markersOf).toSorted().join(' ')
   return markers === needed
     ? undefined
-    : `the tags are [${markers}], but the items have [${needed}]`
+    : `the markers are [${markers}], but the items have [${needed}]`
 }
 
 async function withQueues(user: User, use: (queues: Queues) => Promise<void>): Promise<void> {

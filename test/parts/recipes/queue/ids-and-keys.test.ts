@@ -235,11 +235,11 @@ inBoth('ids and keys leave no znode behind', async (t, { world, one, two, zk }) 
 inBoth('a znode that was deleted by hand blocks no id and no key', async (t, queues) => {
   const { one, two, zk } = queues
   const path = await one.put('deleted', { id: 'x', key: 'k' })
-  await one.put('without its tag', { key: 'k' })
+  await one.put('without its marker', { key: 'k' })
   await zk.sync()
   await zk.delete(path!)
   await zk.delete(`/jobs/temporary/${namesIn(zk, '/jobs/temporary').at(-1)}`)
-  t.is(String(await two.take()), 'without its tag')
+  t.is(String(await two.take()), 'without its marker')
   t.not(await one.put('again', { id: 'x' }), undefined)
 })
 
