@@ -74,7 +74,7 @@ export class SocketServers {
   #waiting: (() => void)[] | undefined = []
   /** True if one of the queued steps sends a message. */
   #hasUnsent = false
-  /** Resolves when each message so far is committed or reported. */
+  /** Settles when each message so far is committed or reported. Rejects if `onError` has thrown. */
   #sent: Promise<void> = Promise.resolve()
   #ids = 0
   #users = 0
@@ -109,7 +109,7 @@ export class SocketServers {
     return async () => {
       if (this.#receivers.get(nsp) === receiver) this.#receivers.delete(nsp)
       const membership = await joining
-      await this.#sent
+      await this.#sent.catch(() => {})
       await membership?.leave().catch(this.#report)
       this.#users -= 1
       if (this.#users > 0) return
@@ -133,7 +133,8 @@ export class SocketServers {
    */
   send(message: Message, to?: string): void {
     const sending = this.#send(message, to).catch(this.onError)
-    this.#sent = this.#sent.then(() => sending)
+    // oxlint-disable-next-line typescript/no-misused-promises -- `finally` waits for the promise that its callback returns.
+    this.#sent = this.#sent.finally(() => sending)
   }
 
   /**
@@ -279,7 +280,19 @@ export class SocketServers {
 
   readonly #onMissed = (error: unknown): void => {
     for (const receiver of this.#receivers.values()) receiver.onMissed()
-    this.onError(error)
+    this.#reportWithoutThrowing(error)
+  }
+
+  /**
+   * Calls `onError` from the loop that receives messages, which must continue even if `onError` throws. `onError` then gets its own
+   * error. If it throws again, the result is an unhandled rejection, because an application may throw in order to end its process.
+   */
+  #reportWithoutThrowing(error: unknown): void {
+    try {
+      this.onError(error)
+    } catch (thrown) {
+      void Promise.reject(thrown).catch(this.onError)
+    }
   }
 
   async #receive(session: Coordinator, messages: Subscription<string>): Promise<void> {
@@ -305,7 +318,7 @@ export class SocketServers {
       const whole = isWanted ? parts.add(part) : undefined
       if (whole !== undefined) this.#deliver(whole, parts)
     } catch (error) {
-      this.onError(error)
+      this.#reportWithoutThrowing(error)
     }
   }
 }

@@ -102,18 +102,6 @@ function reporter(path: string): (error: unknown, service: Service | undefined) 
   }
 }
 
-/** Wraps the application's `onError`, so that an error which it throws does not stop the adapter from receiving or closing. */
-function isolated(onError: (error: unknown) => void): (error: unknown) => void {
-  return (error) => {
-    try {
-      onError(error)
-    } catch (thrown) {
-      // The error stays an unhandled rejection, because an application may throw in order to end its process.
-      void Promise.reject(thrown)
-    }
-  }
-}
-
 /**
  * Returns a socket.io adapter that connects the servers of all processes, in place of the Redis adapter. Pass it as the option `adapter`
  * of one socket.io 4.8 `Server`. Broadcasts, rooms, namespaces, acknowledgements, `fetchSockets` and `serverSideEmit` then work across
@@ -155,7 +143,8 @@ export function createAdapter(
   checkOptions(options, { onError: true })
   const customOnError = options?.onError ?? undefined
   if (customOnError !== undefined) checkFunction("option 'onError'", customOnError)
-  const onError = customOnError === undefined ? reporter(path) : isolated(customOnError)
+  const onError =
+    customOnError === undefined ? reporter(path) : (error: unknown) => customOnError(error)
   const connections = new WeakMap<Server, SocketServers>()
   // socket.io calls it with `new`, which an arrow function refuses.
   return function (namespace: Namespace) {

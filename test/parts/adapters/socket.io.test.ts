@@ -208,7 +208,27 @@ test('a value that JSON cannot express and a listener that throws are reported, 
   t.deepEqual(b.errors.map(codeOf), ['OWN'])
 })
 
-test('a server whose `onError` throws still receives messages, and can be closed', async (t) => {
+/** Starts a third server with the given `onError`. Its listener for `fail` throws. */
+async function startWith(
+  t: ExecutionContext,
+  onError: (error: unknown) => unknown,
+): Promise<[Side, Server]> {
+  const [a, b] = await start(t)
+  const { io } = await listen({ adapter: createAdapter(b.zk, '/io', { onError }) })
+  io.of('/admin')
+  t.teardown(() => io.close())
+  await counts(a.io, 3)
+  io.on('fail', () => {
+    throw new Error('a listener has failed')
+  })
+  return [a, io]
+}
+
+const rethrow = (error: unknown): never => {
+  throw error
+}
+
+test('a server whose `onError` always throws still receives messages, also after missing some', async (t) => {
   const rejections: unknown[] = []
   const onRejection = (error: unknown): void => void rejections.push(error)
   // AVA would fail the run for these rejections.
@@ -218,23 +238,43 @@ test('a server whose `onError` throws still receives messages, and can be closed
     process.off('unhandledRejection', onRejection)
     for (const other of others) process.on('unhandledRejection', other)
   })
-  const [a, b] = await start(t)
-  const thrown = new Error('the logger has failed')
-  const onError = (): never => {
-    throw thrown
-  }
-  const { io } = await listen({ adapter: createAdapter(b.zk, '/io', { onError }) })
-  t.teardown(() => io.close())
-  await eventually('3 servers', async () => (await a.io.of('/').adapter.serverCount()) === 3)
-  io.on('fail', () => {
-    throw new Error('a listener has failed')
+  const [a] = await startWith(t, rethrow)
+  a.io.serverSideEmit('fail')
+  await t.notThrowsAsync(a.io.fetchSockets())
+  await damage(a)
+  await t.notThrowsAsync(a.io.fetchSockets())
+  await eventually('both rejections', () => rejections.length >= 2)
+  t.deepEqual(rejections.map(codeOf), [undefined, 'MESSAGES_MISSED'])
+})
+
+test('an `onError` that throws once while a message is received gets its own error, and the process goes on', async (t) => {
+  const errors: string[] = []
+  const [a] = await startWith(t, (error) => {
+    if (errors.push((error as Error).message) === 1) throw new Error('the logger has failed')
   })
   a.io.serverSideEmit('fail')
+  await a.io.fetchSockets()
+  t.deepEqual(errors, ['a listener has failed', 'the logger has failed'])
+})
+
+test('closing a server whose `onError` has just thrown withdraws it, without an unhandled rejection', async (t) => {
+  const [a, io] = await startWith(t, rethrow)
   io.serverSideEmit('number', 1n)
-  await t.notThrowsAsync(a.io.fetchSockets())
   await t.notThrowsAsync(io.close())
-  await eventually('both rejections', () => rejections.length >= 2)
-  t.deepEqual(rejections, [thrown, thrown])
+  await counts(a.io, 2)
+})
+
+test('closing a server waits for an asynchronous `onError` about a message that it could not send', async (t) => {
+  const logged = new Deferred<void>()
+  const [a, io] = await startWith(t, () => logged.promise)
+  io.serverSideEmit('number', 1n)
+  const closing = io.close()
+  // These writes take longer than the one write that withdraws a server.
+  for (let round = 0; round < 5; round++) await a.zk.create(`/round-${round}`)
+  t.is(await a.io.of('/').adapter.serverCount(), 3)
+  logged.resolve()
+  await closing
+  await counts(a.io, 2)
 })
 
 test('closed servers are not counted, and leave no znodes', async (t) => {
