@@ -171,14 +171,17 @@ function checkExec(exec: unknown): string {
   // A URL is recognized by its fields, because jsdom has its own class.
   if (typeof exec === 'object' && exec !== null && 'href' in exec) {
     const { href } = exec
-    if (typeof href === 'string' && href.startsWith('file:')) return fileURLToPath(href)
+    if (typeof href === 'string' && href.startsWith('file:')) return pathOfExecUrl(href)
   }
   const text = checkText('exec', exec)
-  if (!/^file:\/\//i.test(text)) return resolve(text)
+  return /^file:\/\//i.test(text) ? pathOfExecUrl(text) : resolve(text)
+}
+
+function pathOfExecUrl(url: string): string {
   try {
-    return fileURLToPath(text)
+    return checkText('exec', fileURLToPath(url))
   } catch {
-    throw badArguments(`option 'exec' must be a path or the URL of a file, not ${describe(text)}`)
+    throw badArguments(`option 'exec' must be a path or the URL of a file, not ${describe(url)}`)
   }
 }
 

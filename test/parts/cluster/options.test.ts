@@ -38,6 +38,7 @@ test('a file URL in `exec` may have a host or upper case, and an invalid one is 
   const { pathname } = pathToFileURL(path)
   for (const exec of [`file://localhost${pathname}`, `FILE://${pathname}`])
     t.is(checkWorkersOptions({ exec }).program.exec, path)
-  for (const exec of ['file:///100%.js', 'file:///a%2Fb.js'])
+  const invalid = ['file:///100%.js', 'file:///a%2Fb.js', 'file:///a%00.js']
+  for (const exec of [...invalid, ...invalid.map((text) => new URL(text))])
     t.throws(() => checkWorkersOptions({ exec }), { code: 'BAD_ARGUMENTS', message: /'exec'/ })
 })
