@@ -55,6 +55,7 @@ export async function sendWhenSettled(
   }
 }
 
-function warnOfFailure(error: unknown): void {
+/** Reports an error whose message must not go to the HTTP client. */
+export function warnOfFailure(error: unknown): void {
   warnOnce(`the admin handler could not answer a request: ${explain(error)}`)
 }

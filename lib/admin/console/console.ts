@@ -8,7 +8,7 @@ import { codeOf, isError } from '../../core/base/kind.js'
 import { badArguments } from '../../app/api/arguments.js'
 import type { ReplicaHandle } from '../../app/session/session.js'
 import { Session } from '../../app/session/session.js'
-import { json } from '../answer.js'
+import { json, warnOfFailure } from '../answer.js'
 import type { Answer } from '../answer.js'
 import { ConsoleSession } from './console-session.js'
 import type { Directory } from '../directory.js'
@@ -190,6 +190,7 @@ async function answerOrError(act: () => Promise<Answer> | Answer): Promise<Answe
     // An error without a code is a defect of this library. Its message is not sent, because it may contain private
     // data.
     if (typeof code !== 'string' || !isError(error)) {
+      warnOfFailure(error)
       return json({ error: 'INTERNAL', message: 'the console has failed' }, 500)
     }
     return json({ error: code, message: error.message }, STATUS.get(code) ?? 409)

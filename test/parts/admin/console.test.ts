@@ -12,7 +12,7 @@ import type { ZnodeReport } from '../../../lib/admin/console/znode-report.js'
 import { join } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
 import { ensemble } from '../../../lib/testing/index.js'
-import { rootPath } from '../../support.js'
+import { rootPath, warningsLike } from '../../support.js'
 import { ask, askForAll } from './support.js'
 import type { Answer, Asked } from './support.js'
 
@@ -340,4 +340,19 @@ test('the page shows JSON data with its original indentation', async (t) => {
   lines.push('    "x, {y}: \\"z\\""', '  ],', '  "b": {}', '}')
   t.is(indent(stored), lines.join('\n'))
   for (const other of ['12', '"text"', '{a: 1}', '[1,', '']) t.is(indent(other), undefined)
+})
+
+test('a defect in a route of the console gets status 500, and its message goes only into a warning', async (t) => {
+  const status = (): never => {
+    throw new Error('a defect')
+  }
+  const replica = { status: () => zk.replica.status() } as Session['replica']
+  const handler = admin({ replica })
+  t.teardown(() => handler.close())
+  Object.assign(replica, { status })
+  const warnings = warningsLike(t, /could not answer a request: .*a defect/)
+  const answer = await ask(handler, '/api/members')
+  t.is(answer.status, 500)
+  t.notRegex(answer.body, /a defect/)
+  t.is((await warnings()).length, 1)
 })
