@@ -284,8 +284,8 @@ export class SocketServers {
   }
 
   /**
-   * Calls `onError` from the loop that receives messages, which must continue even if `onError` throws. `onError` then gets its own
-   * error. If it throws again, the result is an unhandled rejection, because an application may throw in order to end its process.
+   * Calls `onError` where receiving must continue. If `onError` throws, it is called again with the thrown error. If it throws again,
+   * the result is an unhandled rejection, because an application may throw in order to end its process.
    */
   #reportWithoutThrowing(error: unknown): void {
     try {
@@ -300,7 +300,10 @@ export class SocketServers {
     try {
       for await (const text of messages) this.#deliver(text, parts)
     } catch (error) {
-      if (!this.isClosed) this.#onMissed(error)
+      if (this.isClosed) return
+      for (const receiver of this.#receivers.values()) receiver.onMissed()
+      // No more messages will arrive, so an error that `onError` throws may end the process.
+      this.onError(error)
     } finally {
       parts.close()
     }

@@ -228,7 +228,8 @@ const rethrow = (error: unknown): never => {
   throw error
 }
 
-test('a server whose `onError` always throws still receives messages, also after missing some', async (t) => {
+/** Collects the unhandled rejections until the test ends. */
+function recordRejections(t: ExecutionContext): unknown[] {
   const rejections: unknown[] = []
   const onRejection = (error: unknown): void => void rejections.push(error)
   // AVA would fail the run for these rejections.
@@ -238,6 +239,11 @@ test('a server whose `onError` always throws still receives messages, also after
     process.off('unhandledRejection', onRejection)
     for (const other of others) process.on('unhandledRejection', other)
   })
+  return rejections
+}
+
+test('a server whose `onError` always throws still receives messages, also after missing some', async (t) => {
+  const rejections = recordRejections(t)
   const [a] = await startWith(t, rethrow)
   a.io.serverSideEmit('fail')
   await t.notThrowsAsync(a.io.fetchSockets())
@@ -245,6 +251,23 @@ test('a server whose `onError` always throws still receives messages, also after
   await t.notThrowsAsync(a.io.fetchSockets())
   await eventually('both rejections', () => rejections.length >= 2)
   t.deepEqual(rejections.map(codeOf), [undefined, 'MESSAGES_MISSED'])
+})
+
+test('an error that `onError` throws because the session has expired is an unhandled rejection', async (t) => {
+  const rejections = recordRejections(t)
+  const world = await ensemble({ size: 1, seed: 1 })
+  t.teardown(() => world.close())
+  const zk = await world.join(1)
+  const fatal = new Error('restart this process')
+  const onError = (error: unknown): void => {
+    if (codeOf(error) === 'SESSION_EXPIRED') throw fatal
+  }
+  const { io } = await listen({ adapter: createAdapter(zk, '/io', { onError }) })
+  t.teardown(() => io.close())
+  await counts(io, 1)
+  await world.expire(zk)
+  await eventually('the rejection', () => rejections.length > 0)
+  t.is(rejections[0], fatal)
 })
 
 test('an `onError` that throws once while a message is received gets its own error, and the process goes on', async (t) => {
