@@ -133,8 +133,10 @@ export class SocketServers {
    */
   send(message: Message, to?: string): void {
     const sending = this.#send(message, to).catch(this.onError)
-    // oxlint-disable-next-line typescript/no-misused-promises -- `finally` waits for the promise that its callback returns.
-    this.#sent = this.#sent.finally(() => sending)
+    this.#sent = this.#sent.then(
+      () => sending,
+      (thrown: unknown) => sending.then(() => Promise.reject(thrown)),
+    )
   }
 
   /**
