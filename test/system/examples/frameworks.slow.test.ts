@@ -52,7 +52,9 @@ const PROGRAMS: Record<string, [file: string, changes: Record<string, string>]> 
     {
       'const server =':
         "app.get('/slow', async (_, response) => response.json(await slow(shared)))\nawait startJob(shared)\n$&",
-      '{ server })': '{ server, cleanup: endPool, timeout: 60_000 })',
+      // The program is ready only when it has bound its port, which `listen` does asynchronously.
+      '{ server })':
+        "{ server, cleanup: endPool, timeout: 60_000 })\nawait new Promise((resolve) => server.once('listening', resolve))",
     },
   ],
   Fastify: [
