@@ -287,18 +287,23 @@ test('closing a server whose `onError` has just thrown withdraws it, without an 
   await counts(a.io, 2)
 })
 
-test('closing a server waits for an asynchronous `onError` about a message that it could not send', async (t) => {
-  const logged = new Deferred<void>()
-  const [a, io] = await startWith(t, () => logged.promise)
-  io.serverSideEmit('number', 1n)
-  const closing = io.close()
-  // These writes take longer than the one write that withdraws a server.
-  for (let round = 0; round < 5; round++) await a.zk.create(`/round-${round}`)
-  t.is(await a.io.of('/').adapter.serverCount(), 3)
-  logged.resolve()
-  await closing
-  await counts(a.io, 2)
-})
+for (const hasThrown of [false, true])
+  test(`closing a server waits for an asynchronous \`onError\` about an unsent message${hasThrown ? ', also after an earlier call has thrown' : ''}`, async (t) => {
+    const logged = new Deferred<void>()
+    let calls = 0
+    const [a, io] = await startWith(t, (error) =>
+      hasThrown && calls++ === 0 ? rethrow(error) : logged.promise,
+    )
+    if (hasThrown) io.serverSideEmit('number', 0n)
+    io.serverSideEmit('number', 1n)
+    const closing = io.close()
+    // These writes take longer than the one write that withdraws a server.
+    for (let round = 0; round < 5; round++) await a.zk.create(`/round-${round}`)
+    t.is(await a.io.of('/').adapter.serverCount(), 3)
+    logged.resolve()
+    await closing
+    await counts(a.io, 2)
+  })
 
 test('closed servers are not counted, and leave no znodes', async (t) => {
   const [a, b, world] = await start(t)
