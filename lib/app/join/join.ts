@@ -104,8 +104,9 @@ export function join(options: AttachOptions): Promise<Session>
  * @throws ZooKeeperError `NO_SLOT` if 255 running processes already share the directory.
  * @throws ZooKeeperError `SLOT_TAKEN` if another process holds this member's files or address, or if this process has the
  *   directory open with other options.
- * @throws ZooKeeperError `FOREIGN_REPLICA` if the directory was created with another `size`, `id` or `peers`, or if only one of
- *   the directory and this call uses `discover`.
+ * @throws ZooKeeperError `FOREIGN_REPLICA` if the directory was created with another `size`, if a database belongs to another
+ *   member, or if only one of the directory and this call uses `discover`. Other ids in `peers` can cause it too: if they make this
+ *   member the only voter, or if a voter has no data yet.
  * @throws ZooKeeperError `FOREIGN_CLUSTER` if the directory and a majority of the voters belong to different ensembles, as after a
  *   restore.
  * @throws ZooKeeperError `NEWER_FORMAT` or `OLDER_FORMAT` if this release cannot read the format of the files.

@@ -9,6 +9,7 @@ export function mintDatabaseId(random: () => number): string {
 
 /**
  * @param isChanged  True if the voters may have changed since the database was created. Then their ids may differ.
+ * @param isNew  True if the database has no log and no vote, and replaces no damaged one. It changes only the advice in the message.
  * @throws StorageError FOREIGN_REPLICA if the replica ids differ, or the voter ids differ and `isChanged` is false.
  */
 export function checkIdentity(
@@ -16,6 +17,7 @@ export function checkIdentity(
   expected: StorageIdentity,
   found: StorageIdentity,
   isChanged: boolean,
+  isNew: boolean = false,
 ): void {
   if (found.replicaId !== expected.replicaId) {
     throw new StorageError(
@@ -26,10 +28,12 @@ export function checkIdentity(
   if (isChanged) return
   const voters = expected.voterIds.join(', ')
   const foundVoters = found.voterIds.join(', ')
-  if (foundVoters !== voters) {
-    throw new StorageError(
-      'FOREIGN_REPLICA',
-      `${path} belongs to another ensemble: expected voters ${voters}, found ${foundVoters} (use \`vivarium member\` to change the members of a running ensemble)`,
-    )
-  }
+  if (foundVoters === voters) return
+  const advice = isNew
+    ? '. This database is empty. If the options are right, and `vivarium inspect` shows no log on any member, move the directory aside, and start again'
+    : ''
+  throw new StorageError(
+    'FOREIGN_REPLICA',
+    `${path} belongs to another ensemble: expected voters ${voters}, found ${foundVoters} (use \`vivarium member\` to change the members of a running ensemble)${advice}`,
+  )
 }

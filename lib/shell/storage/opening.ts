@@ -122,12 +122,14 @@ function open(options: OpeningOptions, hadWal: boolean): Opened {
     if (walFramesOf(database) !== wal.frames)
       throw new ReadError('two attempts to read its WAL found different contents')
     markCleanIfComplete(database, hadWal)
-    const contents = readContents(database, options.treeZxid)
+    const found = readContents(database, options.treeZxid)
     const isChanged =
       identity.haveVotersChanged === true ||
-      haveVotersChanged(contents) ||
-      mayLackChange(contents, identity)
-    checkIdentity(path, identity, contents.meta, isChanged)
+      haveVotersChanged(found) ||
+      mayLackChange(found, identity)
+    const contents = isChanged ? found : renewIfUnusedObserver(found, identity)
+    const isNew = isUnused(found) && found.meta.damage === undefined
+    checkIdentity(path, identity, contents.meta, isChanged, isNew)
     ackedGeneration = new AckedGeneration(path)
     return {
       database,
@@ -231,6 +233,24 @@ function haveVotersChanged({ meta, entries }: Contents): boolean {
  */
 function mayLackChange({ position }: Contents, { replicaId, voterIds }: StorageIdentity): boolean {
   return position.last > 0 && voterIds.some((id) => id !== replicaId)
+}
+
+/** True if the database has no log and no vote, as after a start that has reached no leader. */
+function isUnused({ meta, position }: Contents): boolean {
+  return position.last === 0 && !meta.meta.voter
+}
+
+/**
+ * Gives an observer's unused database the voters of the options, as a new database would get them. Otherwise one failed start,
+ * for example with a wrong secret, would block the slot after the next change of the voters. A voter's database keeps its list,
+ * which prevents voters that have lost their files from forming a new ensemble with a shorter one.
+ */
+function renewIfUnusedObserver(
+  found: Contents,
+  { replicaId, voterIds }: StorageIdentity,
+): Contents {
+  const isObserver = !voterIds.includes(replicaId) && !found.meta.voterIds.includes(replicaId)
+  return isObserver && isUnused(found) ? { ...found, meta: { ...found.meta, voterIds } } : found
 }
 
 /**

@@ -65,6 +65,17 @@ test.serial('a command that has missed a change of the members still joins', asy
   t.like(await vivarium(['create', '/after', ...at(2)]), { code: 0, stderr: '' })
 })
 
+test.serial('a command that could not join does not lock out later commands', async (t) => {
+  const { address, start, at } = await machines(t)
+  const first = await start(1)
+  const wrong = `${temporaryDirectory(t)}/wrong`
+  writeFileSync(wrong, 'another secret', { mode: 0o600 })
+  t.like(await vivarium(['create', '/before', ...at(1).slice(0, 3), wrong]), { code: 3 })
+  await start(2)
+  await first.replica.reconfigure({ add: { 2: address(2) } })
+  t.like(await vivarium(['create', '/after', ...at(1)]), { code: 0, stderr: '' })
+})
+
 test.serial('a refused change by a directory says why, and changes nothing', async (t) => {
   const { address, start, at } = await machines(t)
   const zk = await start(1)

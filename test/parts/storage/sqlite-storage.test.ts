@@ -104,6 +104,52 @@ test('the damaged database of an only voter stays, even if the options name more
   t.throws(() => sqliteIn(directory).open(), { code: 'DAMAGED', message: /only voter/ })
 })
 
+/** Opens the database of replica 1 with these voters in the options, and returns the voters that it stores. */
+function storedVoters(directory: string, voterIds: number[]): readonly number[] | undefined {
+  const storage = sqliteIn(directory, { identity: { replicaId: 1, voterIds } })
+  try {
+    return storage.open().voterIds
+  } finally {
+    storage.close()
+  }
+}
+
+test('the empty database of an observer takes the voters of the options', (t) => {
+  const directory = temporaryDirectory(t)
+  for (const voterIds of [[2], [2, 3, 4], [5]])
+    t.deepEqual(storedVoters(directory, voterIds), voterIds)
+  t.throws(() => storedVoters(directory, [1, 5]), { code: 'FOREIGN_REPLICA', message: /found 5 / })
+})
+
+test('the empty database of a voter is refused with other voters', (t) => {
+  const directory = temporaryDirectory(t)
+  storedVoters(directory, [1, 2, 3])
+  for (const voterIds of [[1], [1, 2], [2, 3], [1, 2, 3, 4]]) {
+    const refusal = { code: 'FOREIGN_REPLICA', message: /found 1, 2, 3 .* is empty/ }
+    t.throws(() => storedVoters(directory, voterIds), refusal)
+  }
+})
+
+for (const part of ['a log', 'a vote']) {
+  test(`a refused database with ${part} is not called empty`, (t) => {
+    const directory = temporaryDirectory(t)
+    const storage = sqliteIn(directory)
+    const recovered = storage.open()
+    storage.write([part === 'a log' ? append(1, 1, 3) : metaOf(recovered, { voter: true })])
+    storage.close()
+    const refusal = { code: 'FOREIGN_REPLICA', message: /of a running ensemble\)$/ }
+    t.throws(() => storedVoters(directory, [1]), refusal)
+  })
+}
+
+test('the replacement of a damaged database gets no advice for a first start', (t) => {
+  const directory = temporaryDirectory(t)
+  storedVoters(directory, [1, 2, 3])
+  edit(join(directory, '1.db'), 'UPDATE position SET crc = crc + 1')
+  storedVoters(directory, [1, 2, 3])
+  t.throws(() => storedVoters(directory, [1, 2]), { message: /of a running ensemble\)$/ })
+})
+
 test('a file that is not a database of Vivarium is refused and not changed', (t) => {
   const directory = temporaryDirectory(t)
   const path = join(directory, '1.db')

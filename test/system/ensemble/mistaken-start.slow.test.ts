@@ -1,11 +1,12 @@
 /** Mistakes of an operator must neither split a shared directory into two ensembles nor lock its processes out. */
-import { rmSync } from 'node:fs'
+import { renameSync, rmSync } from 'node:fs'
 import { relative } from 'node:path'
 import test from 'ava'
 import { sizeOf } from '../../../lib/shell/directory/ensemble-file.js'
 import { join } from '../../../lib/index.js'
 import type { JoinOptions } from '../../../lib/index.js'
 import { digestIdentity } from '../../../lib/app/api/auth.js'
+import { addressIn, listed } from '../listed.js'
 import { Remote } from '../remote.js'
 import { codeOf, temporaryDirectory } from '../../support.js'
 
@@ -74,6 +75,18 @@ test('a listed member that finds no leader leaves the directory shared', async (
   const zk = await join({ dir, id: 9, listen: peers[9], peers, readOnly: true })
   await zk.close({ timeout: 0 })
   t.is(sizeOf(dir), 1)
+})
+
+test('a first start with a wrong list is corrected by its advice', async (t) => {
+  const base = temporaryDirectory(t)
+  const first = listed(base, 1)
+  const peers = { 1: addressIn(base, 1), 2: addressIn(base, 2) }
+  await (await join({ ...first, peers, readOnly: true })).close({ timeout: 0 })
+  const message = /shows no log on any member, move the directory aside/
+  await t.throwsAsync(joinAndClose(first), { code: 'FOREIGN_REPLICA', message })
+  renameSync(first.dir, `${first.dir}.aside`)
+  const members = await Promise.all([1, 2, 3].map((id) => Remote.join(t, listed(base, id))))
+  for (const member of members) t.deepEqual((await member.call('status')).voters, [1, 2, 3])
 })
 
 test('a member with a relative socket path stays in the list after a change', async (t) => {
