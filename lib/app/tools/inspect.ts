@@ -291,9 +291,18 @@ function treeOf({ meta, position, entries, snapshot, nextSnapshot }: Contents): 
   return tree
 }
 
-/** Orders databases by how new their log is, like an election. A damaged database comes last. */
+/** True if the database has neither a txn nor a snapshot, as after a start that has reached no leader. */
+export function isEmpty({ position, snapshot }: Contents): boolean {
+  return position.last === 0 && snapshot === undefined
+}
+
+/**
+ * Orders databases by how new their log is, like an election. A damaged database comes after those with data, but before an empty
+ * one, which would otherwise hide the damage.
+ */
 function rankOf({ contents }: DatabaseFinding): readonly [number, number] {
-  if (contents === undefined) return [-1, -1]
+  if (contents === undefined) return [-1, 0]
+  if (isEmpty(contents)) return [-1, -1]
   return [contents.meta.meta.currentEpoch, contents.position.last]
 }
 

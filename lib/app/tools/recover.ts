@@ -106,7 +106,8 @@ function checkSurvivor(
   dir: string,
 ): asserts found is DatabaseInspection {
   const isDamaged = found?.voters === undefined
-  if (!isDamaged && (found.log?.last !== undefined || (found.snapshots ?? []).length > 0)) return
+  const hasSnapshot = found?.snapshots?.some(({ isCurrent }) => isCurrent) === true
+  if (!isDamaged && (found.log?.last !== undefined || hasSnapshot)) return
   throw new ZooKeeperError(
     'BAD_ARGUMENTS',
     `the database of replica ${id} in ${dir} is ${isDamaged ? 'damaged' : 'empty'}, so it cannot be the survivor: \`vivarium inspect\` shows which member has the newest log`,

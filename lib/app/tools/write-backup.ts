@@ -9,7 +9,7 @@ import type { WrittenBackup } from '../../shell/storage/backup-file.js'
 import { backupPartsOf } from '../../shell/storage/database-backup.js'
 import { StorageError } from '../../shell/storage/storage-error.js'
 import { performance, setTimeout, wallMs } from '../../shell/time/real-time.js'
-import { decidedIn, readNewest, realDirectory } from './inspect.js'
+import { decidedIn, isEmpty, readNewest, realDirectory } from './inspect.js'
 import { LiveDirectory, REPORT_AFTER_MS, TIMEOUT_MS_DEFAULT } from './query-client.js'
 import type { Patience, QueryClient } from './query-client.js'
 import type { StatusAnswer } from '../../shell/directory/query-message.js'
@@ -46,7 +46,7 @@ export interface Backup extends WrittenBackup {
  * Writes a backup. If replicas run, it contains everything that was committed in this directory before the call. A
  * failure leaves no partial file.
  *
- * @throws ZooKeeperError STORAGE if `dir` has no readable database, or the backup cannot be written completely.
+ * @throws ZooKeeperError STORAGE if `dir` has no readable database with data, or the backup cannot be written completely.
  * @throws ZooKeeperError SLOT_TAKEN if a living process holds a database but accepts no queries.
  * @throws ZooKeeperError DAMAGED if the stopped replica's database is damaged.
  * @throws ZooKeeperError CONNECTION_LOSS if the running replica does not answer, or does not catch up in time.
@@ -88,7 +88,9 @@ export async function backupStoppedDirectory(
 }
 
 function backupFiles(dir: string, file: string, wanted: number | undefined): Promise<Backup> {
-  return readNewest(dir, wanted, ({ id }, contents) => {
+  return readNewest(dir, wanted, ({ id, path }, contents) => {
+    if (isEmpty(contents))
+      throw new ZooKeeperError('STORAGE', `${path} is empty, so no backup was made`)
     const written = withCodes(() => writeBackupSync(file, backupPartsOf(contents, wallMs())))
     return { ...written, id, isStopped: true, decided: decidedIn(contents) }
   })

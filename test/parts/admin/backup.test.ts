@@ -17,8 +17,12 @@ import type { ExecutionContext } from 'ava'
 import { backup, checkBackup, restore } from '../../../lib/admin/index.js'
 import { acl, join, op } from '../../../lib/index.js'
 import type { JoinOptions, Session } from '../../../lib/index.js'
+import { recover } from '../../../lib/app/tools/recover.js'
+import { connect } from '../../../lib/shell/storage/sqlite.js'
+import { SqliteStorage } from '../../../lib/shell/storage/sqlite-storage.js'
 import { ensemble } from '../../../lib/testing/index.js'
 import { sample } from '../../sample.js'
+import { znodes } from '../storage/support.js'
 
 function directory(t: ExecutionContext): string {
   const dir = mkdtempSync(path(tmpdir(), 'vivarium-backup-'))
@@ -31,6 +35,17 @@ async function open(t: ExecutionContext, options: JoinOptions): Promise<Session>
   const zk = await join({ sessionTimeout: 120_000, ...options })
   t.teardown(() => zk.close({ timeout: 0 }))
   return zk
+}
+
+/** Opens a new database for an observer of voter 1. */
+function emptyDatabaseIn(dir: string, replicaId: number): SqliteStorage {
+  const storage = new SqliteStorage({
+    path: path(dir, `${replicaId}.db`),
+    lockPath: path(dir, `${replicaId}.lock`),
+    identity: { replicaId, voterIds: [1] },
+  })
+  storage.open()
+  return storage
 }
 
 /** Returns a small backup, which is made only once. */
@@ -211,6 +226,33 @@ test('the files of a stopped replica can be backed up, and give the same state',
   await restore(path(dir, 'second'), path(dir, 'new'), { voterIds: [1] })
   const copy = await open(t, { dir: path(dir, 'new') })
   t.is(copy.getDataSync('/a', { encoding: 'utf8' }).data, 'x')
+})
+
+test('the empty database of a stopped replica does not replace an older backup', async (t) => {
+  const { dir, file, bytes } = await smallBackup(t)
+  await (await join({ dir: path(dir, 'empty'), size: 3, readOnly: true })).close({ timeout: 0 })
+  await t.throwsAsync(backup(path(dir, 'empty'), file), { code: 'STORAGE', message: /is empty/ })
+  t.deepEqual(readFileSync(file), bytes)
+})
+
+test('an empty database does not hide the damage of the one with the data', async (t) => {
+  const { dir, file, bytes } = await smallBackup(t)
+  const old = path(dir, 'old')
+  emptyDatabaseIn(old, 255).close()
+  t.like(await backup(old, path(dir, 'second')), { id: 1 })
+  const database = connect(path(old, '1.db'))
+  database.exec('UPDATE log SET crc = crc + 1')
+  database.close()
+  await t.throwsAsync(backup(old, file), { code: 'DAMAGED', message: /1\.db/ })
+  t.deepEqual(readFileSync(file), bytes)
+})
+
+test('a database with only an unfinished snapshot is no survivor for a recovery', async (t) => {
+  const dir = directory(t)
+  const storage = emptyDatabaseIn(dir, 2)
+  storage.write([{ kind: 'snapshotNodes', snapshot: 1, nodes: znodes(0, 5) }])
+  storage.close()
+  await t.throwsAsync(recover(dir, 2, [1]), { message: /is empty, so it cannot be the survivor/ })
 })
 
 test('an interrupted backup leaves only the older file', async (t) => {
