@@ -30,7 +30,7 @@ export function checkIdentity(
   const foundVoters = found.voterIds.join(', ')
   if (foundVoters === voters) return
   const advice = isNew
-    ? '. This database is empty. If the options are right, and `vivarium inspect` shows no log on any member, move the directory aside, and start again'
+    ? '. This database is empty. If the options are right, and `vivarium inspect` shows neither a log nor a snapshot on any member, move the directory aside, and start again'
     : ''
   throw new StorageError(
     'FOREIGN_REPLICA',

@@ -82,7 +82,7 @@ test('a first start with a wrong list is corrected by its advice', async (t) => 
   const first = listed(base, 1)
   const peers = { 1: addressIn(base, 1), 2: addressIn(base, 2) }
   await (await join({ ...first, peers, readOnly: true })).close({ timeout: 0 })
-  const message = /shows no log on any member, move the directory aside/
+  const message = /shows neither a log nor a snapshot on any member, move the directory aside/
   await t.throwsAsync(joinAndClose(first), { code: 'FOREIGN_REPLICA', message })
   renameSync(first.dir, `${first.dir}.aside`)
   const members = await Promise.all([1, 2, 3].map((id) => Remote.join(t, listed(base, id))))
