@@ -127,7 +127,8 @@ function open(options: OpeningOptions, hadWal: boolean): Opened {
       identity.haveVotersChanged === true ||
       haveVotersChanged(found) ||
       mayLackChange(found, identity)
-    const contents = isChanged ? found : renewIfUnusedObserver(found, identity)
+    const mayRenew = identity.isListed === true && !isChanged
+    const contents = mayRenew ? renewIfUnusedObserver(found, identity) : found
     const isNew = isUnused(found) && found.meta.damage === undefined
     checkIdentity(path, identity, contents.meta, isChanged, isNew)
     ackedGeneration = new AckedGeneration(path)

@@ -16,6 +16,8 @@ export interface StorageIdentity {
   readonly voterIds: readonly number[]
   /** True if the ensemble's voters have changed, so that the database may store other ids than `voterIds`. */
   readonly haveVotersChanged?: boolean | undefined
+  /** True if `voterIds` comes from the option `peers`, which does not show whether the voters have changed. */
+  readonly isListed?: boolean | undefined
 }
 
 export interface Storage {

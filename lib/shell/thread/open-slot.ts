@@ -80,7 +80,8 @@ export async function openSlot(
   events: HostEvents,
 ): Promise<OpenedSlot> {
   const { id, voterIds, haveVotersChanged } = slot
-  let identity = { replicaId: id, voterIds, haveVotersChanged }
+  const isListed = options.ensemble.kind === 'listed'
+  let identity = { replicaId: id, voterIds, haveVotersChanged, isListed }
   const files = new SlotFiles(slots, slot, options.ensemble.kind, (text) => events.warn?.(text))
   const create = (): Storage => files.storage(identity)
   await checkUnanswered(slot)

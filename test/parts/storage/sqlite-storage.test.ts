@@ -106,7 +106,7 @@ test('the damaged database of an only voter stays, even if the options name more
 
 /** Opens the database of replica 1 with these voters in the options, and returns the voters that it stores. */
 function storedVoters(directory: string, voterIds: number[]): readonly number[] | undefined {
-  const storage = sqliteIn(directory, { identity: { replicaId: 1, voterIds } })
+  const storage = sqliteIn(directory, { identity: { replicaId: 1, voterIds, isListed: true } })
   try {
     return storage.open().voterIds
   } finally {

@@ -38,6 +38,18 @@ test('a refused start neither deletes the size of a directory nor records a wron
   t.is(sizeOf(dir), undefined)
 })
 
+test('an observer with an empty database and a wrong size does not record that size', async (t) => {
+  const dir = temporaryDirectory(t)
+  const observer = { dir, observer: true, readOnly: true }
+  await (await join({ ...observer, size: 3 })).close({ timeout: 0 })
+  const remotes = await Promise.all([1, 2, 3].map(() => Remote.join(t, { dir, size: 3 })))
+  await Promise.all(remotes.map((remote) => remote.kill()))
+  rmSync(`${dir}/ensemble.json`)
+  const wrong = join({ ...observer, size: 5 }).then((zk) => zk.close({ timeout: 0 }))
+  t.is(await codeOf(wrong), 'FOREIGN_REPLICA')
+  t.is(sizeOf(dir), undefined)
+})
+
 test('writing `/zookeeper/config` does not change the voters', async (t) => {
   const dir = temporaryDirectory(t)
   const zk = await join({ dir, superDigest: digestIdentity('super', 'test').id })
