@@ -127,6 +127,7 @@ function open(options: OpeningOptions, hadWal: boolean): Opened {
       identity.haveVotersChanged === true ||
       haveVotersChanged(found) ||
       mayLackChange(found, identity)
+    // A shared directory records its changes of size, so other voters there mean a wrong option.
     const mayRenew = identity.isListed === true && !isChanged
     const contents = mayRenew ? renewIfUnusedObserver(found, identity) : found
     const isNew = isUnused(found) && found.meta.damage === undefined
