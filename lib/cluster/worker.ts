@@ -12,6 +12,7 @@ import { setInterval } from '../shell/time/real-time.js'
 import { acceptTermination } from '../shell/platform/processes.js'
 import { WorkerReporter } from './worker-reporter.js'
 import type { ClientMessage } from './worker-reporter.js'
+import { WorkerShutdown } from './worker-shutdown.js'
 
 /** How often the worker polls its replica's status to report it to the primary. Some changes cause no event. */
 const REPORT_MS = 200
@@ -27,12 +28,13 @@ if (cluster.worker !== undefined) {
   // A primary process of 0.2.0 may outlive an upgrade of the package. It imports this file with the time in the URL.
   const inUrl = new URL(import.meta.url).searchParams.get('drainMs')
   const drainMs = Number(inUrl ?? process.env['VIVARIUM_DRAIN_MS'])
-  const reporter = new WorkerReporter(cluster.worker, drainMs)
+  const reporter = new WorkerReporter()
+  const shutdown = new WorkerShutdown(cluster.worker, reporter, drainMs)
   channels.replica.subscribe((message) => reporter.joined(message as ReplicaMessage))
   channels.client.subscribe((message) => reporter.connected(message as ClientMessage))
   channels.ready.subscribe(() => reporter.serves())
   setInterval(() => reporter.report(), REPORT_MS).unref()
-  process.on('SIGTERM', reporter.onTerminate)
+  process.on('SIGTERM', shutdown.onTerminate)
   acceptTermination(cluster.worker)
   // Workers ignore SIGINT. Ctrl-C in a terminal also signals the primary process, which can then stop the workers in
   // order. If the signal kills the primary, the workers exit too.
