@@ -25,6 +25,7 @@ export const LAYERS = {
     only: [
       'open',
       'admin',
+      'cluster',
       'client',
       'gateway',
       'recipes',
@@ -54,7 +55,16 @@ export const LAYERS = {
   },
   cluster: {
     packages: [NODE, 'debug'],
-    only: ['app', 'shell/thread', 'shell/directory', 'shell/platform', 'shell/time', ...COMMON],
+    only: [
+      'app',
+      'shell/thread',
+      'shell/directory',
+      'shell/storage',
+      'shell/transport',
+      'shell/platform',
+      'shell/time',
+      ...COMMON,
+    ],
   },
   client: {
     packages: [NODE],

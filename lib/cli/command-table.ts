@@ -8,6 +8,7 @@ import type { Command, OptionTable } from './command.js'
 import { lockCommand } from './command-table-lock.js'
 import { migrationCommands } from './command-table-migration.js'
 import { resourceCommands } from './command-table-resources.js'
+import { WORKER_COMMANDS } from './command-table-workers.js'
 
 /** Flags for reaching servers. */
 const CONNECT: OptionTable = {
@@ -108,6 +109,7 @@ const SERVE: OptionTable = {
 }
 
 export const COMMANDS: readonly Command[] = [
+  ...WORKER_COMMANDS,
   {
     name: 'serve',
     usage: '--dir DIR [--size N] [options]\n       vivarium serve zoo.cfg [options]',

@@ -34,7 +34,7 @@ export interface Command {
   /** The minimum and maximum number of positional arguments. */
   readonly positionals: readonly [number, number]
   /**
-   * True if the positional arguments after the first are a program to run. `--` must precede them, so that the program's own
+   * True if the positional arguments after the first are a program to run, or its arguments. `--` must precede them, so that the program's own
    * flags are not parsed.
    */
   readonly runsProgram?: boolean
@@ -69,7 +69,7 @@ export function parseCommand(command: Command, args: readonly string[]): ParsedA
   try {
     const parsed = parseArgs({ args: [...args], options, allowPositionals: true, strict: true })
     const flags: Flags = { ...(parsed.values as Flags) }
-    if (command.runsProgram === true) checkProgram(args, parsed.positionals, flags)
+    if (command.runsProgram === true) checkProgram(command, args, parsed.positionals, flags)
     if (flags['help'] !== true) checkPositionalCount(command, parsed.positionals)
     return { flags, positionals: parsed.positionals }
   } catch (error) {
@@ -78,11 +78,20 @@ export function parseCommand(command: Command, args: readonly string[]): ParsedA
   }
 }
 
-function checkProgram(args: readonly string[], positionals: readonly string[], flags: Flags): void {
+function checkProgram(
+  { usage }: Command,
+  args: readonly string[],
+  positionals: readonly string[],
+  flags: Flags,
+): void {
   const after = args.includes('--') ? args.length - args.indexOf('--') - 1 : 0
   if (positionals.length === after + 1 || (flags['help'] === true && positionals.length === 0))
     return
-  throw usageFailure('expected one path, then --, then the command')
+  throw usageFailure(
+    usage.includes('COMMAND')
+      ? 'expected one path, then --, then the command'
+      : `expected ${usage}`,
+  )
 }
 
 function checkPositionalCount(

@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import {
   badArguments,
+  checkBoolean,
   checkDuration,
   checkInteger,
   checkOptions,
@@ -29,6 +30,15 @@ export interface WorkersOptions {
   readonly size?: number | undefined
   /** The program that each worker runs: a path or a `file:` URL. Each new process reads the file again. */
   readonly exec: string | URL
+  /**
+   * The working directory of the workers, in which a relative `exec` is looked up. For release
+   * folders, pass the absolute path of the symbolic link, such as `/srv/service/current`: each new
+   * process follows it anew. The data directory stays the one that the first processes have opened.
+   * Later processes get it in `VIVARIUM_DIR`, and one that opens another directory is killed.
+   *
+   * @default The working directory of this process, which does not follow a link.
+   */
+  readonly cwd?: string | undefined
   /** The command-line arguments of the program. By default there are none. */
   readonly args?: readonly string[] | undefined
   /**
@@ -63,6 +73,38 @@ export interface WorkersOptions {
    * @default 5000
    */
   readonly stallTimeout?: number | undefined
+  /**
+   * Starts each new process beside the one that it replaces, and stops the old one only when the new
+   * one is ready and has run for `minUptime`. So even a single worker refuses no connection. If the
+   * new process dies or does not become ready, `restart` rejects, and the old one goes on.
+   *
+   * Both processes have the same `NODE_APP_INSTANCE`, and both take requests and jobs meanwhile. The
+   * new one must listen on as many ports as the old one, or call {@link ready}.
+   *
+   * @default false
+   */
+  readonly overlap?: boolean | undefined
+  /**
+   * The time in ms for which a new process must run after it has become ready, before `restart` goes
+   * on. A version that crashes sooner is not deployed to further workers. If you set this option,
+   * `startWorkers` also waits until each worker listens, calls {@link ready} or has run this long.
+   *
+   * @default 500
+   */
+  readonly minUptime?: number | undefined
+  /**
+   * The longest delay in ms before a crashed worker is restarted. The backoff begins at 100 ms and
+   * doubles with each crash in a row, up to this limit. Up to half of each delay is random.
+   *
+   * @default 30000
+   */
+  readonly maxRestartDelay?: number | undefined
+  /**
+   * The resident memory (RSS) in bytes above which a process is replaced gracefully, as by `restart`,
+   * with a warning. It is checked every second, but no process is replaced in its first ten seconds.
+   * The limit includes the replica's thread, and must be at least 16 MiB. By default there is none.
+   */
+  readonly maxMemory?: number | undefined
   /** Aborts the start and stops all workers. Has no effect once `startWorkers` has resolved. */
   readonly signal?: AbortSignal | undefined
 }
@@ -82,7 +124,11 @@ export interface Program {
   readonly args: readonly string[]
   readonly execArgv: readonly string[]
   readonly env: Readonly<Record<string, string | undefined>>
+  readonly cwd: string | undefined
   readonly stopMs: number
+  readonly uptimeMsMin: number | undefined
+  readonly restartDelayMsMax: number
+  readonly memoryBytesMax: number | undefined
 }
 
 export interface CheckedWorkers {
@@ -90,6 +136,7 @@ export interface CheckedWorkers {
   readonly program: Program
   readonly readyMs: number
   readonly stallMs: number
+  readonly overlaps: boolean
   readonly signal: AbortSignal | undefined
 }
 
@@ -104,9 +151,17 @@ const NAMES: OptionSet<WorkersOptions> = {
   stopTimeout: true,
   readyTimeout: true,
   stallTimeout: true,
+  cwd: true,
+  overlap: true,
+  minUptime: true,
+  maxRestartDelay: true,
+  maxMemory: true,
   signal: true,
 }
-const WORKERS_MAX = 1024
+export const WORKERS_MAX = 1024
+/** A smaller limit is a number of megabytes or kilobytes by mistake. */
+export const MEMORY_BYTES_MIN: number = 16 * 2 ** 20
+const RESTART_DELAY_MS_MAX = 30_000
 const SIZE_MAX = 99
 const STOP_MS = 10_000
 const READY_MS = 60_000
@@ -130,6 +185,11 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
   checkDuration('readyTimeout', readyMs, 1, TIMEOUT_MS_MAX)
   const stallMs = given.stallTimeout ?? STALL_MS
   if (stallMs !== Infinity) checkDuration('stallTimeout', stallMs, 0, TIMEOUT_MS_MAX)
+  const { overlap, minUptime, maxMemory, maxRestartDelay = RESTART_DELAY_MS_MAX } = given
+  checkBoolean('overlap', overlap)
+  if (minUptime !== undefined) checkDuration('minUptime', minUptime, 0, TIMEOUT_MS_MAX)
+  checkDuration('maxRestartDelay', maxRestartDelay, 0, TIMEOUT_MS_MAX)
+  const cwd = given.cwd === undefined ? undefined : resolve(checkText('cwd', given.cwd))
   checkSignal(given.signal)
   return {
     workers: checkInteger(
@@ -139,9 +199,11 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
     ),
     readyMs: Number(readyMs),
     stallMs: Number(stallMs),
+    overlaps: overlap === true,
     signal: given.signal,
     program: {
-      exec: checkExec(given.exec),
+      exec: checkExec(given.exec, cwd),
+      cwd,
       args: checkStrings('args', given.args ?? []),
       execArgv: checkStrings('execArgv', given.execArgv ?? withoutInlineCode(process.execArgv)),
       env: {
@@ -150,12 +212,22 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
         ...(setsSize && { VIVARIUM_SIZE: String(size) }),
       },
       stopMs: Number(stopMs),
+      uptimeMsMin: minUptime === undefined ? undefined : Number(minUptime),
+      restartDelayMsMax: Number(maxRestartDelay),
+      memoryBytesMax: checkMemory(maxMemory),
     },
   }
 }
 
+function checkMemory(bytes: unknown): number | undefined {
+  if (bytes === undefined || (typeof bytes === 'number' && bytes >= MEMORY_BYTES_MIN)) return bytes
+  throw badArguments(
+    `option 'maxMemory' must be a number of bytes from ${MEMORY_BYTES_MIN} (16 MiB) on, not ${describe(bytes)}`,
+  )
+}
+
 /** `open` refuses a malformed variable, and names it. */
-function sizeIn(env: Program['env']): number {
+export function sizeIn(env: Program['env']): number {
   return Number(/^[\s'"]*([1-9]\d?)[\s'"]*$/.exec(env['VIVARIUM_SIZE'] ?? '')?.[1] ?? 1)
 }
 
@@ -167,14 +239,14 @@ function withoutInlineCode(execArgv: readonly string[]): string[] {
   })
 }
 
-function checkExec(exec: unknown): string {
+function checkExec(exec: unknown, cwd = ''): string {
   // A URL is recognized by its fields, because jsdom has its own class.
   if (typeof exec === 'object' && exec !== null && 'href' in exec) {
     const { href } = exec
     if (typeof href === 'string' && href.startsWith('file:')) return pathOfExecUrl(href)
   }
   const text = checkText('exec', exec)
-  return /^file:\/\//i.test(text) ? pathOfExecUrl(text) : resolve(text)
+  return /^file:\/\//i.test(text) ? pathOfExecUrl(text) : resolve(cwd, text)
 }
 
 function pathOfExecUrl(url: string): string {

@@ -24,11 +24,23 @@ export interface Report {
   readonly failure?: string | undefined
   /** True if the program has called `ready`. */
   readonly serves?: boolean | undefined
+  /** The data directory of the first replica that the program has joined. */
+  readonly directory?: string | undefined
+  /** The resident memory with which the process has exceeded `maxMemory`. */
+  readonly excessiveBytes?: number | undefined
+  /** The uncaught exception that ends the process, with its stack. */
+  readonly exception?: string | undefined
 }
 
 interface ReportMessage {
   readonly vivarium: Report
 }
+
+/**
+ * The primary's message that all workers are being closed. Node emits a message with such a `cmd` as
+ * `internalMessage`, so the program's listeners do not get it.
+ */
+export const CLOSING = { cmd: 'NODE_VIVARIUM', act: 'closing' } as const
 
 export const NO_REPLICA: Report = {
   replica: 0,

@@ -4,30 +4,26 @@
  * An unexpected exit of the process is a *death*, after which it is restarted with exponential backoff. If the replica of a
  * process has failed permanently, the process is terminated, which also counts as a death.
  */
-import cluster from 'node:cluster'
 import type { Worker } from 'node:cluster'
 import { randomInt } from 'node:crypto'
-import { fileURLToPath } from 'node:url'
-import { ownFile } from '../shell/thread/own-file.js'
 import type { Status } from '../app/session/handle.js'
 import { warn } from '../app/api/warning.js'
 import { clearTimeout, performance, setTimeout } from '../shell/time/real-time.js'
 import type { Timer } from '../shell/time/real-time.js'
 import { terminate } from '../shell/platform/processes.js'
-import { closeUntakenConnections } from './handoffs.js'
-import type { Program } from './options.js'
-import { NO_REPLICA, reportIn } from './report.js'
+import { portCountOf } from './handoffs.js'
+import type { Launcher } from './launcher.js'
+import { CLOSING, NO_REPLICA, reportIn } from './report.js'
 import type { Report } from './report.js'
 
 const RETRY_MS_MIN = 100
-const RETRY_MS_MAX = 30_000
 /**
  * If a worker was ready for this long, its count of consecutive deaths is reset. If its process runs for this long
  * without being ready, it counts as stuck.
  */
 const STABLE_MS = 10_000
-/** How long a new worker must be ready before a restart continues. A program may fail right after it has joined. */
-const PROBATION_MS = 500
+/** How long each worker must be ready without interruption before a restart continues. */
+const STEADY_MS = 500
 
 /**
  * The state of a worker. A worker is ready when its replica is in sync. If earlier processes listened on a port or called
@@ -57,7 +53,7 @@ export interface WorkerStatus {
   readonly votes: boolean
   /** True if the ensemble's leader is in this process. */
   readonly leads: boolean
-  /** The number of unexpected exits in a row. The count starts again after the worker was ready for ten seconds, and at a `restart`. */
+  /** The number of unexpected exits in a row. The count starts again after the worker was ready for ten seconds, or a longer `minUptime`, and at a `restart`. */
   readonly failures: number
   /** The latest unexpected exit of this worker's process. An exit through `restart` or `close` neither sets nor clears it. */
   readonly death: Death | undefined
@@ -75,15 +71,17 @@ export interface Death {
 
 export class SupervisedWorker {
   readonly number: number
-  readonly #program: Program
-  readonly #onChange: (worker: SupervisedWorker) => void
+  readonly #launcher: Launcher
+  readonly #onChange: () => void
   #worker: Worker | undefined
   #ended: Promise<void> = Promise.resolve()
   #isStopping = false
   /** The reason why the process must exit: its replica has failed, or it is suspended and blocks the others. */
   #failure: Error | undefined
   #killing: Timer | undefined
-  #isRestartDisabled = false
+  #isRetired = false
+  /** What the process beside this one offers. It is set until this one has taken over. */
+  #predecessor: { readonly serves: boolean; readonly portCount: number } | undefined
   #retry: Timer | undefined
   #report = NO_REPLICA
   #isListening = false
@@ -92,12 +90,15 @@ export class SupervisedWorker {
   #isReady = false
   #since = 0
   #startedAt = 0
+  #firstReadyAt: number | undefined
+  #deadProcessStartedAt = -Infinity
+  #exception: string | undefined
   #failures = 0
   #death: Death | undefined
 
-  constructor(number: number, program: Program, onChange: (worker: SupervisedWorker) => void) {
+  constructor(number: number, launcher: Launcher, onChange: () => void) {
     this.number = number
-    this.#program = program
+    this.#launcher = launcher
     this.#onChange = onChange
   }
 
@@ -119,15 +120,45 @@ export class SupervisedWorker {
     return this.#since
   }
 
+  /** Monotonic time in ms at which the process of the latest death had been started. */
+  get deadProcessStartedAt(): number {
+    return this.#deadProcessStartedAt
+  }
+
+  /** The uncaught exception that has caused the latest death. */
+  get exception(): string | undefined {
+    return this.#exception
+  }
+
+  /** True if the worker gets no further process. */
+  get isRetired(): boolean {
+    return this.#isRetired
+  }
+
   get state(): WorkerState {
     if (this.#worker === undefined) return this.#retry === undefined ? 'stopped' : 'waiting'
     if (this.#isStopping || this.#failure !== undefined) return 'stopping'
     return this.#isReady ? 'ready' : 'starting'
   }
 
-  /** True if the worker has been ready for `PROBATION_MS`, so a restart may go on to the next worker. */
+  /** True if the worker has been ready during the last `STEADY_MS`, or a shorter `minUptime`. */
+  get isSteady(): boolean {
+    const steadyMs = Math.min(STEADY_MS, this.#launcher.program.uptimeMsMin ?? STEADY_MS)
+    return this.state === 'ready' && performance.now() - this.#since >= steadyMs
+  }
+
+  /** True if a restart may go on to the next worker. An election does not reset the uptime. */
   get hasPassedProbation(): boolean {
-    return this.state === 'ready' && performance.now() - this.#since >= PROBATION_MS
+    return this.isSteady && this.#hasMinUptime
+  }
+
+  get #hasMinUptime(): boolean {
+    const uptimeMs = performance.now() - (this.#firstReadyAt ?? Infinity)
+    return uptimeMs >= (this.#launcher.program.uptimeMsMin ?? 0)
+  }
+
+  get #portCount(): number {
+    return this.#worker === undefined ? 0 : portCountOf(this.#worker.process)
   }
 
   /** True if the process is running but has not been ready during the last `STABLE_MS`. */
@@ -144,6 +175,8 @@ export class SupervisedWorker {
   get missing(): string {
     const { replica, inSync } = this.#report
     if (!inSync) return replica === 0 ? 'its program has not joined' : 'its replica is not in sync'
+    if (this.serves && this.#predecessor !== undefined)
+      return `it listens on ${this.#portCount} of the ${this.#predecessor.portCount} ports of the former process, and has not called ready()`
     return 'it does not listen on a port as the former process did, and has not called ready()'
   }
 
@@ -163,28 +196,44 @@ export class SupervisedWorker {
     }
   }
 
-  /** Starts a process. If that fails, it counts as a death. */
+  /** Starts a process, unless the worker is retired. If that fails, it counts as a death. */
   start(): void {
+    if (this.#isRetired) return
     clearTimeout(this.#retry)
     this.#retry = undefined
     this.#isStopping = false
     this.#startedAt = performance.now()
     this.#since = this.#startedAt
+    this.#firstReadyAt = undefined
     try {
-      this.#supervise(forkWorker(this.#program, this.number))
+      this.#supervise(this.#launcher.fork(this.number))
     } catch (error) {
       this.#onEnd({ code: null, signal: null, error: error as Error })
     }
+  }
+
+  /** Starts a process that is to replace the running one of `other`, and so must serve as it does. */
+  startBeside(other: SupervisedWorker): void {
+    this.#predecessor = { serves: other.serves, portCount: other.#portCount }
+    this.start()
+  }
+
+  /** Ends the overlap. From now on, this worker is restarted like any other. */
+  takeOver(): void {
+    this.#isServingWaived = true
+    this.#predecessor = undefined
   }
 
   #supervise(worker: Worker): void {
     this.#worker = worker
     worker.on('message', (message: unknown) => {
       const report = reportIn(message)
-      if (report !== undefined) this.#onReport(report)
-      else passToWatcher(message)
+      if (report === undefined) passToWatcher(message)
+      // A message can arrive after the event `exit`.
+      else if (this.#worker === worker) this.#onReport(report)
     })
     worker.on('listening', () => {
+      if (this.#worker !== worker) return
       this.#isListening = true
       this.#changed()
     })
@@ -203,6 +252,9 @@ export class SupervisedWorker {
   }
 
   #onReport(report: Report): void {
+    const isNewDirectory = report.directory !== this.#report.directory
+    const objection = isNewDirectory ? this.#launcher.objectionTo(report.directory) : undefined
+    if (objection !== undefined) return this.kill(objection)
     this.#report = report
     if (report.failure !== undefined && this.state !== 'stopping') {
       this.#failure = new Error(report.failure)
@@ -225,8 +277,14 @@ export class SupervisedWorker {
   }
 
   /** From now on, a process that has exited is not restarted. */
-  disableRestarts(): void {
-    this.#isRestartDisabled = true
+  retire(): void {
+    this.#isRetired = true
+  }
+
+  /** Tells the process to take no new work, because its SIGTERM will follow. */
+  announceClosing(): void {
+    // The callback gets the error of a closed channel, whose process is exiting already.
+    if (this.#worker?.isConnected() === true) this.#worker.send(CLOSING, () => undefined)
   }
 
   /** Sends SIGTERM, and SIGKILL after the timeout. Resolves when the process has exited. The process is not restarted automatically. */
@@ -244,7 +302,7 @@ export class SupervisedWorker {
     await this.#ended
   }
 
-  /** Sends SIGKILL, because a suspended process cannot handle SIGTERM. The exit counts as a death. */
+  /** Sends SIGKILL to a process that is suspended, or must not serve. The exit counts as a death. */
   kill(reason: string): void {
     this.#failure ??= new Error(reason)
     this.#worker?.process.kill('SIGKILL')
@@ -254,10 +312,10 @@ export class SupervisedWorker {
   #terminate(): void {
     const worker = this.#worker
     if (worker !== undefined) terminate(worker)
-    const { stopMs } = this.#program
+    const { stopMs } = this.#launcher.program
     this.#killing = setTimeout(() => {
       warn(
-        `worker ${this.number} is killed: process ${worker?.process.pid} has not ended within ${stopMs} ms after SIGTERM. The option stopTimeout of startWorkers must be longer than the program's shutdown, including the timeout of drain()`,
+        `worker ${this.number} is killed: process ${worker?.process.pid} has not ended within ${stopMs} ms after SIGTERM. The option stopTimeout of startWorkers (--stop-timeout) must be longer than the program's shutdown, including the timeout of drain()`,
       )
       worker?.process.kill('SIGKILL')
     }, stopMs)
@@ -265,6 +323,7 @@ export class SupervisedWorker {
 
   #onEnd(death: Death): void {
     clearTimeout(this.#killing)
+    const { exception } = this.#report
     this.#worker = undefined
     this.#report = NO_REPLICA
     this.#isListening = false
@@ -273,28 +332,39 @@ export class SupervisedWorker {
     this.#failure = undefined
     if (!this.#isStopping) {
       this.#death = failure === undefined ? death : { ...death, error: failure }
+      this.#exception = exception
+      this.#deadProcessStartedAt = this.#startedAt
       this.#resetFailuresIfStable()
       this.#failures += 1
-      if (!this.#isRestartDisabled) {
-        this.#retry = setTimeout(() => this.start(), retryMs(this.#failures))
+      if (!this.#isRetired && this.#predecessor === undefined) {
+        const delayMs = retryMs(this.#failures, this.#launcher.program.restartDelayMsMax)
+        this.#retry = setTimeout(() => this.start(), delayMs)
       }
     }
     this.#changed()
   }
 
   #changed(): void {
-    const isReady = this.#report.inSync && (this.serves || this.#isServingWaived)
+    const isReady = this.#report.inSync && this.#servesEnough
     if (isReady !== this.#isReady) {
       this.#resetFailuresIfStable()
       this.#since = performance.now()
     }
     this.#isReady = isReady
-    this.#onChange(this)
+    if (isReady) this.#firstReadyAt ??= performance.now()
+    this.#onChange()
   }
 
-  /** Sets the number of deaths to 0 if the worker has been ready for at least `STABLE_MS`. */
+  get #servesEnough(): boolean {
+    if (this.#predecessor === undefined) return this.serves || this.#isServingWaived
+    const { serves, portCount } = this.#predecessor
+    if (!serves || this.#report.serves === true) return true
+    return this.serves && this.#portCount >= portCount
+  }
+
+  /** Sets the number of deaths to 0 if the worker has been ready for `STABLE_MS` and `minUptime`. */
   #resetFailuresIfStable(): void {
-    if (this.#isReady && this.#isLongUnchanged) this.#failures = 0
+    if (this.#isReady && this.#isLongUnchanged && this.#hasMinUptime) this.#failures = 0
   }
 
   get #isLongUnchanged(): boolean {
@@ -311,43 +381,10 @@ function passToWatcher(message: unknown): void {
 }
 
 /**
- * Returns the delay before the next start. It doubles with each death, up to `RETRY_MS_MAX`. Up to half of it is
+ * Returns the delay before the next start. It doubles with each death, up to `limitMs`. Up to half of it is
  * random, so that many workers do not start at the same moment.
  */
-function retryMs(failures: number): number {
-  const most = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** (failures - 1))
+function retryMs(failures: number, limitMs: number): number {
+  const most = Math.min(Math.ceil(limitMs), RETRY_MS_MIN * 2 ** (failures - 1))
   return randomInt(Math.ceil(most / 2), most + 1)
-}
-
-/**
- * The part of the time between SIGTERM and SIGKILL in which connections may finish. The rest is for unsettled writes.
- */
-const DRAIN_SHARE = 0.7
-
-/**
- * Starts a process. As under pm2, the program gets the number of its worker, so that it can use a port of its own.
- * Restores the settings of node:cluster afterwards, because the application may use them too.
- */
-function forkWorker({ exec, args, execArgv, env, stopMs }: Program, number: number): Worker {
-  const preload = fileURLToPath(ownFile('./worker.bundle.cjs', import.meta.url))
-  cluster.setupPrimary()
-  const before = cluster.settings
-  cluster.setupPrimary({
-    exec,
-    args: [...args],
-    // With `--import`, Node would load the program as an ES module, and bypass the hooks of `require`. Our flag comes
-    // first, because ts-node puts its own script into `execArgv`, and Node reads no flag after a script.
-    execArgv: ['--require', preload, ...execArgv],
-  })
-  try {
-    const worker = cluster.fork({
-      NODE_APP_INSTANCE: String(number - 1),
-      ...env,
-      VIVARIUM_DRAIN_MS: String(Math.floor(stopMs * DRAIN_SHARE)),
-    })
-    closeUntakenConnections(worker.process)
-    return worker
-  } finally {
-    cluster.setupPrimary(before)
-  }
 }

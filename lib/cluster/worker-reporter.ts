@@ -1,8 +1,15 @@
 /** Reports the state of the replicas of one worker to the primary process. */
+import { inspect } from 'node:util'
 import type { ReplicaMessage } from '../app/join/join.js'
+import type { OpenReplica } from '../app/join/replica-handle.js'
 import type { Session } from '../app/session/session.js'
+import { warnOnce } from '../app/api/warning.js'
+import { reasonOf } from '../core/base/kind.js'
 import { messageOf, NO_REPLICA, reportOf } from './report.js'
 import type { Coordinator } from '../app/session/coordinator.js'
+
+/** The exception's text must fit into the channel's buffer, because the process exits next. */
+const EXCEPTION_UNITS_MAX = 4000
 
 /** The message of `vivarium:client`: `open` has made this process a client. */
 export interface ClientMessage {
@@ -14,6 +21,9 @@ export class WorkerReporter {
   #clients: Coordinator[] = []
   #failure: string | undefined
   #serves: true | undefined
+  #directory: string | undefined
+  #excessiveBytes: number | undefined
+  #exception: string | undefined
   #reported = JSON.stringify(messageOf(NO_REPLICA))
 
   /** The sessions of this worker's replicas that were open at the last report. */
@@ -28,6 +38,7 @@ export class WorkerReporter {
 
   joined({ replica, session }: ReplicaMessage): void {
     this.#sessions.push(session)
+    this.#directory ??= (replica as Partial<OpenReplica>).directory
     // The program has called `join` again, so forget the failure of its previous replica.
     this.#failure = undefined
     session.on('state', (state, error) => {
@@ -53,6 +64,25 @@ export class WorkerReporter {
     this.report()
   }
 
+  /** Reports once that the process has more resident memory than `bytesMax`. */
+  checkMemory(bytesMax: number): void {
+    try {
+      const bytes = process.memoryUsage.rss()
+      if (bytes > bytesMax) this.#excessiveBytes ??= bytes
+    } catch (error) {
+      // Node reads /proc for it, which fails if the process has no descriptor left.
+      warnOnce(`this worker cannot check its memory limit: ${reasonOf(error)}`)
+    }
+  }
+
+  /** Reports an uncaught exception, unless the program handles it. */
+  readonly onException = (error: unknown): void => {
+    if (process.listenerCount('uncaughtException') > 0) return
+    if (process.hasUncaughtExceptionCaptureCallback()) return
+    this.#exception = inspect(error, { customInspect: false }).slice(0, EXCEPTION_UNITS_MAX)
+    this.report()
+  }
+
   report(): void {
     this.#sessions = this.#sessions.filter(({ state }) => state !== 'closed' && state !== 'failed')
     const newest = this.#sessions.at(-1)
@@ -61,7 +91,14 @@ export class WorkerReporter {
       newest === undefined
         ? { ...NO_REPLICA, inSync: this.#clients.at(-1)?.state === 'connected' }
         : reportOf(newest.replica.status())
-    const message = messageOf({ ...report, failure: this.#failure, serves: this.#serves })
+    const message = messageOf({
+      ...report,
+      failure: this.#failure,
+      serves: this.#serves,
+      directory: this.#directory,
+      excessiveBytes: this.#excessiveBytes,
+      exception: this.#exception,
+    })
     const text = JSON.stringify(message)
     if (text === this.#reported || !process.connected) return
     this.#reported = text

@@ -16,6 +16,7 @@ import { WorkerShutdown } from './worker-shutdown.js'
 
 /** How often the worker polls its replica's status to report it to the primary. Some changes cause no event. */
 const REPORT_MS = 200
+const MEMORY_CHECK_MS = 1000
 
 /** The export keeps these channels alive. Bun 1.3 would otherwise collect them with their listeners. */
 export const channels: Readonly<Record<'replica' | 'client' | 'ready', Channel>> = {
@@ -33,6 +34,9 @@ if (cluster.worker !== undefined) {
   channels.replica.subscribe((message) => reporter.joined(message as ReplicaMessage))
   channels.client.subscribe((message) => reporter.connected(message as ClientMessage))
   channels.ready.subscribe(() => reporter.serves())
+  process.on('uncaughtExceptionMonitor', reporter.onException)
+  const bytesMax = Number(process.env['VIVARIUM_RSS_BYTES_MAX'])
+  if (bytesMax > 0) setInterval(() => reporter.checkMemory(bytesMax), MEMORY_CHECK_MS).unref()
   setInterval(() => reporter.report(), REPORT_MS).unref()
   process.on('SIGTERM', shutdown.onTerminate)
   acceptTermination(cluster.worker)

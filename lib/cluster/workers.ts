@@ -1,37 +1,20 @@
-/**
- * The workers of one call of `startWorkers`. This class starts them, replaces them in a rolling restart, and stops them. Its
- * methods wait for conditions, which are checked after each change of a worker.
- */
+/** `startWorkers`, and the public interface to its workers: start, restart, scaling and stop. */
 import cluster from 'node:cluster'
-import { onAbort } from '../app/api/abort.js'
-import { badArguments, checkOptions, checkSignal } from '../app/api/arguments.js'
+import { badArguments, checkOptions, checkSignal, describe } from '../app/api/arguments.js'
 import { Listeners } from '../app/api/listeners.js'
-import { refusalError } from '../app/api/refusal.js'
 import { warn, warningsDelivered } from '../app/api/warning.js'
-import {
-  clearInterval,
-  clearTimeout,
-  performance,
-  setInterval,
-  setTimeout,
-} from '../shell/time/real-time.js'
+import { clearInterval, clearTimeout, setInterval, setTimeout } from '../shell/time/real-time.js'
 import type { Timer } from '../shell/time/real-time.js'
-import { checkWorkersOptions } from './options.js'
+import { Launcher } from './launcher.js'
+import { checkWorkersOptions, WORKERS_MAX } from './options.js'
 import type { CheckedWorkers, OpenWorkersOptions, WorkersOptions } from './options.js'
-import { canSpare } from './report.js'
+import { crashFaultOf, inOrderOfStopping, Pool, timeoutFaultOf } from './pool.js'
+import { watchReleaseLink } from './release-links.js'
+import { Replacements } from './replacements.js'
 import { STALL_CHECK_MS, Stalls } from './stalls.js'
 import { stoppedAmong } from './stopped-processes.js'
-import { SupervisedWorker } from './supervised-worker.js'
-import type { WorkerStatus } from './supervised-worker.js'
+import type { SupervisedWorker, WorkerStatus } from './supervised-worker.js'
 
-/** After this many deaths of a worker in a row, calls that wait for it reject. The worker is still started again. */
-const FAILURES_MAX = 3
-/** How long a restart waits for another process to take over the log and vote of a voter whose process is gone. */
-const MISSING_MS = 10_000
-/** If a worker has been ready for this long without listening on a port, a restart assumes that it never will. */
-const SERVE_WAIT_MS = 10_000
-/** How often `#until` polls its condition. Events are not enough, because some conditions depend on elapsed time. */
-const CHECK_MS = 100
 /** If the start takes longer than this, a warning names the workers that are not ready. */
 const WARN_AFTER_MS = 10_000
 
@@ -49,42 +32,48 @@ export interface RestartOptions {
 
 /**
  * The worker processes that {@link startWorkers} supervises. A worker that exits unexpectedly, or whose replica has failed, is
- * restarted with exponential backoff from 0.1 s up to 30 s. Three such exits in a row cause a warning. If this process dies, the
+ * restarted with exponential backoff from 0.1 s up to `maxRestartDelay`. Three such exits in a row cause a warning. If this process dies, the
  * workers exit too.
  */
 export class Workers {
-  readonly #workers: readonly SupervisedWorker[]
+  readonly #launcher: Launcher
+  readonly #pool: Pool
+  readonly #replacements: Replacements
   readonly #listeners = new Listeners<WorkersEvents>(['worker'])
-  readonly #checks = new Set<() => void>()
-  readonly #reported = new Map<SupervisedWorker, string>()
   readonly #readyMs: number
-  readonly #stallTimer: Timer | undefined
-  /**
-   * The peak number of workers that have served (listened on a port or called `ready`) at the same time. While that
-   * many workers serve, a new process can be ready without serving.
-   */
-  #servingPeak = 0
-  #isClosing = false
+  readonly #timer: Timer
+  readonly #oldReleaseWarning: () => string | undefined
+  /** Resolves when the calls of `scale` so far have settled. */
+  #scaled: Promise<unknown> = Promise.resolve()
   #closed: Promise<void> | undefined
 
-  private constructor({ workers, program, readyMs, stallMs }: CheckedWorkers) {
+  private constructor(checked: CheckedWorkers) {
+    const { program, readyMs, stallMs } = checked
     this.#readyMs = readyMs
-    const onChange = (worker: SupervisedWorker): void => this.#onChange(worker)
-    this.#workers = Array.from({ length: workers }, (_, index) => {
-      return new SupervisedWorker(index + 1, program, onChange)
-    })
-    if (stallMs === Infinity) return
+    this.#launcher = new Launcher(program)
+    this.#pool = new Pool(this.#launcher, (status) => this.#listeners.emit('worker', status))
+    this.#replacements = new Replacements(this.#pool, checked)
+    this.#oldReleaseWarning = watchReleaseLink(program.exec)
     const stalls = new Stalls(stallMs, stoppedAmong)
-    this.#stallTimer = setInterval(() => this.#killStalled(stalls), STALL_CHECK_MS).unref()
+    this.#timer = setInterval(() => {
+      if (stallMs !== Infinity) this.#killStalled(stalls)
+      if (program.memoryBytesMax !== undefined) void this.#replacements.replaceOversized()
+    }, STALL_CHECK_MS).unref()
   }
 
   /** Starts the workers, and resolves when all are ready. If that fails, all are stopped. Programs call {@link startWorkers} instead. */
   static async start(checked: CheckedWorkers): Promise<Workers> {
     const workers = new Workers(checked)
     const timer = setTimeout(() => workers.#warnOfWaiting(), WARN_AFTER_MS)
+    const pool = workers.#pool
+    const hasStarted = ({ state, serves, hasPassedProbation }: SupervisedWorker): boolean =>
+      state === 'ready' &&
+      (checked.program.uptimeMsMin === undefined || serves || hasPassedProbation)
     try {
-      for (const worker of workers.#workers) worker.start()
-      await workers.#until(() => workers.#areReady, checked.signal)
+      workers.#grow(checked.workers)
+      const wait = { faultOf: crashFaultOf, signal: checked.signal }
+      await pool.until(() => pool.workers.every(hasStarted), wait)
+      workers.#launcher.pinDirectory(pool.workers.map(({ report }) => report.directory))
       return workers
     } catch (error) {
       await workers.close()
@@ -94,9 +83,17 @@ export class Workers {
     }
   }
 
-  /** Returns the current status of every worker, in the order of their numbers. */
+  /** @internal With the option `cwd`, the data directory that all workers share. */
+  get directory(): string | undefined {
+    return this.#launcher.directory
+  }
+
+  /**
+   * Returns the current status of every worker, in the order of their numbers. With `overlap`, a
+   * worker that is being replaced has two entries, of which the first is the old process.
+   */
   status(): WorkerStatus[] {
-    return this.#workers.map((worker) => worker.status())
+    return this.#pool.workers.map((worker) => worker.status())
   }
 
   /** Adds a listener for an event. The only event is `worker`, which reports each change of a worker's status. */
@@ -112,17 +109,19 @@ export class Workers {
   }
 
   /**
-   * Performs a rolling restart, as for a deployment without downtime: replaces the processes one at a time, first those without a
+   * Performs a rolling restart, as for a deployment: replaces the processes one at a time, first those without a
    * vote, and the leader last. The next process is replaced only when all workers are ready again. If there are enough voters, a
    * majority of them must also be in sync without that process.
    *
-   * A broken program therefore affects only one worker, while the others keep running the old program. Call `restart` again with a
-   * repaired program: the stuck process is replaced first.
+   * Without the option `overlap`, each process is stopped before its replacement starts, so a single
+   * worker refuses connections meanwhile. A program that fails within `minUptime` then affects one
+   * worker, and with `overlap` none. The others keep running the old program. Call `restart` again
+   * with a repaired program: a stuck process is replaced first.
    *
    * Calls may overlap. A later call does not wait for an earlier call, and also replaces the processes that the earlier call has
    * started so far.
    *
-   * @throws ZooKeeperError `WORKER_FAILED` if a new process died three times in a row or was not ready within `readyTimeout`, or
+   * @throws ZooKeeperError `WORKER_FAILED` if a new process died three times in a row (with `overlap`: once) or was not ready within `readyTimeout`, or
    *   if the workers were closed. The other workers continue unchanged.
    * @throws `signal.reason` if the signal is aborted.
    */
@@ -130,21 +129,51 @@ export class Workers {
     checkOptions(options, { signal: true })
     const { signal } = options
     checkSignal(signal)
-    const start = performance.now()
-    // Crashed workers in their backoff delay are started at once, because their program may have been repaired.
-    for (const worker of this.#workers) worker.resetFailures()
-    await this.#replaceAll(start, signal)
+    const warning = this.#oldReleaseWarning()
+    if (warning !== undefined) warn(warning)
+    await this.#replacements.restart(signal)
+  }
+
+  /**
+   * Changes the number of workers. Resolves when the new workers are ready and have run for
+   * `minUptime`, or when those with the highest numbers have shut down gracefully. The number of
+   * voters stays the same, because the remaining workers take over the votes. Several calls take
+   * effect one after the other.
+   *
+   * @param count The new number of workers, from 1 to 1024.
+   * @throws TypeError (`BAD_ARGUMENTS`) if `count` is invalid.
+   * @throws ZooKeeperError `WORKER_FAILED` if a new worker died three times in a row or was not ready
+   *   within `readyTimeout`, or if the workers were closed. The new workers are stopped again.
+   */
+  async scale(count: number): Promise<void> {
+    if (!Number.isInteger(count) || count < 1 || count > WORKERS_MAX) {
+      throw badArguments(
+        `the number of workers must be an integer from 1 to ${WORKERS_MAX}, not ${describe(count)}`,
+      )
+    }
+    const scaled = this.#scaled.then(() => this.#scale(count))
+    this.#scaled = Promise.allSettled([scaled])
+    await scaled
   }
 
   /**
    * Stops all workers with SIGTERM, and resolves when they have exited: first those without a vote, then the followers, then the
    * leader. This order keeps a quorum as long as possible, to commit the end of the workers' sessions. A worker that has not
    * exited after `stopTimeout` is killed. Every call returns the same promise.
+   *
+   * All workers stop taking requests and jobs at once, unless their program handles SIGTERM without
+   * `gracefulShutdown`.
    */
   close(): Promise<void> {
-    this.#isClosing = true
     this.#closed ??= this.#close()
     return this.#closed
+  }
+
+  /** @internal Like `close`, but signals all workers at once, and so ends within one `stopTimeout`. */
+  closeAtOnce(): Promise<void> {
+    const closed = this.close()
+    for (const worker of this.#pool.workers) void worker.stop()
+    return closed
   }
 
   /** Calls {@link Workers.close}, for `await using`. */
@@ -152,58 +181,35 @@ export class Workers {
     await this.close()
   }
 
-  /**
-   * Replaces the processes that were started before `start`. If several calls overlap, all of them choose the same
-   * process next. So only one is replaced at a time.
-   */
-  async #replaceAll(start: number, signal: AbortSignal | undefined): Promise<void> {
-    const areAllReplaced = (): boolean => {
-      return this.#workers.every(
-        ({ hasPassedProbation, startedAt }) => hasPassedProbation && startedAt >= start,
-      )
+  get #count(): number {
+    return this.#pool.workers.at(-1)?.number ?? 0
+  }
+
+  #grow(count: number): void {
+    while (this.#count < count && !this.#pool.isClosing) this.#pool.add(this.#count + 1).start()
+  }
+
+  async #scale(count: number): Promise<void> {
+    const pool = this.#pool
+    const before = this.#count
+    const isUp = (worker: SupervisedWorker): boolean =>
+      worker.number <= before || (worker.hasPassedProbation && !pool.mayStillServe(worker))
+    const faultOf = (worker: SupervisedWorker): string | undefined =>
+      worker.number <= before
+        ? undefined
+        : (crashFaultOf(worker) ?? timeoutFaultOf(worker, this.#readyMs))
+    try {
+      this.#grow(count)
+      await pool.until(() => pool.workers.every(isUp), { faultOf })
+    } catch (error) {
+      await pool.shrink(before)
+      throw error
     }
-    for (;;) {
-      await this.#until(() => areAllReplaced() || this.#next(start) !== undefined, signal, start)
-      // Call `#next` again, because a concurrent `restart` may have begun to replace the worker during the `await`.
-      const next = this.#next(start)
-      if (next !== undefined) await this.#replace(next)
-      else if (areAllReplaced()) return
-    }
-  }
-
-  /** Returns the worker that must be replaced next; `undefined` if none may be replaced now. */
-  #next(start: number): SupervisedWorker | undefined {
-    if (this.#workers.some(({ state }) => state === 'stopping')) return undefined
-    const reports = this.#workers.map(({ report }) => report)
-    const changedAt = Math.max(start, ...this.#workers.map(({ since }) => since))
-    const isLate = performance.now() - changedAt >= MISSING_MS
-    const old = this.#workers
-      .filter(({ startedAt, report }) => startedAt < start && canSpare(report, reports, isLate))
-      .toSorted((a, b) => rankOf(a) - rankOf(b))
-    if (old.some((worker) => this.#mayStillServe(worker))) return undefined
-    // A stuck worker is replaced first, because the others may be waiting for it.
-    const stuck = old.find(({ isStuck }) => isStuck)
-    if (stuck !== undefined) return stuck
-    return this.#workers.every(({ hasPassedProbation }) => hasPassedProbation) ? old[0] : undefined
-  }
-
-  /**
-   * True if the worker became ready recently and may still begin to serve (listen on a port or call `ready`), as other
-   * workers have. A restart waits for such a worker, to learn whether its replacement must serve too.
-   */
-  #mayStillServe({ state, serves, since }: SupervisedWorker): boolean {
-    const isYoung = performance.now() - since < SERVE_WAIT_MS
-    return this.#servingPeak > 0 && state === 'ready' && !serves && isYoung
-  }
-
-  async #replace(worker: SupervisedWorker): Promise<void> {
-    await worker.stop()
-    // Start no process if `close` was called during the `await`, because `close` would not stop the new process.
-    if (!this.#isClosing) worker.start()
+    await pool.shrink(count)
   }
 
   #killStalled(stalls: Stalls): void {
-    const running = this.#workers.flatMap((worker) => {
+    const running = this.#pool.workers.flatMap((worker) => {
       const { pid } = worker.status()
       return pid === undefined ? [] : [{ worker, pid, report: worker.report }]
     })
@@ -217,103 +223,26 @@ export class Workers {
   }
 
   async #close(): Promise<void> {
-    clearInterval(this.#stallTimer)
-    for (const check of this.#checks) check()
-    for (const worker of this.#workers) worker.disableRestarts()
+    clearInterval(this.#timer)
+    this.#pool.beginClosing()
+    const { workers } = this.#pool
+    for (const worker of workers) worker.announceClosing()
     // The order is computed before the first worker is ended, because the leader changes meanwhile.
-    const ranked = this.#workers.map((worker) => ({ worker, rank: rankOf(worker) }))
-    for (const now of [0, 1, 2]) {
-      const group = ranked.filter(({ rank }) => rank === now)
-      await Promise.all(group.map(({ worker }) => worker.stop()))
-    }
+    for (const group of inOrderOfStopping(workers))
+      await Promise.all(group.map((worker) => worker.stop()))
     await warningsDelivered()
   }
 
-  get #areReady(): boolean {
-    return this.#workers.every(({ state }) => state === 'ready')
-  }
-
-  /**
-   * Resolves when `isTrue` returns true.
-   *
-   * @param start  The time at which a restart began. Processes that were started since then must be ready in time.
-   */
-  #until(isTrue: () => boolean, signal?: AbortSignal, start = Infinity): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const settle = (run: () => void): void => {
-        this.#checks.delete(check)
-        clearInterval(timer)
-        stopListening?.()
-        run()
-      }
-      const check = (): void => {
-        const failure = this.#failure(start)
-        if (signal?.aborted === true) settle(() => reject(signal.reason))
-        else if (failure !== undefined) settle(() => reject(failure))
-        else if (isTrue()) settle(resolve)
-      }
-      this.#checks.add(check)
-      const timer = setInterval(check, CHECK_MS)
-      const stopListening = signal === undefined ? undefined : onAbort(signal, check)
-      check()
-    })
-  }
-
-  /** Returns the error that ends a start or restart: after `close`, repeated deaths, or a worker's ready timeout. */
-  #failure(start: number): Error | undefined {
-    const code = 'WORKER_FAILED'
-    if (this.#isClosing) {
-      return refusalError({
-        code,
-        message: 'the workers were closed before the start or restart had finished',
-      })
-    }
-    const failed = this.#workers.find(({ failures }) => failures >= FAILURES_MAX)
-    if (failed !== undefined) {
-      return refusalError({ code, message: `${describe(failed)}; see its output` })
-    }
-    const latest = performance.now() - this.#readyMs
-    const late = this.#workers.find(({ state, startedAt, since }) => {
-      return state === 'starting' && startedAt >= start && since <= latest
-    })
-    if (late === undefined) return undefined
-    const message = `worker ${late.number} was not ready within ${this.#readyMs} ms: ${late.missing}`
-    return refusalError({ code, message })
-  }
-
-  #onChange(worker: SupervisedWorker): void {
-    const serving = this.#workers.filter(({ serves }) => serves).length
-    this.#servingPeak = Math.max(this.#servingPeak, serving)
-    if (serving === this.#servingPeak) for (const each of this.#workers) each.waiveServing()
-    const status = worker.status()
-    const text = JSON.stringify(status)
-    if (this.#reported.get(worker) !== text) {
-      this.#reported.set(worker, text)
-      const isCrashLoop = status.state === 'waiting' && status.failures === FAILURES_MAX
-      // Warn of the repeated deaths only if no start or restart is pending. A pending call rejects with the same text.
-      if (isCrashLoop && this.#checks.size === 0) warn(describe(worker))
-      this.#listeners.emit('worker', status)
-    }
-    for (const check of this.#checks) check()
-  }
-
   #warnOfWaiting(): void {
-    const waiting = this.#workers.filter(({ state }) => state !== 'ready')
+    const waiting = this.#pool.workers.filter(({ state }) => state !== 'ready')
+    if (waiting.length === 0) return
     const numbers = waiting.map(({ number }) => number).join(', ')
-    warn(`workers ${numbers} are not ready yet`)
+    const haveJoined = waiting.some(({ report }) => report.replica !== 0)
+    const reason = haveJoined
+      ? ''
+      : ': their program has not called open or join, or that call waits'
+    warn(`workers ${numbers} are not ready yet${reason}`)
   }
-}
-
-/** Returns the position of a worker in the order of stopping. Lower numbers are stopped first. */
-function rankOf({ report: { leads, votes } }: SupervisedWorker): number {
-  if (leads) return 2
-  return votes.length > 0 ? 1 : 0
-}
-
-function describe(worker: SupervisedWorker): string {
-  const { number, failures, death } = worker.status()
-  const how = death?.error?.message ?? death?.signal ?? `exit code ${death?.code ?? 'unknown'}`
-  return `worker ${number} has died ${failures} times in a row, the last time with ${how}`
 }
 
 /**
@@ -321,7 +250,7 @@ function describe(worker: SupervisedWorker): string {
  * program must call `open` or `join` in its main thread, or this call never resolves. A program that calls `open` needs no `dir`.
  * The calling process does not become a replica.
  *
- * Resolves when the replica of every worker is in sync, or `open` has connected the worker as a client. It does not wait for a
+ * Resolves when the replica of every worker is in sync, or `open` has connected the worker as a client. Without `minUptime`, it does not wait for a
  * port or for {@link ready}. If the start fails, all workers are stopped before the call rejects.
  *
  * A worker without a listener for SIGTERM finishes its connections and writes before it exits. With `resume: true`, its running

@@ -19,7 +19,7 @@ import type { Variables } from './variables.js'
  * blocks the event loop for 20 s.
  */
 const ONE_MACHINE_SESSION_TIMEOUT_MS = 30_000
-const DIR = './data'
+export const DEFAULT_DIR = './data'
 
 /**
  * The options of {@link open}. All are optional, and those that you leave out come from environment variables:
@@ -183,7 +183,7 @@ function withSession(session: Coordinator, options: OpenOptions): Deployment {
 
 function replicaOptionsOf(options: Partial<JoinOptions>, variables: Variables): JoinOptions {
   const {
-    dir = variables.dir() ?? DIR,
+    dir = variables.dir() ?? DEFAULT_DIR,
     secret = variables.secret(),
     acceptSecret = variables.acceptSecret(secret !== undefined),
     tls = variables.memberTls(),

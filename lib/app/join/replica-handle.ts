@@ -144,6 +144,11 @@ export class OpenReplica implements ReplicaHandle {
     return readOnly === this.#options.readOnly && superDigest === this.#options.superDigest
   }
 
+  /** The data directory, which a worker reports to `startWorkers`. */
+  get directory(): string {
+    return this.#thread.dir
+  }
+
   status(): Status {
     const status = this.#view.status()
     return this.#heartbeat.isSilent ? silent(status) : status

@@ -1,0 +1,59 @@
+/** The entries of `start`, `reload` and `scale` in the table of commands. The code is in workers/. */
+import { JSON_OPTION } from './command.js'
+import type { Command, OptionTable } from './command.js'
+
+const CONTROL: OptionTable = {
+  dir: { value: 'DIR', help: 'data directory of the service (VIVARIUM_DIR, or ./data)' },
+  timeout: { value: 'MS', help: 'longest wait for the first answer of vivarium start (5000)' },
+  ...JSON_OPTION,
+}
+
+export const WORKER_COMMANDS: readonly Command[] = [
+  {
+    name: 'start',
+    usage: 'FILE [options] [-- ARGUMENT …]',
+    summary: 'run a program in several worker processes that share its ports',
+    details: `It stays in the foreground, and restarts workers that crash. The program must call open or join.
+SIGTERM, SIGINT and SIGHUP stop all workers gracefully, and a second Ctrl-C kills them. For release
+folders, start it in the symbolic link to the current release, with the data outside the releases.`,
+    options: {
+      workers: { value: 'N', help: 'number of processes (one for each available core)' },
+      dir: { value: 'DIR', help: 'data directory, which the program gets in VIVARIUM_DIR' },
+      'max-memory': { value: 'SIZE', help: 'replace a worker that uses more, as in 500M or 2G' },
+      'min-uptime': {
+        value: 'MS',
+        help: 'how long a new process runs before the old one stops (3000)',
+      },
+      'max-restart-delay': { value: 'MS', help: 'longest backoff after a crash (200)' },
+      'ready-timeout': { value: 'MS', help: 'longest wait for a new process of a reload (60000)' },
+      'stop-timeout': { value: 'MS', help: 'time from SIGTERM to SIGKILL for a worker (10000)' },
+    },
+    positionals: [1, Infinity],
+    runsProgram: true,
+    run: async (flags, positionals, output) =>
+      (await import('./workers/start.js')).start(flags, positionals, output),
+  },
+  {
+    name: 'reload',
+    usage: '[options]',
+    summary: 'replace the workers of vivarium start without downtime',
+    details: `Each old process stops when its replacement is ready and has run for --min-uptime. The command
+waits for all, and fails with the error of a new process that crashes. It needs permission to write
+to the data directory. If the command is interrupted, the reload goes on.`,
+    options: CONTROL,
+    positionals: [0, 0],
+    run: async (flags, _positionals, output) =>
+      (await import('./workers/control-client.js')).reload(flags, output),
+  },
+  {
+    name: 'scale',
+    usage: 'N [options]',
+    summary: 'change the number of workers of vivarium start',
+    details: `It waits until new workers are ready, or surplus ones have finished their requests and jobs. The
+number lasts until vivarium start ends.`,
+    options: CONTROL,
+    positionals: [1, 1],
+    run: async (flags, positionals, output) =>
+      (await import('./workers/control-client.js')).scale(flags, positionals, output),
+  },
+]

@@ -1,0 +1,33 @@
+/**
+ * The messages on the control socket, one JSON value per line. A primary outlives deployments, so
+ * the two sides may be of different releases, and each ignores fields that it does not know.
+ */
+import type { Socket } from 'node:net'
+
+const LINE_UNITS_MAX = 2 ** 20
+
+export type ControlRequest =
+  | { readonly command: 'reload' }
+  | { readonly command: 'scale'; readonly workers: number }
+
+/** Any number of notes, and then a result or an error. */
+export interface ControlReply {
+  readonly note?: string
+  readonly result?: { readonly workers: number; readonly program: string }
+  readonly error?: { readonly code: string; readonly message: string }
+}
+
+export function send(socket: Socket, message: ControlRequest | ControlReply): void {
+  if (socket.writable) socket.write(`${JSON.stringify(message)}\n`)
+}
+
+/** Yields the messages of a socket. Leaving the loop destroys the socket. */
+export async function* messagesOf<Message>(socket: Socket): AsyncGenerator<Message> {
+  let rest = ''
+  for await (const chunk of socket.setEncoding('utf8') as AsyncIterable<string>) {
+    const lines = (rest + chunk).split('\n')
+    rest = lines.pop() ?? ''
+    if (rest.length > LINE_UNITS_MAX) throw new Error('a message is too long')
+    for (const line of lines) yield JSON.parse(line) as Message
+  }
+}

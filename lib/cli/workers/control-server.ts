@@ -1,0 +1,92 @@
+/** The side of `vivarium start` that carries out the requests of `reload` and `scale`. */
+import type { Socket } from 'node:net'
+import { setTimeout as delay } from 'node:timers/promises'
+import { listenForControl } from '../../cluster/control-socket.js'
+import type { Workers } from '../../cluster/index.js'
+import { realPathOf } from '../../cluster/release-links.js'
+import { codeOf, reasonOf } from '../../core/base/kind.js'
+import { failureOf, usageFailure } from '../failure.js'
+import type { Output } from '../output.js'
+import { messagesOf, send } from './control-messages.js'
+import type { ControlRequest } from './control-messages.js'
+import { describeResult, progressListener } from './progress.js'
+
+const CHECK_MS = 1000
+
+export interface Service {
+  readonly workers: Workers
+  readonly exec: string
+  readonly dir: string
+  /** A warning that each reload repeats. */
+  readonly warning: string | undefined
+}
+
+/**
+ * Answers requests until the signal is aborted. Replicas put a deleted directory back, so the socket
+ * comes back too. Without a socket, as on a read-only file system, the workers still run.
+ */
+export async function serveControl(
+  service: Service,
+  output: Output,
+  signal: AbortSignal,
+): Promise<void> {
+  const onConnection = (socket: Socket): void => void answer(socket.unref(), service, output)
+  try {
+    while (!signal.aborted) {
+      const control = await listenForControl(service.dir, onConnection)
+      try {
+        while (!control.isMissing()) await delay(CHECK_MS, undefined, { signal })
+      } finally {
+        control.close()
+      }
+    }
+  } catch (error) {
+    if (codeOf(error) === 'ABORT_ERR') return
+    output.note(`reload and scale cannot reach this process: ${reasonOf(error)}`)
+  }
+}
+
+async function answer(socket: Socket, service: Service, output: Output): Promise<void> {
+  try {
+    for await (const request of messagesOf<ControlRequest>(socket))
+      await carryOut(request, socket, service, output)
+  } catch (error) {
+    output.note(`the connection of a reload or scale has ended: ${reasonOf(error)}`)
+  }
+}
+
+async function carryOut(
+  request: ControlRequest,
+  socket: Socket,
+  { workers, exec, warning }: Service,
+  output: Output,
+): Promise<void> {
+  const { command } = request
+  const tell = (note: string): void => send(socket, { note })
+  const onWorker = progressListener(() => workers.status(), tell)
+  const program = realPathOf(exec)
+  workers.on('worker', onWorker)
+  try {
+    if (command === 'reload') {
+      tell(`deploying ${program}`)
+      if (warning !== undefined) tell(warning)
+      await workers.restart()
+    } else if (command === 'scale') {
+      tell(`scaling to ${request.workers}`)
+      await workers.scale(request.workers)
+    } else throw usageFailure('the running vivarium start does not know this command')
+    const result = { workers: workers.status().at(-1)?.number ?? 0, program }
+    output.note(describeResult(request, result))
+    send(socket, { result })
+  } catch (error) {
+    const { code, message } = failureOf(error)
+    output.note(`the ${command} has failed: ${message.replace(/:?\n.*/s, '')}`)
+    if (command === 'reload' && workers.status().some(({ state }) => state === 'ready'))
+      tell(
+        'the reload has stopped. Repair or roll back the files and reload again, because a worker that crashes is restarted from them',
+      )
+    send(socket, { error: { code, message } })
+  } finally {
+    workers.off('worker', onWorker)
+  }
+}

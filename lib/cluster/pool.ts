@@ -1,0 +1,176 @@
+/**
+ * The current workers of one call of `startWorkers`. Starts, restarts and changes of their number
+ * wait here for conditions, which are checked after each change of a worker.
+ */
+import { onAbort } from '../app/api/abort.js'
+import { refusalError } from '../app/api/refusal.js'
+import { warn } from '../app/api/warning.js'
+import { clearInterval, performance, setInterval } from '../shell/time/real-time.js'
+import type { Launcher } from './launcher.js'
+import { SupervisedWorker } from './supervised-worker.js'
+import type { WorkerStatus } from './supervised-worker.js'
+
+/** After this many deaths of a worker in a row, calls that wait for it reject. It is still started again. */
+const FAILURES_MAX = 3
+/** If a worker has been ready for this long without listening on a port, it is assumed that it never will. */
+const SERVE_WAIT_MS = 10_000
+/** How often `until` polls. Events are not enough, because some conditions depend on elapsed time. */
+const CHECK_MS = 100
+
+export interface Wait {
+  /** Returns the reason why the wait fails because of that worker. */
+  readonly faultOf: (worker: SupervisedWorker) => string | undefined
+  readonly signal?: AbortSignal | undefined
+}
+
+export class Pool {
+  readonly #launcher: Launcher
+  readonly #onStatus: (status: WorkerStatus) => void
+  readonly #checks = new Set<() => void>()
+  readonly #reported = new WeakMap<SupervisedWorker, string>()
+  #workers: readonly SupervisedWorker[] = []
+  /**
+   * The peak number of workers that have served (listened on a port or called `ready`) at the same
+   * time. While that many workers serve, a new process can be ready without serving.
+   */
+  #servingPeak = 0
+  #isClosing = false
+
+  constructor(launcher: Launcher, onStatus: (status: WorkerStatus) => void) {
+    this.#launcher = launcher
+    this.#onStatus = onStatus
+  }
+
+  /** In the order of their numbers. While two processes overlap, the older one comes first. */
+  get workers(): readonly SupervisedWorker[] {
+    return this.#workers
+  }
+
+  get isClosing(): boolean {
+    return this.#isClosing
+  }
+
+  /** Adds a worker without starting it. */
+  add(number: number): SupervisedWorker {
+    const worker = new SupervisedWorker(number, this.#launcher, () => this.#onChange(worker))
+    this.#workers = [...this.#workers, worker].sort((a, b) => a.number - b.number)
+    return worker
+  }
+
+  /** Stops a worker for good, and forgets it once its process has exited. */
+  async remove(worker: SupervisedWorker): Promise<void> {
+    worker.retire()
+    await worker.stop()
+    this.#workers = this.#workers.filter((each) => each !== worker)
+  }
+
+  /** Removes the workers with numbers above `count`. */
+  async shrink(count: number): Promise<void> {
+    const surplus = this.#workers.filter(({ number }) => number > count)
+    this.#servingPeak = Math.min(count, this.#servingPeak - servingAmong(surplus))
+    for (const worker of surplus) worker.retire()
+    const [observers = [], ...voters] = inOrderOfStopping(surplus)
+    await Promise.all(observers.map((worker) => this.remove(worker)))
+    // Voters leave one at a time, so that the other workers can take over their votes.
+    for (const worker of voters.flat()) await this.remove(worker)
+  }
+
+  /** Rejects all waits. No process is started from now on. */
+  beginClosing(): void {
+    this.#isClosing = true
+    for (const check of this.#checks) check()
+    for (const worker of this.#workers) worker.retire()
+  }
+
+  /** True if the worker became ready recently, and may still begin to serve as others have. */
+  mayStillServe({ state, serves, since }: SupervisedWorker): boolean {
+    const isYoung = performance.now() - since < SERVE_WAIT_MS
+    return this.#servingPeak > 0 && state === 'ready' && !serves && isYoung
+  }
+
+  /**
+   * Resolves when `isTrue` returns true.
+   *
+   * @throws ZooKeeperError `WORKER_FAILED` if a worker has a fault, or the workers are closed.
+   */
+  until(isTrue: () => boolean, { faultOf, signal }: Wait): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const settle = (run: () => void): void => {
+        this.#checks.delete(check)
+        clearInterval(timer)
+        stopListening?.()
+        run()
+      }
+      const check = (): void => {
+        const message = this.#isClosing
+          ? 'the workers were closed before the start or restart had finished'
+          : this.#workers.map((each) => (each.isRetired ? undefined : faultOf(each))).find(Boolean)
+        if (signal?.aborted === true) settle(() => reject(signal.reason))
+        else if (message) settle(() => reject(refusalError({ code: 'WORKER_FAILED', message })))
+        else if (isTrue()) settle(resolve)
+      }
+      this.#checks.add(check)
+      const timer = setInterval(check, CHECK_MS)
+      const stopListening = signal === undefined ? undefined : onAbort(signal, check)
+      check()
+    })
+  }
+
+  #onChange(worker: SupervisedWorker): void {
+    const serving = servingAmong(this.#workers)
+    this.#servingPeak = Math.max(this.#servingPeak, serving)
+    if (serving === this.#servingPeak) for (const each of this.#workers) each.waiveServing()
+    const status = worker.status()
+    const text = JSON.stringify(status)
+    if (this.#reported.get(worker) !== text) {
+      this.#reported.set(worker, text)
+      const isCrashLoop = status.state === 'waiting' && status.failures === FAILURES_MAX
+      // A pending start or restart rejects with the same text.
+      if (isCrashLoop && this.#checks.size === 0) warn(describeDeaths(worker))
+      this.#onStatus(status)
+    }
+    for (const check of this.#checks) check()
+  }
+}
+
+/** Two processes that overlap count as one worker. */
+function servingAmong(workers: readonly SupervisedWorker[]): number {
+  const serving = workers.filter(({ serves, isRetired }) => serves && !isRetired)
+  return new Set(serving.map(({ number }) => number)).size
+}
+
+/** Returns three groups: the workers without a vote, the followers, and the leader. */
+export function inOrderOfStopping(workers: readonly SupervisedWorker[]): SupervisedWorker[][] {
+  return [0, 1, 2].map((rank) => workers.filter((worker) => rankOf(worker) === rank))
+}
+
+function rankOf({ report: { leads, votes } }: SupervisedWorker): number {
+  if (leads) return 2
+  return votes.length > 0 ? 1 : 0
+}
+
+/** Returns the fault of a worker that has died at least `limit` times in a row. */
+export function crashFaultOf(
+  worker: SupervisedWorker,
+  limit: number = FAILURES_MAX,
+): string | undefined {
+  if (worker.failures < limit) return undefined
+  const { exception } = worker
+  return `${describeDeaths(worker)}; see its output${exception === undefined ? '' : `:\n${exception}`}`
+}
+
+/** Returns the fault of a worker that has not been ready for `readyMs`. */
+export function timeoutFaultOf(worker: SupervisedWorker, readyMs: number): string | undefined {
+  if (worker.state !== 'starting' || performance.now() - worker.since < readyMs) return undefined
+  return `worker ${worker.number} was not ready within ${readyMs} ms: ${worker.missing}`
+}
+
+function describeDeaths(worker: SupervisedWorker): string {
+  const status = worker.status()
+  const times = status.failures <= 1 ? '' : ` ${status.failures} times in a row, the last time`
+  return `worker ${status.number} has died${times} with ${causeOfDeath(status)}`
+}
+
+export function causeOfDeath({ death }: WorkerStatus): string {
+  return death?.error?.message ?? death?.signal ?? `exit code ${death?.code ?? 'unknown'}`
+}
