@@ -33,7 +33,7 @@ function application(t: ExecutionContext, adminPort: number): string {
   for (const [, name = '', code = ''] of programs) {
     const own = code.replace('9464', String(adminPort)).replace('workers: 4', 'workers: 2')
     t.not(own, code)
-    writeFileSync(join(dir, name), own)
+    writeFileSync(join(dir, name), own.replace('/srv/service/current', dir))
   }
   return dir
 }

@@ -2,7 +2,14 @@
 // Two things differ: the port is a free one, and a link to this checkout stands for the installation.
 import test from 'ava'
 import { exec, spawnSync } from 'node:child_process'
-import { appendFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { Child, eventually, freePorts, rootPath, temporaryDirectory } from '../../support.js'
@@ -39,9 +46,12 @@ withCurl('the tutorial works as it is written', async (t) => {
   let killed: string | undefined
 
   async function type(command: string, expected: string): Promise<void> {
-    if (command === 'node main.mjs') {
-      main = Child.start(t, 'main.mjs', [], { cwd, env })
-      return main.said(expected.trim(), 2 * MINUTES)
+    if (command.startsWith('npx vivarium start')) {
+      main = Child.start(t, rootPath('dist/module/cli.js'), command.split(' ').slice(2), {
+        cwd,
+        env,
+      })
+      return eventually(expected, () => main?.stderr.includes(expected) === true, 2 * MINUTES)
     }
     if (command.startsWith('kill -9'))
       killed = /process \d+ /.exec(await shell('tail -1 reports.log'))?.[0]
@@ -62,10 +72,9 @@ withCurl('the tutorial works as it is written', async (t) => {
 
   for (const [, kind, text = ''] of page.matchAll(/```(\w+)\n([^]*?)```/g)) {
     if (kind === 'js') appendFileSync(join(cwd, /^\/\/ ([\w.]+)/.exec(text)?.[1] ?? ''), text)
-    if (kind === 'text') await main?.said(text.trim(), 2 * MINUTES)
     if (kind !== 'console') continue
     for (const [, command = '', expected = ''] of text.matchAll(/^\$ (.*)\n((?:[^$].*\n)*)/gm))
-      await type(command, expected)
+      await type(command, expected.replaceAll('…', realpathSync(cwd)))
   }
 
   t.truthy(killed)

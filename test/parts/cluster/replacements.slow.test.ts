@@ -1,0 +1,222 @@
+/** Overlap, probation, backoff, scaling and the memory limit. The workers only pretend to be clients. */
+import cluster from 'node:cluster'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { startWorkers } from '../../../lib/cluster/index.js'
+import type { WorkersOptions } from '../../../lib/cluster/index.js'
+import { eventually, freePorts, pause, temporaryDirectory, warningsLike } from '../../support.js'
+import { isRunning } from './support.js'
+
+/** A limit only for tests that hang. */
+const HANG_MS = 240_000
+const HANGS = "process.on('SIGTERM', () => process.exit()); setInterval(() => {}, 1000);"
+const READY = `${HANGS} require('node:diagnostics_channel').channel('vivarium:client').publish({
+  session: { state: 'connected' },
+});`
+const listens = (port: number): string =>
+  `require('node:net').createServer().listen(${port}, '127.0.0.1')`
+
+async function start(t: ExecutionContext, options: Partial<WorkersOptions>, program = READY) {
+  t.timeout(HANG_MS)
+  const exec = `${temporaryDirectory(t)}/program.cjs`
+  const write = (text: string): void => writeFileSync(exec, text)
+  write(program)
+  const workers = await startWorkers({ exec, ...options })
+  t.teardown(() => workers.close())
+  return { workers, write, exec, pids: () => workers.status().map(({ pid }) => pid ?? NaN) }
+}
+
+test('a version that crashes within `minUptime` replaces one worker, and none with overlap', async (t) => {
+  for (const overlap of [false, true]) {
+    const serves = `${READY} require('node:diagnostics_channel').channel('vivarium:ready').publish();`
+    const { workers, write, pids } = await start(
+      t,
+      { workers: 2, overlap, minUptime: HANG_MS },
+      serves,
+    )
+    const before = pids()
+    write(`${serves} setTimeout(() => process.exit(3), 800)`)
+    await t.throwsAsync(workers.restart(), { code: 'WORKER_FAILED', message: /exit code 3/ })
+    t.deepEqual(
+      pids().map((pid) => before.includes(pid)),
+      [overlap, true],
+    )
+  }
+})
+
+test('an old process stays until its successor listens on as many ports', async (t) => {
+  const port = await freePorts(2)
+  const both = `${listens(port)}; ${listens(port + 1)}.on('listening', () => { ${READY} })`
+  const { workers, write, pids } = await start(t, { overlap: true, readyTimeout: 10_000 }, both)
+  const before = pids()
+  write(READY + listens(port))
+  await t.throwsAsync(workers.restart(), { message: /listens on 1 of the 2 ports/ })
+  t.deepEqual(pids(), before)
+})
+
+test('an abort, a later restart and `close` each stop a successor that hangs', async (t) => {
+  const { workers, write, pids, exec } = await start(t, { overlap: true })
+  const successor = async (): Promise<number> => {
+    await eventually('a successor', () => existsSync(`${exec}${pids()[1]}`), HANG_MS)
+    return pids()[1]!
+  }
+  const hangs = `${HANGS} require('node:fs').writeFileSync(__filename + process.pid, '')`
+  const [old] = pids()
+  write(hangs)
+  const controller = new AbortController()
+  const aborted = workers.restart({ signal: controller.signal })
+  const hung = [await successor()]
+  controller.abort(new Error('enough'))
+  await t.throwsAsync(aborted, { message: 'enough' })
+  t.deepEqual(pids(), [old])
+
+  const first = workers.restart()
+  hung.push(await successor())
+  write(READY)
+  await Promise.all([first, workers.restart()])
+  t.is(pids().length, 1)
+
+  write(hangs)
+  const closed = t.throwsAsync(workers.restart(), { message: /were closed/ })
+  hung.push(await successor())
+  await Promise.all([workers.close(), closed])
+  t.deepEqual([old!, ...hung].filter(isRunning), [])
+})
+
+test('calls of `scale` take effect in order, also during a restart', async (t) => {
+  for (const overlap of [false, true]) {
+    const { workers, pids } = await start(t, { workers: 3, overlap, minUptime: 0 })
+    const [before, seen] = [pids(), new Set(pids())]
+    workers.on('worker', ({ pid }) => void (pid && seen.add(pid)))
+    await Promise.all([workers.restart(), workers.scale(4), workers.scale(1), workers.scale(2)])
+    t.deepEqual(
+      workers.status().map(({ number, state }) => [number, state]),
+      [
+        [1, 'ready'],
+        [2, 'ready'],
+      ],
+    )
+    t.deepEqual(
+      [...seen].filter(isRunning).toSorted((a, b) => a - b),
+      pids().toSorted((a, b) => a - b),
+    )
+    t.false(before.some(isRunning))
+  }
+})
+
+test('`scale` refuses a bad number, and removes new workers that cannot start', async (t) => {
+  const { workers, write, pids } = await start(t, {})
+  const before = pids()
+  for (const count of [0, 1.5, 1025, '2'])
+    await t.throwsAsync(workers.scale(count as number), { code: 'BAD_ARGUMENTS' })
+  write("throw 'broken'")
+  await t.throwsAsync(workers.scale(2), { code: 'WORKER_FAILED', message: /\n'broken'$/ })
+  t.deepEqual(pids(), before)
+  await workers.close()
+  await t.throwsAsync(workers.scale(2), { code: 'WORKER_FAILED' })
+})
+
+test('`maxRestartDelay` limits the backoff', async (t) => {
+  const { workers, write, pids } = await start(t, { maxRestartDelay: 0 })
+  write('process.exit(1)')
+  process.kill(pids()[0]!, 'SIGKILL')
+  // With the default backoff, this would take more than three minutes.
+  await eventually('many crashes', () => workers.status()[0]!.failures >= 22, 180_000)
+  t.like(workers.status()[0], { death: { code: 1 } })
+})
+
+test('only a worker above `maxMemory` is replaced, and it stays while its successor fails', async (t) => {
+  const warnings = warningsLike(t, /memory limit/)
+  const leaks = `${READY} if (process.env.NODE_APP_INSTANCE === '1') globalThis.leak = Buffer.alloc(2e8, 1)`
+  const { workers, write, pids } = await start(
+    t,
+    { workers: 2, overlap: true, maxMemory: 1.8e8 },
+    leaks,
+  )
+  const before = pids()
+  write('process.exit(4)')
+  await eventually('a failed attempt', async () => (await warnings()).length >= 2, HANG_MS)
+  t.regex((await warnings()).join('\n'), /^worker 2 is replaced.*\n.*keeps running.*exit code 4/)
+  t.deepEqual(pids(), before)
+  write(READY)
+  await eventually('the replacement', () => pids().length === 2 && pids()[1] !== before[1], HANG_MS)
+  t.like(workers.status(), [{ pid: before[0] }, { state: 'ready', death: undefined }])
+})
+
+test.serial('a restart warns if a relative `exec` has lost the link to the release', async (t) => {
+  const warnings = warningsLike(t, /symbolic link/)
+  const [dir, cwd, { PWD }] = [temporaryDirectory(t), process.cwd(), process.env]
+  for (const name of ['a', 'b']) mkdirSync(`${dir}/${name}`)
+  writeFileSync(`${dir}/a/program.cjs`, READY)
+  symlinkSync('a', `${dir}/current`)
+  process.chdir((process.env.PWD = `${dir}/current`))
+  t.teardown(() => process.chdir((process.env.PWD = PWD ?? cwd)))
+  const { workers } = await start(t, { exec: 'program.cjs', minUptime: 0 })
+  await workers.restart()
+  t.deepEqual(await warnings(), [])
+  rmSync(`${dir}/current`)
+  symlinkSync('b', `${dir}/current`)
+  await workers.restart()
+  t.regex(
+    (await warnings()).join(),
+    /current now leads to \S+b, but the workers are restarted with \S+a\/program/,
+  )
+})
+
+/** The first worker blocks on SIGUSR2 while a connection is sent to it, and then runs `then`. */
+async function inTransit(t: ExecutionContext, then: string) {
+  const port = await freePorts(1)
+  const program = `const fs = require('node:fs')
+    const server = ${listens(port)}.on('listening', () => { ${READY} }).on('connection', (socket) => socket.end('ok'))
+    process.on('SIGUSR2', () => {
+      fs.writeFileSync(__filename + '.blocked', '')
+      while (fs.existsSync(__filename + '.blocked'));
+      ${then}
+    })`
+  const { workers, exec, pids } = await start(t, {}, program)
+  process.kill(pids()[0]!, 'SIGUSR2')
+  await eventually('it blocks', () => existsSync(`${exec}.blocked`), HANG_MS)
+  const socket = connect(port, '127.0.0.1').on('error', () => undefined)
+  t.teardown(() => void socket.destroy())
+  await once(socket.resume(), 'connect')
+  // In these ticks of the event loop the primary accepts the connection and sends it to the worker.
+  await pause(50)
+  async function unblock(): Promise<number> {
+    rmSync(`${exec}.blocked`)
+    await eventually('the connection is closed', () => socket.closed, 20_000)
+    return socket.bytesRead
+  }
+  return { workers, port, unblock }
+}
+
+test.serial('a connection that the last worker returns is closed', async (t) => {
+  const { unblock } = await inTransit(t, 'server.close()')
+  t.is(await unblock(), 0)
+})
+
+test.serial(
+  'a connection goes to another worker if the first closes its server and exits',
+  async (t) => {
+    const { workers, unblock } = await inTransit(t, 'server.close(); process.exit()')
+    await workers.scale(2)
+    t.is(await unblock(), 'ok'.length)
+  },
+)
+
+test.serial(
+  'the port does not stay open for a worker that died with a connection in transit',
+  async (t) => {
+    const { workers, port, unblock } = await inTransit(t, 'process.exit()')
+    await unblock()
+    await workers.close()
+    await eventually(
+      'node:cluster forgets it',
+      () => Object.keys(cluster.workers ?? {}).length === 0,
+      20_000,
+    )
+    await t.throwsAsync(once(connect(port, '127.0.0.1'), 'connect'), { code: 'ECONNREFUSED' })
+  },
+)
