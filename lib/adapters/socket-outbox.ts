@@ -44,7 +44,11 @@ export class Outbox {
     while (this.#waiting.length > 0 && this.#units < unitsMax) this.#waiting.shift()?.()
     if (this.#waiting.length > 0) {
       const name = `a message to ${this.#topic.path}`
-      this.#endJob ??= this.#session.jobs.begin({ name, onClose: () => this.#release(Infinity) })
+      this.#endJob ??= this.#session.jobs.begin({
+        name,
+        onClose: () => this.#release(Infinity),
+        isPipeline: true,
+      })
     } else {
       this.#endJob?.()
       this.#endJob = undefined

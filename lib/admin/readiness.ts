@@ -1,5 +1,7 @@
 /** Decides whether this process can do its work, for `/readyz` and `/servingz`. */
 import { hasGateway } from '../app/view/gateway-count.js'
+import type { Jobs } from '../app/session/jobs.js'
+import { openSessions } from '../app/session/open-sessions.js'
 import type { ReplicaHandle } from '../app/session/session.js'
 import { viewOf } from '../app/view/gateway-sessions.js'
 import { consoleSessionsOf } from './console/console-session.js'
@@ -22,8 +24,15 @@ export function notServingReason(replica: ReplicaHandle): string | undefined {
   const { error, settled, waitingFor } = replica.status()
   const view = viewOf(replica)
   if (error !== undefined || view?.isOver === true) return error?.message ?? 'the replica is closed'
-  if (view?.jobs.drained !== undefined) return 'this process is shutting down'
+  if (view !== undefined && isShuttingDown(view.jobs)) return 'this process is shutting down'
   return settled === false
     ? (waitingFor ?? 'this instance waits until the voters are complete')
     : undefined
+}
+
+/** A NestJS application shuts down only its own session, while others may keep using the replica. */
+function isShuttingDown(all: Jobs): boolean {
+  if ((all.shutdown ?? all.drained) !== undefined) return true
+  const sessions = openSessions().filter(({ jobs }) => jobs.all === all)
+  return sessions.length > 0 && sessions.every(({ jobs }) => jobs.shutdown !== undefined)
 }

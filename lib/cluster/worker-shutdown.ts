@@ -1,11 +1,13 @@
 /** Shuts down a worker whose program does not handle SIGTERM. */
 import type { Worker } from 'node:cluster'
-import { once } from 'node:events'
+import { Deferred } from '../app/api/deferred.js'
 import { warn, warningsDelivered } from '../app/api/warning.js'
 import type { OpenReplica } from '../app/join/replica-handle.js'
-import { clearTimeout, setTimeout } from '../shell/time/real-time.js'
-import type { Timer } from '../shell/time/real-time.js'
+import { installedShutdown } from '../app/shutdown/installed.js'
+import { finishWork, settlesWithin } from '../app/shutdown/phases.js'
+import { outlivePrimary, tolerateBrokenOutput } from '../app/shutdown/process-guards.js'
 import type { WorkerReporter } from './worker-reporter.js'
+import { WorkerServers } from './worker-servers.js'
 
 /** After SIGTERM, the worker waits at most this long for its pending writes. */
 const SETTLE_MS_MAX = 2000
@@ -14,6 +16,11 @@ export class WorkerShutdown {
   readonly #worker: Worker
   readonly #reporter: WorkerReporter
   readonly #drainMs: number
+  readonly #servers = new WorkerServers()
+  /** Resolves at SIGTERM, or when the primary, which would send it, is gone. */
+  readonly #mayClose = new Deferred<void>()
+  /** Who ends the process. The listeners at the first SIGTERM decide. */
+  #owner: 'library' | 'program' | undefined
   #isLeaving = false
 
   /** @param drainMs  How long connections may stay open after SIGTERM. */
@@ -23,14 +30,30 @@ export class WorkerShutdown {
     this.#drainMs = drainMs
   }
 
+  /**
+   * The primary is about to stop all workers. They stop taking work together, but each keeps its
+   * replica until its own SIGTERM, because the others may need its vote.
+   */
+  onClosing(): void {
+    // A program that has removed all listeners has taken over, and SIGTERM would go unnoticed here.
+    if (!process.listeners('SIGTERM').includes(this.onTerminate)) return
+    this.#worker.once('disconnect', () => this.#mayClose.resolve())
+    if (this.#isOnlyListener) void this.#leave()
+    else installedShutdown()?.startEarly?.(this.#mayClose.promise)
+  }
+
+  get #isOnlyListener(): boolean {
+    return process.listenerCount('SIGTERM') === 1
+  }
+
+  #decideOwner(): 'library' | 'program' {
+    return (this.#owner ??= this.#isOnlyListener ? 'library' : 'program')
+  }
+
   /** Handles SIGTERM. If the program has its own listener for SIGTERM, the program must end the process. */
   readonly onTerminate = (): void => {
-    if (this.#isLeaving) return
-    if (process.listenerCount('SIGTERM') === 1) {
-      this.#isLeaving = true
-      void this.#leave()
-      return
-    }
+    this.#mayClose.resolve()
+    if (this.#decideOwner() === 'library') return void this.#leave()
     // Remove this listener before the other SIGTERM listeners run. Some libraries, such as signal-exit, end the process
     // only if no listener but their own is registered.
     process.off('SIGTERM', this.onTerminate)
@@ -47,19 +70,34 @@ export class WorkerShutdown {
    * the other members notice at once. A server would not notice the exit of a client, so a client's session is closed last.
    */
   async #leave(): Promise<void> {
-    const disconnected = once(this.#worker, 'disconnect')
-    this.#worker.disconnect()
+    if (this.#isLeaving) return
+    this.#isLeaving = true
+    tolerateBrokenOutput()
+    outlivePrimary(this.#worker)
+    // Some runtimes do not publish their servers. Only a disconnect closes them there.
+    if ((this.#worker as { state?: string }).state === 'listening' && !this.#servers.hasFound)
+      void this.#mayClose.promise.then(() => this.#disconnect())
     // The program may have loaded an older version of this package, which lacks the method.
     for (const { replica } of this.#reporter.sessions)
       (replica as Partial<OpenReplica>).beginDrain?.()
     const sessions = [...this.#reporter.sessions, ...this.#reporter.clients]
     const drained = sessions.filter(({ resumes }) => resumes).map(({ jobs }) => jobs.all)
-    // The promise never resolves, so that the program's calls, such as `consume`, do not reject.
-    for (const jobs of drained) jobs.drain(new Promise(() => undefined))
-    let hasJobs = true
-    const idle = Promise.all(drained.map((jobs) => jobs.idle())).then(() => (hasJobs = false))
-    await within(this.#drainMs, Promise.all([disconnected, idle]))
-    if (hasJobs) {
+    const { restMs } = await finishWork({
+      servers: () => [this.#servers],
+      jobs: () => drained,
+      timeoutMs: this.#drainMs,
+      limitMs: this.#drainMs,
+      // The promise never resolves, so that the program's calls, such as `consume`, do not reject.
+      drained: new Promise(() => undefined),
+      onError: (error) => warn(`an error during the shutdown: ${String(error)}`),
+    })
+    await settlesWithin(restMs(), this.#mayClose.promise)
+    // A program that was still starting may have added its listener meanwhile.
+    if (this.#decideOwner() === 'program') return
+    // The program may have taken a lock during that wait.
+    const isIdle = await settlesWithin(restMs(), Promise.all(drained.map((jobs) => jobs.idle())))
+    await settlesWithin(restMs(), this.#disconnect())
+    if (!isIdle) {
       warn(
         `this worker ends with unfinished jobs, ${this.#drainMs} ms after SIGTERM. A longer stopTimeout of startWorkers gives them more time`,
       )
@@ -70,11 +108,20 @@ export class WorkerShutdown {
     const connected = this.#reporter.sessions.filter(({ state }) => state === 'connected')
     const syncs = connected.map((session) => session.sync())
     const closings = this.#reporter.clients.map((client) => client.close())
-    await within(SETTLE_MS_MAX, Promise.allSettled([...syncs, ...closings]))
+    await settlesWithin(SETTLE_MS_MAX, Promise.allSettled([...syncs, ...closings]))
     await this.#saveToArchives()
     await warningsDelivered()
     process.off('SIGTERM', this.onTerminate)
     process.kill(process.pid, 'SIGTERM')
+  }
+
+  /**
+   * Tells the primary that the exit is intended. Its answer follows the connections that it has
+   * already sent here, so those go back to it, and on to another worker.
+   */
+  async #disconnect(): Promise<void> {
+    if (!this.#worker.isConnected()) return
+    await new Promise<void>((resolve) => this.#worker.once('disconnect', resolve).disconnect())
   }
 
   /**
@@ -92,13 +139,4 @@ export class WorkerShutdown {
       archived.map(({ replica }) => (replica as OpenReplica).saveBeforeExit()),
     )
   }
-}
-
-async function within(ms: number, promise: Promise<unknown>): Promise<void> {
-  let timer: Timer | undefined
-  const isOver = new Promise((resolve) => {
-    timer = setTimeout(resolve, ms)
-  })
-  await Promise.race([promise, isOver])
-  clearTimeout(timer)
 }

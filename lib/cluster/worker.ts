@@ -39,6 +39,10 @@ if (cluster.worker !== undefined) {
   if (bytesMax > 0) setInterval(() => reporter.checkMemory(bytesMax), MEMORY_CHECK_MS).unref()
   setInterval(() => reporter.report(), REPORT_MS).unref()
   process.on('SIGTERM', shutdown.onTerminate)
+  // Node emits a message whose `cmd` begins with `NODE_` under this name, hidden from the program.
+  process.on('internalMessage', ({ cmd, act }: { cmd?: unknown; act?: unknown }) => {
+    if (cmd === 'NODE_VIVARIUM' && act === 'closing') shutdown.onClosing()
+  })
   acceptTermination(cluster.worker)
   // Workers ignore SIGINT. Ctrl-C in a terminal also signals the primary process, which can then stop the workers in
   // order. If the signal kills the primary, the workers exit too.

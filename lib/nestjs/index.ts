@@ -2,7 +2,7 @@
 /** The entry point of `vivarium/nestjs`: a global module that opens the shared state, and drains it in `app.close()`. */
 import { withPeer } from '../adapters/peer.js'
 import type { Foreign } from '../adapters/peer.js'
-import { checkDuration, checkFunction, checkOptions } from '../app/api/arguments.js'
+import { checkBoolean, checkDuration, checkFunction, checkOptions } from '../app/api/arguments.js'
 import { drainTimeoutMs } from '../app/session/drain.js'
 import { TIMEOUT_MS_MAX } from '../app/session/session-chain.js'
 import { open } from '../open/open.js'
@@ -14,7 +14,7 @@ export const VIVARIUM: unique symbol = Symbol.for('vivarium.nestjs')
 
 const OPTIONS = Symbol('the options of VivariumModule')
 
-/** The options of {@link VivariumModule.forRoot}: those of `open`, and `shutdownTimeout`. */
+/** The options of {@link VivariumModule.forRoot}: those of `open`, and those of the shutdown. */
 export type VivariumModuleOptions = OpenOptions & {
   /**
    * The time in ms that running requests and jobs get to finish in `app.close()`. After it, the signals of remaining jobs are aborted.
@@ -22,6 +22,22 @@ export type VivariumModuleOptions = OpenOptions & {
    * @default 7000
    */
   readonly shutdownTimeout?: number | undefined
+  /**
+   * The time in ms for which `app.close()` first keeps accepting requests and jobs, so that a load
+   * balancer can notice the shutdown. Meanwhile `zk.draining` is true, and no other module's hook
+   * has run. `shutdownTimeout` begins after it. With `gracefulShutdown`, use its `delay` instead.
+   *
+   * @default 0
+   */
+  readonly shutdownDelay?: number | undefined
+  /**
+   * `false` leaves the HTTP server to Nest, which closes it after the `beforeApplicationShutdown`
+   * hooks, such as the delay of `@nestjs/terminus`. Requests then have no time limit, and may still
+   * run after the `onModuleDestroy` hooks.
+   *
+   * @default true
+   */
+  readonly closeServer?: boolean | undefined
 }
 
 /** The argument of {@link VivariumModule.forRootAsync}: a factory for the options, and the providers that it needs. */
@@ -117,9 +133,11 @@ export class VivariumModule {
 
 function openWith(given: VivariumModuleOptions | string | undefined): Promise<unknown> {
   if (typeof given !== 'object') return open(given)
-  const { shutdownTimeout, ...options } = given
+  const { shutdownTimeout, shutdownDelay, closeServer, ...options } = given
   if (shutdownTimeout !== undefined)
     checkDuration('shutdownTimeout', shutdownTimeout, 0, TIMEOUT_MS_MAX)
+  if (shutdownDelay !== undefined) checkDuration('shutdownDelay', shutdownDelay, 0, TIMEOUT_MS_MAX)
+  checkBoolean('closeServer', closeServer)
   return open(options)
 }
 
@@ -132,5 +150,9 @@ function lifecycleOf(
   // Nest destroys modules in the order of their distance from the root, and global modules last. It has no option for
   // that order, and jobs must finish before any other module closes what they use.
   for (const each of modules.values()) if (each.metatype === VivariumModule) each.distance = -1
-  return new Lifecycle(shared, host, drainTimeoutMs({ timeout: options?.shutdownTimeout }))
+  return new Lifecycle(shared, host, {
+    delayMs: options?.shutdownDelay ?? 0,
+    timeoutMs: drainTimeoutMs({ timeout: options?.shutdownTimeout }),
+    closesServer: options?.closeServer ?? true,
+  })
 }

@@ -51,14 +51,14 @@ export function inBackground(service: OpenService, context: ErrorContext, work: 
   return { stop, [Symbol.asyncDispose]: stop }
 }
 
-/** Calls a program's listener, unless the session is draining or has ended. A drain waits for the call. Never rejects. */
+/** Calls a program's listener, unless a drain has stopped the listeners or the session has ended. A drain waits for the call. Never rejects. */
 export async function deliver(
   service: OpenService,
   context: ErrorContext,
   call: () => unknown,
 ): Promise<void> {
   const { jobs, endReason } = service.session
-  if (jobs.drained !== undefined || endReason !== undefined) return
+  if ((jobs.drained !== undefined && !jobs.needsListeners) || endReason !== undefined) return
   const end = jobs.begin({ name: `a listener of the ${context.kind} ${describe(context.name)}` })
   await service.guard(context, call)
   end()

@@ -218,9 +218,9 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
     )
   }
 
-  /** True once {@link Coordinator.drain} has been called. */
+  /** True once {@link Coordinator.drain} has been called, or a graceful shutdown has begun. */
   get draining(): boolean {
-    return this.jobs.drained !== undefined
+    return this.jobs.isShuttingDown
   }
 
   /** @internal Recipes register the work that `drain` waits for. */

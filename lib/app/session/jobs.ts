@@ -3,6 +3,8 @@
 export interface Job {
   /** Names the job in the warning of a drain that runs out of time, such as "the lock /orders/1". */
   readonly name: string
+  /** True if later writes join this job, so that it does not end while they keep coming. */
+  readonly isPipeline?: boolean | undefined
   /** Called once when the session starts to drain, or at once if it is already draining. Must not throw. */
   readonly onDrain?: (() => void) | undefined
   /** Called once right before the session is closed. The session still accepts requests. Must not throw. */
@@ -15,9 +17,12 @@ export class Jobs {
    * there is such work and nothing handles the failure, the process exits with code 1 (app/join/unhandled-failure.ts).
    */
   unawaitedWork = 0
+  /** Set from the first phase of a shutdown on (app/shutdown/phases.ts), which precedes the drain. */
+  shutdown: { needsListeners(): boolean } | undefined
   readonly #parent: Jobs | undefined
   readonly #running = new Set<Job>()
   readonly #onIdle: (() => void)[] = []
+  readonly #onEnd = new Set<(job: Job) => void>()
   #drained: Promise<unknown> | undefined
 
   /** @param parent The jobs of all sessions of the thread. They include these jobs. */
@@ -35,6 +40,15 @@ export class Jobs {
     return this.#drained ?? this.#parent?.drained
   }
 
+  get isShuttingDown(): boolean {
+    return (this.shutdown ?? this.all.shutdown ?? this.drained) !== undefined
+  }
+
+  /** True while a shutdown waits for requests or jobs, which may be awaiting an event. */
+  get needsListeners(): boolean {
+    return (this.shutdown ?? this.all.shutdown)?.needsListeners() === true
+  }
+
   get size(): number {
     return this.#running.size
   }
@@ -45,9 +59,9 @@ export class Jobs {
   }
 
   /** @returns The function to call when the job has ended. Idempotent. */
-  begin({ name, onDrain, onClose }: Job): () => void {
+  begin({ name, isPipeline, onDrain, onClose }: Job): () => void {
     // The parent may call a callback too, so each is wrapped to run only once.
-    const job = { name, onDrain: once(onDrain), onClose: once(onClose) }
+    const job = { name, isPipeline, onDrain: once(onDrain), onClose: once(onClose) }
     const owners = this.#parent === undefined ? [this] : [this, this.#parent]
     for (const owner of owners) owner.#running.add(job)
     if (this.drained !== undefined) job.onDrain?.()
@@ -83,7 +97,22 @@ export class Jobs {
     return new Promise((resolve) => this.#onIdle.push(resolve))
   }
 
+  /** Resolves when the jobs that are running now have ended, except for pipelines. */
+  currentEnded(): Promise<void> {
+    const left = new Set([...this.#running].filter(({ isPipeline }) => isPipeline !== true))
+    if (left.size === 0) return Promise.resolve()
+    return new Promise((resolve) => {
+      const onEnd = (job: Job): void => {
+        if (!left.delete(job) || left.size > 0) return
+        this.#onEnd.delete(onEnd)
+        resolve()
+      }
+      this.#onEnd.add(onEnd)
+    })
+  }
+
   #end(job: Job): void {
+    for (const onEnd of this.#onEnd) onEnd(job)
     if (!this.#running.delete(job) || this.#running.size > 0) return
     for (const resolve of this.#onIdle.splice(0)) resolve()
   }

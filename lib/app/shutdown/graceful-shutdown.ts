@@ -1,6 +1,13 @@
 /** `gracefulShutdown`: on a signal it finishes requests and jobs, drains, runs the program's cleanup, and exits. */
 import { inspect } from 'node:util'
-import { badArguments, checkFunction, checkOptions, describe } from '../api/arguments.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkDuration,
+  checkFunction,
+  checkOptions,
+  describe,
+} from '../api/arguments.js'
 import { bindContext } from '../api/caller-context.js'
 import { warn, warningsDelivered } from '../api/warning.js'
 import { isCoordinator } from '../session/coordinator.js'
@@ -9,8 +16,17 @@ import { drainTimeoutMs } from '../session/drain.js'
 import { openSessions } from '../session/open-sessions.js'
 import { serviceOf } from '../session/service.js'
 import type { SharedSource } from '../session/service.js'
+import { TIMEOUT_MS_MAX } from '../session/session-chain.js'
 import { performance, setInterval } from '../../shell/time/real-time.js'
-import { finishWork, settlesWithin } from './finish-work.js'
+import { SHUTDOWN } from './installed.js'
+import type { InstalledShutdown } from './installed.js'
+import { finishWork, settlesWithin } from './phases.js'
+import {
+  awaitOwnSignal,
+  outlivePrimary,
+  ownWorker,
+  tolerateBrokenOutput,
+} from './process-guards.js'
 import { Requests } from './requests.js'
 import type { Closable } from './requests.js'
 
@@ -38,6 +54,22 @@ export interface ShutdownOptions {
    * @default 7000
    */
   readonly timeout?: number | undefined
+  /**
+   * The time in ms for which the process keeps accepting requests and jobs after the signal, so
+   * that a load balancer can notice the shutdown. Meanwhile `/readyz` answers 503, and
+   * `zk.draining` is true. `timeout` begins after it, so the process manager must wait for both.
+   *
+   * @default 0
+   */
+  readonly delay?: number | undefined
+  /**
+   * Disconnects the servers' WebSockets when requests and jobs have finished, so that their `close`
+   * listeners can still use the shared state. These get 250 ms to begin their writes. Clients get
+   * no close frame: to send one, close the sockets in a function of the option `server`.
+   *
+   * @default false
+   */
+  readonly closeSockets?: boolean | undefined
 }
 
 /** The minimum time for `cleanup`. Together with the default timeout, this is less than the 10 s after which Docker kills a process. */
@@ -45,6 +77,8 @@ const CLEANUP_MS_MIN = 2000
 /** One Ctrl-C can arrive twice: from the terminal, and from a parent such as npm. */
 const REPEATED_SIGINT_MS = 1000
 const SIGINT_EXIT_CODE = 130
+/** A warning can cause the next uncaught exception, as in a listener whose logger is closed. */
+const ERROR_WARNINGS_MAX = 100
 
 /** What one call of `gracefulShutdown` has passed. */
 interface Registration {
@@ -53,22 +87,18 @@ interface Registration {
   readonly requests: Requests
   readonly cleanup: (() => unknown) | undefined
   readonly timeoutMs: number
+  readonly delayMs: number | undefined
 }
 
-/** A process has one shutdown, even if a framework has loaded several copies of this package. */
-const SHUTDOWN: unique symbol = Symbol.for('vivarium.shutdown')
-
 /**
- * Installs a graceful shutdown for SIGTERM and SIGINT. On a signal:
- *
- * 1. The servers stop listening, responses get `Connection: close`, and no new job starts.
- * 2. Running requests and jobs finish. The shutdown does not wait for WebSockets.
- * 3. The given session and all others that `open` or `join` has returned in this thread are drained and closed.
- * 4. `cleanup` runs, and the process exits.
+ * Installs a graceful shutdown for SIGTERM and SIGINT. On a signal, the servers stop listening, no
+ * new job starts, and running requests and jobs finish. The shutdown does not wait for WebSockets.
+ * Then the given session and all others that `open` or `join` has returned in this thread are
+ * drained and closed, `cleanup` runs, and the process exits.
  *
  * The exit code is 1 if a job was cut off, `cleanup` has failed or timed out, or an exception was not caught. Otherwise it is
  * `process.exitCode`. A second SIGTERM is ignored. A further Ctrl-C, a second or more after the first signal, exits at once with
- * code 130. Several calls share one shutdown, which uses their longest timeout and runs their cleanups in reverse order. A call
+ * code 130. Several calls share one shutdown, which uses their longest delay and timeout, and runs their cleanups in reverse order. A call
  * forgets earlier ones whose sessions are closed, as after a hot reload.
  *
  * Call it in the main thread, and remove other listeners that exit on these signals, because they would cut the shutdown short.
@@ -93,15 +123,24 @@ export function gracefulShutdown(
   shared: SharedSource | Coordinator | PromiseLike<SharedSource | Coordinator>,
   options?: ShutdownOptions,
 ): () => void {
-  checkOptions(options, { server: true, cleanup: true, timeout: true })
-  const { server, cleanup, timeout } = options ?? {}
+  checkOptions(options, {
+    server: true,
+    cleanup: true,
+    timeout: true,
+    delay: true,
+    closeSockets: true,
+  })
+  const { server, cleanup, timeout, delay, closeSockets } = options ?? {}
+  if (delay !== undefined) checkDuration('delay', delay, 0, TIMEOUT_MS_MAX)
+  checkBoolean('closeSockets', closeSockets)
   if (cleanup !== undefined) checkFunction("option 'cleanup'", cleanup)
   const isPromise = typeof (shared as Partial<PromiseLike<unknown>> | null)?.then === 'function'
   const registration: Registration = {
     session: isPromise ? undefined : sessionOf(shared),
     timeoutMs: drainTimeoutMs({ timeout }),
+    delayMs: delay,
     cleanup: cleanup && bindContext(cleanup),
-    requests: new Requests(server),
+    requests: new Requests(server, { closesSockets: closeSockets }),
   }
   const shutdown = ((globalThis as { [SHUTDOWN]?: Shutdown })[SHUTDOWN] ??= new Shutdown())
   shutdown.add(registration)
@@ -126,10 +165,14 @@ function sessionOf(shared: unknown): Coordinator {
 /** Passed as `drained`. It never resolves, so that a program that awaits a call such as `consume` does not crash during its cleanup. */
 const NEVER = new Promise<never>(() => undefined)
 
-class Shutdown {
+class Shutdown implements InstalledShutdown {
   readonly #registrations = new Set<Registration>()
+  readonly #worker = ownWorker()
   #startedAt: number | undefined
+  #isAccepting = true
+  #mayClose: Promise<unknown> | undefined
   #hasFailed = false
+  #errors = 0
 
   constructor() {
     process.on('SIGTERM', () => this.start())
@@ -138,6 +181,10 @@ class Shutdown {
       if (runningMs >= REPEATED_SIGINT_MS) process.exit(SIGINT_EXIT_CODE)
       this.start()
     })
+    if (this.#worker === undefined) return
+    awaitOwnSignal(this.#worker, () => {
+      if (this.#startedAt === undefined) process.exit(0)
+    })
   }
 
   /**
@@ -145,7 +192,7 @@ class Shutdown {
    * the option `replace`.
    */
   add(registration: Registration): void {
-    if (this.#startedAt !== undefined) {
+    if (!this.#isAccepting) {
       void registration.requests.close(this.#fail)
       registration.session?.jobs.all.drain(NEVER)
     } else {
@@ -160,7 +207,12 @@ class Shutdown {
 
   opened(registration: Registration, session: Coordinator): void {
     registration.session = session
-    if (this.#startedAt !== undefined) session.jobs.all.drain(NEVER)
+    if (!this.#isAccepting) session.jobs.all.drain(NEVER)
+  }
+
+  startEarly(mayClose: Promise<unknown>): void {
+    if (this.#startedAt === undefined) this.#mayClose = mayClose
+    this.start()
   }
 
   start(): void {
@@ -169,26 +221,31 @@ class Shutdown {
     // Code that was cut off may throw when it uses its closed session. That must not abort the last save to the archive, or the
     // cleanup.
     process.on('uncaughtException', this.#fail)
+    tolerateBrokenOutput()
+    if (this.#worker) outlivePrimary(this.#worker)
     // Without this timer, Node could exit with 0 between two steps.
     setInterval(() => undefined, CLEANUP_MS_MIN)
-    void this.#run(this.#startedAt)
+    void this.#run()
       .catch(this.#fail)
       .then(warningsDelivered)
       .then(() => process.exit(this.#hasFailed ? 1 : process.exitCode))
   }
 
-  async #run(startedAt: number): Promise<void> {
+  async #run(): Promise<void> {
     const registrations = [...this.#registrations]
-    const timeoutMs = Math.max(...registrations.map((each) => each.timeoutMs))
-    const requests = registrations.map((each) => each.requests)
-    const jobs = this.#sessions().map((session) => session.jobs.all)
-    const restMs = await finishWork(
-      { requests, jobs, drained: NEVER, onError: this.#fail },
-      timeoutMs,
-    )
-    const drains = this.#sessions().map((session) => session.drain({ timeout: restMs }))
+    const { restMs } = await finishWork({
+      servers: () => [...this.#registrations].map((each) => each.requests),
+      jobs: () => this.#sessions().map((session) => session.jobs.all),
+      delayMs: Math.max(...registrations.map((each) => each.delayMs ?? 0)),
+      timeoutMs: Math.max(...registrations.map((each) => each.timeoutMs)),
+      drained: NEVER,
+      onStopAccepting: () => (this.#isAccepting = false),
+      onError: this.#fail,
+    })
+    if (this.#mayClose !== undefined) await settlesWithin(restMs(), this.#mayClose)
+    const drains = this.#sessions().map((session) => session.drain({ timeout: restMs() }))
     if ((await Promise.all(drains)).includes(false)) this.#hasFailed = true
-    const cleanupMs = Math.max(Math.ceil(startedAt + timeoutMs - performance.now()), CLEANUP_MS_MIN)
+    const cleanupMs = Math.max(restMs(), CLEANUP_MS_MIN)
     if (await settlesWithin(cleanupMs, this.#cleanUp())) return
     this.#hasFailed = true
     warn(`the cleanup of gracefulShutdown has not finished within ${cleanupMs} ms`)
@@ -208,6 +265,9 @@ class Shutdown {
 
   readonly #fail = (error: unknown): void => {
     this.#hasFailed = true
-    warn(`an error during the shutdown: ${inspect(error).replaceAll(/\s*\n\s*/g, ' ')}`)
+    this.#errors += 1
+    if (this.#errors > ERROR_WARNINGS_MAX) return
+    const last = this.#errors === ERROR_WARNINGS_MAX ? ' (further errors are not reported)' : ''
+    warn(`an error during the shutdown: ${inspect(error).replaceAll(/\s*\n\s*/g, ' ')}${last}`)
   }
 }

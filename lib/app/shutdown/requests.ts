@@ -9,6 +9,7 @@ import { bindContext } from '../api/caller-context.js'
 import { clearTimeout, setImmediate, setTimeout } from '../../shell/time/real-time.js'
 import type { Timer } from '../../shell/time/real-time.js'
 import { endKeepAlive } from './keep-alive.js'
+import { Sockets } from './sockets.js'
 
 /**
  * What {@link gracefulShutdown} can close: a server of `node:http`, `node:https`, `node:http2` or `node:net`, or a function that
@@ -31,9 +32,17 @@ interface RequestStart {
   readonly response: ServerResponse
 }
 
+interface RequestsOptions {
+  /** Makes `destroy` also close upgraded connections. */
+  readonly closesSockets?: boolean | undefined
+  /** Leaves other servers open even if they have the same handler. */
+  readonly onlyAdded?: boolean
+}
+
 export class Requests {
   /** True if the program has named no server, so that each HTTP server is added with its first request. */
   readonly #coversAll: boolean
+  readonly #onlyAdded: boolean
   readonly #servers = new Set<Server>()
   readonly #closers: (() => unknown)[] = []
   /** The newest unfinished response of each HTTP/1 connection. */
@@ -43,19 +52,26 @@ export class Requests {
   readonly #others = new Set<Http2Session | Closable>()
   /** The servers that have stopped listening, and still have connections. */
   readonly #closing = new Set<Server>()
+  /** Set with the option `closeSockets`. */
+  readonly #sockets: Sockets | undefined
   /** Resolves the promise of `close` or `idle`. It is set from the call of `close` on, and so also shows that the shutdown has begun. */
   #onFinished: (() => void) | undefined
   #idleTimer: Timer | undefined
 
   /** @throws TypeError (`BAD_ARGUMENTS`) if one of the values is no server. */
-  constructor(given: Closable | readonly Closable[] | undefined) {
+  constructor(given: Closable | readonly Closable[] | undefined, options: RequestsOptions = {}) {
     const all = given === undefined ? [] : [given].flat()
     all.forEach(checkClosable)
     this.#coversAll = given === undefined
+    this.#onlyAdded = options.onlyAdded === true
     for (const one of all) {
       if (typeof one === 'function') this.#closers.push(bindContext(one))
-      else this.#add(one)
+      else this.add(one)
     }
+    // Other runtimes than Node may not publish their requests.
+    for (const server of this.#servers)
+      if (isHttp1(server) && !isHttp2(server)) server.prependListener('request', this.#onRequest)
+    this.#sockets = options.closesSockets === true ? new Sockets(this.#servers) : undefined
     subscribe(REQUEST_START, this.#onRequestStart)
   }
 
@@ -96,35 +112,46 @@ export class Requests {
   }
 
   /** Destroys the remaining HTTP connections, so that they cannot block a framework's own `close`. */
-  destroy(): void {
+  async destroy(): Promise<void> {
     for (const server of this.#servers)
       (server as { closeAllConnections?(): void }).closeAllConnections?.()
     for (const socket of this.#responses.keys()) socket.destroy()
     for (const other of this.#others) if ('destroy' in other) other.destroy()
     this.stopTracking()
+    await this.#sockets?.destroy((server) => isHttp(server) && this.#covers(server))
   }
 
   stopTracking(): void {
     clearTimeout(this.#idleTimer)
     this.#onFinished = undefined
+    this.#sockets?.stopTracking()
     unsubscribe(REQUEST_START, this.#onRequestStart)
     for (const server of this.#servers)
       server.off('request', this.#onRequest).off('session', this.#onSession)
   }
 
-  #add(server: Server): void {
+  add(server: Server): void {
     if (this.#servers.has(server)) return
     this.#servers.add(server)
     if (isHttp2(server)) server.on('session', this.#onSession)
-    // Other runtimes than Node may not publish their requests.
-    else if (isHttp1(server)) server.prependListener('request', this.#onRequest)
     if (this.#onFinished !== undefined) this.#stopListening(server)
+  }
+
+  /** Forgets a server that `add` was given, once it has closed. */
+  delete(server: Server): void {
+    this.#servers.delete(server)
+    server.off('session', this.#onSession)
+  }
+
+  #covers(server: Server): boolean {
+    if (this.#servers.has(server) || this.#coversAll) return true
+    return !this.#onlyAdded && this.#sharesHandler(server)
   }
 
   readonly #onRequestStart = (message: unknown): void => {
     const { server, request, response } = message as RequestStart
-    if (!this.#servers.has(server) && !this.#coversAll && !this.#sharesHandler(server)) return
-    this.#add(server)
+    if (!this.#covers(server)) return
+    this.add(server)
     this.#onRequest(request, response)
   }
 
@@ -160,7 +187,7 @@ export class Requests {
 
   #stopListening(server: Server): void {
     this.#closing.add(server)
-    if (!isHttp1(server) && !isHttp2(server)) this.#others.add(server)
+    if (!isHttp(server)) this.#others.add(server)
     // Use the `close` of `net.Server`, because that of an HTTP server would also destroy idle connections. In other runtimes than
     // Node, the server may not inherit from that class.
     const base = server instanceof Server ? Server.prototype : server
@@ -191,6 +218,7 @@ export class Requests {
   }
 }
 
+export const isHttp = (server: Server): boolean => isHttp1(server) || isHttp2(server)
 const isHttp2 = (server: Server): boolean => 'updateSettings' in server
 const isHttp1 = (server: Server): boolean => 'closeAllConnections' in server
 

@@ -148,7 +148,11 @@ export class KeyWrites {
     if (this.#isBusy) return
     this.#isBusy = true
     const { session, path } = this.#keySet
-    const endJob = session.jobs.begin({ name: `a write to ${path}`, onClose: this.#sendAll })
+    const endJob = session.jobs.begin({
+      name: `a write to ${path}`,
+      onClose: this.#sendAll,
+      isPipeline: true,
+    })
     const isEmpty = this.#waiting.length === 0
     microtask(() => void this.#run(isEmpty).then(endJob))
   }

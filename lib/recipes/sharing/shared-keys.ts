@@ -232,7 +232,8 @@ export class SharedKeys {
       this.copy.checkAccess()
       if (this.copy.load() !== undefined) return
       this.copy.read()
-      if (session.alive && !session.draining) this.#check()
+      // Listeners learn of expired keys through this check.
+      if (session.alive && (!session.draining || session.jobs.needsListeners)) this.#check()
     } catch {
       // The calls of the application report why the znodes cannot be read.
       if (this.#mayClose) this.#close()
@@ -273,7 +274,8 @@ export class SharedKeys {
       expired === table.rows.size && isQuiet
         ? this.#hasGarbage()
         : znodes === 'log' && now - this.#lastCheck.baseAt >= this.#idleMs
-    if (isDue && copy.capacity.mayCompact && this.#fitsCompaction) void this.#compact()
+    if (isDue && !session.draining && copy.capacity.mayCompact && this.#fitsCompaction)
+      void this.#compact()
     else if (expired > 0 && isQuiet) writes.publishLeaderTime()
   }
 

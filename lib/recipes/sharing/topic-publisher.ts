@@ -88,7 +88,7 @@ class Publisher {
     this.#stops = [
       ...(this.#subscribers === undefined ? [] : [this.#subscribers.use()]),
       all.set(session, path, this),
-      session.jobs.begin({ name: `a message to ${parentOf(path)}` }),
+      session.jobs.begin({ name: `a message to ${parentOf(path)}`, isPipeline: true }),
     ]
   }
 

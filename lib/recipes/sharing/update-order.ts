@@ -36,7 +36,11 @@ export class UpdateOrder {
 
   constructor(session: Coordinator, path: string, forget: () => void) {
     this.#session = session
-    const endJob = session.jobs.begin({ name: `a write to ${path}`, onClose: this.#startAll })
+    const endJob = session.jobs.begin({
+      name: `a write to ${path}`,
+      onClose: this.#startAll,
+      isPipeline: true,
+    })
     this.#onIdle = () => {
       forget()
       endJob()

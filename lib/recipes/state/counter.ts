@@ -360,7 +360,10 @@ class CounterCalls {
   #last: Attempt
 
   constructor(session: Coordinator, path: string) {
-    const stops = [all.set(session, path, this), session.jobs.begin({ name: `a write to ${path}` })]
+    const stops = [
+      all.set(session, path, this),
+      session.jobs.begin({ name: `a write to ${path}`, isPipeline: true }),
+    ]
     microtask(() => void this.#run(stops))
   }
 

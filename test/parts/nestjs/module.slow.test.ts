@@ -7,7 +7,8 @@ import { APP_GUARD } from '@nestjs/core'
 import { Test } from '@nestjs/testing'
 import { ThrottlerGuard, ThrottlerModule } from '@nestjs/throttler'
 import { ThrottlerStore } from '../../../lib/adapters/nestjs-throttler.js'
-import type { Shared } from '../../../lib/index.js'
+import { notReadyReason } from '../../../lib/admin/readiness.js'
+import type { Session, Shared } from '../../../lib/index.js'
 import { VIVARIUM, VivariumModule } from '../../../lib/nestjs/index.js'
 import { eventually, pause, temporaryDirectory, warningsLike } from '../../support.js'
 
@@ -114,6 +115,37 @@ test.serial('a test can replace the shared state with a mock', async (t) => {
 test.serial('a wrong option fails the start', async (t) => {
   const message = /shutdownTimeout/
   await t.throwsAsync(compile(t, { shutdownTimeout: '5s' }), { code: 'BAD_ARGUMENTS', message })
+  await t.throwsAsync(compile(t, { shutdownDelay: -1 }), { message: /shutdownDelay/ })
+  await t.throwsAsync(compile(t, { closeServer: 'no' }), { message: /closeServer/ })
+})
+
+test.serial('during shutdownDelay an application is not ready, but still listens', async (t) => {
+  const { module, shared } = await compile(t, { shutdownDelay: 500 })
+  const app = module.createNestApplication()
+  const server = (await app.listen(0, '127.0.0.1')) as { listening: boolean }
+  const closing = app.close()
+  await pause(0)
+  t.is(notReadyReason((shared.zk as Session).replica), 'this process is shutting down')
+  t.true(server.listening)
+  await closing
+})
+
+test.serial('with `closeServer: false`, port and listeners work until Nest closes', async (t) => {
+  const seen: unknown[] = []
+  const beforeApplicationShutdown = async (): Promise<void> => {
+    const store = module.get<Shared>(VIVARIUM).store('s')
+    store.onChange(({ value }) => seen.push(value))
+    await store.set('status', (await fetch(await app.getUrl(), { method: 'HEAD' })).status)
+    await eventually('the listener is called', () => seen.length > 0)
+  }
+  const module = await Test.createTestingModule({
+    imports: [VivariumModule.forRoot({ dir: temporaryDirectory(t), closeServer: false })],
+    providers: [{ provide: 'delay', useValue: { beforeApplicationShutdown } }],
+  }).compile()
+  const app = module.createNestApplication()
+  await app.listen(0, '127.0.0.1')
+  await app.close()
+  t.deepEqual([seen, module.get<Shared>(VIVARIUM).zk.state], [[404], 'closed'])
 })
 
 test.serial('two applications share one limit, and one closes without the other', async (t) => {

@@ -204,6 +204,116 @@ test.serial('an HTTP/2 client gets GOAWAY, and its running request finishes', as
   t.deepEqual([answer, ended], ['1', [0]])
 })
 
+test.serial('listeners are called for as long as a request or a job runs', async (t) => {
+  const { child, port } = await start(
+    t,
+    `const [store, topic] = [shared.store('s'), shared.topic('t')]
+    const answered = new Promise((resolve) => process.once('answered', resolve))
+    await listen(createServer(async (_, response) => {
+      await (log('asked'), draining())
+      const expired = new Promise((resolve) => store.onChange(({ value }) => value ?? resolve()))
+      await store.set('k', 1, { ttl: 300 })
+      await expired
+      response.end('expired', () => process.emit('answered'))
+    }))
+    await startJob(async () => {
+      await answered.then(() => delay(400))
+      log(await new Promise((resolve) => topic.subscribe(resolve).ready().then(() => topic.publish('heard'))))
+    })
+    gracefulShutdown(shared, { timeout: 30_000 })`,
+  )
+  const answer = text(send(t, port))
+  await child.said('asked')
+  t.deepEqual(await stop(child), [0, 'asked', 'heard'])
+  t.regex(await answer, /expired$/)
+})
+
+test.serial('listeners that keep each other busy do not hold up the shutdown', async (t) => {
+  const { child } = await start(
+    t,
+    `const store = shared.store('s')
+    store.onChange(() => store.add('k').then(() => delay(100)))
+    await store.add('k')
+    await startJob(() => draining().then(() => delay(200)))
+    gracefulShutdown(shared, { timeout: 600_000 })`,
+  )
+  t.deepEqual(await stop(child), [0])
+})
+
+test.serial('during the delay a process is not ready, but takes requests and jobs', async (t) => {
+  const { child, port } = await start(
+    t,
+    `const { admin } = await import('vivarium/admin')
+    gracefulShutdown(shared, { server: await listen(createServer(admin(shared))), delay: 600_000, timeout: 0 })
+    void draining().then(() => startJob(() => log('job')))`,
+  )
+  child.process.kill('SIGTERM')
+  await child.said('job')
+  const answer = await text(send(t, port, '/readyz', 'Connection: close\r\n'))
+  t.regex(answer, /^HTTP\/1.1 503 [^]*shutting down/)
+})
+
+test.serial('`closeSockets` closes WebSockets after the jobs and before the state', async (t) => {
+  const { child, port } = await start(
+    t,
+    `const server = createServer().on('upgrade', (_, socket) => {
+      socket.on('close', async () => log(await shared.store('s').add('left'))).write('.')
+    })
+    await startJob(() => draining().then(() => delay(500)).then(() => log('job')))
+    await listen(server)
+    gracefulShutdown(shared, { closeSockets: true, delay: 50, timeout: 600_000, cleanup: () => log('cleanup') })`,
+  )
+  await once(send(t, port, '/', 'Connection: Upgrade\r\nUpgrade: websocket\r\n'), 'data')
+  t.deepEqual(await stop(child), [0, 'job', '1', 'cleanup'])
+})
+
+test.serial('a job finishes although the reader of its output has exited', async (t) => {
+  const { child } = await start(
+    t,
+    `process.on('uncaughtException', console.error)
+    gracefulShutdown(shared, { timeout: 600_000 })
+    await startJob(async () => {
+      await draining()
+      for (let line = 0; line < 5; line++) await delay(20).then(log)
+      process.exitCode = 3
+    })`,
+  )
+  child.process.stdout?.destroy()
+  child.process.stderr?.destroy()
+  t.deepEqual(await stop(child, 'SIGINT'), [3])
+})
+
+const ORDERS = {
+  before: "worker.once('disconnect', signal); worker.send('exit')",
+  after: "signal(); await draining(); worker.send('exit')",
+  without: "worker.send('exit')",
+}
+
+for (const [order, code] of Object.entries(ORDERS)) {
+  const outcome = order === 'without' ? 'exits' : 'finishes its job'
+  test.serial(`a cluster worker ${outcome} if its primary exits ${order} its signal`, async (t) => {
+    const { child } = await start(
+      t,
+      `const { worker, fork } = (await import('node:cluster')).default
+      if (worker) {
+        const signal = () => process.kill(process.pid, 'SIGINT')
+        process.on('exit', (code) => log('exit', code))
+        gracefulShutdown(shared, { timeout: 60_000, cleanup: () => log('cleanup') })
+        await startJob(() => draining().then(() => delay(600)).then(() => log('job')))
+        ${code}
+      } else {
+        await shared.close()
+        fork().on('message', () => process.exit())
+      }`,
+    )
+    await eventually('the worker exits', () => child.lines.some((line) => line.startsWith('exit')))
+    t.deepEqual(
+      child.lines.filter((line) => line !== 'ready'),
+      order === 'without' ? ['exit 0'] : ['job', 'cleanup', 'exit 0'],
+    )
+  })
+}
+
 const FAILURES: Record<string, [code: string, warning: RegExp]> = {
   'a job outlasts the timeout': [
     'await startJob(() => never); gracefulShutdown(shared, { timeout: 100 })',
@@ -216,6 +326,11 @@ const FAILURES: Record<string, [code: string, warning: RegExp]> = {
   'a server fails to close': [
     "gracefulShutdown(shared, { server: () => Promise.reject(new Error('planned')) })",
     /an error during the shutdown: Error: planned/,
+  ],
+  'each warning causes another error': [
+    `process.on('warning', () => { if (shared.zk.draining) throw new Error('planned') })
+    gracefulShutdown(shared, { server: () => process.emitWarning('first') })`,
+    /further errors are not reported/,
   ],
   'a rejection is not handled': [
     "gracefulShutdown(shared, { cleanup: () => (shared.store('s').get('k').then(log), delay(100)) })",
@@ -274,6 +389,8 @@ test('a wrong argument is refused before a listener is installed', (t) => {
   refuses({ cleanup() {} }, undefined, /the first argument/)
   refuses(opening, { servers: [] }, /unknown option 'servers'/)
   refuses(opening, { timeout: '7s' }, /timeout/)
+  refuses(opening, { delay: -1 }, /delay/)
+  refuses(opening, { closeSockets: 1 }, /closeSockets/)
   refuses(opening, { cleanup: opening }, /'cleanup' must be a function/)
   refuses(opening, { server: [undefined] }, /'server' must be/)
   refuses(opening, { server: null }, /'server' must be/)

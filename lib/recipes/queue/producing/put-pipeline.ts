@@ -154,7 +154,10 @@ class PutPipeline {
 
   #beginBusy(item: NewItem): () => void {
     const endUse = this.#users.add()
-    const endJob = this.#session.jobs.begin({ name: `a put into ${this.#folderOf(item)}` })
+    const endJob = this.#session.jobs.begin({
+      name: `a put into ${this.#folderOf(item)}`,
+      isPipeline: true,
+    })
     return () => {
       const lingers = this.#keepAlive !== undefined && this.#session.endReason === undefined
       this.#users.lingerMs = lingers ? KEEP_ALIVE_MS : 0

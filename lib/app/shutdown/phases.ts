@@ -1,0 +1,117 @@
+/**
+ * The phases of a shutdown, which `gracefulShutdown`, the NestJS module and the workers follow:
+ *
+ * 1. Report not ready.
+ * 2. Keep serving for the delay.
+ * 3. Stop accepting connections and jobs.
+ * 4. Let requests, sockets and jobs finish.
+ * 5. Close the shared state.
+ * 6. Clean up, and exit.
+ *
+ * `finishWork` runs the first four. The rest is left to its caller, because it depends on who owns
+ * the sessions and the process.
+ */
+import { warn } from '../api/warning.js'
+import type { Jobs } from '../session/jobs.js'
+import { clearTimeout, performance, setTimeout } from '../../shell/time/real-time.js'
+import type { Timer } from '../../shell/time/real-time.js'
+import type { Requests } from './requests.js'
+
+/** The part of the timeout that requests get. A stream may never end, and the drain needs the rest to hand over the vote. */
+const REQUESTS_SHARE = 0.8
+
+/** What the phases need of a group of servers. */
+export type Servers = Pick<Requests, 'size' | 'close' | 'idle' | 'destroy'>
+
+export interface Work {
+  /** This and `jobs` are functions, because the program may add to them during the delay. */
+  readonly servers: () => readonly Servers[]
+  readonly jobs: () => readonly Jobs[]
+  readonly delayMs?: number
+  /** Counts from the end of the delay. */
+  readonly timeoutMs: number
+  /** When phase 4 ends at the latest. The default leaves a part of the timeout for phase 5. */
+  readonly limitMs?: number
+  /** Returns true while requests may run on a server that somebody else will close. */
+  readonly isServing?: () => boolean
+  /** The calls that accept new work, such as `consume`, reject when this promise has resolved. */
+  readonly drained: Promise<unknown>
+  /** Called when phase 3 begins. Servers and jobs that are added later are the caller's to stop. */
+  readonly onStopAccepting?: () => void
+  /** Gets the error of a function that closes a server. */
+  readonly onError: (error: unknown) => void
+}
+
+export interface Progress {
+  /** False if requests were cut off, or jobs are still running. */
+  readonly isFinished: boolean
+  /** Returns what is left of the timeout. */
+  readonly restMs: () => number
+}
+
+/** Without a delay, the first three phases are synchronous. */
+export async function finishWork(work: Work): Promise<Progress> {
+  const { delayMs = 0, timeoutMs, isServing = () => false } = work
+  const requestsMs = Math.round(timeoutMs * REQUESTS_SHARE)
+  const { limitMs = requestsMs } = work
+  let hasRequests = (): boolean => true
+  let hasEarlierJobs = true
+  const shutdown = { needsListeners: () => hasEarlierJobs || hasRequests() || isServing() }
+  for (const each of work.jobs()) each.shutdown = shutdown
+
+  if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs))
+
+  work.onStopAccepting?.()
+  const [restMs, restOfLimitMs] = [countdown(timeoutMs), countdown(limitMs)]
+  const [servers, jobs] = [work.servers(), work.jobs()]
+  // An endless stream must leave the last calls of listeners some time to finish.
+  hasRequests = () => restMs() > timeoutMs - requestsMs && servers.some(isBusy)
+  const closed = Promise.all(servers.map((each) => each.close(work.onError)))
+  for (const each of jobs) {
+    each.shutdown = shutdown
+    each.drain(work.drained)
+  }
+
+  await settlesWithin(requestsMs, closed)
+  // Later jobs do not keep the listeners going. Listeners start jobs themselves, so a steady
+  // stream of events would never let the shutdown end.
+  const finishing = Promise.all(jobs.map(currentJobsEnded)).then(async () => {
+    hasEarlierJobs = false
+    await closed
+    if (!isServing()) await allIdle([...servers, ...jobs])
+  })
+  const isFinished = await settlesWithin(restOfLimitMs(), finishing)
+  if (servers.some(isBusy))
+    warn(`the shutdown cuts off requests that are still running after ${limitMs} ms`)
+  await settlesWithin(restMs(), Promise.all(servers.map((each) => each.destroy())))
+  return { isFinished, restMs }
+}
+
+const isBusy = ({ size }: Servers | Jobs): boolean => size > 0
+
+/** The session may come from an older version of this package, which lacks the method. */
+function currentJobsEnded(jobs: Jobs): Promise<void> {
+  return (jobs as Partial<Jobs>).currentEnded?.() ?? jobs.idle()
+}
+
+/**
+ * Waits until nothing runs. It must loop, because a job of one session may start a job in another session, and an idle connection
+ * may deliver a further request meanwhile.
+ */
+async function allIdle(all: readonly (Servers | Jobs)[]): Promise<void> {
+  while (all.some(isBusy)) await Promise.all(all.filter(isBusy).map((each) => each.idle()))
+}
+
+function countdown(ms: number): () => number {
+  const deadline = performance.now() + ms
+  return () => Math.max(Math.floor(deadline - performance.now()), 0)
+}
+
+/** Resolves with false if the promise is still pending after `limitMs`. The timer keeps the process alive. */
+export function settlesWithin(limitMs: number, promise: Promise<unknown>): Promise<boolean> {
+  let timer: Timer | undefined
+  return new Promise<boolean>((resolve, reject) => {
+    timer = setTimeout(() => resolve(false), limitMs)
+    promise.then(() => resolve(true), reject)
+  }).finally(() => clearTimeout(timer))
+}

@@ -1,0 +1,42 @@
+/** Keeps a shutdown going when the same signal has ended the log's reader or a cluster's primary. */
+import type { Worker } from 'node:cluster'
+import { codeOf } from '../../core/base/kind.js'
+import { warnOnce } from '../api/warning.js'
+import { setImmediate, setTimeout } from '../../shell/time/real-time.js'
+
+/** A terminal and systemd signal all processes, but a worker may notice its primary's exit first. */
+const OWN_SIGNAL_MS = 100
+
+/** Without a listener, each write to a broken pipe is an uncaught exception, even a warning. */
+export function tolerateBrokenOutput(): void {
+  for (const name of ['stdout', 'stderr'] as const) {
+    process[name].on('error', (error: Error) =>
+      warnOnce(`the shutdown cannot write to ${name}: ${error.message}`),
+    )
+  }
+}
+
+/** Stops Node from ending a worker, whose shutdown has begun, as soon as its primary has exited. */
+export function outlivePrimary(worker: Worker): void {
+  worker.exitedAfterDisconnect = true
+  // Closing a server sends a message to the primary, whose exit may not have been noticed yet.
+  worker.on('error', (error) => {
+    if (codeOf(error) !== 'EPIPE' && worker.listenerCount('error') === 1) throw error
+  })
+}
+
+/** Defers the exit of a worker that has lost its primary, in case its own signal is on the way. */
+export function awaitOwnSignal(worker: Worker, exitUnlessSignalled: () => void): void {
+  worker.once('disconnect', () => {
+    if (worker.exitedAfterDisconnect) return
+    worker.exitedAfterDisconnect = true
+    // If the thread was blocked, Node delivers a pending signal before it runs an immediate.
+    setTimeout(() => setImmediate(exitUnlessSignalled), OWN_SIGNAL_MS)
+  })
+}
+
+/** Returns the cluster worker that this process is. Only a child process loads `node:cluster`. */
+export function ownWorker(): Worker | undefined {
+  if (process.send === undefined) return undefined
+  return (process.getBuiltinModule?.('node:cluster') as { worker?: Worker } | undefined)?.worker
+}

@@ -1,0 +1,67 @@
+/**
+ * Finds and closes the servers whose ports a worker shares. Node's `worker.disconnect()` would close
+ * them too, but it resets keep-alive connections that are in use, and closes the IPC channel.
+ */
+import { subscribe } from 'node:diagnostics_channel'
+import type { Server as HttpServer } from 'node:http'
+import type { Server } from 'node:net'
+import type { Servers } from '../app/shutdown/phases.js'
+import { isHttp, Requests } from '../app/shutdown/requests.js'
+
+/** Node publishes each call of `listen` here. */
+const LISTEN = 'tracing:net.server.listen:asyncStart'
+
+interface Listen {
+  readonly server: Server
+  readonly options: { readonly exclusive?: boolean; readonly reusePort?: boolean }
+}
+
+export class WorkerServers implements Servers {
+  readonly #requests = new Requests([], { onlyAdded: true })
+  readonly #open = new Set<Server>()
+
+  constructor() {
+    subscribe(LISTEN, (message) => {
+      const { server, options } = message as Listen
+      if (!options.exclusive && !options.reusePort)
+        server.once('listening', () => this.#add(server))
+    })
+  }
+
+  get hasFound(): boolean {
+    return this.#open.size > 0
+  }
+
+  get size(): number {
+    return this.#requests.size
+  }
+
+  /** Resolves when all connections have ended, including WebSockets. */
+  async close(onError: (error: unknown) => void): Promise<void> {
+    const servers = [...this.#open]
+    const closed = servers.map((server) => new Promise((resolve) => server.once('close', resolve)))
+    for (const server of servers) if (!isHttp(server)) server.close()
+    await this.#requests.close(onError)
+    for (const server of servers) (server as Partial<HttpServer>).closeIdleConnections?.()
+    await Promise.all(closed)
+  }
+
+  idle(): Promise<void> {
+    return this.#requests.idle()
+  }
+
+  /** The remaining connections end with the process. */
+  destroy(): Promise<void> {
+    return Promise.resolve()
+  }
+
+  #add(server: Server): void {
+    if (!server.listening) return
+    this.#open.add(server)
+    server.once('close', () => {
+      this.#open.delete(server)
+      this.#requests.delete(server)
+    })
+    if (isHttp(server)) this.#requests.add(server)
+  }
+}

@@ -1,0 +1,103 @@
+/** The shutdown of a worker of `startWorkers`, with and without `gracefulShutdown`. */
+import cluster from 'node:cluster'
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { text } from 'node:stream/consumers'
+import { pathToFileURL } from 'node:url'
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { startWorkers } from '../../../lib/cluster/index.js'
+import { eventually, freePorts, pause, rootPath, temporaryDirectory } from '../../support.js'
+import { request, writeProgram } from './support.js'
+
+/** A limit only for tests that hang. */
+const HANG_MS = 120_000
+const CLOSING = { cmd: 'NODE_VIVARIUM', act: 'closing' }
+
+/** The worker has a shared port, and an exclusive one with the same handler. */
+async function start(t: ExecutionContext, code: string, stopTimeout = HANG_MS) {
+  t.timeout(HANG_MS)
+  const [dir, port] = [temporaryDirectory(t), await freePorts(2)]
+  const rest = `const { gracefulShutdown, open } = await import('${pathToFileURL(rootPath('dist/module/index.js')).href}')
+    const { createServer } = await import('node:http')
+    const { setTimeout: delay } = await import('node:timers/promises')
+    const shared = await open({ session: zk })
+    const draining = async () => { while (!zk.draining) await delay(10) }
+    const handler = async ({ url }, response) => {
+      if (url === '/slow') await (process.send('asked'), draining())
+      response.end(zk.state + (zk.draining ? ', draining' : ''))
+    }
+    const server = createServer(handler)
+    ${code}
+    await new Promise((resolve) => server.listen(${port}, '127.0.0.1', resolve))
+    createServer(handler).listen({ port: ${port + 1}, host: '127.0.0.1', exclusive: true })`
+  const exec = writeProgram(dir, rest, true)
+  const workers = await startWorkers({ dir: `${dir}/data`, exec, workers: 1, stopTimeout })
+  t.teardown(() => workers.close())
+  const state = () => request(port + 1).catch(() => 'no answer')
+  await eventually('it listens', async () => (await state()) === 'connected')
+  const said: string[] = []
+  const worker = Object.values(cluster.workers ?? {}).at(-1)!
+  worker.on('message', (message) => typeof message === 'string' && said.push(message))
+  return { workers, worker, port, said, state }
+}
+
+test.serial(
+  'a keep-alive client is told to close, and a job can still send messages',
+  async (t) => {
+    const { workers, worker, port, said } = await start(
+      t,
+      `void shared.lock('a', () => draining().then(() => delay(600)).then(() => process.send('done')))`,
+    )
+    const socket = connect(port, '127.0.0.1')
+    socket.write('GET /slow HTTP/1.1\r\nHost: a\r\n\r\n')
+    await eventually('the request runs', () => said.includes('asked'))
+    const [answer] = await Promise.all([text(socket), workers.close()])
+    t.regex(answer, /Connection: close[^]*draining$/)
+    t.deepEqual(
+      [said, worker.exitedAfterDisconnect, worker.process.signalCode],
+      [['asked', 'done'], true, 'SIGTERM'],
+    )
+  },
+)
+
+test.serial('the default shutdown waits for an upgraded connection', async (t) => {
+  const { workers, port } = await start(
+    t,
+    `server.on('upgrade', (_, socket) => socket.resume().write('a', () => draining().then(() => delay(600)).then(() => socket.end('b'))))`,
+  )
+  const socket = connect(port, '127.0.0.1')
+  socket.write('GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n')
+  await once(socket, 'readable')
+  t.is((await Promise.all([text(socket), workers.close()]))[0], 'ab')
+})
+
+const SHUTDOWNS = {
+  'the default shutdown': () => '',
+  gracefulShutdown: (timeout: number) =>
+    `gracefulShutdown(zk, { server: () => server.close(), timeout: ${timeout} })`,
+}
+
+for (const [name, codeOf] of Object.entries(SHUTDOWNS)) {
+  test.serial(`${name} stops taking work early, and keeps its replica until SIGTERM`, async (t) => {
+    const { worker, port, state } = await start(t, codeOf(HANG_MS))
+    worker.send(CLOSING)
+    await eventually('it drains', async () => (await state()) !== 'connected')
+    await pause(500)
+    await t.throwsAsync(request(port))
+    t.is(await state(), 'connected, draining')
+  })
+
+  test.serial(`${name} waits for SIGTERM only until its timeout`, async (t) => {
+    const { worker } = await start(t, codeOf(200), 1500)
+    worker.send(CLOSING)
+    await eventually('it has exited', () => worker.isDead())
+    t.falsy(worker.process.exitCode)
+  })
+}
+
+test.serial('a program with its own listener keeps working until SIGTERM', async (t) => {
+  const { worker, port } = await start(t, `process.on('SIGTERM', () => process.exit())`)
+  worker.send(CLOSING)
+  t.is(await request(port), 'connected')
+})
