@@ -74,8 +74,8 @@ export class SocketServers {
   #waiting: (() => void)[] | undefined = []
   /** True if one of the queued steps sends a message. */
   #hasUnsent = false
-  /** Settles when each message so far is committed or reported. Rejects if `onError` has thrown. */
-  #sent: Promise<void> = Promise.resolve()
+  /** A promise for each message until it is committed or reported. Rejects if `onError` throws. */
+  readonly #sending = new Set<Promise<void>>()
   #ids = 0
   #users = 0
 
@@ -109,7 +109,7 @@ export class SocketServers {
     return async () => {
       if (this.#receivers.get(nsp) === receiver) this.#receivers.delete(nsp)
       const membership = await joining
-      await this.#sent.catch(() => {})
+      await Promise.allSettled(this.#sending)
       await membership?.leave().catch(this.#report)
       this.#users -= 1
       if (this.#users > 0) return
@@ -132,11 +132,10 @@ export class SocketServers {
    * @param to The id of the adapter that waits for this answer.
    */
   send(message: Message, to?: string): void {
-    const sending = this.#send(message, to).catch(this.onError)
-    this.#sent = this.#sent.then(
-      () => sending,
-      (thrown: unknown) => sending.then(() => Promise.reject(thrown)),
-    )
+    const sending: Promise<void> = this.#send(message, to)
+      .catch(this.onError)
+      .finally(() => this.#sending.delete(sending))
+    this.#sending.add(sending)
   }
 
   /**

@@ -280,6 +280,18 @@ test('an `onError` that throws once while a message is received gets its own err
   t.deepEqual(errors, ['a listener has failed', 'the logger has failed'])
 })
 
+test('each error that `onError` throws for an unsent message is one unhandled rejection', async (t) => {
+  const rejections = recordRejections(t)
+  const [, io] = await startWith(t, rethrow)
+  for (const count of [1, 2]) {
+    io.emit('text', 'still being sent')
+    io.serverSideEmit('number', 1n)
+    await eventually('the rejection', () => rejections.length >= count)
+    for (let round = 0; round < 3; round++) await io.fetchSockets()
+    t.is(rejections.length, count)
+  }
+})
+
 test('closing a server whose `onError` has just thrown withdraws it, without an unhandled rejection', async (t) => {
   const [a, io] = await startWith(t, rethrow)
   io.serverSideEmit('number', 1n)
