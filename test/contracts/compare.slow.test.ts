@@ -1,6 +1,6 @@
 /** Random programs observe the same on this build as on the last release. `npm run long -- compare` runs more of them. */
 import { TODAY } from '../system/releases/builds.js'
-import { FOURTH, LAST, RELEASED, test } from '../system/releases/test.js'
+import { FIFTH, FOURTH, LAST, test } from '../system/releases/test.js'
 import { compare } from './compare/compare.js'
 import { reasonFor } from './compare/known.js'
 import { STAGES } from './compare/stage.js'
@@ -23,7 +23,7 @@ for (const stage of STAGES) {
 }
 
 test('the comparison finds the programs of 0.3.0 that 0.4.0 has broken', async (t) => {
-  const { differences } = await compare(FOURTH, RELEASED[4]!, 'simulated', 1)
+  const { differences } = await compare(FOURTH, FIFTH, 'simulated', 1)
   const found = differences.map(({ label }) => label).join('\n')
   for (const pattern of [
     /context of queue.work/,

@@ -23,6 +23,7 @@ const RELEASED: readonly string[] = [
   '7015cbdf565dfba5781dbf991e9f1d6ba7e9f1ea',
   '7ed7f3d0ea648364d45c5d0f67297c87d76d23f3',
   'cbbba14cebc3c855dcaddb6fee896fed7d9a4508',
+  '54c9cc10194dd383523254a53a691d4d4c4788e3',
 ]
 
 const run = promisify(execFile)

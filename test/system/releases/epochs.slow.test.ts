@@ -1,15 +1,15 @@
-/** An epoch that the only voter has kept over a restart is an ordinary one for the last release. */
+/** An epoch that the only voter has kept over a restart is an ordinary one for 0.4.0. */
 import { EPOCH_MAX, EPOCHS_LOW } from '../../../lib/core/protocol/zxid.js'
 import type * as Library from '../../../lib/index.js'
 import { temporaryDirectory } from '../../support.js'
 import { ageDatabase } from '../disk/aged-database.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
-import { LAST, test } from './test.js'
+import { FIFTH, test } from './test.js'
 
 const LATE = EPOCH_MAX - EPOCHS_LOW + 1
 
-test('the last release observes a voter that keeps its epoch, and takes over its directory', async (t) => {
+test('0.4.0 observes a voter that keeps its epoch, and takes over its directory', async (t) => {
   const base = temporaryDirectory(t)
   const start = async (build: Build, id: number): Promise<Library.Session> => {
     const { join } = (await import(`${build.library}index.js`)) as typeof Library
@@ -19,10 +19,10 @@ test('the last release observes a voter that keeps its epoch, and takes over its
     t.teardown(() => zk.close({ timeout: 0 }))
     return zk
   }
-  let voter = await start(LAST, 1)
-  const observer = await start(LAST, 2)
+  let voter = await start(FIFTH, 1)
+  const observer = await start(FIFTH, 2)
   const epochs = []
-  for (const [round, build] of [TODAY, TODAY, TODAY, LAST, TODAY].entries()) {
+  for (const [round, build] of [TODAY, TODAY, TODAY, FIFTH, TODAY].entries()) {
     await voter.close()
     if (round === 0) ageDatabase(`${base}/1`, 1, { starts: 10_000 })
     if (round === 1) ageDatabase(`${base}/1`, 1, { epoch: LATE })

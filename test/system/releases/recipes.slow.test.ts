@@ -8,7 +8,7 @@ import { eventually, temporaryDirectory } from '../../support.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { HANG_MS } from './member.js'
-import { FOURTH, LAST, RELEASED, SECOND, THIRD, UP_TO_THIRD, test } from './test.js'
+import { FIFTH, FOURTH, LAST, RELEASED, SECOND, THIRD, UP_TO_THIRD, test } from './test.js'
 
 async function start(
   t: ExecutionContext,
@@ -29,6 +29,8 @@ for (const builds of [
   [TODAY, THIRD],
   [FOURTH, TODAY],
   [TODAY, FOURTH],
+  [FIFTH, TODAY],
+  [TODAY, FIFTH],
   [LAST, TODAY],
   [TODAY, LAST],
 ] as const) {
@@ -136,7 +138,7 @@ test('0.2.0 lists and deletes a dead letter with an id and a key, but cannot put
   t.deepEqual(await queue.deadLetters(), [])
 })
 
-for (const build of [FOURTH, LAST]) {
+for (const build of [FOURTH, FIFTH, LAST]) {
   test(`${build.name} puts a dead letter back with its id, and takes it`, async (t) => {
     const [old, queue] = await withDeadLetter(t, build)
     await (await old.deadLetters())[0]!.retry()
@@ -156,6 +158,8 @@ test('0.1.0 puts a dead letter back without its id and its key', async (t) => {
 for (const builds of [
   [FOURTH, TODAY],
   [TODAY, FOURTH],
+  [FIFTH, TODAY],
+  [TODAY, FIFTH],
   [LAST, TODAY],
   [TODAY, LAST],
 ] as const) {
@@ -219,7 +223,7 @@ for (const builds of [
   })
 }
 
-for (const build of [FOURTH, LAST]) {
+for (const build of [FOURTH, FIFTH, LAST]) {
   test(`a schedule moves to ${build.name} and back, and no time has two runs`, async (t) => {
     const base = temporaryDirectory(t)
     const old = (await import(`${build.library}recipes/index.js`)) as typeof recipes
@@ -247,7 +251,7 @@ for (const build of [FOURTH, LAST]) {
   })
 }
 
-for (const build of [FOURTH, LAST]) {
+for (const build of [FOURTH, FIFTH, LAST]) {
   test(`a consumer of ${build.name} runs items with their own options, and the replacement of its running one`, async (t) => {
     const [old, queue] = await withDeadLetter(t, build)
     await queue.put('own options', { attempts: 9 })

@@ -17,6 +17,8 @@ export const SECOND: Build = builds[1] ?? TODAY
 export const THIRD: Build = builds[2] ?? TODAY
 /** 0.3.0. It has no `acceptSecret`, its schedules record no runs, and its leader knows no multi with parts. */
 export const FOURTH: Build = builds[3] ?? TODAY
+/** 0.4.0. It has no timed pause, no large messages and no kept backups, and keeps no epoch. */
+export const FIFTH: Build = builds[4] ?? TODAY
 /** The releases before 0.3.0. */
 export const UP_TO_THIRD: readonly Build[] = builds.slice(0, 3)
 
