@@ -74,6 +74,8 @@ export interface ShutdownOptions {
 
 /** The minimum time for `cleanup`. Together with the default timeout, this is less than the 10 s after which Docker kills a process. */
 const CLEANUP_MS_MIN = 2000
+/** The time for the last output after the cleanup, which also fits into those 10 s. */
+const OUTPUT_MS_MAX = 500
 /** One Ctrl-C can arrive twice: from the terminal, and from a parent such as npm. */
 const REPEATED_SIGINT_MS = 1000
 const SIGINT_EXIT_CODE = 130
@@ -165,6 +167,15 @@ function sessionOf(shared: unknown): Coordinator {
 /** Passed as `drained`. It never resolves, so that a program that awaits a call such as `consume` does not crash during its cleanup. */
 const NEVER = new Promise<never>(() => undefined)
 
+/** `process.exit` discards output that is still queued, as it is for a pipe with a slow reader. */
+async function exitAfterOutput(code: typeof process.exitCode): Promise<void> {
+  const writes = [process.stdout, process.stderr]
+    .filter((stream) => stream.writable && stream.writableLength > 0)
+    .map((stream) => new Promise((resolve) => stream.write('', resolve)))
+  await settlesWithin(OUTPUT_MS_MAX, Promise.allSettled(writes))
+  process.exit(code)
+}
+
 class Shutdown implements InstalledShutdown {
   readonly #registrations = new Set<Registration>()
   readonly #worker = ownWorker()
@@ -228,7 +239,7 @@ class Shutdown implements InstalledShutdown {
     void this.#run()
       .catch(this.#fail)
       .then(warningsDelivered)
-      .then(() => process.exit(this.#hasFailed ? 1 : process.exitCode))
+      .then(() => exitAfterOutput(this.#hasFailed ? 1 : process.exitCode))
   }
 
   async #run(): Promise<void> {

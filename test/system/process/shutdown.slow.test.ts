@@ -283,6 +283,15 @@ test.serial('a job finishes although the reader of its output has exited', async
   t.deepEqual(await stop(child, 'SIGINT'), [3])
 })
 
+test.serial('the exit waits for output that is still queued', async (t) => {
+  const { child } = await start(
+    t,
+    `const cleanup = () => (process.stdout.cork(), log('last'), setTimeout(() => process.stdout.uncork()))
+    gracefulShutdown(shared, { cleanup })`,
+  )
+  t.deepEqual(await stop(child), [0, 'last'])
+})
+
 const ORDERS = {
   before: "worker.once('disconnect', signal); worker.send('exit')",
   after: "signal(); await draining(); worker.send('exit')",
