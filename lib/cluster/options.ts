@@ -34,7 +34,7 @@ export interface WorkersOptions {
    * The working directory of the workers, in which a relative `exec` is looked up. For release
    * folders, pass the absolute path of the symbolic link, such as `/srv/service/current`: each new
    * process follows it anew. The data directory stays the one that the first processes have opened.
-   * Later processes get it in `VIVARIUM_DIR`, and one that opens another directory is killed.
+   * `open()` finds it in later releases too, and a process that opens another one is killed.
    *
    * @default The working directory of this process, which does not follow a link.
    */

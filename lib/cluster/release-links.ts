@@ -46,6 +46,6 @@ export function isInside(folder: string, path: string): boolean {
   return way.split(sep)[0] !== '..' && !isAbsolute(way)
 }
 
-function withAncestors(path: string): string[] {
+export function withAncestors(path: string): string[] {
   return dirname(path) === path ? [] : [path, ...withAncestors(dirname(path))]
 }

@@ -24,8 +24,8 @@ export interface Report {
   readonly failure?: string | undefined
   /** True if the program has called `ready`. */
   readonly serves?: boolean | undefined
-  /** The data directory of the first replica that the program has joined. */
-  readonly directory?: string | undefined
+  /** The data directories that the program has joined. Workers of 0.5.0 report none. */
+  readonly directories?: readonly string[] | undefined
   /** The resident memory with which the process has exceeded `maxMemory`. */
   readonly excessiveBytes?: number | undefined
   /** The uncaught exception that ends the process, with its stack. */

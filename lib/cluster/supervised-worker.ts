@@ -252,8 +252,11 @@ export class SupervisedWorker {
   }
 
   #onReport(report: Report): void {
-    const isNewDirectory = report.directory !== this.#report.directory
-    const objection = isNewDirectory ? this.#launcher.objectionTo(report.directory) : undefined
+    const { directories = [] } = report
+    const hasJoined = directories.length > (this.#report.directories?.length ?? 0)
+    const objection = hasJoined
+      ? this.#launcher.pinned?.objectionTo(this.number, directories)
+      : undefined
     if (objection !== undefined) return this.kill(objection)
     this.#report = report
     if (report.failure !== undefined && this.state !== 'stopping') {

@@ -21,7 +21,7 @@ export class WorkerReporter {
   #clients: Coordinator[] = []
   #failure: string | undefined
   #serves: true | undefined
-  #directory: string | undefined
+  #directories: readonly string[] | undefined
   #excessiveBytes: number | undefined
   #exception: string | undefined
   #reported = JSON.stringify(messageOf(NO_REPLICA))
@@ -38,7 +38,8 @@ export class WorkerReporter {
 
   joined({ replica, session }: ReplicaMessage): void {
     this.#sessions.push(session)
-    this.#directory ??= (replica as Partial<OpenReplica>).directory
+    const { directory } = replica as Partial<OpenReplica>
+    if (directory) this.#directories = [...new Set(this.#directories).add(directory)]
     // The program has called `join` again, so forget the failure of its previous replica.
     this.#failure = undefined
     session.on('state', (state, error) => {
@@ -95,7 +96,7 @@ export class WorkerReporter {
       ...report,
       failure: this.#failure,
       serves: this.#serves,
-      directory: this.#directory,
+      directories: this.#directories,
       excessiveBytes: this.#excessiveBytes,
       exception: this.#exception,
     })

@@ -47,4 +47,6 @@ if (cluster.worker !== undefined) {
   // Workers ignore SIGINT. Ctrl-C in a terminal also signals the primary process, which can then stop the workers in
   // order. If the signal kills the primary, the workers exit too.
   process.on('SIGINT', () => undefined)
+  // Likewise for a terminal that is closed, if the primary is `vivarium start`, which handles that.
+  if (process.env['VIVARIUM_SIGHUP'] === 'ignore') process.on('SIGHUP', () => undefined)
 }

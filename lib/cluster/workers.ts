@@ -8,6 +8,7 @@ import type { Timer } from '../shell/time/real-time.js'
 import { Launcher } from './launcher.js'
 import { checkWorkersOptions, WORKERS_MAX } from './options.js'
 import type { CheckedWorkers, OpenWorkersOptions, WorkersOptions } from './options.js'
+import { PinnedDirectories } from './pinned-directories.js'
 import { crashFaultOf, inOrderOfStopping, Pool, timeoutFaultOf } from './pool.js'
 import { watchReleaseLink } from './release-links.js'
 import { Replacements } from './replacements.js'
@@ -73,7 +74,10 @@ export class Workers {
       workers.#grow(checked.workers)
       const wait = { faultOf: crashFaultOf, signal: checked.signal }
       await pool.until(() => pool.workers.every(hasStarted), wait)
-      workers.#launcher.pinDirectory(pool.workers.map(({ report }) => report.directory))
+      if (checked.program.cwd !== undefined) {
+        const reports = pool.workers.map(({ report }) => report)
+        workers.#launcher.pinned = new PinnedDirectories(checked.program, reports)
+      }
       return workers
     } catch (error) {
       await workers.close()
@@ -85,7 +89,7 @@ export class Workers {
 
   /** @internal With the option `cwd`, the data directory that all workers share. */
   get directory(): string | undefined {
-    return this.#launcher.directory
+    return this.#launcher.pinned?.shared
   }
 
   /**

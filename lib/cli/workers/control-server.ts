@@ -5,7 +5,7 @@ import { listenForControl } from '../../cluster/control-socket.js'
 import type { Workers } from '../../cluster/index.js'
 import { realPathOf } from '../../cluster/release-links.js'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
-import { failureOf, usageFailure } from '../failure.js'
+import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { Output } from '../output.js'
 import { messagesOf, send } from './control-messages.js'
 import type { ControlRequest } from './control-messages.js'
@@ -17,8 +17,8 @@ export interface Service {
   readonly workers: Workers
   readonly exec: string
   readonly dir: string
-  /** A warning that each reload repeats. */
-  readonly warning: string | undefined
+  /** Returns the warnings that each reload repeats. */
+  readonly warnings: () => readonly string[]
 }
 
 /**
@@ -58,7 +58,7 @@ async function answer(socket: Socket, service: Service, output: Output): Promise
 async function carryOut(
   request: ControlRequest,
   socket: Socket,
-  { workers, exec, warning }: Service,
+  { workers, exec, warnings }: Service,
   output: Output,
 ): Promise<void> {
   const { command } = request
@@ -69,8 +69,12 @@ async function carryOut(
   try {
     if (command === 'reload') {
       tell(`deploying ${program}`)
-      if (warning !== undefined) tell(warning)
+      warnings().forEach(tell)
       await workers.restart()
+      if (realPathOf(exec) !== program) {
+        const message = `${exec} was switched from ${program} to ${realPathOf(exec)} during the reload`
+        throw new Failure(EXIT.refused, 'FAILED', message)
+      }
     } else if (command === 'scale') {
       tell(`scaling to ${request.workers}`)
       await workers.scale(request.workers)
@@ -81,9 +85,13 @@ async function carryOut(
   } catch (error) {
     const { code, message } = failureOf(error)
     output.note(`the ${command} has failed: ${message.replace(/:?\n.*/s, '')}`)
-    if (command === 'reload' && workers.status().some(({ state }) => state === 'ready'))
+    if (
+      command === 'reload' &&
+      code === 'WORKER_FAILED' &&
+      workers.status().some(({ state }) => state === 'ready')
+    )
       tell(
-        'the reload has stopped. Repair or roll back the files and reload again, because a worker that crashes is restarted from them',
+        'the reload has stopped, and the log of vivarium start has the new process’s output. Repair or roll back the files and reload again, because a worker that crashes is restarted from them',
       )
     send(socket, { error: { code, message } })
   } finally {

@@ -43,17 +43,18 @@ export async function start(
     throw error
   }
   const dir = workers.directory ?? directoryOf(flags)
-  const warning = workers.directory === undefined ? undefined : dataInReleaseWarning(cwd, dir)
+  const release = realPathOf(cwd)
+  const warnings = (): string[] => dataInReleaseWarnings(cwd, release, dir)
   const note = (line: string): void => output.note(line)
   note(
     `started ${realPathOf(exec)} in ${workerCountText(workers.status().length)}, with the directory ${dir}`,
   )
-  if (warning !== undefined) note(warning)
+  warnings().forEach(note)
   workers.on(
     'worker',
     progressListener(() => workers.status(), note),
   )
-  await serveControl({ workers, exec, dir, warning }, output, signal)
+  await serveControl({ workers, exec, dir, warnings }, output, signal)
   if (!signal.aborted) await once(signal, 'abort')
   await workers.closeAtOnce()
   return EXIT.ok
@@ -77,7 +78,7 @@ function optionsOf(flags: Flags): Omit<OpenWorkersOptions, 'exec'> {
   const setsDir = 'dir' in flags && new Variables(process.env).connect() === undefined
   return {
     workers: read('workers', parseWorkerCount) ?? Math.max(cores, sizeIn(process.env)),
-    env: setsDir ? { VIVARIUM_DIR: directoryOf(flags) } : {},
+    env: { VIVARIUM_SIGHUP: 'ignore', ...(setsDir && { VIVARIUM_DIR: directoryOf(flags) }) },
     overlap: true,
     minUptime: read('min-uptime', parseInteger) ?? UPTIME_MS_MIN,
     maxRestartDelay: read('max-restart-delay', parseInteger) ?? RESTART_DELAY_MS_MAX,
@@ -87,8 +88,11 @@ function optionsOf(flags: Flags): Omit<OpenWorkersOptions, 'exec'> {
   }
 }
 
-function dataInReleaseWarning(cwd: string, dir: string): string | undefined {
+/** @param release The real path of `cwd` at the start. A link further up counts once it has changed. */
+function dataInReleaseWarnings(cwd: string, release: string, dir: string): string[] {
   const isLink = lstatSync(cwd, { throwIfNoEntry: false })?.isSymbolicLink() === true
-  if (!isLink || !isInside(realPathOf(cwd), dir)) return undefined
-  return `the data in ${dir} is behind the symbolic link ${cwd}. If deployments switch that link, a start in a later release will not find the data: stop the service, move the directory out of the release, and pass it as --dir`
+  if (!isInside(release, dir) || (!isLink && realPathOf(cwd) === release)) return []
+  return [
+    `the data directory ${dir} is behind a symbolic link in ${cwd}. If deployments switch that link, a command in a later release will not find it: stop the service, move the directory out of the release, and pass it as --dir`,
+  ]
 }

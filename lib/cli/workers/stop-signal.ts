@@ -33,5 +33,5 @@ export function stopSignal(): AbortSignal {
 
 /** True if a script of npm or npx names this command, and puts nothing into the background. */
 export function isForegroundScript(script: string): boolean {
-  return /\bvivarium("?$|\s+start\b)/.test(script) && !/(?<![&>])&(?![&>])/.test(script)
+  return /\bvivarium['"]?($|\s+start\b)/.test(script) && !/(?<![&>])&(?![&>])/.test(script)
 }

@@ -194,6 +194,7 @@ test.serial(
     primary.process.kill('SIGTERM')
     await eventually('it stops', () => primary.stderr.includes('is stopping'))
     primary.process.kill('SIGTERM')
+    process.kill(pid, 'SIGHUP')
     await pause(1100)
     t.true(isRunning(pid) && !primary.isEnded)
     await primary.kill('SIGINT')
@@ -241,4 +242,25 @@ test.serial('the manual’s program keeps serving while a job kills its workers'
   await request(port, '/job')
   const died = eventually('crashes', () => primary.stderr.split('is restarted').length > 3, HANG_MS)
   t.deepEqual(await answersDuring(port, died), ['ok'])
+})
+
+test.serial('a program keeps the directory that it derives from VIVARIUM_DIR', async (t) => {
+  const { root, port, release, start, run } = await site(t)
+  release('a', service('a', '', "process.env.VIVARIUM_DIR + '/data'"))
+  await start('--dir', root)
+  await request(port, '/count')
+  t.is((await run('reload')).code, 0)
+  t.is(await request(port, '/count'), '2')
+})
+
+test.serial('a reload that a rollback has overtaken does not report success', async (t) => {
+  const { data, release, start, run } = await site(t)
+  release('a')
+  const primary = await start('--dir', data)
+  release('b', "console.log('hangs')")
+  const first = run('reload')
+  await primary.said('hangs')
+  release('c')
+  t.is((await run('reload')).code, 0)
+  t.regex((await first).stderr, /FAILED: .* was switched from \S+b\/service/)
 })

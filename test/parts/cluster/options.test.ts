@@ -63,7 +63,12 @@ test('a memory limit may be typed in any usual form, but needs its unit', (t) =>
 })
 
 test('only a script that runs the command in the foreground ties it to its shell', (t) => {
-  for (const script of ['vivarium', '"vivarium"', 'tsc && vivarium start a.js 2>&1 | tee log'])
+  for (const script of [
+    'vivarium',
+    '"vivarium"',
+    "'vivarium'",
+    'tsc && vivarium start a.js 2>&1 | tee log',
+  ])
     t.true(isForegroundScript(script), script)
   for (const script of ['', './deploy.sh', 'nohup vivarium start a.js &'])
     t.false(isForegroundScript(script), script)

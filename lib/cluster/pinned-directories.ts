@@ -1,0 +1,49 @@
+/**
+ * Keeps later processes on the data of the first ones. With the option `cwd`, a relative path would
+ * otherwise lead to a new, empty directory in each release.
+ */
+import { resolve } from 'node:path'
+import { warn } from '../app/api/warning.js'
+import type { Program } from './options.js'
+import { realPathOf } from './release-links.js'
+import type { Report } from './report.js'
+
+export class PinnedDirectories {
+  /** The real path of the directory of `open()`, if the workers use it. It becomes `VIVARIUM_DIR`. */
+  readonly ofVariable: string | undefined
+  /** The real paths that each of the first workers has opened. */
+  readonly #opened: readonly (readonly string[])[]
+  /** Those that all have opened. They bind the workers that `scale` adds. */
+  readonly #common: readonly string[]
+
+  /** @param reports Those of the first workers, in the order of their numbers. */
+  constructor({ cwd = '', env }: Program, reports: readonly Report[]) {
+    const opened = reports.map(({ directories = [] }) => directories.map(realPathOf))
+    this.#opened = opened
+    this.#common = (opened[0] ?? []).filter((dir) => opened.every((each) => each.includes(dir)))
+    const variable = { ...process.env, ...env }['VIVARIUM_DIR'] || 'data'
+    const path = realPathOf(resolve(realPathOf(cwd), variable))
+    this.ofVariable = this.#common.includes(path) ? path : undefined
+    if (reports.some(({ replica, directories }) => replica !== 0 && directories === undefined)) {
+      warn(
+        'the program has an older version of vivarium than its primary process. Until it is upgraded, it has no memory limit, and needs an absolute data directory to keep its data across release folders',
+      )
+    }
+  }
+
+  /** A directory that all workers share. */
+  get shared(): string | undefined {
+    return this.ofVariable ?? this.#common[0]
+  }
+
+  /** Returns the reason why a process that has opened these directories must not run. */
+  objectionTo(number: number, directories: readonly string[]): string | undefined {
+    // A pinned directory may have been moved, and replaced by a link.
+    const expected = (this.#opened[number - 1] ?? this.#common).map(realPathOf)
+    const opened = directories.map(realPathOf)
+    const other = opened.find((dir) => !expected.includes(dir))
+    const missing = expected.find((dir) => !opened.includes(dir))
+    if (other === undefined || missing === undefined) return undefined
+    return `SIGKILL, because it has opened the directory ${other}, but the data of the workers is in ${missing}. Let the program open that absolute path`
+  }
+}
