@@ -39,7 +39,9 @@ export class WorkerShutdown {
     if (!process.listeners('SIGTERM').includes(this.onTerminate)) return
     this.#worker.once('disconnect', () => this.#mayClose.resolve())
     if (this.#isOnlyListener) void this.#leave()
-    else installedShutdown()?.startEarly?.(this.#mayClose.promise)
+    // A further listener is the program's own, which must run at the beginning of the shutdown.
+    else if (process.listenerCount('SIGTERM') === 2)
+      installedShutdown()?.startEarly?.(this.#mayClose.promise)
   }
 
   get #isOnlyListener(): boolean {

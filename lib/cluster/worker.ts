@@ -10,6 +10,7 @@ import type { Channel } from 'node:diagnostics_channel'
 import type { ReplicaMessage } from '../app/join/join.js'
 import { setInterval } from '../shell/time/real-time.js'
 import { acceptTermination } from '../shell/platform/processes.js'
+import { CLOSING } from './report.js'
 import { WorkerReporter } from './worker-reporter.js'
 import type { ClientMessage } from './worker-reporter.js'
 import { WorkerShutdown } from './worker-shutdown.js'
@@ -39,9 +40,8 @@ if (cluster.worker !== undefined) {
   if (bytesMax > 0) setInterval(() => reporter.checkMemory(bytesMax), MEMORY_CHECK_MS).unref()
   setInterval(() => reporter.report(), REPORT_MS).unref()
   process.on('SIGTERM', shutdown.onTerminate)
-  // Node emits a message whose `cmd` begins with `NODE_` under this name, hidden from the program.
   process.on('internalMessage', ({ cmd, act }: { cmd?: unknown; act?: unknown }) => {
-    if (cmd === 'NODE_VIVARIUM' && act === 'closing') shutdown.onClosing()
+    if (cmd === CLOSING.cmd && act === CLOSING.act) shutdown.onClosing()
   })
   acceptTermination(cluster.worker)
   // Workers ignore SIGINT. Ctrl-C in a terminal also signals the primary process, which can then stop the workers in

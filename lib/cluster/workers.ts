@@ -165,8 +165,8 @@ export class Workers {
    * leader. This order keeps a quorum as long as possible, to commit the end of the workers' sessions. A worker that has not
    * exited after `stopTimeout` is killed. Every call returns the same promise.
    *
-   * All workers stop taking requests and jobs at once, unless their program handles SIGTERM without
-   * `gracefulShutdown`.
+   * All workers stop taking requests and jobs at once, unless their program has a listener for SIGTERM
+   * other than that of `gracefulShutdown`.
    */
   close(): Promise<void> {
     this.#closed ??= this.#close()
