@@ -5,6 +5,7 @@
 import { subscribe } from 'node:diagnostics_channel'
 import type { Server as HttpServer } from 'node:http'
 import type { Server } from 'node:net'
+import { Deferred } from '../app/api/deferred.js'
 import type { Servers } from '../app/shutdown/phases.js'
 import { isHttp, Requests } from '../app/shutdown/requests.js'
 
@@ -17,6 +18,8 @@ interface Listen {
 }
 
 export class WorkerServers implements Servers {
+  /** Resolves with `close`. */
+  readonly closed: Deferred<void> = new Deferred()
   readonly #requests = new Requests([], { onlyAdded: true })
   readonly #open = new Set<Server>()
 
@@ -40,10 +43,14 @@ export class WorkerServers implements Servers {
   async close(onError: (error: unknown) => void): Promise<void> {
     const servers = [...this.#open]
     const closed = servers.map((server) => new Promise((resolve) => server.once('close', resolve)))
-    for (const server of servers) if (!isHttp(server)) server.close()
+    for (const server of servers.filter((each) => !isHttp(each) || hasOwnClose(each))) {
+      this.#requests.delete(server)
+      server.close()
+    }
     await this.#requests.close(onError)
     for (const server of servers) (server as Partial<HttpServer>).closeIdleConnections?.()
     await Promise.all(closed)
+    this.closed.resolve()
   }
 
   idle(): Promise<void> {
@@ -64,4 +71,11 @@ export class WorkerServers implements Servers {
     })
     if (isHttp(server)) this.#requests.add(server)
   }
+}
+
+/** True if the program has replaced `close`, for example to end its WebSockets. */
+function hasOwnClose(server: Server): boolean {
+  return (['node:http', 'node:https', 'node:net'] as const).every(
+    (name) => server.close !== process.getBuiltinModule?.(name).Server.prototype.close,
+  )
 }

@@ -22,6 +22,7 @@ export class WorkerShutdown {
   /** Who ends the process. The listeners at the first SIGTERM decide. */
   #owner: 'library' | 'program' | undefined
   #isLeaving = false
+  readonly #disconnectListenersOfNode = process.listenerCount('disconnect')
 
   /** @param drainMs  How long connections may stay open after SIGTERM. */
   constructor(worker: Worker, reporter: WorkerReporter, drainMs: number) {
@@ -37,11 +38,18 @@ export class WorkerShutdown {
   onClosing(): void {
     // A program that has removed all listeners has taken over, and SIGTERM would go unnoticed here.
     if (!process.listeners('SIGTERM').includes(this.onTerminate)) return
-    this.#worker.once('disconnect', () => this.#mayClose.resolve())
+    if (this.#isOnlyListener && this.#awaitsDisconnect) return
     if (this.#isOnlyListener) void this.#leave()
     // A further listener is the program's own, which must run at the beginning of the shutdown.
     else if (process.listenerCount('SIGTERM') === 2)
       installedShutdown()?.startEarly?.(this.#mayClose.promise)
+    this.#worker.once('disconnect', () => this.#mayClose.resolve())
+  }
+
+  /** True if the program listens for `disconnect`, on which it may end its jobs. */
+  get #awaitsDisconnect(): boolean {
+    const count = process.listenerCount('disconnect') + this.#worker.listenerCount('disconnect')
+    return count > this.#disconnectListenersOfNode
   }
 
   get #isOnlyListener(): boolean {
@@ -79,6 +87,8 @@ export class WorkerShutdown {
     // Some runtimes do not publish their servers. Only a disconnect closes them there.
     if ((this.#worker as { state?: string }).state === 'listening' && !this.#servers.hasFound)
       void this.#mayClose.promise.then(() => this.#disconnect())
+    else if (this.#awaitsDisconnect)
+      void this.#servers.closed.promise.then(() => this.#disconnect())
     // The program may have loaded an older version of this package, which lacks the method.
     for (const { replica } of this.#reporter.sessions)
       (replica as Partial<OpenReplica>).beginDrain?.()

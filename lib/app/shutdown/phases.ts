@@ -54,9 +54,9 @@ export async function finishWork(work: Work): Promise<Progress> {
   const { delayMs = 0, timeoutMs, isServing = () => false } = work
   const requestsMs = Math.round(timeoutMs * REQUESTS_SHARE)
   const { limitMs = requestsMs } = work
-  let hasRequests = (): boolean => true
+  let isAwaited = (): boolean => true
   let hasEarlierJobs = true
-  const shutdown = { needsListeners: () => hasEarlierJobs || hasRequests() || isServing() }
+  const shutdown = { needsListeners: () => isAwaited() || isServing() }
   for (const each of work.jobs()) each.shutdown = shutdown
 
   if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs))
@@ -65,7 +65,7 @@ export async function finishWork(work: Work): Promise<Progress> {
   const [restMs, restOfLimitMs] = [countdown(timeoutMs), countdown(limitMs)]
   const [servers, jobs] = [work.servers(), work.jobs()]
   // An endless stream must leave the last calls of listeners some time to finish.
-  hasRequests = () => restMs() > timeoutMs - requestsMs && servers.some(isBusy)
+  isAwaited = () => restMs() > timeoutMs - requestsMs && (hasEarlierJobs || servers.some(isBusy))
   const closed = Promise.all(servers.map((each) => each.close(work.onError)))
   for (const each of jobs) {
     each.shutdown = shutdown

@@ -7,12 +7,12 @@ import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { startWorkers } from '../../../lib/cluster/index.js'
+import { CLOSING } from '../../../lib/cluster/report.js'
 import { eventually, freePorts, pause, rootPath, temporaryDirectory } from '../../support.js'
 import { request, writeProgram } from './support.js'
 
 /** A limit only for tests that hang. */
 const HANG_MS = 120_000
-const CLOSING = { cmd: 'NODE_VIVARIUM', act: 'closing' }
 
 /** The worker has a shared port, and an exclusive one with the same handler. */
 async function start(t: ExecutionContext, code: string, stopTimeout = HANG_MS) {
@@ -97,7 +97,24 @@ for (const [name, codeOf] of Object.entries(SHUTDOWNS)) {
 }
 
 test.serial('a program with its own listener keeps working until SIGTERM', async (t) => {
-  const { worker, port } = await start(t, `process.on('SIGTERM', () => process.exit())`)
+  const { worker, port } = await start(t, `gracefulShutdown(zk); process.on('SIGTERM', () => {})`)
   worker.send(CLOSING)
   t.is(await request(port), 'connected')
 })
+
+test.serial(
+  'a program may end its jobs on `disconnect`, or in its server’s own `close`',
+  async (t) => {
+    const { workers, worker } = await start(
+      t,
+      `const { close } = server
+     void shared.lock('a', () => new Promise((resolve) => process.once('disconnect', resolve)))
+     const closed = new Promise((resolve) => (server.close = () => resolve(close.call(server))))
+     void shared.lock('b', () => closed)
+     while (process.listenerCount('disconnect') < 2) await delay(10)`,
+      10 * HANG_MS,
+    )
+    await workers.close()
+    t.is(worker.process.signalCode, 'SIGTERM')
+  },
+)
