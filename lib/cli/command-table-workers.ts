@@ -24,7 +24,7 @@ folders, start it in the symbolic link to the current release, with the data out
         value: 'MS',
         help: 'how long a new process runs before the old one stops (3000)',
       },
-      'max-restart-delay': { value: 'MS', help: 'longest backoff after a crash (200)' },
+      'max-restart-delay': { value: 'MS', help: 'longest backoff after a crash (50)' },
       'ready-timeout': { value: 'MS', help: 'longest wait for a new process of a reload (60000)' },
       'stop-timeout': { value: 'MS', help: 'time from SIGTERM to SIGKILL for a worker (10000)' },
     },

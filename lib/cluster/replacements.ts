@@ -9,7 +9,7 @@ import { performance } from '../shell/time/real-time.js'
 import type { CheckedWorkers } from './options.js'
 import { crashFaultOf, inOrderOfStopping, timeoutFaultOf } from './pool.js'
 import type { Pool, Wait } from './pool.js'
-import { canSpare } from './report.js'
+import { canSpare, PING } from './report.js'
 import type { SupervisedWorker } from './supervised-worker.js'
 
 /** How long to wait for another process to take over the vote of a voter whose process is gone. */
@@ -150,6 +150,7 @@ export class Replacements {
       successor.startBeside(worker)
       const canTakeOver = (): boolean => successor.hasPassedProbation && this.#canSpare(worker, 0)
       await this.#pool.until(() => successor.isRetired || canTakeOver(), wait)
+      await this.#ping(successor, wait)
       if (successor.isRetired) return
       successor.takeOver()
       leaving = worker
@@ -157,5 +158,17 @@ export class Replacements {
       this.#successor = undefined
       await this.#pool.remove(leaving)
     }
+  }
+
+  /** A process in an endless loop does not die, and its last report says that it is ready. */
+  #ping(successor: SupervisedWorker, { faultOf, signal }: Wait): Promise<void> {
+    const { readyMs } = this.#settings
+    const deadline = performance.now() + readyMs
+    const blocked = `the event loop of worker ${successor.number} was blocked for ${readyMs} ms`
+    successor.send(PING)
+    return this.#pool.until(() => successor.isRetired || successor.report.isPinged !== false, {
+      faultOf: (worker) => faultOf(worker) ?? (performance.now() < deadline ? undefined : blocked),
+      signal,
+    })
   }
 }

@@ -26,6 +26,8 @@ export interface Report {
   readonly serves?: boolean | undefined
   /** The data directories that the program has joined. Workers of 0.5.0 report none. */
   readonly directories?: readonly string[] | undefined
+  /** True once the worker has got a `PING`. Workers of 0.5.0 ignore that, and lack this field. */
+  readonly isPinged?: boolean | undefined
   /** The resident memory with which the process has exceeded `maxMemory`. */
   readonly excessiveBytes?: number | undefined
   /** The uncaught exception that ends the process, with its stack. */
@@ -41,6 +43,8 @@ interface ReportMessage {
  * `internalMessage`, so the program's listeners do not get it.
  */
 export const CLOSING = { cmd: 'NODE_VIVARIUM', act: 'closing' } as const
+/** Asks a worker to show that its event loop is not blocked. */
+export const PING = { cmd: 'NODE_VIVARIUM', act: 'ping' } as const
 
 export const NO_REPLICA: Report = {
   replica: 0,

@@ -13,8 +13,8 @@ import type { Timer } from '../shell/time/real-time.js'
 import { terminate } from '../shell/platform/processes.js'
 import { portCountOf } from './handoffs.js'
 import type { Launcher } from './launcher.js'
-import { CLOSING, NO_REPLICA, reportIn } from './report.js'
-import type { Report } from './report.js'
+import { NO_REPLICA, reportIn } from './report.js'
+import type { CLOSING, PING, Report } from './report.js'
 
 const RETRY_MS_MIN = 100
 /**
@@ -284,10 +284,9 @@ export class SupervisedWorker {
     this.#isRetired = true
   }
 
-  /** Tells the process to take no new work, because its SIGTERM will follow. */
-  announceClosing(): void {
+  send(message: typeof CLOSING | typeof PING): void {
     // The callback gets the error of a closed channel, whose process is exiting already.
-    if (this.#worker?.isConnected() === true) this.#worker.send(CLOSING, () => undefined)
+    if (this.#worker?.isConnected() === true) this.#worker.send(message, () => undefined)
   }
 
   /** Sends SIGTERM, and SIGKILL after the timeout. Resolves when the process has exited. The process is not restarted automatically. */

@@ -24,7 +24,8 @@ export class WorkerReporter {
   #directories: readonly string[] | undefined
   #excessiveBytes: number | undefined
   #exception: string | undefined
-  #reported = JSON.stringify(messageOf(NO_REPLICA))
+  #isPinged = false
+  #reported = JSON.stringify(messageOf({ ...NO_REPLICA, isPinged: false }))
 
   /** The sessions of this worker's replicas that were open at the last report. */
   get sessions(): readonly Session[] {
@@ -65,6 +66,11 @@ export class WorkerReporter {
     this.report()
   }
 
+  pinged(): void {
+    this.#isPinged = true
+    this.report()
+  }
+
   /** Reports once that the process has more resident memory than `bytesMax`. */
   checkMemory(bytesMax: number): void {
     try {
@@ -99,6 +105,7 @@ export class WorkerReporter {
       directories: this.#directories,
       excessiveBytes: this.#excessiveBytes,
       exception: this.#exception,
+      isPinged: this.#isPinged,
     })
     const text = JSON.stringify(message)
     if (text === this.#reported || !process.connected) return

@@ -10,7 +10,7 @@ import type { Channel } from 'node:diagnostics_channel'
 import type { ReplicaMessage } from '../app/join/join.js'
 import { setInterval } from '../shell/time/real-time.js'
 import { acceptTermination } from '../shell/platform/processes.js'
-import { CLOSING } from './report.js'
+import { CLOSING, PING } from './report.js'
 import { WorkerReporter } from './worker-reporter.js'
 import type { ClientMessage } from './worker-reporter.js'
 import { WorkerShutdown } from './worker-shutdown.js'
@@ -42,6 +42,7 @@ if (cluster.worker !== undefined) {
   process.on('SIGTERM', shutdown.onTerminate)
   process.on('internalMessage', ({ cmd, act }: { cmd?: unknown; act?: unknown }) => {
     if (cmd === CLOSING.cmd && act === CLOSING.act) shutdown.onClosing()
+    if (cmd === PING.cmd && act === PING.act) reporter.pinged()
   })
   acceptTermination(cluster.worker)
   // Workers ignore SIGINT. Ctrl-C in a terminal also signals the primary process, which can then stop the workers in

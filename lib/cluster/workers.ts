@@ -12,6 +12,7 @@ import { PinnedDirectories } from './pinned-directories.js'
 import { crashFaultOf, inOrderOfStopping, Pool, timeoutFaultOf } from './pool.js'
 import { watchReleaseLink } from './release-links.js'
 import { Replacements } from './replacements.js'
+import { CLOSING } from './report.js'
 import { STALL_CHECK_MS, Stalls } from './stalls.js'
 import { stoppedAmong } from './stopped-processes.js'
 import type { SupervisedWorker, WorkerStatus } from './supervised-worker.js'
@@ -230,7 +231,7 @@ export class Workers {
     clearInterval(this.#timer)
     this.#pool.beginClosing()
     const { workers } = this.#pool
-    for (const worker of workers) worker.announceClosing()
+    for (const worker of workers) worker.send(CLOSING)
     // The order is computed before the first worker is ended, because the leader changes meanwhile.
     for (const group of inOrderOfStopping(workers))
       await Promise.all(group.map((worker) => worker.stop()))

@@ -21,7 +21,7 @@ import { stopSignal } from './stop-signal.js'
 
 const UPTIME_MS_MIN = 3000
 /** Crashes in a row often come from bad jobs or requests, and a long backoff would close the port. */
-const RESTART_DELAY_MS_MAX = 200
+const RESTART_DELAY_MS_MAX = 50
 /** A directory admits 255 processes. That leaves room for an overlap, and for commands. */
 const DEFAULT_WORKERS_MAX = 250
 

@@ -57,6 +57,15 @@ test('an old process stays until its successor listens on as many ports', async 
   t.deepEqual(pids(), before)
 })
 
+test('an old process stays if its successor enters an endless loop', async (t) => {
+  const options = { overlap: true, readyTimeout: 10_000, stopTimeout: 100 }
+  const { workers, write, pids } = await start(t, options)
+  const before = pids()
+  write(`${READY} Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)`)
+  await t.throwsAsync(workers.restart(), { message: /event loop of worker 1 was blocked/ })
+  t.deepEqual(pids(), before)
+})
+
 test('an abort, a later restart and `close` each stop a successor that hangs', async (t) => {
   const { workers, write, pids, exec } = await start(t, { overlap: true })
   const successor = async (): Promise<number> => {
