@@ -20,6 +20,7 @@ import type { Output } from '../output.js'
 import { bracketed, planFromFlags, planFromZooCfg } from './serve-plan.js'
 import type { ServeFlags, ServePlan } from './serve-plan.js'
 import { archiveOptionsIn, notesOnVariables } from './environment.js'
+import { checkPorts } from './port-check.js'
 import { parseDuration } from '../times.js'
 
 /** If there is no leader for this long after the start, a note says which members are missing. */
@@ -39,12 +40,15 @@ export async function serve(
   const flags = parsedFlags as ServeFlags
   const plan = file === undefined ? planFromFlags(flags) : planFromZooCfg(file, flags)
   // The options of the gateway are checked before anything is created or opened.
-  for (const gateway of [plan.gateway, plan.secureGateway]) checkOptions(gateway)
+  const gateways = [plan.gateway, plan.secureGateway].map((each) => each && checkOptions(each))
   const text = flagValue(parsedFlags, 'timeout')
   const timeoutMs = text === undefined ? undefined : parseDuration('--timeout', text)
   for (const note of [...plan.notes, ...notesOnVariables(process.env)]) output.note(note)
   const interruption = new Interruption()
   try {
+    // A single voter founds an ensemble as soon as it opens a new directory. If the command failed
+    // after that, a later start as one of several members would find itself the only voter.
+    await checkPorts([...gateways, plan.admin].filter((each) => each !== undefined))
     return await run(plan, output, interruption, timeoutMs)
   } catch (error) {
     // An interruption makes a waiting `join` reject. The command then ends without an error.

@@ -158,15 +158,23 @@ test('a server beyond the size of its directory observes, and serves the same da
   t.is(await terminate(first), 0)
 })
 
-test('if the client port is in use, the server ends and releases its slot', async (t) => {
+test('a server that cannot listen on one of its ports founds no ensemble', async (t) => {
   const dir = temporaryDirectory(t)
   const taken = createServer().listen(0, '127.0.0.1')
   await new Promise((resolve) => taken.once('listening', resolve))
   t.teardown(() => taken.close())
   const { port } = taken.address() as AddressInfo
-  const { code, stderr } = await vivarium(['serve', '--dir', dir, '--client-port', String(port)])
-  t.is(code, 1)
-  t.regex(stderr, /EADDRINUSE.*--client-port/)
+  const free = await freePorts(1)
+  for (const ports of [
+    ['--client-port', `${port}`],
+    ['--client-port', '0', '--admin-port', `${port}`],
+    ['--client-port', `${free}`, '--admin-port', `${free}`],
+  ]) {
+    const { code, stderr } = await vivarium(['serve', '--dir', dir, ...ports])
+    t.is(code, 1)
+    t.regex(stderr, /EADDRINUSE.*--client-port/)
+    t.deepEqual(readdirSync(dir), [])
+  }
   const server = await serve(t, ['--dir', dir])
   t.is(await terminate(server), 0)
 })
