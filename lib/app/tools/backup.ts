@@ -35,8 +35,8 @@ export function directoryOf(replica: ReplicaHandle): string | undefined {
  *   files of the replica with the newest log are read.
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
  * @throws ZooKeeperError `UNIMPLEMENTED` if the session's replica is in memory.
- * @throws ZooKeeperError `STORAGE` if there is no database, the stopped replica's database is empty, or a file cannot be read or
- *   written.
+ * @throws ZooKeeperError `STORAGE` if there is no database, the replica has not received the state
+ *   of an ensemble yet, or a file cannot be read or written.
  * @throws ZooKeeperError `DAMAGED` if the database is damaged.
  * @throws ZooKeeperError `SLOT_TAKEN` if no replica answers, but a process has a database open.
  * @throws ZooKeeperError `CONNECTION_LOSS` if the replica stops answering, or does not catch up with the others.

@@ -297,6 +297,19 @@ export function isEmpty({ position, snapshot }: Contents): boolean {
 }
 
 /**
+ * Refuses to back up or export a replica that has no txn, whether it runs or not. The result would
+ * look like an ensemble without data, and could replace a good file.
+ *
+ * @param zxid The newest txn of the state that would be copied.
+ * @throws ZooKeeperError STORAGE if there is none.
+ */
+export function checkHasState(dir: string, id: number, zxid: Zxid): void {
+  if (zxid > 0) return
+  const message = `replica ${id} in ${dir} is empty: it has not received the state of an ensemble yet, so nothing was written`
+  throw new ZooKeeperError('STORAGE', message)
+}
+
+/**
  * Orders databases by how new their log is, like an election. A damaged database comes after those with data, but before an empty
  * one, which would otherwise hide the damage.
  */

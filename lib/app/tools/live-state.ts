@@ -11,6 +11,7 @@ import type { Patience } from './query-client.js'
 import type { StatusAnswer } from '../../shell/directory/query-message.js'
 import type { Stat } from '../../core/protocol/stat.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import type { Zxid } from '../../core/protocol/zxid.js'
 import type { StalledVoter } from '../../core/replica/view-message.js'
 import { checkPath } from '../api/arguments.js'
 import type { StoredZnode } from './read-state.js'
@@ -21,6 +22,8 @@ export type LiveStatus = StatusAnswer
 export interface LiveState {
   /** Id of the replica that is read. */
   readonly id: number
+  /** Its newest txn when the connection was made; `undefined` if it had no readable state. */
+  readonly zxid: Zxid | undefined
   /**
    * The number of voters of the shared directory; `undefined` if the directory belongs to a member configured with
    * `peers`.
@@ -64,6 +67,7 @@ export async function openLiveState(
   }
   return {
     id: client.id,
+    zxid: best?.state?.zxid,
     size: () => sizeOf(realpathSync(dir)),
     statuses,
     silent,

@@ -9,7 +9,7 @@ import type { WrittenBackup } from '../../shell/storage/backup-file.js'
 import { backupPartsOf } from '../../shell/storage/database-backup.js'
 import { StorageError } from '../../shell/storage/storage-error.js'
 import { performance, setTimeout, wallMs } from '../../shell/time/real-time.js'
-import { decidedIn, isEmpty, readNewest, realDirectory } from './inspect.js'
+import { checkHasState, decidedIn, readNewest, realDirectory } from './inspect.js'
 import { LiveDirectory, REPORT_AFTER_MS, TIMEOUT_MS_DEFAULT } from './query-client.js'
 import type { Patience, QueryClient } from './query-client.js'
 import type { StatusAnswer } from '../../shell/directory/query-message.js'
@@ -61,7 +61,7 @@ export async function backupDirectory(
   const real = realDirectory(dir)
   const live = await LiveDirectory.open(real, options)
   try {
-    const chosen = await choose(live.replicas, options)
+    const chosen = await choose(real, live.replicas, options)
     if (chosen !== undefined) return await backupLive(chosen, file, options)
   } finally {
     live.close()
@@ -88,9 +88,8 @@ export async function backupStoppedDirectory(
 }
 
 function backupFiles(dir: string, file: string, wanted: number | undefined): Promise<Backup> {
-  return readNewest(dir, wanted, ({ id, path }, contents) => {
-    if (isEmpty(contents))
-      throw new ZooKeeperError('STORAGE', `${path} is empty, so no backup was made`)
+  return readNewest(dir, wanted, ({ id }, contents) => {
+    checkHasState(dir, id, contents.position.last)
     const written = withCodes(() => writeBackupSync(file, backupPartsOf(contents, wallMs())))
     return { ...written, id, isStopped: true, decided: decidedIn(contents) }
   })
@@ -102,6 +101,7 @@ function backupFiles(dir: string, file: string, wanted: number | undefined): Pro
  * @returns `undefined` if no replica runs, or if `id` names one that does not run.
  */
 async function choose(
+  dir: string,
   clients: readonly QueryClient[],
   options: BackupOptions,
 ): Promise<QueryClient | undefined> {
@@ -113,19 +113,21 @@ async function choose(
   const usable = found.filter(({ client }) => id === undefined || client.id === id)
   const [best] = usable.sort((a, b) => rankOf(b.status) - rankOf(a.status))
   if (best === undefined) return undefined
-  await catchUp(best.client, newest, options)
+  checkHasState(dir, best.client.id, await catchUp(best.client, newest, options))
   return best.client
 }
 
-/** Waits until the state of the replica contains the txn `newest`. */
+/** Waits until the state of the replica contains the txn `newest`, and returns its zxid. */
 async function catchUp(
   client: QueryClient,
   newest: Zxid,
   { timeout = TIMEOUT_MS_DEFAULT, onWait, signal }: BackupOptions,
-): Promise<void> {
+): Promise<Zxid> {
   const since = performance.now()
   let isReported = false
-  while (((await statusOf(client))?.state?.zxid ?? -1) < newest) {
+  for (;;) {
+    const zxid = (await statusOf(client))?.state?.zxid ?? -1
+    if (zxid >= newest) return zxid
     const waitedMs = performance.now() - since
     if (client.silence !== undefined || waitedMs > timeout) {
       const late = `replica ${client.id} did not catch up with the other replicas within ${timeout} ms`

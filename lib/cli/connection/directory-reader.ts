@@ -4,6 +4,7 @@
  */
 import { existsSync } from 'node:fs'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
+import { checkHasState } from '../../app/tools/inspect.js'
 import { readState } from '../../app/tools/read-state.js'
 import { openLiveState } from '../../app/tools/live-state.js'
 import { parseInteger } from '../command.js'
@@ -30,6 +31,10 @@ export async function openDirectory(
       data: (of) => live.znode(of),
       children: (of) => live.children(of),
       settings: (of) => live.znode(of),
+      checkHasState: () => {
+        // A replica without a readable state refuses each read by itself.
+        if (live.zxid !== undefined) checkHasState(dir, live.id, live.zxid)
+      },
       close: async () => live.close(),
     }
   }
@@ -46,6 +51,7 @@ export async function openDirectory(
     data: async (of) => state.data(of),
     children: async (of) => state.children(of),
     settings: async (of) => state.data(of),
+    checkHasState: () => checkHasState(dir, state.id, last),
     close: async () => undefined,
   }
 }

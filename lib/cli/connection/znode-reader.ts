@@ -7,6 +7,11 @@ export interface ZnodeReader {
   data(path: string): Promise<{ readonly data: Uint8Array | undefined; readonly stat: WireStat }>
   children(path: string): Promise<{ readonly children: readonly string[]; readonly stat: WireStat }>
   settings(path: string): Promise<ZnodeSettings>
+  /**
+   * Throws ZooKeeperError `STORAGE` if the replica is empty. A server needs no such check, because
+   * it accepts a command's session only while it has a leader.
+   */
+  checkHasState?(): void
   close(): Promise<void>
 }
 

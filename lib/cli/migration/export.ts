@@ -62,6 +62,7 @@ export async function exportTree(
   const isServer = flagValue(flags, 'dir') === undefined
   const run = new Export(reader, output, root, { isServer, isPlain: isSet(flags, 'plain') })
   try {
+    reader.checkHasState?.()
     await run.printAll()
   } finally {
     await reader.close()
