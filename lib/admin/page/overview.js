@@ -75,7 +75,7 @@ export const overview = {
     })
   },
 
-  async load({ filter }, { archive, bytes, bytesLimit, established }) {
+  async load({ filter }, { archive, bytes, bytesLimit, established, pathConflict }) {
     const [report, { members, isFromLeader }] = await Promise.all([
       read('api/overview', { filter }),
       read('api/members'),
@@ -89,6 +89,7 @@ export const overview = {
       archive,
       filter,
       established,
+      pathConflict,
       used,
       away: members.filter(isAway).map(({ id }) => id),
     }
@@ -156,10 +157,12 @@ function archiveProblems(archive) {
   ]
 }
 
-function attention({ archive, queues, schedules, stores, established, used, away, filter }) {
+function attention(report) {
+  const { archive, queues, schedules, stores, established, used, away, filter } = report
   const ensemble = (text) => element('a', { href: address('ensemble') }, text)
   const all = [
     !established && ['bad', 'no leader', ensemble('The ensemble'), ' has no leader.'],
+    report.pathConflict && ['bad', 'two directories', `${report.pathConflict}.`],
     used && ['bad', 'nearly full', ensemble('The state'), ` has used ${used} of its limit.`],
     ...archiveProblems(archive),
     ...away.map((id) => ['warn', 'member', ensemble(`Member ${id}`), ' does not answer.']),

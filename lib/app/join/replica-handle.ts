@@ -15,6 +15,7 @@ import type { ViewChannel } from '../../shell/thread/view-channel.js'
 import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
 import { decodeViewInputs, encodeViewOutputs } from '../../shell/wire/port.js'
 import { bindArchiveReport } from '../archive/archive-report.js'
+import { MovingDirectory } from '../archive/moving-directory.js'
 import type { ReplicaArchive } from '../archive/replica-archive.js'
 import { bindDirectory } from '../tools/backup.js'
 import type { Reconfiguration, ReplicaEvents, Status, Voter } from '../session/handle.js'
@@ -62,6 +63,7 @@ export class OpenReplica implements ReplicaHandle {
    * then starts the replica again with that id.
    */
   readonly vacancy: AbortSignal
+  readonly #dir: MovingDirectory
   #closing: Promise<void> | undefined
 
   constructor(
@@ -104,7 +106,10 @@ export class OpenReplica implements ReplicaHandle {
     this.#view.localState.measureHeap = measureHeap
     bindView(this, this.#view)
     bindThread(this, thread)
-    bindDirectory(this, thread.dir)
+    this.#dir = new MovingDirectory(thread.dir)
+    this.#dir.open()
+    void thread.ended.then(() => this.#dir.close())
+    bindDirectory(this, { opened: thread.dir, current: () => this.#dir.path })
     bindArchiveReport(this, thread.dir, archive)
     if (port.failure !== undefined) this.#view.fail(port.failure)
     port.onFailure = (error) => this.#view.fail(error)
@@ -180,7 +185,7 @@ export class OpenReplica implements ReplicaHandle {
   }
 
   reconfigure(change: Reconfiguration): Promise<readonly Voter[]> {
-    return reconfigure(this, this.#thread.dir, systemClock, change)
+    return reconfigure(this, this.#dir.path, systemClock, change)
   }
 
   /** Tells the replica that a service shuts down. It then rescues deleted files at once, and also when it closes. */

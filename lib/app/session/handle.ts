@@ -80,6 +80,12 @@ export interface Status extends AlwaysSet<Stalls, readonly StalledVoter[]> {
   readonly bytesLimit?: Unchecked
   /** Only with `discover`: true once this instance is ready, so that a rolling update may stop another instance. It stays true. */
   readonly settled?: boolean
+  /**
+   * A text for operators, set while the path in the option `dir` leads to another directory with a
+   * database, as after a deployment has swapped a parent folder. This replica keeps working on its
+   * own files, but does not share its data and locks with an ensemble at that path.
+   */
+  readonly pathConflict?: string
   /** Why the replica has stopped permanently. It then has no role, no leader and no links. */
   readonly error?: Error
   /** The time of the replica's last report, in ms since 1970; 0 before the first report. */

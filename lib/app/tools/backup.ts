@@ -13,15 +13,21 @@ import {
 import { warnIfUnexpanded } from '../api/unexpanded-path.js'
 import type { ReplicaHandle } from '../session/session.js'
 
-/** The directory of each replica's files. The code that makes a handle calls `bindDirectory`. */
-const directories = new WeakMap<ReplicaHandle, string>()
+interface ReplicaDirectory {
+  /** The path at which the replica was opened. After a move, another ensemble may be there. */
+  readonly opened: string
+  readonly current: () => string
+}
 
-export function bindDirectory(replica: ReplicaHandle, dir: string): void {
+/** The directory of each replica's files. The code that makes a handle calls `bindDirectory`. */
+const directories = new WeakMap<ReplicaHandle, ReplicaDirectory>()
+
+export function bindDirectory(replica: ReplicaHandle, dir: ReplicaDirectory): void {
   directories.set(replica, dir)
 }
 
 /** `undefined` for a replica in memory. */
-export function directoryOf(replica: ReplicaHandle): string | undefined {
+export function directoryOf(replica: ReplicaHandle): ReplicaDirectory | undefined {
   return directories.get(replica)
 }
 
@@ -70,7 +76,7 @@ export async function backup(
       'UNIMPLEMENTED',
       'cannot back up an in-memory replica: it has no files',
     )
-  return backupDirectory(dir, file, { ...options, id: status.id })
+  return backupDirectory(dir.current(), file, { ...options, id: status.id })
 }
 
 /**

@@ -31,7 +31,7 @@ export async function askDirectory(
   if (dir === undefined) return []
   try {
     const { LiveDirectory } = await import('./query-client.js')
-    const live = await LiveDirectory.open(dir)
+    const live = await LiveDirectory.open(dir.current())
     const asking = Promise.all(live.replicas.map(ask))
     const stop = onAbort(signal, () => {
       for (const client of live.replicas) client.close()
@@ -42,7 +42,7 @@ export async function askDirectory(
     live.close()
     return members
   } catch {
-    // The directory was moved, or this process has no free file descriptor.
+    // The directory is gone, or this process has no free file descriptor.
     return []
   }
 }
@@ -62,7 +62,7 @@ export interface NoteWriter {
 export function openNoteWriter(replica: ReplicaHandle): NoteWriter | undefined {
   const dir = directoryOf(replica)
   if (dir === undefined) return undefined
-  const channel = openNoteChannel(dir, replica.status().id)
+  const channel = openNoteChannel(dir.opened, replica.status().id)
   const writer = randomUUID()
   let isOpen = true
   const write = (note: unknown): void => {

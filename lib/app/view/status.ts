@@ -55,6 +55,7 @@ export function statusOf(
   const {
     counters,
     isSettled,
+    pathConflict,
     epochEnds: _,
     base: __,
     oldestProtocol: ___,
@@ -76,6 +77,7 @@ export function statusOf(
     bytesLimit: counters['treeBytesLimit'] ?? Number.MAX_SAFE_INTEGER,
     at,
     ...(isSettled === undefined ? {} : { settled: isSettled }),
+    ...(pathConflict === undefined ? {} : { pathConflict }),
     ...(error === undefined ? {} : { error }),
   }
 }
@@ -97,6 +99,7 @@ export function stopped(last: ReplicaStatus): ReplicaStatus {
     peers,
     waitingFor: undefined,
     stalled: [],
+    pathConflict: undefined,
   }
 }
 

@@ -92,6 +92,8 @@ export interface ReplicaStatus {
   readonly waitingFor: string | undefined
   /** Voters whose processes do not respond. The host adds this field while there is no leader. */
   readonly stalled?: readonly StalledVoter[] | undefined
+  /** A text for users, while the configured path leads to other data. The host adds this field. */
+  readonly pathConflict?: string | undefined
   /** Only for an instance: true once the platform may stop another instance. It stays true. */
   readonly isSettled?: boolean | undefined
   /** The oldest protocol version among the members (oldest-member.ts); absent if none is older than this replica. */

@@ -7,6 +7,11 @@ import { dirname } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { fileIdentityOf, isAt } from '../storage/file-identity.js'
 
+/** True if the directory contains the database of any replica. */
+export function hasDatabase(dir: string): boolean {
+  return readdirSync(dir).some((name) => /^\d+\.db$/.test(name))
+}
+
 export class DirectoryLink {
   readonly path: string
   readonly #ownDir: () => string
@@ -35,7 +40,7 @@ export class DirectoryLink {
   /** True if another directory with a database has taken the place of the link. */
   get isTaken(): boolean {
     if (this.#target === undefined || this.#entry()?.isDirectory() !== true) return false
-    return !this.#leadsToOwnDir && readdirSync(this.path).some((name) => /^\d+\.db$/.test(name))
+    return !this.#leadsToOwnDir && hasDatabase(this.path)
   }
 
   putBack(): void {

@@ -54,6 +54,8 @@ function persisted(ticket: Ticket): Input {
 export class Host {
   /** The voters whose processes do not answer. The next status shows them. */
   stalled: readonly StalledVoter[] = []
+  /** Set while the configured path leads to other data. The next status shows it. */
+  pathConflict: string | undefined
   /** `undefined` unless the replica is an *instance*: a member that finds the others by the option `discover`. */
   readonly instance: HostInstance | undefined
   readonly #options: Omit<HostOptions, 'opened'>
@@ -397,14 +399,13 @@ export class Host {
   #explainedStatus(status: ReplicaStatus): ReplicaStatus {
     const limit = this.state && this.#options.memory?.report(this.state, status, this.#views.ids)
     const own = { ...this.#disk.counters, ...this.#traffic.counters, ...limit }
-    const counters = { ...status.counters, ...own }
-    if (status.waitingFor === undefined) return { ...status, counters }
-    const { stalled } = this
+    const { stalled, pathConflict } = this
+    const extended = { ...status, pathConflict, counters: { ...status.counters, ...own } }
+    if (status.waitingFor === undefined) return extended
     const reasons = this.#admission.describe() + stalled.map((each) => `; ${each.reason}`).join('')
     // If peers refuse this replica because another process uses its id, their addresses are right and need no advice.
     const cause = this.#twins.describe(mono()) || this.#voters.describe(status)
-    const waitingFor = status.waitingFor + cause + reasons
-    return { ...status, waitingFor, stalled, counters }
+    return { ...extended, waitingFor: status.waitingFor + cause + reasons, stalled }
   }
 
   #objectionTo(peer: Member): string | undefined {

@@ -1,6 +1,7 @@
 /**
  * Notices when files of a running replica are deleted or replaced, as by `git clean`, `rsync --delete` or a cleaner of
  * temporary files. It puts them back, or stops the replica if another ensemble has taken the directory.
+ * It also reports when the files are intact, but the configured path leads to other data.
  *
  * A timer checks the files, so the check does not slow down writes. Writes that reach a deleted database before the check are not
  * lost, because the database is copied back from its open descriptors (slot-files.ts).
@@ -23,6 +24,7 @@ import type { OpenedReplica } from './open-replica.js'
 import type { QueryServer } from './query-server.js'
 import { DELETION_ADVICE } from './slot-files.js'
 import type { Ownership } from './slot-files.js'
+import type { ThreadOptions } from './thread-options.js'
 
 const log = createDebug('vivarium:slots')
 
@@ -57,6 +59,8 @@ export class FileWatch {
   readonly #socketFolder: { readonly path: string; readonly stats: Stats } | undefined
   readonly #firstDir: string
   readonly #link: DirectoryLink | undefined
+  /** `undefined` for an adopted slot, so that a process reports a conflict only once. */
+  readonly #configuredPath: string | undefined
   #timer: NodeJS.Timeout | undefined
   /** Set from the check that first found a file missing until the files are back. */
   #deletion: DeletionProgress | undefined
@@ -71,11 +75,12 @@ export class FileWatch {
   constructor(
     replica: OpenedReplica,
     queryServer: QueryServer,
-    givenDir: string | undefined,
+    { dir, givenDir, hosted }: ThreadOptions,
     events: FileWatchEvents,
   ) {
     const ownDir = (): string => replica.slots.directory.stableName
     this.#link = givenDir === undefined ? undefined : new DirectoryLink(givenDir, ownDir)
+    this.#configuredPath = hosted === undefined ? (givenDir ?? dir) : undefined
     this.#replica = replica
     this.#queryServer = queryServer
     this.#events = events
@@ -122,6 +127,8 @@ export class FileWatch {
     if (this.#isClosed) return
     try {
       if (!this.#isRestoring && !this.#replica.files.isMovedAway) this.#examine()
+      // During a deletion, another process of this ensemble may create the directory again.
+      if (this.#deletion === undefined) this.#checkPath()
     } catch (error) {
       // The directory cannot be read. If that lasts, the next write to the disk reports it.
       log('the files cannot be checked: %o', error)
@@ -148,6 +155,22 @@ export class FileWatch {
       const isCopying = slots.localVoterIds.some((id) => isLocked(lockPathOf(files.dir, id)))
       if (!isCopying) host.abort('STORAGE', files.describe(ownership))
     }
+  }
+
+  /** The replica continues after a conflict, because it may have the only copy of the real data. */
+  #checkPath(): void {
+    const { files, host, slots } = this.#replica
+    const path = this.#configuredPath
+    if (path === undefined || !files.hasOtherDataAt(path)) {
+      host.pathConflict = undefined
+      return
+    }
+    const isNew = host.pathConflict === undefined
+    const own = files.isMovedAway ? 'the directory that was moved from there' : slots.dir
+    host.pathConflict =
+      `${path} now leads to another data directory, while this process still uses ${own}. ` +
+      'Two ensembles share neither writes nor locks. Stop the processes of both directories, keep both, and let the path lead to the one whose data you need'
+    if (isNew) this.#events.warn(host.pathConflict)
   }
 
   /** Returns -1 if the directory is gone, or cannot be read. */

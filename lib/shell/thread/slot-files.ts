@@ -12,6 +12,7 @@ import { reasonOf } from '../../core/base/kind.js'
 import { formatZxid } from '../../core/protocol/zxid.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
 import { recreateDirectory } from '../directory/data-directory.js'
+import { hasDatabase } from '../directory/directory-link.js'
 import {
   ESSENTIAL_SETTINGS,
   OPTIONAL_SETTINGS,
@@ -138,6 +139,16 @@ export class SlotFiles {
     const { followsMoves, path } = this.#slots.directory
     if (followsMoves || !this.#database.isLinked) return false
     return fileIdentityOf(path)?.inode !== this.#directoryInode
+  }
+
+  /** True if `path` leads to a directory that has a database, and is not this slot's directory. */
+  hasOtherDataAt(path: string): boolean {
+    const found = statSync(path, { bigint: true, throwIfNoEntry: false })
+    if (found?.isDirectory() !== true) return false
+    // The roots of two volumes often have the same inode.
+    const isOwn =
+      `${found.ino}` === this.#directoryInode && Number(found.dev) === this.#permissions.dev
+    return !isOwn && hasDatabase(path)
   }
 
   /** The names of the database's files that were deleted or replaced. */
@@ -271,7 +282,8 @@ export class SlotFiles {
     const aside = this.#database.putBack(path, (copy) => recordRescue(path, copy, clusterId))
     const kept = aside === undefined ? '' : ` The file that had taken its place is now ${aside}.`
     this.#warn(
-      `the database ${path} was deleted or replaced while it was in use (${names.toReversed().join(', ')}). It was put back, and no write is lost.${kept} ${DELETION_ADVICE}`,
+      `the database ${path} was deleted or replaced while it was in use (${names.toReversed().join(', ')}). It was put back, and this process keeps writing to it.${kept} ` +
+        `If the directory was moved to another file system, start no process on that copy, which gets no further writes. ${DELETION_ADVICE}`,
     )
   }
 

@@ -124,7 +124,7 @@ export class ThreadSide {
   }
 
   #watchFiles(opened: OpenedReplica, queryServer: QueryServer): void {
-    const watch = new FileWatch(opened, queryServer, this.#options.givenDir, {
+    const watch = new FileWatch(opened, queryServer, this.#options, {
       locks: () => {
         const lent = this.#adoption?.hostedSlots.map((slot) => slot.lent) ?? []
         return this.#departure === undefined ? lent : [...lent, this.#departure.stays]

@@ -80,7 +80,7 @@ export class WarmReplica {
       queryServer.start(opened.slots.dir, opened.id)
       if (!CAN_DELETE_OPEN_FILES) return true
       const watchEvents = { locks: () => [], warn: parent.warn, restored: () => undefined }
-      this.#fileWatch = new FileWatch(opened, queryServer, options.givenDir, watchEvents)
+      this.#fileWatch = new FileWatch(opened, queryServer, options, watchEvents)
       return true
     } catch (error) {
       await this.close()

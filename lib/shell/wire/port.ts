@@ -105,6 +105,7 @@ const STATUS = record<ReplicaStatus>({
   clusterId: nameOf,
   waitingFor: optional(textOf),
   stalled: optional(list(STALLED)),
+  pathConflict: optional(textOf),
   isSettled: optional(booleanOf),
   oldestProtocol: optional(uint32Of),
   counters: COUNTERS,
