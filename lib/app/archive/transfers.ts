@@ -1,6 +1,5 @@
 /** Wraps an `Archive`: adds timeouts to its methods, validates their results, and uploads and downloads backups. */
 import { createHash, randomUUID } from 'node:crypto'
-import { openAsBlob } from 'node:fs'
 import { readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { explain } from '../../core/base/explanation.js'
@@ -10,6 +9,7 @@ import { onAbort } from '../api/abort.js'
 import { CallerContext } from '../api/caller-context.js'
 import { describe } from '../api/arguments.js'
 import type { Archive } from './archive.js'
+import { textBlob, withFileBlob } from './blobs.js'
 import type { ArchiveFiles } from './listing.js'
 import type { DirectoryRef } from './moving-directory.js'
 
@@ -64,7 +64,7 @@ export class Transfers implements ArchiveFiles {
   }
 
   create(name: string, text: string): Promise<boolean> {
-    return this.#create(name, new Blob([text]), CALL_MS)
+    return this.#create(name, textBlob(text), CALL_MS)
   }
 
   delete(name: string): Promise<unknown> {
@@ -73,9 +73,10 @@ export class Transfers implements ArchiveFiles {
 
   /** Uploads the file, and reads it back. Deletes an upload that differs, because a damaged backup would block the next restore. */
   async upload(name: string, file: string): Promise<void> {
-    const data = await openAsBlob(file)
-    // If the name exists, another voter has saved the same state at the same time.
-    if (await this.#create(name, data, TRANSFER_MS)) await this.#verify(name, data)
+    await withFileBlob(file, async (data) => {
+      // If the name exists, another voter has saved the same state at the same time.
+      if (await this.#create(name, data, TRANSFER_MS)) await this.#verify(name, data)
+    })
   }
 
   async copy(from: string, to: string): Promise<void> {
@@ -83,10 +84,11 @@ export class Transfers implements ArchiveFiles {
     const file = join(this.#dir.path, `${COPY}${wallMs()}-${randomUUID()}`)
     try {
       await this.download(from, file)
-      const data = await openAsBlob(file)
-      // An earlier attempt may have stored the copy, and not have read it back.
-      await this.#create(to, data, TRANSFER_MS)
-      await this.#verify(to, data)
+      await withFileBlob(file, async (data) => {
+        // An earlier attempt may have stored the copy, and not have read it back.
+        await this.#create(to, data, TRANSFER_MS)
+        await this.#verify(to, data)
+      })
     } finally {
       await rm(file, { force: true })
     }

@@ -102,3 +102,21 @@ test('an upload that comes back changed is deleted', async (t) => {
   })
   t.deepEqual(readdirSync(dir), [])
 })
+
+test('a failed upload closes its file, even if the archive keeps the stream', async (t) => {
+  const file = join(temporaryDirectory(t), 'backup')
+  writeFileSync(file, Buffer.alloc(2_000_000))
+  let read = async (): Promise<unknown> => undefined
+  const archive = Object.assign(new DirectoryArchive(''), {
+    async create(_: string, data: Blob): Promise<boolean> {
+      const reader = data.stream().getReader()
+      read = () => reader.read()
+      await read()
+      throw new Error('full')
+    },
+  })
+  await t.throwsAsync(new Transfers(archive, never, { path: '' }).upload('a', file), {
+    message: /full/,
+  })
+  await t.throwsAsync(read, { code: 'EBADF' })
+})
