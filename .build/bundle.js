@@ -8,6 +8,7 @@
  *   starts a thread faster if its file is CommonJS.
  * - `cluster/worker.bundle.cjs`, in the same places: the file that `startWorkers` loads into its workers.
  * - `cli/lock/lock-guard.bundle.cjs`, in the same places: the program that `vivarium lock` starts.
+ * - `app/archive/last-backup-thread.bundle.cjs`, in the same places: the thread of the last backup.
  * - The declaration files, in `dist/module` and `dist/commonjs` (types.js).
  */
 import { build } from 'esbuild'
@@ -27,6 +28,7 @@ await writeModules()
 await writeBundle('shell/thread/replica-thread')
 await writeBundle('cluster/worker')
 await writeBundle('cli/lock/lock-guard')
+await writeBundle('app/archive/last-backup-thread')
 await writeCommonjs(join(root, 'dist/commonjs'))
 await import('./types.js')
 

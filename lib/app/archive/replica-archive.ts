@@ -14,7 +14,6 @@ import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
 import type { ThreadOptions } from '../../shell/thread/thread-options.js'
 import { readBackup } from '../../shell/storage/backup-file.js'
-import type { BackupOrigin } from '../../shell/storage/backup-format.js'
 import { SlotLock, isLocked } from '../../shell/storage/slot-lock.js'
 import { clearInterval, setInterval, setTimeout } from '../../shell/time/real-time.js'
 import { systemClock } from '../../shell/time/system-clock.js'
@@ -23,7 +22,7 @@ import { CallerContext } from '../api/caller-context.js'
 import type { Status } from '../session/handle.js'
 import type { TimerHandle } from '../session/port.js'
 import { recordRestore, recordedEpochNear, successorIdOf } from '../tools/restore-record.js'
-import { backupDirectory, backupStoppedDirectory } from '../tools/write-backup.js'
+import { backupDirectory, originOf } from '../tools/write-backup.js'
 import { retryWhileBusyAsync } from '../../shell/platform/files.js'
 import type { Archive } from './archive.js'
 import type { ArchiveReport } from './archive-report.js'
@@ -31,6 +30,7 @@ import { DirectoryArchive } from './directory-archive.js'
 import { fingerprintsOf } from './fingerprint.js'
 import { Founder } from './founder.js'
 import type { Download } from './founder.js'
+import { writeLastBackup } from './last-backup.js'
 import { MovingDirectory } from './moving-directory.js'
 import { ownDirectory } from './own-directory.js'
 import { Ownership } from './ownership.js'
@@ -251,8 +251,8 @@ export class ReplicaArchive {
 
   async #saveFiles(env: TransferEnv, file: string, localVoters: readonly number[]): Promise<void> {
     const voter = localVoters.length > 1 ? undefined : localVoters[0]
-    const { id, zxid, decided } = await backupStoppedDirectory(this.#dir.path, file, voter)
-    const { clusterId, voterIds } = originOf(file)
+    const written = await writeLastBackup(this.#dir.path, file, voter)
+    const { id, zxid, decided, clusterId, voterIds } = written
     if (!voterIds.includes(id)) return
     const backup: LocalBackup = {
       clusterId,
@@ -325,12 +325,6 @@ export class ReplicaArchive {
     const fingerprints = this.#fingerprints
     return { files, service: this.#service ?? '', fingerprints, clock: systemClock, warn }
   }
-}
-
-/** Returns the header of a backup, and verifies all checksums of the file. */
-function originOf(file: string): BackupOrigin {
-  for (const { part } of readBackup(file)) if (part.kind === 'about') return part.origin
-  throw new ZooKeeperError('DAMAGED', `${file} is damaged: it has no header`)
 }
 
 function manualEpochOf(file: string, time: number): Epoch {

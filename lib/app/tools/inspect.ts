@@ -115,23 +115,29 @@ export function recoverState(dir: string, id: number | undefined): Promise<Recov
  * Chooses a database like `recoverState` and calls `read` with its contents. The contents are available only during
  * that call.
  *
+ * @param copyDir Where the databases are copied to, instead of the temporary directory.
  * @throws ZooKeeperError like `recoverState`.
  */
 export async function readNewest<T extends object>(
   dir: string,
   id: number | undefined,
   read: (file: Pick<DatabaseFile, 'id' | 'path'>, contents: Contents) => T,
+  copyDir?: string,
 ): Promise<T> {
   let best: { readonly file: DatabaseFile; readonly rank: readonly [number, number] } | undefined
   const files = await databasesIn(dir, id)
-  for (const file of files) {
-    const rank = await inspected(file, rankOf)
+  for (const file of files.length > 1 ? files : []) {
+    const rank = await inspected(file, rankOf, copyDir)
     if (typeof rank === 'string') throw new ZooKeeperError('SLOT_TAKEN', rank)
     if (best === undefined || isHigher(rank, best.rank)) best = { file, rank }
   }
   const chosen = best?.file ?? files[0]
   if (chosen === undefined) throw none(dir, id)
-  const state = await inspected(chosen, (found) => read(chosen, intactContents(chosen, found)))
+  const state = await inspected(
+    chosen,
+    (found) => read(chosen, intactContents(chosen, found)),
+    copyDir,
+  )
   if (typeof state === 'string') throw new ZooKeeperError('SLOT_TAKEN', state)
   return state
 }
@@ -193,6 +199,7 @@ export function realDirectory(dir: string): string {
 async function inspected<T>(
   file: DatabaseFile,
   use: (found: DatabaseFinding) => T,
+  copyDir?: string,
 ): Promise<T | string> {
   const { dir, path, lockPath } = file
   const socket = await answeringSocket(file)
@@ -203,7 +210,7 @@ async function inspected<T>(
   // closing its files here would release its POSIX locks.
   const release = claimDirectory(dir)
   try {
-    return inspectDatabase(path, lockPath, use)
+    return inspectDatabase(path, lockPath, use, copyDir)
   } catch (error) {
     if (!(error instanceof StorageError)) throw error
     if (error.code === 'SLOT_TAKEN') return `${path} is held by a living process: ${error.message}`

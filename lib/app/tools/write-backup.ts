@@ -4,8 +4,9 @@
  */
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
-import { BackupWriter, writeBackupSync } from '../../shell/storage/backup-file.js'
+import { BackupWriter, readBackup, writeBackupSync } from '../../shell/storage/backup-file.js'
 import type { WrittenBackup } from '../../shell/storage/backup-file.js'
+import type { BackupOrigin } from '../../shell/storage/backup-format.js'
 import { backupPartsOf } from '../../shell/storage/database-backup.js'
 import { StorageError } from '../../shell/storage/storage-error.js'
 import { performance, setTimeout, wallMs } from '../../shell/time/real-time.js'
@@ -69,30 +70,29 @@ export async function backupDirectory(
   return backupFiles(real, file, options.id)
 }
 
-/**
- * Like `backupDirectory`, but only from the files. It does not wait for a running replica, which may be about to end.
- *
- * @throws ZooKeeperError SLOT_TAKEN if the replica `id` runs or, without an `id`, any replica.
- */
-export async function backupStoppedDirectory(
+/** Like `backupDirectory`, but only from the files. `readNewest` has the parameters and errors. */
+export function backupFiles(
   dir: string,
   file: string,
-  id: number | undefined,
+  wanted: number | undefined,
+  copyDir?: string,
 ): Promise<Backup> {
-  const real = realDirectory(dir)
-  const live = await LiveDirectory.open(real, {})
-  const running = live.replicas.find((client) => id === undefined || client.id === id)
-  live.close()
-  if (running === undefined) return backupFiles(real, file, id)
-  throw new ZooKeeperError('SLOT_TAKEN', `replica ${running.id} runs in ${real}`)
+  return readNewest(
+    dir,
+    wanted,
+    ({ id }, contents) => {
+      checkHasState(dir, id, contents.position.last)
+      const written = withCodes(() => writeBackupSync(file, backupPartsOf(contents, wallMs())))
+      return { ...written, id, isStopped: true, decided: decidedIn(contents) }
+    },
+    copyDir,
+  )
 }
 
-function backupFiles(dir: string, file: string, wanted: number | undefined): Promise<Backup> {
-  return readNewest(dir, wanted, ({ id }, contents) => {
-    checkHasState(dir, id, contents.position.last)
-    const written = withCodes(() => writeBackupSync(file, backupPartsOf(contents, wallMs())))
-    return { ...written, id, isStopped: true, decided: decidedIn(contents) }
-  })
+/** Returns the header of a backup, and verifies all checksums of the file. */
+export function originOf(file: string): BackupOrigin {
+  for (const { part } of readBackup(file)) if (part.kind === 'about') return part.origin
+  throw new ZooKeeperError('DAMAGED', `${file} is damaged: it has no header`)
 }
 
 /**

@@ -59,6 +59,7 @@ export interface DatabaseFinding {
 /**
  * @param use  Called with the result before the temporary copy of the database is deleted, because the snapshot's
  *   znodes are read lazily from that copy.
+ * @param copyDir  The directory in which the copy is made.
  * @throws StorageError SLOT_TAKEN if a living process has locked the database (which is not touched).
  * @throws StorageError STORAGE if the file is missing, or there is no free space for the copy.
  */
@@ -66,8 +67,9 @@ export function inspectDatabase<T>(
   path: string,
   lockPath: string,
   use: (found: DatabaseFinding) => T,
+  copyDir: string = tmpdir(),
 ): T {
-  const directory = mkdtempSync(join(tmpdir(), 'vivarium-inspect-'))
+  const directory = mkdtempSync(join(copyDir, 'vivarium-inspect-'))
   try {
     const copy = join(directory, 'copy.db')
     const sizes = whileUnowned(lockPath, () => copyFiles(path, copy))

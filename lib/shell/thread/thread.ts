@@ -76,15 +76,9 @@ export class ReplicaThread extends ViewChannel {
     this.#isInstance = options.ensemble.kind === 'instance'
     this.#hasViews = options.hosted === undefined
     this.gone = new Int32Array(new SharedArrayBuffer(FLAGS * Int32Array.BYTES_PER_ELEMENT))
-    // With `WATCH_REPORT_DEPENDENCIES`, `node --watch` makes a thread post the names of its files.
-    const { NODE_OPTIONS: _, WATCH_REPORT_DEPENDENCIES: __, ...env } = process.env
-    this.port = startWorker(ownFile('./replica-thread.bundle.cjs', import.meta.url), {
-      name: 'vivarium replica',
-      workerData: { options, flags: this.gone, taken: this.#taken },
-      // Flags of the application, such as a loader or a debugger, do not apply to this thread. A heap limit still applies.
-      execArgv: ownFileFlags(),
-      env: { ...BACKLOG_ENV, ...env, ...heapFlagsEnv() },
-    })
+    const program = ownFile('./replica-thread.bundle.cjs', import.meta.url)
+    const data = { options, flags: this.gone, taken: this.#taken }
+    this.port = startWorker(program, 'vivarium replica', data)
     this.port.on('message', (message: FromThread) => this.#onMessage(message))
     this.port.on('error', (error) => {
       const { code, reason } = openingFailureOf(error)
@@ -234,7 +228,16 @@ export class ReplicaThread extends ViewChannel {
 }
 
 /** @throws ZooKeeperError INSTALLATION if Node's permission model forbids threads. */
-function startWorker(file: URL, options: WorkerOptions): Worker {
+export function startWorker(file: URL, name: string, workerData: object): Worker {
+  // With `WATCH_REPORT_DEPENDENCIES`, `node --watch` makes a thread post the names of its files.
+  const { NODE_OPTIONS: _, WATCH_REPORT_DEPENDENCIES: __, ...env } = process.env
+  const options: WorkerOptions = {
+    name,
+    workerData,
+    // Flags of the application, such as a loader or a debugger, do not apply to this thread. A heap limit still applies.
+    execArgv: ownFileFlags(),
+    env: { ...BACKLOG_ENV, ...env, ...heapFlagsEnv() },
+  }
   try {
     // Turbopack replaces `new Worker(…)` with code that fails for a file that it has not bundled.
     return Reflect.construct(Worker, [file, options])

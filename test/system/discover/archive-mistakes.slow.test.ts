@@ -22,7 +22,7 @@ import test from 'ava'
 import { admin, restore } from '../../../lib/admin/index.js'
 import type { ArchiveReport } from '../../../lib/app/archive/archive-report.js'
 import { Listing } from '../../../lib/app/archive/listing.js'
-import { backupStoppedDirectory } from '../../../lib/app/tools/write-backup.js'
+import { writeLastBackup } from '../../../lib/app/archive/last-backup.js'
 import { join } from '../../../lib/index.js'
 import type { JoinOptions, Session } from '../../../lib/index.js'
 import { deploymentOf } from '../../../lib/open/open-options.js'
@@ -152,9 +152,9 @@ test.serial('a last save does not wait for a replica that still runs', async (t)
   {
     await using _ = await join({ dir })
     for (const id of [undefined, 1])
-      await t.throwsAsync(backupStoppedDirectory(dir, file, id), { code: 'SLOT_TAKEN' })
+      await t.throwsAsync(writeLastBackup(dir, file, id), { code: 'SLOT_TAKEN' })
   }
-  t.like(await backupStoppedDirectory(dir, file, undefined), { id: 1, isStopped: true })
+  t.like(await writeLastBackup(dir, file, undefined), { id: 1, isStopped: true })
 })
 
 test.serial('three voters in one directory end in order', async (t) => {
