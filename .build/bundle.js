@@ -9,6 +9,7 @@
  * - `cluster/worker.bundle.cjs`, in the same places: the file that `startWorkers` loads into its workers.
  * - `cli/lock/lock-guard.bundle.cjs`, in the same places: the program that `vivarium lock` starts.
  * - `app/archive/last-backup-thread.bundle.cjs`, in the same places: the thread of the last backup.
+ * - `dist/module/examples/s3-archive.mjs`: that example, for projects without TypeScript.
  * - The declaration files, in `dist/module` and `dist/commonjs` (types.js).
  */
 import { build } from 'esbuild'
@@ -30,6 +31,12 @@ await writeBundle('cluster/worker')
 await writeBundle('cli/lock/lock-guard')
 await writeBundle('app/archive/last-backup-thread')
 await writeCommonjs(join(root, 'dist/commonjs'))
+await build({
+  ...common,
+  format: 'esm',
+  entryPoints: [join(root, 'examples/s3-archive.ts')],
+  outfile: join(root, 'dist/module/examples/s3-archive.mjs'),
+})
 await import('./types.js')
 
 async function writeBundle(name) {

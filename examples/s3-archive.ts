@@ -9,10 +9,16 @@ type Fetch = (url: string, init: RequestInit) => Promise<Response>
 const ENTITIES: Record<string, string> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
 
 /**
- * @param bucket The bucket's URL, without a slash at its end.
- * @param folder Letters, digits and hyphens. Each service needs its own.
+ * @param bucketUrl The bucket's URL.
+ * @param folderPath Such as `shop` or `production/shop`, with letters, digits and hyphens. Each
+ *   service needs its own. Slashes at its start and its end are ignored.
  */
-export function s3Archive(fetch: Fetch, bucket: string, folder: string): Archive {
+export function s3Archive(fetch: Fetch, bucketUrl: string, folderPath: string): Archive {
+  const bucket = bucketUrl.replace(/\/+$/, '')
+  const folder = folderPath.replaceAll(/^\/+|\/+$/g, '')
+  // A URL may change other names, and a listing would then miss the files.
+  if (!folder.split('/').every((name) => /^\w[\w.-]*$/.test(name)))
+    throw new TypeError(`the folder must be like 'shop' or 'production/shop', not '${folderPath}'`)
   async function request(path: string, init: RequestInit, allowed?: number): Promise<Response> {
     const response = await fetch(`${bucket}/${path}`, init)
     if (response.ok || response.status === allowed) return response

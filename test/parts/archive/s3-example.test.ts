@@ -24,3 +24,18 @@ test('the S3 example takes no other answer for an empty archive', async (t) => {
   for (const page of ['<html></html>', '<IsTruncated>true</IsTruncated>'])
     await t.throwsAsync(listOf({ '': page }), { message: /incomplete/ })
 })
+
+test('the S3 example ignores outer slashes, and refuses a folder that a URL changes', async (t) => {
+  const urls: string[] = []
+  const fetch = async (url: string): Promise<Response> => {
+    urls.push(url)
+    return new Response('<IsTruncated>false</IsTruncated><Key>eu/shop/a</Key>')
+  }
+  const archive = s3Archive(fetch, 'http://127.0.0.1/bucket/', '/eu/shop/')
+  await archive.create('a', new Blob([]), never)
+  t.deepEqual(await archive.list(never), ['a'])
+  t.is(urls[0], 'http://127.0.0.1/bucket/eu/shop/a')
+  t.is(new URL(urls[1]!).searchParams.get('prefix'), 'eu/shop/')
+  for (const folder of ['', '/', 'a//b', 'a/../b', 'a+b', 'a#b'])
+    t.throws(() => s3Archive(fetch, 'http://127.0.0.1/bucket', folder), { message: /folder/ })
+})

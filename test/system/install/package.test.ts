@@ -113,6 +113,14 @@ test('the package bundles node-ipc and its dependencies in locked versions, with
   t.true(tarballBytes < 3_200_000, `${tarballBytes} bytes`)
 })
 
+test('the package has the examples that the manual says to copy', async (t) => {
+  for (const name of ['s3-archive.ts', 'opentelemetry/spans.ts'])
+    t.true(existsSync(join(own, 'examples', name)), name)
+  cpSync(join(own, 'dist/module/examples/s3-archive.mjs'), join(project, 's3-archive.mjs'))
+  write('s3.mjs', "import { s3Archive } from './s3-archive.mjs'; console.log(typeof s3Archive)")
+  t.is(await said('s3.mjs'), 'function')
+})
+
 test.sample('an ES module imports it and joins', async (t) => {
   t.is(await said('module.mjs'), 'joined')
 })
