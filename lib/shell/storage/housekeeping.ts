@@ -7,12 +7,19 @@
  *
  * SQLite writes each page that a deletion frees. So under load, each append deletes trimmed rows itself (`reclaimPages`)
  * and reuses the freed pages in the same transaction. Each page is then written only once.
+ *
+ * A file that is mostly free is rebuilt with VACUUM (`shrink`). SQLite's incremental vacuum would
+ * need such a rebuild of each existing database first, and adds pages to ordinary commits.
  */
 import type Database from 'better-sqlite3'
+import createDebug from 'debug'
 import type { Zxid } from '../../core/protocol/zxid.js'
-import { checkpoint } from './database-file.js'
+import { checkpoint, FORMAT_VERSION } from './database-file.js'
 import { batchId } from './recovery.js'
 import type { Position } from './position-row.js'
+import { codeOf } from './storage-error.js'
+
+const debug = createDebug('vivarium:storage')
 
 /** Size of the WAL from which a checkpoint is worthwhile. */
 const CHECKPOINT_BYTES = 2 * 1024 * 1024
@@ -26,6 +33,12 @@ const LOG_ROWS_PER_STEP = 512
 const LOAD_ROWS = 16
 /** The load counts as over after this many idle calls of `step` without an append of at least `LOAD_ROWS` rows. */
 const QUIET_STEPS = 50
+/** The log needs about this much again and again, so a file with less free space keeps its size. */
+const SHRINK_FREE_BYTES_MIN = 48 * 1024 * 1024
+/** Writes wait while the used pages are copied. So with more of them, only a start shrinks the file. */
+const SHRINK_USED_BYTES_MAX = 32 * 1024 * 1024
+/** After these errors, SQLite has rolled the VACUUM back, and no sync has failed. */
+const ROLLED_BACK = /^SQLITE_(FULL|NOMEM|CORRUPT|IOERR_(WRITE|NOMEM))$/
 
 export class Housekeeping {
   readonly #database: Database.Database
@@ -134,10 +147,33 @@ export class Housekeeping {
     } else if (!this.#deleteDead(position, openSnapshots)) {
       if (isQuiet) this.#hasGarbage = false
       else this.#stepsUntilQuiet -= 1
+      if (isQuiet && openSnapshots.size === 0) this.shrink(SHRINK_USED_BYTES_MAX)
       return false
     }
     this.afterWrite()
     return true
+  }
+
+  /**
+   * Gives the free pages back to the file system, if they are most of the file. This is an ordinary
+   * transaction, so a crash loses nothing. It needs room for the used pages in memory and in the WAL.
+   * Without that room, the next attempt follows the next snapshot.
+   */
+  shrink(usedBytesMax: number): void {
+    const freeBytes = this.#freeBytes
+    const usedBytes = this.databaseBytes - freeBytes
+    if (freeBytes < Math.max(SHRINK_FREE_BYTES_MIN, usedBytes) || usedBytes > usedBytesMax) return
+    this.#checkpoint()
+    try {
+      this.#database.exec('VACUUM')
+      debug('%o has given back %d bytes', this.#database.name, freeBytes)
+    } catch (error) {
+      if (!ROLLED_BACK.test(codeOf(error))) throw error
+      debug('%o cannot be shrunk: %s', this.#database.name, codeOf(error))
+    }
+    this.#checkpoint()
+    // SQLite truncates the WAL only at the next commit, and an idle replica has none.
+    this.#database.pragma(`user_version = ${FORMAT_VERSION}`)
   }
 
   get #freeBytes(): number {

@@ -124,6 +124,8 @@ export class SqliteStorage implements Storage {
       const [path, identity, random] = [this.#path, this.#identity, this.#random]
       const recovered = this.#begin(openIncarnation({ path, identity, random, treeZxid }))
       this.#descriptors?.open(path)
+      // Writes wait for a warm start, whereas any other start reads the whole database anyway.
+      if (treeZxid === undefined) this.#housekeeping?.shrink(Infinity)
       return recovered
     } catch (error) {
       this.#failed = storageErrorOf(this.#path, error)

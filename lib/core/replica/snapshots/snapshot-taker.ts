@@ -7,7 +7,8 @@
  * tree contains only committed txns, so a snapshot does too (a snapshot of uncommitted state made ZooKeeper 3.8.0
  * diverge permanently).
  *
- * A snapshot is also taken when a burst of writes is over, so that its log does not stay in memory.
+ * A snapshot is also taken when a burst of writes is over, so that its log does not stay in memory, and
+ * so that deleted data does not stay on the disk.
  */
 import { assert } from '../../base/assert.js'
 import { LOG_BYTES_BEFORE_SNAPSHOT_MAX, LOG_BYTES_RETAINED } from '../../base/limits.js'
@@ -34,6 +35,8 @@ const QUIET_BYTES = 64 * 1024
 /** After a burst, a snapshot must free at least this many bytes of log, and this share of the tree's size. */
 const FREED_BYTES_MIN = LOG_BYTES_RETAINED
 const FREED_TREE_SHARE = 0.1
+/** A snapshot is also worthwhile once the tree has lost half of its size, and at least this much. */
+const DELETED_BYTES_MIN = 2 * LOG_BYTES_RETAINED
 /** After a warm start, a snapshot waits this long, so that it does not delay the election and the waiting writes. */
 const WARM_START_MS = 1000
 
@@ -59,6 +62,8 @@ export class SnapshotTaker {
   /** The time and the committed zxid from which the log's growth is measured. */
   #mark = { ms: -Infinity, zxid: 0 }
   #startedAt: number | undefined
+  /** The greatest size of the tree since the stored snapshot began. */
+  #peakBytes: number
   taken = 0
 
   constructor(
@@ -67,7 +72,9 @@ export class SnapshotTaker {
     bounds: ReplicaBounds,
     next: number,
     last: Zxid,
+    lastBatches: number = 0,
   ) {
+    this.#peakBytes = lastBatches * bounds.snapshotSliceBytes
     this.#journal = journal
     this.#random = random
     this.#bounds = bounds
@@ -103,6 +110,7 @@ export class SnapshotTaker {
    * @param sent The slowest View lacks the txns after this zxid.
    */
   advance(nowMs: number, tree: Tree, history: History<Txn>, pinned: Zxid, sent: Zxid): void {
+    this.#peakBytes = Math.max(this.#peakBytes, tree.bytes)
     const begins =
       !this.isRunning &&
       (this.#isDue(tree, history) ||
@@ -157,6 +165,7 @@ export class SnapshotTaker {
     if (history.bytesBetween(zxid, committed) >= QUIET_BYTES) return false
     // The burst is not over for a blocked View. If the View got a snapshot instead of the txns, its watches would miss changes.
     if (history.bytesBetween(sent, committed) >= QUIET_BYTES) return false
+    if (this.#peakBytes - tree.bytes > Math.max(DELETED_BYTES_MIN, tree.bytes)) return true
     // A log that a learner or a View pins stays long after a snapshot. A further snapshot would not shorten it.
     if (history.bytesBetween(this.#lastStart, committed) < QUIET_BYTES) return false
     const freedBytes = history.bytesBetween(base, committed) - this.#bounds.logBytesRetained
@@ -165,6 +174,7 @@ export class SnapshotTaker {
 
   #begin(tree: Tree): void {
     const start = tree.lastZxid
+    this.#peakBytes = tree.bytes
     this.#running = { number: this.reserve(), tree, walk: tree.walk(start), start, ticket: 0 }
     this.#jitter = 1 + this.#random.next() / 2
   }

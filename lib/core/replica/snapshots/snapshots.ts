@@ -56,7 +56,14 @@ export class Snapshots {
     this.#traces = traces
     this.#sliceBytes = bounds.snapshotSliceBytes
     const lastStart = recovered.snapshot?.tail.start ?? 0
-    this.#taker = new SnapshotTaker(journal, random, bounds, recovered.nextSnapshot, lastStart)
+    this.#taker = new SnapshotTaker(
+      journal,
+      random,
+      bounds,
+      recovered.nextSnapshot,
+      lastStart,
+      recovered.snapshot?.batches,
+    )
     this.#send = send
   }
 
