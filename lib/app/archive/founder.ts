@@ -10,9 +10,17 @@ import { COUNTER_MAX, clockZxid, epochOf } from '../../core/protocol/zxid.js'
 import { UNSEEN_EPOCHS, epochAfterArchive } from '../../core/replica/first-epoch.js'
 import type { Epoch } from '../../core/protocol/zxid.js'
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
-import { describe } from '../api/arguments.js'
+import { objectionToStart } from '../../core/replica/start-rule.js'
+import type { ArchiveEvidence } from '../../core/replica/start-rule.js'
 import { hasOtherSecret } from './fingerprint.js'
-import { FIRST_BACKUP, Listing, createClaim, keepBackup, readClaim } from './listing.js'
+import {
+  FIRST_BACKUP,
+  Listing,
+  claimNameOf,
+  createClaim,
+  keepBackup,
+  readClaim,
+} from './listing.js'
 import type { ArchivedFile, Claim } from './listing.js'
 import { SILENCE_MS } from './archive-env.js'
 import type { ArchiveEnv } from './archive-env.js'
@@ -65,6 +73,7 @@ export class Founder {
    * fails.
    */
   #isRestoring = false
+  #hasWarned = false
   readonly #rights: Rights
   #paused: { readonly answer: ArchiveAnswer; readonly until: number } | undefined
 
@@ -102,25 +111,32 @@ export class Founder {
   }
 
   async #decide(isFirst: boolean): Promise<ArchiveAnswer> {
-    const { files } = this.#env
+    const { files, service, warn } = this.#env
     const names = await files.list()
     const listing = new Listing(names)
     const { generation, newestBackup: backup, hasEndedInOrder } = listing
-    const former = generation === 0 ? undefined : await this.#checkClaim(listing)
-    if (!this.#rights.mayFound && backup === undefined && !names.includes(FIRST_BACKUP))
+    const former =
+      generation === 0 || listing.lacksClaim ? undefined : await readClaim(files, generation)
+    const mayRun = generation > 0 && !this.#isSilent(listing) && !hasEndedInOrder
+    const evidence = evidenceOf(listing, former, service, !mayRun)
+    const objection = objectionToStart(evidence)
+    if (objection?.code !== undefined) throw new ZooKeeperError(objection.code, objection.message)
+    const name = evidence.backup
+    if (!this.#rights.mayFound && name === undefined)
       return this.#pause('Its archive has no backup')
     if (!this.#rights.mayRestore)
       return this.#pause(
         'Its archive has a backup. If no instance has a disk with newer data, set `autoRestore` (VIVARIUM_AUTO_RESTORE) to restore it',
       )
-    if (generation > 0 && !this.#isSilent(listing) && !hasEndedInOrder) {
+    if (mayRun) {
       const waitingFor = `its archive to stay unchanged for ${SILENCE_MS / 1000} s, because the ensemble that saves there may still run`
       return { kind: 'wait', waitingFor }
     }
-    const name = backup?.name ?? firstBackupIn(names)
     if (name === undefined) {
       // A read-only archive must fail the start now, before any data depends on it.
       await this.#probe()
+      if (objection !== undefined && !this.#hasWarned) warn(objection.message)
+      this.#hasWarned = objection !== undefined
       return { kind: 'empty' }
     }
     if (!isFirst) {
@@ -203,19 +219,6 @@ export class Founder {
     return answer
   }
 
-  /** Resolves with the newest claim. Rejects if that claim is missing, or belongs to another service. */
-  async #checkClaim({ generation, lacksClaim }: Listing): Promise<Claim> {
-    const { files, service } = this.#env
-    if (lacksClaim) {
-      const message = `the claim of generation ${generation} is missing. Keep the archive, and begin an empty one with a copy of its last backup, named ${FIRST_BACKUP}`
-      throw new ZooKeeperError('DAMAGED', message)
-    }
-    const claim = await readClaim(files, generation)
-    if (claim.service === service) return claim
-    const message = `it belongs to the service ${describe(claim.service)}, but the option 'name' of this one is ${describe(service)}`
-    throw new ZooKeeperError('FOREIGN_CLUSTER', message)
-  }
-
   #isSilent({ files }: Listing): boolean {
     const now = this.#env.clock.mono()
     const names = files.map(({ name }) => name).join()
@@ -224,16 +227,28 @@ export class Founder {
   }
 }
 
-/**
- * Returns `FIRST_BACKUP` if an operator has put that file into an archive to which no ensemble has saved a backup. Throws for a
- * backup with another name, which may belong to another service.
- */
-function firstBackupIn(names: readonly string[]): string | undefined {
-  if (names.includes(FIRST_BACKUP)) return FIRST_BACKUP
-  const other = names.find((name) => /\.backup$/i.test(name))
-  if (other === undefined) return undefined
-  const message = `it has ${describe(other)}, which no ensemble has saved there. Rename the file to ${FIRST_BACKUP} to begin with its data, or move it out of the archive`
-  throw new ZooKeeperError('FOREIGN_CLUSTER', message)
+function evidenceOf(
+  listing: Listing,
+  claim: Claim | undefined,
+  service: string,
+  hasStopped: boolean,
+): ArchiveEvidence {
+  const { names, files, generation } = listing
+  const lastOf = (kind: ArchivedFile['kind']): string | undefined =>
+    files.findLast((file) => file.kind === kind)?.name
+  const followsBackup = (claim?.after ?? claim?.restoredAt) !== undefined
+  return {
+    place: 'archive',
+    service,
+    claimedService: claim?.service,
+    unclaimedGeneration: listing.lacksClaim ? generation : undefined,
+    hasStopped,
+    backup: lastOf('backup') ?? names.find((name) => name === FIRST_BACKUP),
+    laterBackup: listing.newestBackup && listing.laterBackup,
+    anyBackup: names.find((name) => /\.backup$/i.test(name)),
+    proofOfBackup: followsBackup ? claimNameOf(generation) : lastOf('ended'),
+    heartbeat: lastOf('alive'),
+  }
 }
 
 function restoreWarning(backup: ArchivedFile | undefined, now: number): string {

@@ -92,6 +92,19 @@ export class Listing {
     return [...new Map(names.map((name) => [KEPT_NAME.exec(name)?.[1] ?? name, name])).values()]
   }
 
+  /**
+   * The last backup of a non-owner that has outlived the owner. A greater zxid alone does not show
+   * that, because every restore drill has one. Nor does a later time, as of a deposed leader.
+   */
+  get laterBackup(): string | undefined {
+    const generation = this.newestActivity?.generation
+    const own = this.files.filter((file) => file.generation === generation)
+    return this.kept.findLast((name) => {
+      const other = parseName(name.replace(/\.other-\w+/, ''))
+      return other && own.every(({ zxid, time }) => other.zxid > zxid && other.time > time)
+    })
+  }
+
   get lastEpoch(): Epoch {
     return this.files.reduce((last, { zxid }) => Math.max(last, epochOf(zxid)), 0)
   }
@@ -163,7 +176,7 @@ export async function readClaim(files: ArchiveFiles, generation: number): Promis
   throw new ZooKeeperError('DAMAGED', message)
 }
 
-function claimNameOf(generation: number): string {
+export function claimNameOf(generation: number): string {
   return `${padded(generation, 8)}.claim`
 }
 

@@ -20,7 +20,6 @@ import { openNewFile } from '../storage/file-access.js'
 import { isLocked } from '../storage/slot-lock.js'
 import { StorageError } from '../storage/storage-error.js'
 import { linkSync, readText, renameSync, rmSync, syncDirectory } from '../platform/files.js'
-import { shellQuote } from '../../core/base/shell-quote.js'
 import { fitsSocketPath } from './shared-directory.js'
 
 export const ENSEMBLE_FILE = 'ensemble.json'
@@ -151,25 +150,17 @@ export function checkNoRecovery(dir: string): void {
 }
 
 /**
- * Checks `size` against `ensemble.json`, and creates that file if it is missing. If no process holds a slot, also
+ * Creates `ensemble.json` if it is missing. If no process holds a slot, also
  * updates a file that an earlier release wrote, or that names another path because the directory was copied or moved.
  *
  * @param size  The option `size` of this process: the present size, or an earlier one.
  * @returns The directory outside of `dir` where processes of an earlier release listen; `undefined` if there are
  *   none.
- * @throws StorageError FOREIGN_REPLICA if the ensemble of the directory never had that size.
  */
 export function reconcileEnsembleFile(dir: string, size: number): string | undefined {
   const socketSettings = { sockets: legacySocketDirOf(dir), inside: true }
   const found =
     read(dir) ?? createEnsembleFile(dir, { size, formerSizes: [], resizedAt: 0, ...socketSettings })
-  if (found.size !== size && !found.formerSizes.includes(size)) {
-    throw new StorageError(
-      'FOREIGN_REPLICA',
-      `${dir} belongs to an ensemble of size ${found.size}, and size ${size} was asked for. ` +
-        `Join with size ${found.size}. To change the size, run \`vivarium member size ${size} --dir ${shellQuote(dir)}\` while its processes run`,
-    )
-  }
   if (found.inside && found.sockets === socketSettings.sockets) return undefined
   if (!hasLiveProcess(dir)) {
     write(dir, formatted({ ...found, ...socketSettings }), renameSync)
@@ -274,21 +265,8 @@ export function heldSlotsOf(dir: string): number[] {
     .map((name) => Number(basename(name, '.lock')))
 }
 
-/**
- * Creates `ensemble.json`. If several processes start at once, one of them writes it and the others read it.
- *
- * @throws StorageError FOREIGN_REPLICA if the data belongs to a listed member. Slot 1 would otherwise start a second
- *   ensemble in its directory.
- */
+/** If several processes start at once, one of them writes the file and the others read it. */
 function createEnsembleFile(dir: string, file: EnsembleFile): EnsembleFile {
-  const ids = readdirSync(dir).flatMap((name) => /^(\d{1,5})\.db$/.exec(name)?.[1] ?? [])
-  if (ids[0] !== undefined && !ids.includes('1')) {
-    throw new StorageError(
-      'FOREIGN_REPLICA',
-      `${dir} contains ${ids[0]}.db, but neither 1.db nor ${ENSEMBLE_FILE}. If it belongs to a member that was configured with \`peers\`, pass that member's \`id\` and \`peers\` options. ` +
-        `Otherwise files are missing: \`vivarium inspect --dir ${shellQuote(dir)}\` shows what is left`,
-    )
-  }
   try {
     write(dir, formatted(file), linkSync)
   } catch (error) {

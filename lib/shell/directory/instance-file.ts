@@ -9,7 +9,7 @@ import { codeOf } from '../../core/base/kind.js'
 import { INSTANCE_BLOCK_IDS, INSTANCE_ID_MIN } from '../../core/protocol/descriptor.js'
 import { StorageError } from '../storage/storage-error.js'
 import { linkSync, readText, rmSync, syncDirectory } from '../platform/files.js'
-import { hasLiveProcess, sizeOf, writeJson } from './ensemble-file.js'
+import { writeJson } from './ensemble-file.js'
 
 export const INSTANCE_FILE = 'vivarium-instance.json'
 const VERSION = 1
@@ -28,7 +28,6 @@ export function isInstance(dir: string): boolean {
 /**
  * Returns the ids of the directory, and chooses them at random if it has none.
  *
- * @throws StorageError FOREIGN_REPLICA if the directory has the data of several voters, or is still shared.
  * @throws StorageError DAMAGED or NEWER_FORMAT if the file cannot be read.
  */
 export function instanceIdsOf(dir: string): InstanceIds {
@@ -60,13 +59,7 @@ function firstIdsOf(dir: string): InstanceIds {
   // If only the file is lost, the block of ids can be derived from the names of the databases.
   const number = own === undefined ? randomInt(INSTANCE_ID_MIN, 2 ** 32) : own
   const block = number - (number % INSTANCE_BLOCK_IDS)
-  if (ids.every((id) => id >= INSTANCE_ID_MIN)) return { id: block, block }
-  if (sizeOf(dir) === 1 && ids.includes(1) && !hasLiveProcess(dir)) return { id: 1, block }
-  throw new StorageError(
-    'FOREIGN_REPLICA',
-    `${dir} has the data of another kind of ensemble. With the option \`discover\`, a directory must be empty, or be an unused one of size 1. ` +
-      'To take the data along, make a backup, and restore it with `--size 1` into a new directory',
-  )
+  return { id: ids.includes(1) ? 1 : block, block }
 }
 
 function read(path: string): InstanceIds {

@@ -135,7 +135,6 @@ export class SharedSlots implements Slots {
    * Keeps the directory open until `close`.
    *
    * @param size  The option `size` of this process. It may be an earlier size of the directory.
-   * @throws StorageError FOREIGN_REPLICA if the ensemble of the directory has never had that size.
    */
   constructor(dir: string, size: number) {
     this.directory = new SharedDirectory(dir)

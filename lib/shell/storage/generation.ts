@@ -77,6 +77,13 @@ function textOf(generation: number): string {
   return `${String(generation).padStart(DIGITS, '0')} ${checksum}\n`
 }
 
+/** True if the `.witness` file shows that a database of this generation needs no WAL. */
+export function isWitnessed(path: string, generation: number): boolean {
+  const acked = readAckedGeneration(path)
+  // If the database is one generation ahead, its newest write was stored but never acknowledged.
+  return acked !== undefined && (generation === acked || generation === acked + 1)
+}
+
 /**
  * Why acknowledged writes may be missing from an open database; `undefined` if none are.
  *
@@ -90,9 +97,7 @@ export function lossOf(
 ): string | undefined {
   if (clean || hadWal) return undefined
   const missing = 'its WAL is missing'
-  const acked = readAckedGeneration(database.name)
-  // If the database is one generation ahead of the `.witness` file, its newest write was stored but never acknowledged.
-  if (acked === undefined || (generation !== acked && generation !== acked + 1)) return missing
+  if (!isWitnessed(database.name, generation)) return missing
   // The WAL may have been lost during a checkpoint. Then some pages are stale, so SQLite checks the structure.
   const found = database.pragma('quick_check(1)', { simple: true })
   return found === 'ok' ? undefined : `${missing}, and SQLite reports: ${String(found)}`

@@ -44,22 +44,25 @@ export interface WalFinding {
 
 const EMPTY: WalFinding = { frames: 0, damage: undefined }
 
-export function checkWal(path: string): WalFinding {
+/** Gets the page of each valid frame, in order. The buffer is reused after the call. */
+type OnPage = (number: number, page: Buffer, isCommit: boolean) => void
+
+export function checkWal(path: string, onPage?: OnPage): WalFinding {
   const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0
   if (size === 0) return EMPTY
   const file = openSync(path, 'r')
   try {
-    return checkFile(file, size)
+    return checkFile(file, size, onPage)
   } finally {
     closeSync(file)
   }
 }
 
-function checkFile(file: number, size: number): WalFinding {
+function checkFile(file: number, size: number, onPage?: OnPage): WalFinding {
   const bytes = Buffer.alloc(HEADER_BYTES)
   if (readSync(file, bytes, 0, HEADER_BYTES, 0) < HEADER_BYTES) return EMPTY
   const header = readHeader(bytes)
-  if (header !== undefined) return checkFrames(file, size, header)
+  if (header !== undefined) return checkFrames(file, size, header, onPage)
   // The header is one small write that is synced before the first frame. So it cannot be incomplete if frames
   // follow.
   const isTorn = size <= HEADER_BYTES + FRAME_HEADER_BYTES
@@ -82,7 +85,7 @@ function readHeader(bytes: Buffer): WalHeader | undefined {
   return { littleEndian, pageBytes, salt1, salt2, checksum }
 }
 
-function checkFrames(file: number, size: number, header: WalHeader): WalFinding {
+function checkFrames(file: number, size: number, header: WalHeader, onPage?: OnPage): WalFinding {
   const frameBytes = FRAME_HEADER_BYTES + header.pageBytes
   const frame = Buffer.alloc(frameBytes)
   const checksum = header.checksum
@@ -94,6 +97,8 @@ function checkFrames(file: number, size: number, header: WalHeader): WalFinding 
     const at = HEADER_BYTES + index * frameBytes
     if (readSync(file, frame, 0, frameBytes, at) < frameBytes) break
     if (bad === undefined && !continues(frame, header, checksum)) bad = index
+    if (bad === undefined)
+      onPage?.(frame.readUInt32BE(0), frame.subarray(FRAME_HEADER_BYTES), isCommit(frame, header))
     if (!isCommit(frame, header)) continue
     if (bad === undefined) frames = index + 1
     else commits += 1

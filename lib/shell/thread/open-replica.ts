@@ -6,6 +6,7 @@ import {
   heldSlotsOf,
   hasLiveProcess,
   isShared,
+  reconcileEnsembleFile,
   unshare,
 } from '../directory/ensemble-file.js'
 import { openLentSlot } from '../directory/lent-slots.js'
@@ -17,11 +18,13 @@ import {
   ListedSlots,
   SLOTS_MAX,
   SharedSlots,
+  databasePathOf,
 } from '../directory/slots.js'
 import type { Slot, Slots } from '../directory/slots.js'
 import type { ThreadOptions } from './thread-options.js'
-import { isInstance, removeInstanceFile } from '../directory/instance-file.js'
-import { StorageError } from '../storage/storage-error.js'
+import { removeInstanceFile } from '../directory/instance-file.js'
+import { isThere } from '../storage/database-file.js'
+import { checkStart } from './check-start.js'
 
 /**
  * How long to wait for an exiting process to free its listen address. Such a process releases its file locks shortly
@@ -39,6 +42,7 @@ export interface OpenedReplica extends OpenedSlot {
  * After a failure, no file or socket stays open.
  *
  * @throws ZooKeeperError DAMAGED if a restore into the directory has not finished.
+ * @throws ZooKeeperError DAMAGED or FOREIGN_REPLICA if start-rule.ts refuses the start.
  * @throws StorageError if the files of the directory or the slot cannot be used.
  * @throws TransportError if an address is invalid, or the replica cannot listen.
  * @throws NoSlotError if living processes hold all slots.
@@ -50,6 +54,15 @@ export async function openReplica(
   const { dir, ensemble, hosted } = options
   checkComplete(dir)
   const wasShared = isShared(dir)
+  // Writes wait for a handover, and the adopter has been checked at its own start.
+  const isHandover = hosted !== undefined && isThere(databasePathOf(dir, hosted.id))
+  const warning = isHandover ? undefined : checkStart(options)
+  if (warning !== undefined) given.warn?.(warning)
+  if (ensemble.kind === 'shared' && !wasShared) {
+    // A process with another size may create the file first.
+    reconcileEnsembleFile(dir, ensemble.size)
+    checkStart(options)
+  }
   const events =
     ensemble.kind === 'listed' && wasShared ? unsharing(dir, ensemble.id, given) : given
   const slots = slotsOf(options)
@@ -72,11 +85,6 @@ export async function openReplica(
 
 function slotsOf({ dir, ensemble }: ThreadOptions): Slots {
   if (ensemble.kind === 'instance') return new InstanceSlots(dir, ensemble)
-  if (isInstance(dir))
-    throw new StorageError(
-      'FOREIGN_REPLICA',
-      `${dir} belongs to an instance: join it with the option \`discover\``,
-    )
   return ensemble.kind === 'listed'
     ? new ListedSlots(dir, ensemble)
     : new SharedSlots(dir, ensemble.size)

@@ -22,6 +22,7 @@ import {
 } from '../../../lib/shell/directory/ensemble-file.js'
 import { SharedSlots } from '../../../lib/shell/directory/slots.js'
 import { SlotLock } from '../../../lib/shell/storage/slot-lock.js'
+import { checkStart } from '../../../lib/shell/thread/check-start.js'
 import { onUnix } from '../../systems.js'
 
 function directory(t: ExecutionContext, name = 'data'): string {
@@ -30,6 +31,10 @@ function directory(t: ExecutionContext, name = 'data'): string {
   const dir = join(base, name)
   mkdirSync(dir)
   return dir
+}
+
+function check(dir: string, size: number): string | undefined {
+  return checkStart({ dir, ensemble: { kind: 'shared', size, observer: false } })
 }
 
 function written(dir: string): unknown {
@@ -114,8 +119,8 @@ test('the newest size wins in any order of writes, and a process can still start
   t.is(recordSize(dir, 2, 10), 3, 'a process that lags learns the newest')
   t.is(sizeOf(dir), 3)
   t.true(isResized(dir))
-  for (const size of [1, 2, 3]) t.is(reconcileEnsembleFile(dir, size), undefined)
-  t.throws(() => reconcileEnsembleFile(dir, 4), {
+  for (const size of [1, 2, 3]) t.is(check(dir, size), undefined)
+  t.throws(() => check(dir, 4), {
     code: 'FOREIGN_REPLICA',
     message: /of size 3, and size 4 .* `vivarium member size 4 --dir .*`/,
   })
@@ -149,10 +154,10 @@ test('a listed member can take over an unused shared directory, and only member 
   unshare(dir)
   t.is(sizeOf(dir), undefined)
   writeFileSync(join(dir, '2.db'), '')
-  t.throws(() => reconcileEnsembleFile(dir, 1), {
+  t.throws(() => check(dir, 1), {
     code: 'FOREIGN_REPLICA',
     message: /contains 2\.db/,
   })
   writeFileSync(join(dir, '1.db'), '')
-  t.is(reconcileEnsembleFile(dir, 1), undefined)
+  t.is(check(dir, 1), undefined)
 })

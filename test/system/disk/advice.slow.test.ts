@@ -125,24 +125,26 @@ test('a new directory that lacks processes is told how many, and need not be rem
   ])
 })
 
-for (const [holder, sizes, lost] of [
-  ['a voter', [3], [1, 2]],
-  ['an observer', [4, 3], [1, 2, 3]],
-] as const) {
-  const run = holder === 'a voter' ? test : thorough
-  run(`a directory in which ${holder} has the last copy is not taken for a new one`, async (t) => {
-    const dir = await shared(t, ...sizes)
-    lose(dir, new RegExp(`^[${lost.join('')}]\\.db`))
-    const warning = await warningOf({ dir, size: 3 })
-    t.regex(warning, new RegExp(`${lost.length + 1}\\.db. Keep all its files: .vivarium inspect`))
-    t.notRegex(warning, /Start|another directory/)
-    await t.throwsAsync(recover(dir, 1, [2, 3]), {
-      message: /is empty, so it cannot be the survivor/,
-    })
-    await recoverBest(dir, lost)
-    assertKept(t, await open(t, { dir, size: 3 }))
+test('a directory in which a voter has the last copy is not taken for a new one', async (t) => {
+  const dir = await shared(t, 3)
+  lose(dir, /^[12]\.db/)
+  const warning = await warningOf({ dir, size: 3 })
+  t.regex(warning, /3\.db. Keep all its files: .vivarium inspect/)
+  t.notRegex(warning, /Start|another directory/)
+  await t.throwsAsync(recover(dir, 1, [2, 3]), {
+    message: /is empty, so it cannot be the survivor/,
   })
-}
+  await recoverBest(dir, [1, 2])
+  assertKept(t, await open(t, { dir, size: 3 }))
+})
+
+test('a directory in which an observer has the last copy is not taken for a new one', async (t) => {
+  const dir = await shared(t, 4, 3)
+  lose(dir, /^[123]\.db/)
+  await t.throwsAsync(join({ dir, size: 3 }), { code: 'DAMAGED', message: /--id 4 --lost 1,2,3`/ })
+  await recover(dir, 4, [1, 2, 3])
+  assertKept(t, await open(t, { dir, size: 3 }))
+})
 
 test('the first of three members is refilled after the loss of its WAL, with its first options', async (t) => {
   const ground = listed(t)
@@ -197,7 +199,9 @@ test('a damaged only voter gets its data back from a backup', async (t) => {
 test('an observer that meets a voter of another cluster keeps the last copy', async (t) => {
   const dir = await shared(t, 2, 1)
   lose(dir, /^1\.db/)
+  renameSync(dir, `${dir}.away`)
   const stranger = await Remote.join(t, { dir })
+  renameSync(path(`${dir}.away`, '2.db'), path(dir, '2.db'))
   const message = /Either side may have the data.*vivarium inspect/
   await t.throwsAsync(join({ dir }), { code: 'FOREIGN_CLUSTER', message })
   await t.throwsAsync(recover(dir, 2, [1]), { code: 'SLOT_TAKEN', message: /stop all processes/ })

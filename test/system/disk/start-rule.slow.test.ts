@@ -1,0 +1,203 @@
+/** The rule of starts with real files: what it refuses, and whether its advice helps. */
+import {
+  copyFileSync,
+  readFileSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  truncateSync,
+} from 'node:fs'
+import { join as path } from 'node:path'
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { backup, restore } from '../../../lib/admin/index.js'
+import { Founder } from '../../../lib/app/archive/founder.js'
+import { Listing, nameOf } from '../../../lib/app/archive/listing.js'
+import { join } from '../../../lib/index.js'
+import type { JoinOptions } from '../../../lib/index.js'
+import { summaryOf } from '../../../lib/shell/storage/database-summary.js'
+import { checkStart } from '../../../lib/shell/thread/check-start.js'
+import { vivarium } from '../../parts/cli/support.js'
+import { subsetsOf } from '../../subsets.js'
+import { eventually, temporaryDirectory } from '../../support.js'
+import { onUnix } from '../../systems.js'
+import { Remote } from '../remote.js'
+
+process.removeAllListeners('warning')
+
+const newDirectory = (t: ExecutionContext): string => path(temporaryDirectory(t), 'data')
+
+async function order(options: JoinOptions): Promise<void> {
+  await using zk = await join(options)
+  await zk.create('/order')
+}
+
+async function hasOrder(options: JoinOptions): Promise<boolean> {
+  await using zk = await join(options)
+  return zk.existsSync('/order') !== null
+}
+
+/** Kills a voter and an observer after an order. `walBytes` is the voter's WAL before that write. */
+async function crashed(t: ExecutionContext): Promise<{ dir: string; walBytes: number }> {
+  const dir = newDirectory(t)
+  const [voter, observer] = [await Remote.join(t, { dir }), await Remote.join(t, { dir })]
+  const walBytes = statSync(path(dir, '1.db-wal')).size
+  await voter.call('create', '/order', 'paid')
+  const { lastZxid } = await voter.call('status')
+  await eventually(
+    'the observer has stored it',
+    () => (summaryOf(path(dir, '2.db'))?.last ?? 0) >= lastZxid,
+  )
+  voter.stop()
+  await observer.kill()
+  await voter.kill()
+  return { dir, walBytes }
+}
+
+function copyOf(t: ExecutionContext, from: string, names: readonly string[]): string {
+  const dir = temporaryDirectory(t)
+  for (const name of names) copyFileSync(path(from, name), path(dir, name))
+  return dir
+}
+
+async function recoverAsTold(t: ExecutionContext, dir: string, message: RegExp): Promise<void> {
+  const error = await t.throwsAsync(hasOrder({ dir }), { code: 'DAMAGED', message })
+  t.regex(error.message, /vivarium recover --dir \S+ --id 2 --lost 1`/)
+  t.like(await vivarium(['recover', '--dir', dir, '--id', '2', '--lost', '1']), { code: 0 })
+  t.true(await hasOrder({ dir }))
+}
+
+onUnix(
+  'no subset of the files of a crashed service starts empty, and the check changes none',
+  async (t) => {
+    const { dir: original } = await crashed(t)
+    const names = readdirSync(original).filter((name) => /\.db|^ensemble|^1\.lock/.test(name))
+    t.is(names.length, 8)
+    for (const left of subsetsOf(names)) {
+      const dir = copyOf(t, original, left)
+      const check = (): unknown =>
+        checkStart({ dir, ensemble: { kind: 'shared', size: 1, observer: false } })
+      const databaseFiles = left.filter((name) => name.includes('.db'))
+      if (left.includes('1.db') || databaseFiles.length === 0) t.is(check(), undefined)
+      else t.throws(check, { message: /has lost data|files are missing/ }, left.join())
+      t.deepEqual(readdirSync(dir), left)
+      for (const name of left)
+        t.true(readFileSync(path(dir, name)).equals(readFileSync(path(original, name))))
+      // From here on, only the voter's own files matter.
+      if (!left.includes('1.db') || !left.every((name) => name.startsWith('1.db'))) continue
+      if (left.includes('1.db-wal')) t.true(await hasOrder({ dir }))
+      else await t.throwsAsync(hasOrder({ dir }), { code: 'DAMAGED' })
+    }
+  },
+)
+
+onUnix('a lost database is recovered by the command in the refusal', async (t) => {
+  const { dir } = await crashed(t)
+  rmSync(path(dir, '1.db'))
+  await recoverAsTold(t, dir, /has left 1\.db-wal, 1\.db\.witness, 2\.db/)
+})
+
+onUnix(
+  'a voter that lacks only its last write is refused by all processes that start together',
+  async (t) => {
+    const { dir, walBytes } = await crashed(t)
+    truncateSync(path(dir, '1.db-wal'), walBytes)
+    await Promise.all(
+      [false, false, true].map((observer) =>
+        t.throwsAsync(Remote.join(t, { dir, observer }), { code: 'DAMAGED' }),
+      ),
+    )
+    await recoverAsTold(t, dir, /newer ones are in 2\.db/)
+  },
+)
+
+test('an only listed member without its database starts from a backup, or empty on purpose', async (t) => {
+  const dir = newDirectory(t)
+  const listen = `unix:${dir}.sock`
+  const options = { dir, id: 1, listen, peers: { 1: listen } }
+  await order(options)
+  await backup(dir, `${dir}.backup`)
+  rmSync(path(dir, '1.db'))
+  await t.throwsAsync(hasOrder(options), {
+    code: 'DAMAGED',
+    message: /were added.*vivarium restore/,
+  })
+  renameSync(dir, `${dir}.lost`)
+  t.false(await hasOrder(options))
+  renameSync(dir, `${dir}.empty`)
+  await restore(`${dir}.backup`, dir)
+  t.true(await hasOrder(options))
+})
+
+test('an unfinished first start may be moved aside, but a directory with data is not told so', async (t) => {
+  const dir = newDirectory(t)
+  await (await Remote.join(t, { dir, size: 3, readOnly: true })).kill()
+  await t.throwsAsync(hasOrder({ dir }), { code: 'FOREIGN_REPLICA', message: /has no data.*aside/ })
+  renameSync(dir, `${dir}.aside`)
+  await order({ dir })
+  await t.throwsAsync(hasOrder({ dir, size: 3 }), { message: /while its processes run$/ })
+})
+
+test('an observer that was killed before any voter ran does not prevent the first start', async (t) => {
+  const dir = newDirectory(t)
+  const observer = Remote.start(t)
+  await observer.join({ dir, readOnly: true }, { isVisitor: true })
+  await observer.kill()
+  await t.notThrowsAsync(order({ dir }))
+})
+
+function restoresOrder(t: ExecutionContext, archive: string): Promise<boolean> {
+  return hasOrder({ dir: newDirectory(t), archive, autoRestore: true })
+}
+
+test('an archive that has lost its backups starts nothing empty, in any subset of its files', async (t) => {
+  const archive = temporaryDirectory(t)
+  await order({ dir: newDirectory(t), archive })
+  t.true(await restoresOrder(t, archive))
+  for (const left of subsetsOf(readdirSync(archive))) {
+    let now = 0
+    const files = {
+      list: async () => left,
+      read: async (name: string) => readFileSync(path(archive, name), 'utf8'),
+      create: async () => true,
+      delete: async () => undefined,
+      copy: async () => undefined,
+    }
+    const clock = { mono: () => now, wall: () => now }
+    const env = {
+      files,
+      service: '',
+      fingerprints: ['none'] as const,
+      clock,
+      warn: () => undefined,
+    }
+    const founder = new Founder(env, () => t.fail(), { mayFound: true, mayRestore: true })
+    await founder.answer(false)
+    now += 60_000
+    const { kind } = await founder.answer(false)
+    const text = left.join()
+    if (/backup|ended|2\.claim/.test(text)) t.not(kind, 'empty', text)
+    else if (!text.includes('alive')) t.is(kind, 'empty', text)
+    if (text.includes('2.claim')) t.is(kind, text.includes('backup') ? 'wait' : 'fail', text)
+  }
+})
+
+test('a copy that has outlived its original stops a restore, until the operator chooses', async (t) => {
+  const [archive, empty, dir] = [temporaryDirectory(t), temporaryDirectory(t), newDirectory(t)]
+  await hasOrder({ dir: newDirectory(t), archive })
+  const last = new Listing(readdirSync(archive)).newestBackup!
+  await restore(path(archive, last.name), dir)
+  await order({ dir })
+  const { zxid } = await backup(dir, `${dir}.backup`)
+  const laterOf = (name: string): unknown =>
+    new Listing([...readdirSync(archive), name]).laterBackup
+  t.is(laterOf(nameOf(0, zxid, last.time, 'other-drill.backup')), undefined)
+  t.is(laterOf(nameOf(0, last.zxid, Date.now(), 'other-deposed.backup')), undefined)
+  const other = path(archive, nameOf(0, zxid, Date.now(), 'other-moved.backup'))
+  renameSync(`${dir}.backup`, other)
+  await t.throwsAsync(restoresOrder(t, archive), { code: 'FOREIGN_CLUSTER', message: /outlived/ })
+  renameSync(other, path(empty, 'first.backup'))
+  t.true(await restoresOrder(t, empty))
+  t.false(await restoresOrder(t, archive))
+})
