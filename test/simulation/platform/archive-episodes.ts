@@ -1,4 +1,4 @@
-/** All disks are lost, go back in time, or seem lost, while the service has an archive. None of these episodes may need an operator. */
+/** All disks are lost, go back in time, or seem lost, while the service has an archive. Only a drill may need an operator. */
 import { Listing } from '../../../lib/app/archive/listing.js'
 import { demand } from '../sim/observation.js'
 import { begin } from './episodes.js'
@@ -106,10 +106,20 @@ async function drill(platform: Platform, archive: SimulatedArchive): Promise<voi
   if (platform.random.chance(0.5)) restart(true)
   await platform.pass(platform.random.pick([12_000, 45_000]))
   restart(false)
-  await platform.pass(5000)
-  await restores(platform, written)
-  const hasSaved = listingOf(archive).kept.some((name) => name.includes('.other-'))
-  demand(hasSaved, 'durability', () => 'the restored copy has no backup')
+  await platform.pass(10_000)
+  const saved = [...archive.files.keys()].filter((name) => name.includes('.other-d'))
+  demand(saved.length > 0, 'durability', () => 'the restored copy has no backup')
+  await restores(platform, written, async () => {
+    const refusals = archive.refusals.length
+    const isRefused = (): boolean => /outlived/.test(archive.refusals.slice(refusals).join())
+    const hasSavedLast = listingOf(archive).laterBackup !== undefined
+    await beginSome(platform)
+    if (!hasSavedLast) return
+    // This drill looks like a move to another machine, so the operator must say that it was a test.
+    await platform.until(RESTORE_MS, isRefused)
+    demand(isRefused(), 'founding', () => 'the later backup of the copy was ignored')
+    for (const name of saved) archive.files.delete(name)
+  })
 }
 
 /** The successors may be another environment. */
