@@ -46,6 +46,7 @@ const LAST_SAVE_MS = 120_000
 /** An instance retries a failed last save for this long. Other members keep their disks, and try only once. */
 const RETRIES_MS = 20_000
 const RETRY_MS = 500
+const FOLDER_POLL_MS = 20
 /** The longest time for which `join` waits in `recorded`. The write may be slow if the program keeps libuv's thread pool busy. */
 const RECORD_MS_MAX = 1000
 const DOWNLOAD = 'archiving-restore'
@@ -77,8 +78,6 @@ export class ReplicaArchive {
   #willSave: SlotLock | undefined
   /** True if the previous poll found the file of `#willSave` missing, although the replica's database was there. */
   #wasLockMissing = false
-  /** Resolves when the folder for local backups is free. */
-  #folderFree: Promise<unknown> = Promise.resolve()
 
   constructor(
     given: string | Archive,
@@ -99,7 +98,7 @@ export class ReplicaArchive {
     const mayFound = instance?.founders !== 0
     this.#founder = new Founder(env, download, { mayFound, mayRestore: mayFound || autoRestore })
     this.#saver = new Saver(env, this.#ownership, (use) =>
-      this.#inFolder(async (file) => {
+      this.#inFolder(signal, async (file) => {
         const { clusterId, leader: id } = this.#served!
         const { zxid } = await backupDirectory(this.#dir.path, file, { id, signal })
         await use({ clusterId, zxid, upload: (name) => env.files.upload(name, file) })
@@ -232,7 +231,7 @@ export class ReplicaArchive {
       if (localVoters.length === 0 || others.some((name) => isLocked(join(this.#dir.path, name))))
         return
       const env = this.#envUntil(controller.signal)
-      await this.#inFolder((file) => this.#saveFiles(env, file, localVoters))
+      await this.#inFolder(controller.signal, (file) => this.#saveFiles(env, file, localVoters))
     } catch (error) {
       // `SLOT_TAKEN` means that another process still runs or has started meanwhile. That process will save later.
       if (codeOf(error) !== 'SLOT_TAKEN')
@@ -302,22 +301,25 @@ export class ReplicaArchive {
 
   /**
    * Calls `use` with a path in a temporary folder, one call at a time. The folder is named after the slot, so the slot's next
-   * process removes what a killed process has left.
+   * process removes what a killed process has left. It needs a lock of its own, because a last save
+   * goes on after the slot is free.
    */
-  #inFolder(use: (file: string) => Promise<void>): Promise<void> {
+  async #inFolder(signal: AbortSignal, use: (file: string) => Promise<void>): Promise<void> {
     const folder = join(this.#dir.path, `archiving-${this.#served?.id}`)
     const remove = (): Promise<void> =>
       retryWhileBusyAsync(() => rm(folder, { recursive: true, force: true }))
-    const using = this.#folderFree.then(remove).then(async () => {
+    const lock = new SlotLock(`${folder}-folder.lock`)
+    while (!lock.tryAcquire()) {
+      await new Promise<void>((resolve) => setTimeout(resolve, FOLDER_POLL_MS))
+      signal.throwIfAborted()
+    }
+    try {
+      await remove()
       await mkdir(folder, { mode: 0o700 })
-      try {
-        await use(join(folder, 'backup'))
-      } finally {
-        await remove()
-      }
-    })
-    this.#folderFree = using.catch(() => undefined)
-    return using
+      await use(join(folder, 'backup')).finally(remove)
+    } finally {
+      lock.release()
+    }
   }
 
   #envUntil(stop: AbortSignal): TransferEnv {

@@ -25,7 +25,7 @@ async function checkSaved(t: ExecutionContext, beforeClose: string): Promise<str
   const args = ['--input-type=module', '-e', program]
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args)
   const { newestBackup, hasEndedInOrder } = new Listing(readdirSync(archive))
-  t.true(hasEndedInOrder && newestBackup!.zxid >= Number(stdout), stderr)
+  t.true(hasEndedInOrder && newestBackup!.zxid >= Number(stdout.trim().split('\n').at(-1)), stderr)
   t.false(readdirSync(dir).includes('archiving-1'))
   return stderr
 }
@@ -51,8 +51,8 @@ test('a process can join again during its last save', async (t) => {
   const joinAgain = `
     process.once('worker', async () => {
       const again = await join(options)
-      await zk.close()
+      console.log(String((await again.create('/later', '', { stat: true })).stat.czxid))
       await again.close()
     })`
-  await checkSaved(t, joinAgain)
+  t.notRegex(await checkSaved(t, joinAgain), /without a last save/)
 })
