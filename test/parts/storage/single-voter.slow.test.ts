@@ -23,9 +23,11 @@ test('a damaged database of the only voter is refused and not changed', async (t
   t.regex(error.message, /only voter/)
   t.deepEqual(readFileSync(path), before)
 
-  // Without the file, the next start has an empty database.
+  // The witness still shows that there was data. Only without it does the next start begin empty.
   writeFileSync(joinPath(dir, 'kept'), before)
   rmSync(path)
+  await t.throwsAsync(join({ dir }), { code: 'DAMAGED', message: /1\.db\.witness/ })
+  rmSync(`${path}.witness`)
   const anew = await join({ dir })
   t.is(anew.existsSync('/a'), null)
   await anew.close()
