@@ -48,8 +48,10 @@ export interface DirectoryEvidence {
   readonly isInstance: boolean
   /** The sizes in `ensemble.json`, the present one last; empty without that file. */
   readonly sizes: readonly number[]
-  /** The slots that have files or are held. For a listed member, only its own. */
+  /** The slots that have files or are held. In a directory of listed members, only this one's. */
   readonly slots: readonly SlotEvidence[]
+  /** The backups that replicas have written because they could not put deleted files back. */
+  readonly rescued: readonly string[]
 }
 
 export interface ArchiveEvidence {
@@ -94,9 +96,10 @@ function wrongOptions(found: DirectoryEvidence): Objection | undefined {
   const ids = slots
     .filter((slot) => hasDatabase(slot) && slot.id < INSTANCE_ID_MIN)
     .map(({ id }) => id)
-  const unused = slots.every(isEmpty)
-    ? '. This directory has no data, as after a first start that did not finish. If the options are right, and no member elsewhere has data, move it aside, and start again'
-    : ''
+  const unused =
+    slots.every(isEmpty) && found.rescued.length === 0
+      ? '. This directory has no data, as after a first start that did not finish. If the options are right, and no member elsewhere has data, move it aside, and start again'
+      : ''
   const refuse = (situation: string, text: string): Objection => {
     return { situation, code: 'FOREIGN_REPLICA', message: `${dir} ${text}${unused}` }
   }
@@ -125,7 +128,7 @@ function wrongOptions(found: DirectoryEvidence): Objection | undefined {
 }
 
 function lostData(found: DirectoryEvidence): Objection | undefined {
-  const { dir, asked, sizes, slots } = found
+  const { dir, asked, sizes, slots, rescued } = found
   const refuse = (situation: string, text: string, copies: readonly SlotEvidence[]): Objection => {
     return { situation, code: 'DAMAGED', message: `${dir} ${text}. ${adviceOn(found, copies)}` }
   }
@@ -152,8 +155,9 @@ function lostData(found: DirectoryEvidence): Objection | undefined {
   const areOtherVoters =
     sizes.length === 0 &&
     voters.some(({ summary }) => summary && summary.voterIds.join() !== voterIds?.join())
-  if (voterIds !== undefined && traces.length > 0 && !mayHaveData && !areOtherVoters) {
-    const text = `has lost data: the database of each voter (${voterIds.map((id) => `${id}.db`).join(', ')}) is missing or empty, but an ensemble has left ${filesOf(traces)} there`
+  const left = [...traces.flatMap(({ files }) => files), ...rescued]
+  if (voterIds !== undefined && left.length > 0 && !mayHaveData && !areOtherVoters) {
+    const text = `has lost data: the database of each voter (${voterIds.map((id) => `${id}.db`).join(', ')}) is missing or empty, but an ensemble has left ${left.join(', ')} there`
     return refuse('lost voters', text, traces)
   }
 
@@ -161,7 +165,7 @@ function lostData(found: DirectoryEvidence): Objection | undefined {
   const [main] = slots
   if (asked.kind === 'shared' || main === undefined || main.isHeld || hasDatabase(main))
     return undefined
-  const message = `${dir} has ${filesOf([main])}, but its database ${main.id}.db is missing. This member starts empty, and only other members or an archive can bring the data back`
+  const message = `${dir} has ${main.files.join(', ')}, but its database ${main.id}.db is missing. This member starts empty, and only other members or an archive can bring the data back`
   return { situation: 'lost member', code: undefined, message }
 }
 
@@ -178,7 +182,7 @@ function inArchive(found: ArchiveEvidence): Objection | undefined {
   if (!found.hasStopped) return undefined
   if (backup !== undefined && laterBackup !== undefined) {
     const message =
-      `${laterBackup} is newer than ${backup}: a copy of the service has outlived the original, as after a move to another machine. ` +
+      `${laterBackup} was saved after ${backup}: a copy of the service has outlived the original, as after a move to another machine. Each may have writes that the other lacks. ` +
       'To continue with the data of the copy, end it if it still runs, keep the archive, and begin an empty one with a copy of its last backup, named first.backup. ' +
       `If it was only a test, end it, and move the files *.other-*.backup out of the archive. ${EMPTY_ARCHIVE}`
     return { situation: 'later copy', code: 'FOREIGN_CLUSTER', message }
@@ -213,10 +217,15 @@ function adviceOn({ dir, asked }: DirectoryEvidence, slots: readonly SlotEvidenc
   const from = `--dir ${shellQuote(dir)} --id ${best?.id}`
   let recovery =
     'run `vivarium recover` if `vivarium inspect` shows an intact database, or else move the directory aside, and pass a backup to `vivarium restore`'
-  if (best !== undefined && asked.kind === 'instance')
-    recovery = `run \`vivarium backup ${from} FILE\`, move the directory aside, and pass that file to \`vivarium restore\``
-  else if (best !== undefined)
-    recovery = `run \`vivarium recover ${from} --lost ${best.voterIds.filter((id) => id !== best.id).join()}\``
+  if (best !== undefined) {
+    const lost = best.voterIds.filter((id) => id !== best.id)
+    const command =
+      asked.kind === 'instance' || best.id >= INSTANCE_ID_MIN || lost.length === 0
+        ? `\`vivarium backup ${from} FILE\`, move the directory aside, and pass that file to \`vivarium restore\``
+        : `\`vivarium recover ${from} --lost ${lost.join()}\``
+    // The process of that database may have left long ago.
+    recovery = `choose the newest copy. ${best.id}.db ends at zxid ${formatZxid(best.last)}, and may be old. If a backup or the archive is newer (\`vivarium restore --check\` shows its zxid), move the directory aside, and restore that. If not, run ${command}`
+  }
   const condition =
     asked.kind === 'listed'
       ? 'If voters on other machines were added, move the directory aside, and start this member with all voters in `peers`. Otherwise'
@@ -234,8 +243,4 @@ function isEmpty({ summary }: SlotEvidence): boolean {
 
 function quoted(text: string): string {
   return escaped(JSON.stringify(text))
-}
-
-function filesOf(slots: readonly SlotEvidence[]): string {
-  return slots.flatMap(({ files }) => files).join(', ')
 }

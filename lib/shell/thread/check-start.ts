@@ -4,7 +4,7 @@ import createDebug from 'debug'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { objectionToStart } from '../../core/replica/start-rule.js'
 import type { DirectoryEvidence, SlotEvidence } from '../../core/replica/start-rule.js'
-import { sizesOf } from '../directory/ensemble-file.js'
+import { isShared, sizesOf } from '../directory/ensemble-file.js'
 import { isInstance } from '../directory/instance-file.js'
 import { LISTED_IDS, databasePathOf, lockPathOf } from '../directory/slots.js'
 import { summaryOf } from '../storage/database-summary.js'
@@ -31,14 +31,30 @@ export function checkStart(start: Start): string | undefined {
 function evidenceOf({ dir, ensemble, isVisitor = false }: Start): DirectoryEvidence {
   const isListed = ensemble.kind === 'listed'
   const asked = isListed ? { ...ensemble, voterIds: ensemble.peers.map(([id]) => id) } : ensemble
+  // Listed members may have one directory together, in which each has its own data.
+  const hasNeighbours = isListed && !isShared(dir) && !isInstance(dir)
+  const names = readdirSync(dir)
+  const rescued = names.filter((name) => /^rescued-[\w.-]+\.backup$/.test(name))
   // A first start writes its JSON file before its database, so they are read in the other order.
-  const slots = slotsIn(dir, (id) => !isListed || id % LISTED_IDS === ensemble.id)
+  const slots = slotsIn(dir, names, (id) => !hasNeighbours || id % LISTED_IDS === ensemble.id)
   const sizes = isListed || isInstance(dir) ? [] : sizesOf(dir)
-  return { place: 'directory', dir, asked, isVisitor, slots, sizes, isInstance: isInstance(dir) }
+  return {
+    place: 'directory',
+    dir,
+    asked,
+    isVisitor,
+    slots,
+    rescued,
+    sizes,
+    isInstance: isInstance(dir),
+  }
 }
 
-function slotsIn(dir: string, isOwn: (id: number) => boolean): SlotEvidence[] {
-  const names = readdirSync(dir)
+function slotsIn(
+  dir: string,
+  names: readonly string[],
+  isOwn: (id: number) => boolean,
+): SlotEvidence[] {
   const ids = new Set(names.flatMap((name) => /^(\d+)\.(?:db|lock)/.exec(name)?.[1] ?? []))
   const slots: SlotEvidence[] = []
   // The voter is read last, so that its progress meanwhile cannot make it look older.

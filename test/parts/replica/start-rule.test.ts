@@ -28,6 +28,7 @@ function situationOf(
     isVisitor: false,
     isInstance: false,
     sizes: [1],
+    rescued: [],
     slots: slots.filter(({ files, isHeld }) => isHeld || files.length > 0),
     ...more,
   })?.situation

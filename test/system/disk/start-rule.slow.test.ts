@@ -147,6 +147,24 @@ test('an observer that was killed before any voter ran does not prevent the firs
   await t.notThrowsAsync(order({ dir }))
 })
 
+test('a rescued backup prevents an empty start, but not one with data', async (t) => {
+  const [dir, emptied] = [newDirectory(t), temporaryDirectory(t)]
+  await order({ dir })
+  for (const each of [dir, emptied]) await backup(dir, path(each, 'rescued-2026-2.backup'))
+  await t.throwsAsync(hasOrder({ dir: emptied }), { code: 'DAMAGED', message: /rescued-2026/ })
+  t.true(await hasOrder({ dir }))
+})
+
+test('a listed member does not start empty beside the data of a shared directory', async (t) => {
+  const dir = newDirectory(t)
+  await order({ dir })
+  const listen = `unix:${dir}.sock`
+  await t.throwsAsync(hasOrder({ dir, id: 2, listen, peers: { 2: listen } }), {
+    code: 'DAMAGED',
+    message: /If a backup or the archive is newer.*vivarium backup --dir \S+ --id 1/,
+  })
+})
+
 function restoresOrder(t: ExecutionContext, archive: string): Promise<boolean> {
   return hasOrder({ dir: newDirectory(t), archive, autoRestore: true })
 }
