@@ -8,7 +8,6 @@
 import { escaped } from '../base/brief.js'
 import { shellQuote } from '../base/shell-quote.js'
 import { INSTANCE_ID_MIN } from '../protocol/descriptor.js'
-import { formatZxid } from '../protocol/zxid.js'
 import type { Zxid } from '../protocol/zxid.js'
 
 const EMPTY_ARCHIVE = 'To start without data, give the service an empty archive'
@@ -143,7 +142,7 @@ function lostData(found: DirectoryEvidence): Objection | undefined {
         (other.hasVote ? other.decided : other.last) > own.last,
     )
     if (ahead.length === 0) continue
-    const text = `has lost acknowledged writes: the log of the only voter's ${id}.db ends at zxid ${formatZxid(own.last)}, but newer ones are in ${ahead.map((slot) => `${slot.id}.db`).join(', ')}`
+    const text = `has lost acknowledged writes: the log of the only voter's ${id}.db ends at zxid 0x${own.last.toString(16)}, but newer ones are in ${ahead.map((slot) => `${slot.id}.db`).join(', ')}`
     return refuse('older voter', text, ahead)
   }
 
@@ -224,7 +223,7 @@ function adviceOn({ dir, asked }: DirectoryEvidence, slots: readonly SlotEvidenc
         ? `\`vivarium backup ${from} FILE\`, move the directory aside, and pass that file to \`vivarium restore\``
         : `\`vivarium recover ${from} --lost ${lost.join()}\``
     // The process of that database may have left long ago.
-    recovery = `choose the newest copy. ${best.id}.db ends at zxid ${formatZxid(best.last)}, and may be old. If a backup or the archive is newer (\`vivarium restore --check\` shows its zxid), move the directory aside, and restore that. If not, run ${command}`
+    recovery = `choose the newest copy. ${best.id}.db ends at zxid 0x${best.last.toString(16)}, and may be old. If a backup or the archive is newer (\`vivarium restore --check\` shows its zxid), move the directory aside, and restore that. If not, run ${command}`
   }
   const condition =
     asked.kind === 'listed'
