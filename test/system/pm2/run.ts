@@ -68,7 +68,7 @@ async function compare(scenario: Scenario, workers: number): Promise<string[]> {
     } catch (error) {
       problems.push(`${label}, ${side}: ${String(error)}`)
     }
-    for (const step of teardowns) await step()
+    for (const step of teardowns) await Promise.resolve().then(step).catch(console.error)
     if (isInterrupted) process.exit(1)
   }
   const found = results.vivarium ? problemsOf(scenario, results.vivarium, results.pm2) : []

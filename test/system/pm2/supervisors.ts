@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { Child, rootPath } from '../../support.js'
+import { Child, pause, rootPath } from '../../support.js'
 import type { Scope } from '../../support.js'
 import type { Site } from './site.js'
 
@@ -65,7 +65,11 @@ function pm2(scope: Scope, site: Site): Supervisor {
   })
   mkdirSync(home)
   writeFileSync(join(home, 'module_conf.json'), JSON.stringify({ pm2: { sysmonit: 'false' } }))
-  scope.teardown(async () => void (await run('kill')))
+  scope.teardown(async () => {
+    await run('kill')
+    // pm2 does not wait for a worker that it has just restarted, which would write to the folder.
+    await pause(2000)
+  })
   return {
     start(workers) {
       const app = {
