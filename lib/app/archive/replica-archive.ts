@@ -316,9 +316,9 @@ export class ReplicaArchive {
     try {
       await remove()
       await mkdir(folder, { mode: 0o700 })
-      await use(join(folder, 'backup')).finally(remove)
+      await use(join(folder, 'backup'))
     } finally {
-      lock.release()
+      await remove().finally(() => lock.release())
     }
   }
 
