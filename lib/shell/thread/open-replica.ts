@@ -153,8 +153,11 @@ async function openIfFree(
       return await openSlot(options, slots, slot, events)
     } catch (error) {
       if (!isTaken(error)) throw error
-      if (!slot.isListenGiven || isLocked(slot.lockPath)) return undefined
-      if (performance.now() > end) throw error
+      // Each starting process probes the locks, and so blocks a free one for a moment.
+      const isLate = performance.now() > end
+      const mayBeProbed = !isLate && codeOf((error as Error).cause) === 'SQLITE_BUSY'
+      if (!(slot.isListenGiven || mayBeProbed) || isLocked(slot.lockPath)) return undefined
+      if (isLate) throw error
     }
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
   }

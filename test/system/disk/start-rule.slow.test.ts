@@ -17,10 +17,11 @@ import { Listing, nameOf } from '../../../lib/app/archive/listing.js'
 import { join } from '../../../lib/index.js'
 import type { JoinOptions } from '../../../lib/index.js'
 import { summaryOf } from '../../../lib/shell/storage/database-summary.js'
+import { connect } from '../../../lib/shell/storage/sqlite.js'
 import { checkStart } from '../../../lib/shell/thread/check-start.js'
 import { vivarium } from '../../parts/cli/support.js'
 import { subsetsOf } from '../../subsets.js'
-import { eventually, temporaryDirectory } from '../../support.js'
+import { eventually, pause, temporaryDirectory } from '../../support.js'
 import { onUnix } from '../../systems.js'
 import { Remote } from '../remote.js'
 
@@ -164,6 +165,19 @@ test('a listed member does not start empty beside the data of a shared directory
     message: /If a backup or the archive is newer.*vivarium backup --dir \S+ --id 1/,
   })
 })
+
+test.serial(
+  'a process gets the voter’s slot although another one is probing its lock',
+  async (t) => {
+    const dir = newDirectory(t)
+    await order({ dir })
+    const remote = Remote.start(t)
+    const probe = connect(path(dir, '1.lock'), { readonly: true })
+    probe.exec('BEGIN; SELECT count(*) FROM sqlite_schema')
+    await Promise.all([remote.join({ dir }), pause(1200).then(() => probe.close())])
+    t.is(remote.id, 1)
+  },
+)
 
 function restoresOrder(t: ExecutionContext, archive: string): Promise<boolean> {
   return hasOrder({ dir: newDirectory(t), archive, autoRestore: true })
