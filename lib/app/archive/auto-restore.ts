@@ -2,6 +2,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { RESCUED_BACKUP } from '../../core/replica/start-rule.js'
 import { incompleteIn } from '../../shell/directory/ensemble-file.js'
 import { rmSync } from '../../shell/platform/files.js'
 import { SlotLock } from '../../shell/storage/slot-lock.js'
@@ -58,10 +59,12 @@ export async function restoreIfEmpty(
 }
 
 /**
- * True if the directory has no database, or has an interrupted automatic restore, which is recognized by its downloaded file. An
+ * True if the directory has neither a database nor a rescued backup, or has an interrupted automatic restore, which is recognized by its downloaded file. An
  * operator's interrupted restore must be repeated by hand.
  */
 function needsData(dir: string, download: string): boolean {
-  const hasDatabase = readdirSync(dir).some((name) => /^\d+\.db/.test(name))
-  return incompleteIn(dir).length > 0 ? existsSync(download) : !hasDatabase
+  const hasData = readdirSync(dir).some(
+    (name) => /^\d+\.db/.test(name) || RESCUED_BACKUP.test(name),
+  )
+  return incompleteIn(dir).length > 0 ? existsSync(download) : !hasData
 }

@@ -46,7 +46,6 @@ const LAST_SAVE_MS = 120_000
 /** An instance retries a failed last save for this long. Other members keep their disks, and try only once. */
 const RETRIES_MS = 20_000
 const RETRY_MS = 500
-const FOLDER_POLL_MS = 20
 /** The longest time for which `join` waits in `recorded`. The write may be slow if the program keeps libuv's thread pool busy. */
 const RECORD_MS_MAX = 1000
 const DOWNLOAD = 'archiving-restore'
@@ -78,6 +77,8 @@ export class ReplicaArchive {
   #willSave: SlotLock | undefined
   /** True if the previous poll found the file of `#willSave` missing, although the replica's database was there. */
   #wasLockMissing = false
+  /** Resolves when the folder for local backups is free. */
+  #folderFree: Promise<unknown> = Promise.resolve()
 
   constructor(
     given: string | Archive,
@@ -98,7 +99,7 @@ export class ReplicaArchive {
     const mayFound = instance?.founders !== 0
     this.#founder = new Founder(env, download, { mayFound, mayRestore: mayFound || autoRestore })
     this.#saver = new Saver(env, this.#ownership, (use) =>
-      this.#inFolder(signal, async (file) => {
+      this.#inFolder(async (file) => {
         const { clusterId, leader: id } = this.#served!
         const { zxid } = await backupDirectory(this.#dir.path, file, { id, signal })
         await use({ clusterId, zxid, upload: (name) => env.files.upload(name, file) })
@@ -231,7 +232,7 @@ export class ReplicaArchive {
       if (localVoters.length === 0 || others.some((name) => isLocked(join(this.#dir.path, name))))
         return
       const env = this.#envUntil(controller.signal)
-      await this.#inFolder(controller.signal, (file) => this.#saveFiles(env, file, localVoters))
+      await this.#inFolder((file) => this.#saveFiles(env, file, localVoters))
     } catch (error) {
       // `SLOT_TAKEN` means that another process still runs or has started meanwhile. That process will save later.
       if (codeOf(error) !== 'SLOT_TAKEN')
@@ -301,31 +302,41 @@ export class ReplicaArchive {
 
   /**
    * Calls `use` with a path in a temporary folder, one call at a time. The folder is named after the slot, so the slot's next
-   * process removes what a killed process has left. It needs a lock of its own, because a last save
-   * goes on after the slot is free.
+   * process removes what a killed process has left.
    */
-  async #inFolder(signal: AbortSignal, use: (file: string) => Promise<void>): Promise<void> {
-    const folder = join(this.#dir.path, `archiving-${this.#served?.id}`)
-    const remove = (): Promise<void> =>
-      retryWhileBusyAsync(() => rm(folder, { recursive: true, force: true }))
-    const lock = new SlotLock(`${folder}-folder.lock`)
-    while (!lock.tryAcquire()) {
-      await new Promise<void>((resolve) => setTimeout(resolve, FOLDER_POLL_MS))
-      signal.throwIfAborted()
-    }
-    try {
-      await remove()
-      await mkdir(folder, { mode: 0o700 })
-      await use(join(folder, 'backup'))
-    } finally {
-      await remove().finally(() => lock.release())
-    }
+  #inFolder(use: (file: string) => Promise<void>): Promise<void> {
+    const using = this.#folderFree.then(async () => {
+      const { folder, lock } = lockFreeFolder(join(this.#dir.path, `archiving-${this.#served?.id}`))
+      const remove = (): Promise<void> =>
+        retryWhileBusyAsync(() => rm(folder, { recursive: true, force: true }))
+      try {
+        await remove()
+        await mkdir(folder, { mode: 0o700 })
+        await use(join(folder, 'backup'))
+      } finally {
+        await remove().finally(() => lock.release())
+      }
+    })
+    this.#folderFree = using.catch(() => undefined)
+    return using
   }
 
   #envUntil(stop: AbortSignal): TransferEnv {
     const files = new Transfers(this.#archive, stop, this.#dir, this.#context)
     const fingerprints = this.#fingerprints
     return { files, service: this.#service ?? '', fingerprints, clock: systemClock, warn }
+  }
+}
+
+/**
+ * A last save goes on after its slot is free. The slot's next replica then takes another folder,
+ * because its newer backup must not wait for an older upload.
+ */
+function lockFreeFolder(usual: string): { readonly folder: string; readonly lock: SlotLock } {
+  for (let number = 1; ; number += 1) {
+    const folder = number === 1 ? usual : `${usual}-${number}`
+    const lock = new SlotLock(`${folder}-folder.lock`)
+    if (lock.tryAcquire()) return { folder, lock }
   }
 }
 

@@ -10,6 +10,9 @@ import { shellQuote } from '../base/shell-quote.js'
 import { INSTANCE_ID_MIN } from '../protocol/descriptor.js'
 import type { Zxid } from '../protocol/zxid.js'
 
+/** The name of a backup that a replica writes when it cannot put deleted files back. */
+export const RESCUED_BACKUP: RegExp = /^rescued-[\w.-]+\.backup$/
+
 const EMPTY_ARCHIVE = 'To start without data, give the service an empty archive'
 
 /** What a stopped database says about itself. */
@@ -49,7 +52,7 @@ export interface DirectoryEvidence {
   readonly sizes: readonly number[]
   /** The slots that have files or are held. In a directory of listed members, only this one's. */
   readonly slots: readonly SlotEvidence[]
-  /** The backups that replicas have written because they could not put deleted files back. */
+  /** The files that match `RESCUED_BACKUP`. */
   readonly rescued: readonly string[]
 }
 
@@ -213,6 +216,8 @@ function adviceOn({ dir, asked }: DirectoryEvidence, slots: readonly SlotEvidenc
   const [best] = slots
     .flatMap(({ id, summary }) => (summary === undefined ? [] : { id, ...summary }))
     .sort((a, b) => b.last - a.last)
+  if (asked.kind === 'listed' && best !== undefined && !best.voterIds.includes(asked.id))
+    return `Nothing was changed. That data belongs to the voters ${best.voterIds.join(', ')}, so check the options \`id\` and \`peers\`. To start without it, move the directory aside`
   const from = `--dir ${shellQuote(dir)} --id ${best?.id}`
   let recovery =
     'run `vivarium recover` if `vivarium inspect` shows an intact database, or else move the directory aside, and pass a backup to `vivarium restore`'

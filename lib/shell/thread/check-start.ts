@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs'
 import createDebug from 'debug'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import { objectionToStart } from '../../core/replica/start-rule.js'
+import { objectionToStart, RESCUED_BACKUP } from '../../core/replica/start-rule.js'
 import type { DirectoryEvidence, SlotEvidence } from '../../core/replica/start-rule.js'
 import { isShared, sizesOf } from '../directory/ensemble-file.js'
 import { isInstance } from '../directory/instance-file.js'
@@ -34,7 +34,7 @@ function evidenceOf({ dir, ensemble, isVisitor = false }: Start): DirectoryEvide
   // Listed members may have one directory together, in which each has its own data.
   const hasNeighbours = isListed && !isShared(dir) && !isInstance(dir)
   const names = readdirSync(dir)
-  const rescued = names.filter((name) => /^rescued-[\w.-]+\.backup$/.test(name))
+  const rescued = names.filter((name) => RESCUED_BACKUP.test(name))
   // A first start writes its JSON file before its database, so they are read in the other order.
   const slots = slotsIn(dir, names, (id) => !hasNeighbours || id % LISTED_IDS === ensemble.id)
   const sizes = isListed || isInstance(dir) ? [] : sizesOf(dir)

@@ -153,6 +153,9 @@ test('a rescued backup prevents an empty start, but not one with data', async (t
   await order({ dir })
   for (const each of [dir, emptied]) await backup(dir, path(each, 'rescued-2026-2.backup'))
   await t.throwsAsync(hasOrder({ dir: emptied }), { code: 'DAMAGED', message: /rescued-2026/ })
+  const archive = temporaryDirectory(t)
+  await backup(dir, path(archive, 'first.backup'))
+  await t.throwsAsync(hasOrder({ dir: emptied, archive, autoRestore: true }), { code: 'DAMAGED' })
   t.true(await hasOrder({ dir }))
 })
 
@@ -162,8 +165,9 @@ test('a listed member does not start empty beside the data of a shared directory
   const listen = `unix:${dir}.sock`
   await t.throwsAsync(hasOrder({ dir, id: 2, listen, peers: { 2: listen } }), {
     code: 'DAMAGED',
-    message: /If a backup or the archive is newer.*vivarium backup --dir \S+ --id 1/,
+    message: /belongs to the voters 1, so check/,
   })
+  t.true(await hasOrder({ dir, id: 1, listen, peers: { 1: listen } }))
 })
 
 test.serial(
