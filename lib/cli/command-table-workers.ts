@@ -27,6 +27,7 @@ folders, start it in the symbolic link to the current release, with the data out
       'max-restart-delay': { value: 'MS', help: 'longest backoff after a crash (50)' },
       'ready-timeout': { value: 'MS', help: 'longest wait for a new process of a reload (60000)' },
       'stop-timeout': { value: 'MS', help: 'time from SIGTERM to SIGKILL for a worker (10000)' },
+      json: { help: 'write its own messages as JSON lines' },
     },
     positionals: [1, Infinity],
     runsProgram: true,

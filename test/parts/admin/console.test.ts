@@ -1,4 +1,5 @@
 // The paths of the console: their content, who may read them, and the writes that they refuse.
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { readdirSync, mkdtempSync, rmSync } from 'node:fs'
 import type { RequestListener } from 'node:http'
 import { tmpdir } from 'node:os'
@@ -347,9 +348,11 @@ test('a defect in a route of the console gets status 500, and its message goes o
     throw new Error('a defect')
   }
   const replica = { status: () => zk.replica.status() } as Session['replica']
-  const handler = admin({ replica })
+  // The handler's timers run in this context, and must not meet the defect.
+  const inTimer = new AsyncLocalStorage<true>()
+  const handler = inTimer.run(true, () => admin({ replica }))
   t.teardown(() => handler.close())
-  Object.assign(replica, { status })
+  Object.assign(replica, { status: () => (inTimer.getStore() ? zk.replica.status() : status()) })
   const warnings = warningsLike(t, /could not answer a request: .*a defect/)
   const answer = await ask(handler, '/api/members')
   t.is(answer.status, 500)
