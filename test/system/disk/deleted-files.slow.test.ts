@@ -303,7 +303,7 @@ for (const hasArchive of [false, true]) {
     const hasSaved = async () => 'archiveAgeMs' in (await remote.call('metrics'))
     if (hasArchive) await eventually('it has saved', hasSaved)
     await eventually('the save has ended', () => !namesIn(dir).includes('archiving-1'))
-    const names = namesIn(dir).filter((name) => /\.(db|lock|life)$/.test(name))
+    const names = namesIn(dir).filter((name) => /\d\.(db|lock|life)$/.test(name))
     // These come last, so the deletion goes on for longer than a tick of the archive after the replica's files are gone.
     for (let n = 0; n < 20; n++) writeFileSync(pathOf(dir, `own-${n}`), '')
     // A repetition would meet the next save, so a run that was held up only shows that the files come back.

@@ -22,7 +22,10 @@ function onlyMember(dir: string, id: number): JoinOptions {
 test('a database that a listed member left in a shared directory does not become a second leader', async (t) => {
   const dir = temporaryDirectory(t)
   await joinAndClose({ dir })
-  await joinAndClose(onlyMember(dir, 2))
+  // Earlier releases let this member start in the shared directory itself.
+  const own = temporaryDirectory(t)
+  await joinAndClose(onlyMember(own, 2))
+  renameSync(`${own}/2.db`, `${dir}/2.db`)
   await Remote.join(t, { dir })
   await t.throwsAsync(joinAndClose({ dir }), { code: 'FOREIGN_REPLICA', message: /2\.db/ })
 })
