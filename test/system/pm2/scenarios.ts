@@ -50,7 +50,7 @@ export const SCENARIOS: Record<Name, Scenario> = {
   },
   link: { title: 'a switched link', version: 'new', play: switchLink },
   kill: {
-    title: 'the same, then a killed worker',
+    title: 'a switched link, then a killed worker',
     version: 'new',
     hasCrashes: true,
     async play(trial) {
