@@ -22,18 +22,18 @@ export type { Archive } from './app/archive/archive.js'
 export { Session } from './app/session/session.js'
 export type { Coordinator, Data } from './app/session/coordinator.js'
 export type { CreateOptions, CreatePathOptions } from './app/api/request-body.js'
-export type { CloseOptions } from './app/session/session-chain.js'
-export type { DrainOptions } from './app/session/drain.js'
+export type { CloseOptions } from './app/session/lifecycle/session-chain.js'
+export type { DrainOptions } from './app/session/lifecycle/drain.js'
 export type { RequestOptions } from './app/api/arguments.js'
 export type { SessionEvents, ReplicaHandle } from './app/session/session.js'
-export type { SessionState } from './app/session/session-events.js'
-export type { ReadOptions, ReadResult, ReadResults } from './app/session/read.js'
+export type { SessionState } from './app/session/lifecycle/session-events.js'
+export type { ReadOptions, ReadResult, ReadResults } from './app/session/calls/read.js'
 export type {
   RemoveWatchesOptions,
   WatchMode,
   WatchOptions,
   WatchType,
-} from './app/session/session-watches.js'
+} from './app/session/watches/session-watches.js'
 export type {
   DiskRetry,
   Reconfiguration,
@@ -41,7 +41,7 @@ export type {
   Status,
   Voter,
 } from './app/session/handle.js'
-export type { SessionOptions } from './app/session/origin.js'
+export type { SessionOptions } from './app/session/calls/origin.js'
 export type { JobContext, PutContext } from './app/api/job-channels.js'
 export type { ListedItem } from './recipes/queue/management/item-details.js'
 export type { RequestContext } from './app/api/diagnostics.js'
@@ -51,7 +51,7 @@ export type { Op, ReadOp } from './app/api/op.js'
 export type { Transaction } from './app/api/transaction.js'
 export { decodeName, encodeName } from './app/api/names.js'
 export { acl } from './app/api/acl.js'
-export type { Quota, QuotaLimits } from './app/session/quota.js'
+export type { Quota, QuotaLimits } from './app/session/calls/quota.js'
 export { PERMS, OPEN_ACL } from './core/protocol/acl.js'
 export type { Acl, Identity } from './core/protocol/acl.js'
 export { ZooKeeperError } from './core/protocol/zookeeper-error.js'

@@ -5,8 +5,8 @@
  */
 import type { EventEmitter } from 'node:events'
 import { TTL_MS_MAX } from '../core/protocol/retention.js'
-import type { Store, StoreEntry } from '../recipes/sharing/store.js'
-import { JsonText } from '../recipes/sharing/store-values.js'
+import type { Store, StoreEntry } from '../recipes/store/store.js'
+import { JsonText } from '../recipes/store/store-values.js'
 import { dateOf } from '../recipes/common/date.js'
 import { checkDuration, checkOptions } from '../app/api/arguments.js'
 import { attempt } from '../app/api/deferred.js'

@@ -3,12 +3,12 @@
  * Fastify and NestJS expect of a store: they compare the count with a limit of their own, which may differ for each request.
  */
 import { createHash } from 'node:crypto'
-import type { Store } from '../recipes/sharing/store.js'
+import type { Store } from '../recipes/store/store.js'
 import { checkBoolean, checkOptions } from '../app/api/arguments.js'
 import { Backend, storeTtlOf } from './backend.js'
 import type { BackendOptions, Opened } from './backend.js'
 import type { SessionSource } from './target.js'
-import { SharedKeys } from '../recipes/sharing/shared-keys.js'
+import { SharedKeys } from '../recipes/store/shared-keys.js'
 
 /** The options of the adapters for rate limiters. */
 export interface HitsOptions extends BackendOptions {

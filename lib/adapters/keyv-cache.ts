@@ -6,7 +6,7 @@
 import { handled } from '../app/api/deferred.js'
 import { codeOf, reasonOf } from '../core/base/kind.js'
 import { sleep } from '../recipes/common/wait-for.js'
-import type { Store } from '../recipes/sharing/store.js'
+import type { Store } from '../recipes/store/store.js'
 import { warn } from '../app/api/warning.js'
 import { Backend, isLostInOutage } from './backend.js'
 import type { BackendOptions, Opened } from './backend.js'

@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto'
 import { isBytes } from '../core/base/kind.js'
 import { KEY_UNITS_MAX } from '../core/base/limits.js'
 import { toJson } from '../recipes/common/requests.js'
-import type { Store } from '../recipes/sharing/store.js'
+import type { Store } from '../recipes/store/store.js'
 
 const HASHED = '#'
 

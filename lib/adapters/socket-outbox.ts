@@ -4,7 +4,7 @@
  */
 import { Fifo } from '../core/base/fifo.js'
 import type { Coordinator } from '../app/session/coordinator.js'
-import type { Topic } from '../recipes/sharing/topic.js'
+import type { Topic } from '../recipes/topic/topic.js'
 
 /** UTF-16 code units of the texts that are published but not committed. */
 const WINDOW_UNITS = 2 * 1024 * 1024

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { constants, deflateSync, inflateSync } from 'node:zlib'
 import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
-import type { Clock, TimerHandle } from '../app/session/port.js'
+import type { Clock, TimerHandle } from '../app/session/lifecycle/port.js'
 import { TYPE } from './packet-text.js'
 import type { Message } from './packet-text.js'
 

@@ -1,6 +1,6 @@
 /** Decides whether this process can do its work, for `/readyz` and `/servingz`. */
 import { hasGateway } from '../app/view/gateway-count.js'
-import type { Jobs } from '../app/session/jobs.js'
+import type { Jobs } from '../app/session/lifecycle/jobs.js'
 import { openSessions } from '../app/session/open-sessions.js'
 import type { ReplicaHandle } from '../app/session/session.js'
 import { viewOf } from '../app/view/gateway-sessions.js'

@@ -6,7 +6,7 @@ import { namedPath } from '../recipes/common/named-paths.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import { RateLimiter } from '../recipes/limits/rate-limiter.js'
 import type { RateLimiterOptions } from '../recipes/limits/rate-limiter.js'
-import type { Consumption } from '../recipes/sharing/key-points.js'
+import type { Consumption } from '../recipes/store/key-points.js'
 import type { OpenService } from './open-service.js'
 
 /** The options of {@link Shared.limit}: each key gets at most `limit` points within any `interval` ms. */

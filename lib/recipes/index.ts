@@ -75,8 +75,8 @@ export type { QueueItem, RequeueOptions } from './queue/dequeuing/queue-item.js'
 export type { TimeoutOptions } from './common/timeouts.js'
 export { RateLimiter } from './limits/rate-limiter.js'
 export type { RateLimiterOptions } from './limits/rate-limiter.js'
-export type { Consumption } from './sharing/key-points.js'
-export { Store } from './sharing/store.js'
+export type { Consumption } from './store/key-points.js'
+export { Store } from './store/store.js'
 export type {
   StoreChange,
   StoreDeleteOptions,
@@ -85,8 +85,8 @@ export type {
   StoreOptions,
   StoreSetOptions,
   StoreWriteOptions,
-} from './sharing/store.js'
+} from './store/store.js'
 export { Rendezvous } from './groups/rendezvous.js'
 export type { Meeting, Offer, OfferOptions } from './groups/rendezvous.js'
-export { Topic } from './sharing/topic.js'
-export type { SubscribeOptions, Subscription } from './sharing/topic-subscription.js'
+export { Topic } from './topic/topic.js'
+export type { SubscribeOptions, Subscription } from './topic/topic-subscription.js'

@@ -2,7 +2,7 @@
 import type { JoinInternals } from '../../lib/app/join/join.js'
 import type { JoinOptions } from '../../lib/app/join/join-options.js'
 import type { CreateOptions } from '../../lib/app/api/request-body.js'
-import type { SessionState } from '../../lib/app/session/session-events.js'
+import type { SessionState } from '../../lib/app/session/lifecycle/session-events.js'
 import type { Reconfiguration, Status, Voter } from '../../lib/app/session/handle.js'
 import type { Stat } from '../../lib/core/protocol/stat.js'
 

@@ -1,9 +1,9 @@
 /** `/api/store` and `/api/limit`: look up one key of a store or a rate limiter. No report lists keys, because they may be secrets. */
 import type { Session } from '../../app/session/session.js'
 import { ANY_RATE, RateLimiter } from '../../recipes/limits/rate-limiter.js'
-import { listKeysZnodes } from '../../recipes/sharing/key-znodes.js'
-import type { KeySetRef } from '../../recipes/sharing/key-znodes.js'
-import { Store } from '../../recipes/sharing/store.js'
+import { listKeysZnodes } from '../../recipes/store/key-znodes.js'
+import type { KeySetRef } from '../../recipes/store/key-znodes.js'
+import { Store } from '../../recipes/store/store.js'
 import { storedTextOf } from '../shown-text.js'
 import type { Query } from './query.js'
 import { WAIT_MS } from './znode-writes.js'

@@ -1,6 +1,6 @@
 /** The dependencies of the archive's logic (files, clock, warnings and local state), which a real or a simulated process provides. */
 import type { Zxid } from '../../core/protocol/zxid.js'
-import type { Clock } from '../session/port.js'
+import type { Clock } from '../session/lifecycle/port.js'
 import type { Source } from '../tools/restore-record.js'
 import type { ArchiveFiles } from './listing.js'
 

@@ -1,7 +1,7 @@
 /** Synchronous reads for which a missing znode is no error. On a client they need a mirror (mirror.ts). */
 import type { AnySessionId, Stat } from '../../core/protocol/stat.js'
 import type { Coordinator } from './coordinator.js'
-import type { Znode } from './tree-access.js'
+import type { Znode } from './calls/tree-access.js'
 
 /** Returns `null` if the znode does not exist, and `undefined` if the local state cannot tell. */
 export function peekStat(

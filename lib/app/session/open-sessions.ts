@@ -1,6 +1,6 @@
 /** The sessions that `open` and `join` have returned in this thread, so that a shutdown of the process can drain them all. */
 import type { Coordinator } from './coordinator.js'
-import type { Jobs } from './jobs.js'
+import type { Jobs } from './lifecycle/jobs.js'
 
 /** `Symbol.for` returns the same symbol in each copy of the package. */
 const SESSIONS: unique symbol = Symbol.for('vivarium.openSessions')

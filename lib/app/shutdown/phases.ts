@@ -12,7 +12,7 @@
  * the sessions and the process.
  */
 import { warn } from '../api/warning.js'
-import type { Jobs } from '../session/jobs.js'
+import type { Jobs } from '../session/lifecycle/jobs.js'
 import { clearTimeout, performance, setTimeout } from '../../shell/time/real-time.js'
 import type { Timer } from '../../shell/time/real-time.js'
 import type { Requests } from './requests.js'

@@ -23,14 +23,14 @@ import {
   descendantsOf,
   ephemeralsOf,
   statOf,
-} from '../session/permitted-reads.js'
+} from '../session/state/permitted-reads.js'
 import type { Moment } from '../api/lease.js'
 import type { Refusal } from '../api/refusal.js'
 import type { RemoteClient, RemoteEnd, RemoteSession } from './gateway-port.js'
-import { RequestQueue } from '../session/request-queue.js'
-import type { Watcher } from '../session/session-watches.js'
-import type { SessionEnd, SessionHost, ViewSession } from '../session/session-host.js'
-import type { Rounds } from '../session/request-queue.js'
+import { RequestQueue } from '../session/requests/request-queue.js'
+import type { Watcher } from '../session/watches/session-watches.js'
+import type { SessionEnd, SessionHost, ViewSession } from '../session/lifecycle/session-host.js'
+import type { Rounds } from '../session/requests/request-queue.js'
 
 /** Approximate memory of a watch in addition to its path. */
 const WATCH_BYTES = 200

@@ -6,8 +6,8 @@ import type { SessionId } from '../../core/protocol/request.js'
 import type { SessionReport } from '../../core/replica/message.js'
 import { HeartbeatLog, heartbeatIntervalMs } from '../api/lease.js'
 import type { Moment } from '../api/lease.js'
-import type { Clock, TimerHandle } from '../session/port.js'
-import type { ViewSession } from '../session/session-host.js'
+import type { Clock, TimerHandle } from '../session/lifecycle/port.js'
+import type { ViewSession } from '../session/lifecycle/session-host.js'
 
 type Beat = (heartbeat: number, sessions: readonly SessionId[]) => void
 

@@ -7,10 +7,10 @@ import type { Request, SessionId, SessionOrigin } from '../../core/protocol/requ
 import type { Zxid } from '../../core/protocol/zxid.js'
 import type { Applied } from '../../core/tree/change.js'
 import type { Positioned, Tree } from '../../core/tree/tree.js'
-import { PendingSessions } from '../session/pending-sessions.js'
-import type { ViewIdentity } from '../session/pending-sessions.js'
+import { PendingSessions } from '../session/lifecycle/pending-sessions.js'
+import type { ViewIdentity } from '../session/lifecycle/pending-sessions.js'
 import { EXPIRED, MOVED, outcomeUnknown, refusalError } from '../api/refusal.js'
-import type { ViewSession } from '../session/session-host.js'
+import type { ViewSession } from '../session/lifecycle/session-host.js'
 
 export class ViewSessions {
   /** The View's own sessions, by id. */

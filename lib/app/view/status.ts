@@ -4,7 +4,7 @@ import type { ErrorCode } from '../../core/protocol/error-code.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { PeerStatus, ReplicaStatus } from '../../core/replica/view-message.js'
 import type { Status } from '../session/handle.js'
-import type { LocalState } from '../session/local-state.js'
+import type { LocalState } from '../session/state/local-state.js'
 
 /** The parts of a View that its status shows. */
 export interface StatusSource {

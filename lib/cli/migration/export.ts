@@ -12,7 +12,7 @@ import {
   isCreatedAsImplicitParent,
   isStillImplicitParent,
 } from '../../core/protocol/retention.js'
-import { parseZnodeName } from '../../recipes/sharing/key-znodes.js'
+import { parseZnodeName } from '../../recipes/store/key-znodes.js'
 import { OPEN_ACL_TEXT, aclTexts } from '../acl-text.js'
 import { isSet, flagValue } from '../command.js'
 import type { Flags } from '../command.js'

@@ -5,8 +5,8 @@
 import type { WriteOperation } from '../../shell/jute/operations.js'
 import { OPEN_ACL } from '../../core/protocol/acl.js'
 import { nameOf, parentOf } from '../../core/protocol/path.js'
-import { dataOfLimits, limitsOfData } from '../../app/session/quota.js'
-import type { QuotaLimits } from '../../app/session/quota.js'
+import { dataOfLimits, limitsOfData } from '../../app/session/calls/quota.js'
+import type { QuotaLimits } from '../../app/session/calls/quota.js'
 import { ignoreMissing, walk } from '../commands/read.js'
 import type { ZnodeReader } from '../connection/znode-reader.js'
 

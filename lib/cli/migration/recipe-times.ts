@@ -19,8 +19,8 @@ import {
   pauseEndOf,
 } from '../../recipes/queue/znodes/queue-format.js'
 import type { ItemName } from '../../recipes/queue/znodes/queue-format.js'
-import { parseZnodeName, splitRuns } from '../../recipes/sharing/key-znodes.js'
-import type { CommandBatch } from '../../recipes/sharing/key-znodes.js'
+import { parseZnodeName, splitRuns } from '../../recipes/store/key-znodes.js'
+import type { CommandBatch } from '../../recipes/store/key-znodes.js'
 import type { WireStat } from '../../shell/jute/records.js'
 import type { ImportZnode } from './import-scan.js'
 

@@ -5,7 +5,7 @@
  */
 import { storedTextOf } from '../../admin/shown-text.js'
 import { ANY_RATE, RateLimiter } from '../../recipes/limits/rate-limiter.js'
-import { SharedKeys } from '../../recipes/sharing/shared-keys.js'
+import { SharedKeys } from '../../recipes/store/shared-keys.js'
 import { notFound } from './dispatch.js'
 import type { ResourceType, Resource } from './dispatch.js'
 import { pluralize, printList, printRecord, quoted } from './records.js'

@@ -3,8 +3,8 @@
  * `Store`. dispatch.ts parses the arguments and calls these actions.
  */
 import { storedTextOf } from '../../admin/shown-text.js'
-import { Store } from '../../recipes/sharing/store.js'
-import type { StoreEntry } from '../../recipes/sharing/store.js'
+import { Store } from '../../recipes/store/store.js'
+import type { StoreEntry } from '../../recipes/store/store.js'
 import { flagValue } from '../command.js'
 import { usageFailure } from '../failure.js'
 import { confirmDeletion } from './confirm.js'

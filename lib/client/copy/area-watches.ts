@@ -3,10 +3,10 @@
  * server has refused. Until a retry succeeds, the area is polled instead.
  */
 import { warn } from '../../app/api/warning.js'
-import { WATCH_MODES } from '../../app/session/mirror.js'
+import { WATCH_MODES } from '../../app/session/state/mirror.js'
 import { ERRNO } from '../../core/protocol/error-code.js'
-import type { Clock, TimerHandle } from '../../app/session/port.js'
-import type { WatchMode } from '../../app/session/session-watches.js'
+import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
+import type { WatchMode } from '../../app/session/watches/session-watches.js'
 import { errorName, WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { Area } from './areas.js'
 

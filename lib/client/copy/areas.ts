@@ -3,7 +3,7 @@
  * children or its subtree. Areas may overlap. This file indexes them by path, and tells how much of a given znode they need.
  */
 import { parentOf } from '../../core/protocol/path.js'
-import type { Extent, MirrorListener } from '../../app/session/mirror.js'
+import type { Extent, MirrorListener } from '../../app/session/state/mirror.js'
 
 /** What the copy keeps of a path. Each level includes the lower ones. */
 export const NEED = {
@@ -22,7 +22,7 @@ export const NEED = {
  */
 export type Phase = 'new' | 'stale' | 'reading' | 'following'
 
-/** One area, shared by all mirrors (subscriptions of recipes, see app/session/mirror.ts) with the same path and extent. */
+/** One area, shared by all mirrors (subscriptions of recipes, see app/session/state/mirror.ts) with the same path and extent. */
 export class Area {
   readonly path: string
   readonly extent: Extent

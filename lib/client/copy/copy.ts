@@ -1,6 +1,6 @@
 /**
  * A client's local state: a cache, the *copy*, of the parts of the tree to which recipes subscribe. A subscription is a
- * *mirror* (app/session/mirror.ts), and the part that it covers is an *area* (areas.ts).
+ * *mirror* (app/session/state/mirror.ts), and the part that it covers is an *area* (areas.ts).
  *
  * Persistent watches name the znodes that have changed. A *round* reads them (round.ts), and an *update* shows all its
  * results at once (update.ts). The next round reads what has changed meanwhile. Like a snapshot of a replica, an update
@@ -34,8 +34,8 @@ import { ERRNO } from '../../core/protocol/error-code.js'
 import { parentOf } from '../../core/protocol/path.js'
 import type { Notification } from '../../shell/jute/replies.js'
 import { microtask } from '../../app/api/microtask.js'
-import type { Extent, Firing, Mirror, MirrorListener } from '../../app/session/mirror.js'
-import type { Clock } from '../../app/session/port.js'
+import type { Extent, Firing, Mirror, MirrorListener } from '../../app/session/state/mirror.js'
+import type { Clock } from '../../app/session/lifecycle/port.js'
 import { AreaWatches } from './area-watches.js'
 import type { SessionWatches } from './area-watches.js'
 import { ancestorsOf, Area, Areas, isBegun, isFollowing, NEED } from './areas.js'

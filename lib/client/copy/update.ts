@@ -11,7 +11,7 @@ import type { CopiedTree, CopiedZnode, Found, FoundZnode, Stat } from './copied-
 import { CHILDREN, SELF } from './pending-changes.js'
 import type { NameChange, PendingChanges } from './pending-changes.js'
 import type { WatchEvent, WatchEventType } from '../../core/protocol/watch-event.js'
-import type { MirrorListener } from '../../app/session/mirror.js'
+import type { MirrorListener } from '../../app/session/state/mirror.js'
 
 /** The sort key for a change whose zxid is unknown: its event comes last. */
 const LAST = Number.MAX_SAFE_INTEGER

@@ -5,7 +5,7 @@
  */
 import { assert } from '../../core/base/assert.js'
 import type { Moment } from '../../app/api/lease.js'
-import type { TimerHandle } from '../../app/session/port.js'
+import type { TimerHandle } from '../../app/session/lifecycle/port.js'
 import type { ConnectResponse } from '../../shell/jute/connect.js'
 import { FRAME_BYTES_MAX_DEFAULT } from '../../shell/jute/frames.js'
 import { hexOfLong } from '../../shell/jute/long.js'

@@ -2,7 +2,7 @@
 import type { LookupAddress } from 'node:dns'
 import { connect, isIP } from 'node:net'
 import type { Socket } from 'node:net'
-import type { Clock } from '../../app/session/port.js'
+import type { Clock } from '../../app/session/lifecycle/port.js'
 import { lookUp } from '../../shell/dns/lookups.js'
 import { setTimeout } from '../../shell/time/real-time.js'
 import { systemClock } from '../../shell/time/system-clock.js'

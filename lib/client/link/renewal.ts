@@ -13,7 +13,7 @@
  * - At an older gateway a `sync` is a txn itself. So the client writes one txn in each round.
  */
 import type { Moment } from '../../app/api/lease.js'
-import type { Clock, TimerHandle } from '../../app/session/port.js'
+import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
 import { decodeLease, LEASE_PATH } from '../../shell/jute/extensions.js'
 import type { LeaseAnswer } from '../../shell/jute/extensions.js'
 import { WIRE_ERROR, CREATE_FLAGS } from '../../shell/jute/opcodes.js'

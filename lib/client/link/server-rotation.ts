@@ -4,7 +4,7 @@
  */
 import type { Random } from '../../core/base/random.js'
 import { assert } from '../../core/base/assert.js'
-import type { Clock, TimerHandle } from '../../app/session/port.js'
+import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
 import { connectionLoss } from './client-error.js'
 import type { ClientError } from './client-error.js'
 import type { Server } from './connect-string.js'

@@ -2,11 +2,11 @@
  * The state that the successive sessions of one client share across expiries: settings, watches and the cached znodes
  * (copy/copy.ts). For these sessions it has the role that a View has for the sessions of a replica.
  */
-import { BlockMeter } from '../../app/session/block-meter.js'
-import { Jobs } from '../../app/session/jobs.js'
-import { LocalState } from '../../app/session/local-state.js'
-import type { Clock } from '../../app/session/port.js'
-import type { Caller, SessionHost, ViewSession } from '../../app/session/session-host.js'
+import { BlockMeter } from '../../app/session/lifecycle/block-meter.js'
+import { Jobs } from '../../app/session/lifecycle/jobs.js'
+import { LocalState } from '../../app/session/state/local-state.js'
+import type { Clock } from '../../app/session/lifecycle/port.js'
+import type { Caller, SessionHost, ViewSession } from '../../app/session/lifecycle/session-host.js'
 import { Copy } from '../copy/copy.js'
 import type { Credential, LinkOptions } from '../link/link.js'
 import { ClientWatches } from './client-watches.js'

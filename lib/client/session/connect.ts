@@ -10,7 +10,7 @@ import {
   describe,
 } from '../../app/api/arguments.js'
 import type { OptionSet } from '../../core/base/option-set.js'
-import type { Clock } from '../../app/session/port.js'
+import type { Clock } from '../../app/session/lifecycle/port.js'
 import { heapCapacityBytes } from '../../shell/memory/heap-capacity.js'
 import { measureHeap } from '../../shell/memory/live-heap.js'
 import { performance } from '../../shell/time/real-time.js'

@@ -7,7 +7,7 @@
  */
 import type { Operation } from '../../core/protocol/request.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import type { Clock } from '../../app/session/port.js'
+import type { Clock } from '../../app/session/lifecycle/port.js'
 import type { Reply } from '../../shell/jute/replies.js'
 import type { Link } from '../link/link.js'
 import { ServerBuffer } from '../link/server-buffer.js'

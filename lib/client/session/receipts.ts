@@ -15,7 +15,7 @@
 import { OPEN_ACL } from '../../core/protocol/acl.js'
 import { joinPath } from '../../core/protocol/path.js'
 import { warn } from '../../app/api/warning.js'
-import type { Clock } from '../../app/session/port.js'
+import type { Clock } from '../../app/session/lifecycle/port.js'
 import { REWRITE_DATA } from '../../shell/jute/large-messages.js'
 import { hexOfLong } from '../../shell/jute/long.js'
 import { CREATE_FLAGS, errorName, WIRE_ERROR } from '../../shell/jute/opcodes.js'

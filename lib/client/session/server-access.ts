@@ -22,7 +22,7 @@ import type {
   TreeAccess,
   Znode,
   ZnodeWatch,
-} from '../../app/session/tree-access.js'
+} from '../../app/session/calls/tree-access.js'
 import { BulkStatReader } from './stat-reader.js'
 
 export class ServerAccess implements TreeAccess {

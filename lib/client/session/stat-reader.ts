@@ -7,7 +7,7 @@ import { Deferred } from '../../app/api/deferred.js'
 import { microtask } from '../../app/api/microtask.js'
 import { op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import type { PartialStat, StatReader } from '../../app/session/tree-access.js'
+import type { PartialStat, StatReader } from '../../app/session/calls/tree-access.js'
 
 /** This many znodes of 1 MiB fit into one answer. */
 const READS_PER_REQUEST = 15

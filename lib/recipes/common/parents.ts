@@ -18,7 +18,7 @@ import { isLostWithSession } from './session-lifecycle.js'
  * How long a new parent stays.
  *
  * - `implicit`: an implicit parent. The leader deletes it when it is empty, unless the application uses it too
- *   (app/session/namespace.ts). That suits paths with a key, such as `/orders/<id>/payment`. A child of the tree's root and the
+ *   (app/session/calls/namespace.ts). That suits paths with a key, such as `/orders/<id>/payment`. A child of the tree's root and the
  *   root of a namespace are persistent, because applications list them and create their own znodes in them. If the state has
  *   reached its size limit, they are implicit parents too.
  * - `container`: the leader deletes it after its last child. Its ancestors are implicit parents.

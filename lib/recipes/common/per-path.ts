@@ -3,7 +3,7 @@
  * create a new recipe object for each request, so state kept in those objects could not coordinate thousands of concurrent calls.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
-import type { Clock, TimerHandle } from '../../app/session/port.js'
+import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
 
 /** A Map whose keys are a session and a path. */
 export class PerPath<T> {

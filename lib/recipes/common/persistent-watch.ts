@@ -2,13 +2,13 @@
  * A persistent watch for recipes. Unlike a watch of the application, it reports the end of its session. If the
  * application removes all watches of a path, this watch registers itself again.
  *
- * On a client, the watch keeps a mirror (a local cache of the watched znodes, app/session/mirror.ts) and reports the changes of
+ * On a client, the watch keeps a mirror (a local cache of the watched znodes, app/session/state/mirror.ts) and reports the changes of
  * that cache. These changes can skip intermediate states.
  */
 import type { AnySessionId, Stat as StatOf } from '../../core/protocol/stat.js'
 import type { WatchListener } from '../../app/api/arguments.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import type { Extent } from '../../app/session/mirror.js'
+import type { Extent } from '../../app/session/state/mirror.js'
 
 /** The event that a watch delivers. */
 export type WatchEvent = Parameters<WatchListener>[0]

@@ -8,7 +8,7 @@
  * object must end then. Otherwise the process would be in a group twice, or the program would get each change twice.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
-import type { Origin } from '../../app/session/origin.js'
+import type { Origin } from '../../app/session/calls/origin.js'
 
 /** Identifies a recipe object. After an expiry, a new object can replace an old one with the same kind and path. */
 export interface RecipeIdentity {

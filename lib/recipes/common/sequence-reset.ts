@@ -9,7 +9,7 @@ import { ZOOKEEPER_SEQUENCE_HIGH, nextNumberOf } from '../../core/protocol/seque
 import { op } from '../../app/api/op.js'
 import { warnOnce } from '../../app/api/warning.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { maskedAclError } from '../sharing/inherited-acl.js'
+import { maskedAclError } from './inherited-acl.js'
 import { sequenceExhausted } from './contenders.js'
 import { fetchChildren, fetchStat } from './reads.js'
 import { sleep } from './wait-for.js'

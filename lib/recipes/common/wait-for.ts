@@ -7,7 +7,7 @@
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import type { Extent } from '../../app/session/mirror.js'
+import type { Extent } from '../../app/session/state/mirror.js'
 import { mirrored } from './reads.js'
 import { onAliveChange } from './session-lifecycle.js'
 

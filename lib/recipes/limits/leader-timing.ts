@@ -4,7 +4,7 @@
  */
 import type { Stat } from '../../core/protocol/stat.js'
 import { epochOf } from '../../core/protocol/zxid.js'
-import type { Clock } from '../../app/session/port.js'
+import type { Clock } from '../../app/session/lifecycle/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 
 /** A timestamp that is off by more than this shows that a clock was stepped. */

@@ -7,7 +7,7 @@
  * A process estimates the time of a batch once, when it first reads the batch, and uses its own monotonic clock from then on. The
  * estimate comes from the leader's clock, and lies between the process's previous read of the znodes and this read.
  */
-import type { Clock } from '../../app/session/port.js'
+import type { Clock } from '../../app/session/lifecycle/port.js'
 import { STEP_MS } from './leader-timing.js'
 import type { LeaderTiming } from './leader-timing.js'
 import type { PermitBatch, ParsedZnodes } from './permit-znodes.js'

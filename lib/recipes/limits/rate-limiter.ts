@@ -4,7 +4,7 @@
  * `acquire` and `tryAcquire` share one limit of "permits" among all processes. permit-queue.ts orders the calls of a process,
  * permit-stock.ts reserves their permits, permit-window.ts decides which permits still count, and permit-znodes.ts stores them.
  *
- * `consume` counts "points" for each key, in the same replicated table as a `Store` uses (../sharing/shared-keys.ts).
+ * `consume` counts "points" for each key, in the same replicated table as a `Store` uses (../store/shared-keys.ts).
  */
 import {
   badArguments,
@@ -20,15 +20,15 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { checkRecipeArgs } from '../common/call-lifecycle.js'
 import type { CallLimits, TimeoutOptions } from '../common/timeouts.js'
 import { EXTENSION, checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
-import { checkPoints } from '../sharing/key-points.js'
-import type { Consumption } from '../sharing/key-points.js'
-import type { Command } from '../sharing/key-table.js'
-import type { ReaderCount } from '../sharing/shared-keys.js'
-import { SYNC } from '../sharing/key-writes.js'
+import { checkPoints } from '../store/key-points.js'
+import type { Consumption } from '../store/key-points.js'
+import type { Command } from '../store/key-table.js'
+import type { ReaderCount } from '../store/shared-keys.js'
+import { SYNC } from '../store/key-writes.js'
 import { PerPath } from '../common/per-path.js'
 import { PermitQueue } from './permit-queue.js'
 import type { LimiterConfig } from './permit-znodes.js'
-import { SharedKeys, checkKey, readKeys } from '../sharing/shared-keys.js'
+import { SharedKeys, checkKey, readKeys } from '../store/shared-keys.js'
 
 /** A leap year. */
 const INTERVAL_MS_MAX = 366 * 86_400_000

@@ -1,5 +1,5 @@
 /** Counts the work that all simulated processes do during a call. Only one count can run at a time. */
-import { Namespace } from '../../../lib/app/session/namespace.js'
+import { Namespace } from '../../../lib/app/session/calls/namespace.js'
 import { Session } from '../../../lib/app/session/session.js'
 import { CopyReads } from '../../../lib/client/copy/copy-reads.js'
 import type { RequestBody } from '../../../lib/core/protocol/request.js'

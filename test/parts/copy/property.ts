@@ -3,7 +3,7 @@
  * a replica writes in bursts and the client loses connections and sessions.
  */
 import { deepStrictEqual, equal, ok } from 'node:assert/strict'
-import type { Extent, Mirror } from '../../../lib/app/session/mirror.js'
+import type { Extent, Mirror } from '../../../lib/app/session/state/mirror.js'
 import type { CopiedTree, Stat } from '../../../lib/client/copy/copied-tree.js'
 import { Random } from '../../../lib/core/base/random.js'
 import { op } from '../../../lib/index.js'

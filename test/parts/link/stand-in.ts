@@ -1,5 +1,5 @@
 /** Stands in for the servers of other kinds, and for their network, under virtual time. Every message takes 1 ms. */
-import type { Clock } from '../../../lib/app/session/port.js'
+import type { Clock } from '../../../lib/app/session/lifecycle/port.js'
 import { parseConnectString } from '../../../lib/client/link/connect-string.js'
 import { Link } from '../../../lib/client/link/link.js'
 import type { LinkListener, LinkOptions } from '../../../lib/client/link/link.js'

@@ -4,7 +4,7 @@ import { DATA_BYTES_MAX, REPLACED_BYTES_MAX } from '../../../lib/core/base/limit
 import { Random } from '../../../lib/core/base/random.js'
 import { loadTree } from '../../../lib/core/replica/load.js'
 import type { ViewInput } from '../../../lib/core/replica/view-message.js'
-import { LocalState } from '../../../lib/app/session/local-state.js'
+import { LocalState } from '../../../lib/app/session/state/local-state.js'
 import { Disk } from '../../../lib/testing/disk.js'
 import { Story } from './story.js'
 

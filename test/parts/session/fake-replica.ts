@@ -6,8 +6,8 @@
 import { View } from '../../../lib/app/view/view.js'
 import type { ViewOptions } from '../../../lib/app/view/view.js'
 import type { ReplicaHandle, Session } from '../../../lib/app/session/session.js'
-import type { SessionOptions } from '../../../lib/app/session/origin.js'
-import type { ViewPort } from '../../../lib/app/session/port.js'
+import type { SessionOptions } from '../../../lib/app/session/calls/origin.js'
+import type { ViewPort } from '../../../lib/app/session/lifecycle/port.js'
 import type { Request, SessionId } from '../../../lib/core/protocol/request.js'
 import { makeZxid } from '../../../lib/core/protocol/zxid.js'
 import type {

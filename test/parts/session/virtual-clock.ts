@@ -2,7 +2,7 @@
  * A clock whose time passes only when a test says so. Timers fire in the order of their times, and for equal times in
  * the order of their creation.
  */
-import type { Clock, TimerHandle } from '../../../lib/app/session/port.js'
+import type { Clock, TimerHandle } from '../../../lib/app/session/lifecycle/port.js'
 
 interface Timer {
   readonly at: number

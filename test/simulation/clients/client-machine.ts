@@ -6,7 +6,7 @@
  * waits longer.
  */
 import type { Random } from '../../../lib/core/base/random.js'
-import type { Clock, TimerHandle } from '../../../lib/app/session/port.js'
+import type { Clock, TimerHandle } from '../../../lib/app/session/lifecycle/port.js'
 import type { Channel, ChannelListener, Network, Target } from '../../../lib/client/link/network.js'
 import type { Client, ConnectOptions } from '../../../lib/client/index.js'
 import { connectIn } from '../../../lib/client/session/connect.js'

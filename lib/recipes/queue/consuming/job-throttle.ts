@@ -6,7 +6,7 @@
 import { joinPath } from '../../../core/protocol/path.js'
 import { onAbort } from '../../../app/api/abort.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import type { TimerHandle } from '../../../app/session/port.js'
+import type { TimerHandle } from '../../../app/session/lifecycle/port.js'
 import { PermitQueue } from '../../limits/permit-queue.js'
 import { RATE } from '../znodes/queue-format.js'
 

@@ -5,7 +5,7 @@
  */
 import { Random } from '../../../core/base/random.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import type { Clock, TimerHandle } from '../../../app/session/port.js'
+import type { Clock, TimerHandle } from '../../../app/session/lifecycle/port.js'
 
 const WAIT_MS_MIN = 4
 const WAIT_MS_MAX = 500

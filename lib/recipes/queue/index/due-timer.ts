@@ -3,7 +3,7 @@
  * clock stops while the machine sleeps, and the wall clock can be set back. The later estimate is used: if the timer fires too
  * early, the leader's response corrects it.
  */
-import type { Clock, TimerHandle } from '../../../app/session/port.js'
+import type { Clock, TimerHandle } from '../../../app/session/lifecycle/port.js'
 
 /** The timer fires at least this often, and so notices a step of the clock. */
 export const TICK_MS = 30_000

@@ -8,7 +8,7 @@
  */
 import { assert } from '../../../core/base/assert.js'
 import { SlotHeap } from '../../../core/base/slot-heap.js'
-import type { Clock } from '../../../app/session/port.js'
+import type { Clock } from '../../../app/session/lifecycle/port.js'
 import { compareEntries, priorityOf } from './index-entry.js'
 import type { IndexEntry, Repeat } from './index-entry.js'
 

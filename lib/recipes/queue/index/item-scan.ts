@@ -5,7 +5,7 @@
  */
 import { joinPath } from '../../../core/protocol/path.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import type { Listing } from '../../../app/session/tree-access.js'
+import type { Listing } from '../../../app/session/calls/tree-access.js'
 import { childrenOf, fetchChildren, fetchStat, peekStat } from '../../common/reads.js'
 import { inSlices } from '../../common/slices.js'
 import { fetchFolders, forEachItem, forEachItemIn } from '../znodes/queue-folders.js'

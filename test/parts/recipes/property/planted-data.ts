@@ -232,7 +232,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'version-ignored',
     recipe: 'store',
     bug: 'a conditional write only checks that the key exists',
-    file: 'sharing/key-table.js',
+    file: 'store/key-table.js',
     edits: [
       ['condition === (row?.version ?? null)', '(condition === null) === (row === undefined)'],
     ],
@@ -241,7 +241,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'later-batches-deleted',
     recipe: 'store',
     bug: 'a checkpoint has the position of the newest batch, but older keys',
-    file: 'sharing/key-compaction.js',
+    file: 'store/key-compaction.js',
     edits: [
       ['let parts = 0;', 'let parts = 0; await keySet.session.sync();'],
       [
@@ -255,7 +255,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'points-judged-by-memory',
     recipe: 'consume',
     bug: 'only the memory of the caller decides whether points fit',
-    file: 'sharing/key-table.js',
+    file: 'store/key-table.js',
     edits: [
       [
         'checkPoints(points, this.time, count, limit,',
@@ -267,7 +267,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'window-fixed',
     recipe: 'consume',
     bug: 'all points of a key are free when its oldest are',
-    file: 'sharing/key-points.js',
+    file: 'store/key-points.js',
     edits: [['const freeAt = now + intervalMs;', 'const freeAt = points[0] ?? now + intervalMs;']],
   },
   {

@@ -1,7 +1,7 @@
 /** The reads of the workload, of all kinds and forms; some leave a watch. */
 import type { Stat } from '../../../../lib/core/protocol/stat.js'
 import { ZooKeeperError } from '../../../../lib/core/protocol/zookeeper-error.js'
-import type { ReadOptions } from '../../../../lib/app/session/read.js'
+import type { ReadOptions } from '../../../../lib/app/session/calls/read.js'
 import type { Session } from '../../../../lib/app/session/session.js'
 import { failureOf, isOver } from './client-session.js'
 import type { Application, Open } from './client-session.js'

@@ -2,8 +2,8 @@
  * Syncs of one View at short intervals, like those of a service that reads logins. A session would soon be stuck behind a write
  * at a deposed leader, and so ask it nothing. So this reader has none, and joins the View's rounds directly.
  */
-import type { Rounds } from '../../../../lib/app/session/request-queue.js'
-import type { ViewSession } from '../../../../lib/app/session/session-host.js'
+import type { Rounds } from '../../../../lib/app/session/requests/request-queue.js'
+import type { ViewSession } from '../../../../lib/app/session/lifecycle/session-host.js'
 import type { Application } from './client-session.js'
 
 export class Reader implements Pick<ViewSession, 'takeRequests' | 'settleSyncs'> {

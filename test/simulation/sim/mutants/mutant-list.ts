@@ -256,13 +256,13 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'no-difference',
     bug: 'a View that is caught up by a snapshot fires no watches',
-    file: 'app/session/local-state.js',
+    file: 'app/session/state/local-state.js',
     edits: [['return difference(before, next, this.watches, next.lastZxid);', 'return [];']],
   },
   {
     name: 'read-before-write',
     bug: 'an asynchronous read does not wait for the session’s writes',
-    file: 'app/session/session-core.js',
+    file: 'app/session/lifecycle/session-core.js',
     edits: [
       [
         'if (this.#queue.length > 0)\n            return this.#wait(evaluate, signal, owner, trace);',

@@ -99,7 +99,7 @@ export const REMOTE_MUTANTS: readonly Mutant[] = [
   {
     name: 'told-to-everybody',
     bug: 'a session gets events of a znode that it may not read',
-    file: 'app/session/session-watches.js',
+    file: 'app/session/watches/session-watches.js',
     edits: [['mayRead = readers === undefined || mayDo(', 'mayRead = readers !== null || mayDo(']],
   },
   {

@@ -62,7 +62,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'youngest-child-left-out',
     bug: 'a list of children omits the newest child',
-    file: 'app/session/permitted-reads.js',
+    file: 'app/session/state/permitted-reads.js',
     edits: [
       [
         '[...znode.childNames], stat',
@@ -73,7 +73,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'exists-watches-what-exists',
     bug: 'an exists that finds nothing leaves no watch',
-    file: 'app/session/read.js',
+    file: 'app/session/calls/read.js',
     edits: [
       [
         'const stat = statOf(namespace.core.localState.tree, at, auth, shown);\n    if (options?.watch !== undefined)',
@@ -123,7 +123,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'one-shot-removed-only',
     bug: 'removing the watches of a path leaves the persistent ones',
-    file: 'app/session/session-watches.js',
+    file: 'app/session/watches/session-watches.js',
     edits: [["type === 'any' ? KINDS : [type]", "type === 'any' ? ['data', 'child'] : [type]"]],
   },
   {

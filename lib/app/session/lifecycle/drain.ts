@@ -1,0 +1,101 @@
+/** The graceful shutdown of a session: it accepts no new work, waits for its running jobs (jobs.ts), and closes. */
+import { checkDuration, checkOptions } from '../../api/arguments.js'
+import type { Jobs } from './jobs.js'
+import type { Clock } from './port.js'
+import { TIMEOUT_MS_MAX } from './session-chain.js'
+import { warn } from '../../api/warning.js'
+import type { SessionState } from './session-events.js'
+
+/** Together with the timeout of `close` this is less than the 10 s after which Docker kills a process. */
+const DRAIN_TIMEOUT_MS = 7000
+/** The number of jobs that the warning names. */
+const NAMES_MAX = 5
+
+/** The options of `drain`, the graceful shutdown of a session. */
+export interface DrainOptions {
+  /**
+   * How long to wait for running jobs and held locks, in ms, from 0 to 2³¹−1. After that, a warning names the remaining jobs, the
+   * session is closed, and `drain` resolves with `false`. Closing can take another 2,000 ms.
+   *
+   * @default 7000
+   */
+  readonly timeout?: number | undefined
+}
+
+/** What a drain needs of its session. */
+interface Drainable {
+  readonly clock: Clock
+  readonly state: SessionState
+  readonly patient: { sync(): Promise<void> }
+  on(name: 'state', listener: () => void): unknown
+  off(name: 'state', listener: () => void): unknown
+  close(): Promise<void>
+}
+
+export function drainTimeoutMs(options: DrainOptions | undefined): number {
+  checkOptions(options, { timeout: true })
+  const timeoutMs = options?.timeout ?? DRAIN_TIMEOUT_MS
+  checkDuration('timeout', timeoutMs, 0, TIMEOUT_MS_MAX)
+  return timeoutMs
+}
+
+/**
+ * @param jobs The jobs that end with the session.
+ * @param hasUnsettled Tells whether the session has unsettled requests.
+ * @returns false if a job was still running when the session ended.
+ */
+export function drain(
+  session: Drainable,
+  timeoutMs: number,
+  jobs: Jobs,
+  hasUnsettled: () => boolean,
+): Promise<boolean> {
+  const drained = closeAfterJobs(session, timeoutMs, jobs, hasUnsettled)
+  jobs.drain(drained)
+  return drained
+}
+
+async function closeAfterJobs(
+  session: Drainable,
+  timeoutMs: number,
+  jobs: Jobs,
+  hasUnsettled: () => boolean,
+): Promise<boolean> {
+  const { clock } = session
+  let stop = (): void => undefined
+  await new Promise<void>((resolve) => {
+    const onState = (): void => {
+      if (session.state === 'closed' || session.state === 'failed') resolve()
+    }
+    const timer = clock.setTimer(timeoutMs, resolve)
+    session.on('state', onState)
+    stop = () => {
+      clock.clearTimer(timer)
+      session.off('state', onState)
+    }
+    onState()
+    void finished(session, jobs, hasUnsettled).then(resolve)
+  })
+  stop()
+  const { names } = jobs
+  if (names.length > 0) {
+    const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : ''
+    warn(
+      `drain() ends the session while these still run: ${names.slice(0, NAMES_MAX).join(', ')}${more}`,
+    )
+  }
+  await session.close()
+  return names.length === 0
+}
+
+/** Waits for the jobs and for their last requests. The answer to a request may start another job, such as a further write. */
+async function finished(
+  session: Drainable,
+  jobs: Jobs,
+  hasUnsettled: () => boolean,
+): Promise<void> {
+  do {
+    await jobs.idle()
+    if (hasUnsettled()) await session.patient.sync().catch(() => undefined)
+  } while (jobs.size > 0)
+}

@@ -1,0 +1,517 @@
+/**
+ * One session inside its View: its identity, lease, unsettled requests and waiting reads. session.ts wraps it for the
+ * application, checks arguments and converts results. A client's session extends it (lib/client/session/client-core.ts).
+ */
+import { assert } from '../../../core/base/assert.js'
+import { REQUEST_BYTES_IN_FLIGHT_MAX, REQUESTS_PER_SESSION_MAX } from '../../../core/base/limits.js'
+import { NO_AUTH } from '../../../core/protocol/acl.js'
+import type { Identity } from '../../../core/protocol/acl.js'
+import type {
+  Outcome,
+  OutcomeResult,
+  RequestBody,
+  SessionId,
+  SessionRequest,
+} from '../../../core/protocol/request.js'
+import type { WatchEvent } from '../../../core/protocol/watch-event.js'
+import type { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
+import type { Zxid } from '../../../core/protocol/zxid.js'
+import type { SessionRecord } from '../../../core/tree/record.js'
+import { isWithdrawal } from '../../api/abort.js'
+import { Deferred, handled, rejection, settled } from '../../api/deferred.js'
+import { contextOf, isTracing, traced } from '../../api/diagnostics.js'
+import type { RequestTrace } from '../../api/diagnostics.js'
+import { Lease } from '../../api/lease.js'
+import type { Moment } from '../../api/lease.js'
+import { Listeners } from '../../api/listeners.js'
+import { HeldWrites } from '../requests/held-writes.js'
+import type { LocalState } from '../state/local-state.js'
+import type { Clock, TimerHandle } from './port.js'
+import {
+  CLOSED,
+  DIVERGED,
+  EXPIRED,
+  LEADERLESS,
+  outcomeUnknown,
+  overloaded,
+  refusalError,
+} from '../../api/refusal.js'
+import type { Refusal } from '../../api/refusal.js'
+import { RequestQueue } from '../requests/request-queue.js'
+import type { QueuedRequest, Rounds } from '../requests/request-queue.js'
+import { SessionWatches } from '../watches/session-watches.js'
+import type { WatchOwner } from '../watches/session-watches.js'
+import { SESSION_EVENTS } from './session-events.js'
+import type { EventsOf, SessionState } from './session-events.js'
+import { abort, Submission } from '../requests/submission.js'
+import type { Requester } from '../requests/submission.js'
+import type { SessionEnd, SessionHost, ViewSession } from './session-host.js'
+
+/** The callbacks through which a session with the option `resume` reports to its chain (session-chain.ts). No method may throw. */
+export interface ResumeHooks {
+  /** The session has expired. `queue` has the requests for the next one. No listener has been called yet. */
+  onExpiry(queue: RequestQueue): void
+  /** The session has got its id. Returns what must run after the session has reported its state. */
+  onOpening(): (() => void) | undefined
+  onLapse(): void
+  onState(state: SessionState, error: ZooKeeperError | undefined): void
+}
+
+/** The `Requester` for requests that the session itself sends, such as `closeSession`. */
+const OWN: Requester = {
+  resumes: false,
+  isPatient: false,
+  toClientPath: (path) => path,
+  onSettled: () => undefined,
+}
+
+export class SessionCore implements ViewSession, WatchOwner {
+  timeoutMs: number
+  readonly localState: LocalState
+  lease: Lease
+  readonly listeners: Listeners<EventsOf> = new Listeners<EventsOf>(SESSION_EVENTS)
+  readonly watches: SessionWatches
+  readonly held: HeldWrites
+  /**
+   * The session's identities, for the permission checks of all later requests and reads. The array is replaced, never
+   * changed.
+   */
+  auth: readonly Identity[] = NO_AUTH
+  /**
+   * Why the Sync methods (`getDataSync` etc.) must throw; `undefined` if they may read. For speed, they check no other
+   * session state.
+   */
+  syncRefusal: Refusal | undefined
+  readonly #host: SessionHost
+  readonly #hooks: ResumeHooks | undefined
+  #queue: RequestQueue
+  #id: SessionId = 0
+  /** Why every call is refused: the session is closing or has ended. `undefined` while it is open. */
+  #refusal: Refusal | undefined
+  #ended: 'expired' | 'closed' | 'failed' | undefined
+  #reportedState: SessionState = 'suspended'
+  #wasAlive = false
+  #closing: Promise<void> | undefined
+  #closed: (() => void) | undefined
+  #closeTimer: TimerHandle
+
+  /** @param queue The requests that an expired session has left to this one. */
+  constructor(host: SessionHost, timeoutMs: number, hooks?: ResumeHooks, queue?: RequestQueue) {
+    this.#host = host
+    this.held = new HeldWrites(host)
+    this.#hooks = hooks
+    this.#queue = queue ?? new RequestQueue(host)
+    this.timeoutMs = timeoutMs
+    this.localState = host.localState
+    this.lease = new Lease(timeoutMs)
+    this.watches = new SessionWatches(host.localState.watches, this)
+    this.syncRefusal = host.isDiverged ? DIVERGED : undefined
+  }
+
+  /** `user:hash` of the superuser, who may do everything. */
+  get superDigest(): string | undefined {
+    return this.#host.superDigest
+  }
+
+  get stateLimitBytes(): number {
+    return this.#host.stateLimitBytes
+  }
+
+  get oldestProtocol(): number {
+    return this.#host.oldestProtocol
+  }
+
+  get clock(): Clock {
+    return this.#host.clock
+  }
+
+  /** Returns the path unchanged, because only a namespace has a prefix to remove. */
+  toClientPath(path: string): string {
+    return path
+  }
+
+  onEvent(event: WatchEvent): void {
+    this.listeners.emit('watch', event)
+  }
+
+  /** 0 until the txn that creates the session is applied. */
+  get id(): SessionId {
+    return this.#id
+  }
+
+  protected get tracedId(): SessionId {
+    return this.#id
+  }
+
+  protected get queue(): RequestQueue {
+    return this.#queue
+  }
+
+  /** A number that grows while the ensemble answers. */
+  get progress(): number {
+    return this.localState.lastZxid
+  }
+
+  /** The number of unsettled requests. */
+  get pending(): number {
+    return this.#queue.length
+  }
+
+  get refusal(): Refusal | undefined {
+    return this.#refusal
+  }
+
+  /**
+   * True while this session certainly still has its locks and ephemeral znodes. False from the call of `close` on,
+   * because the session may end at any moment after it.
+   */
+  get alive(): boolean {
+    return this.#refusal === undefined && this.#hasLease
+  }
+
+  get state(): SessionState {
+    // If this thread was blocked, the lease may have lapsed before the timer could report it.
+    return this.#reportedState === 'connected' && !this.#isConnected
+      ? 'suspended'
+      : this.#reportedState
+  }
+
+  /** True if a blocked thread is the reason why the lease has ended. */
+  get wasBlocked(): boolean {
+    return !this.#hasLease && this.#host.blocks.hasEndedLease(this.timeoutMs, this.leaseUntil)
+  }
+
+  get #hasLease(): boolean {
+    const { clock, isGone } = this.#host
+    return this.#id !== 0 && !isGone && this.lease.alive(clock.mono(), clock.wall())
+  }
+
+  get #isConnected(): boolean {
+    return this.#host.isEstablished && !this.#host.isDiverged && this.#hasLease
+  }
+
+  /** The ensemble has created the session. `sent` is when this View asked for it; the first lease counts from then. */
+  opened(id: SessionId, attached: Zxid, sent: Moment): void {
+    assert(this.#id === 0 && id > 0, 'a session must be opened only once, with a positive id')
+    assert(attached === id, 'a session of the application must not move between Views')
+    assert(this.#ended === undefined, 'a session that has ended must not be opened')
+    this.#id = id
+    // The leader counts the timeout from the moment when it applies the txn. That is later than `sent`, so a lease that
+    // starts at `sent` ends before the session can expire.
+    this.lease.confirm(sent)
+    this.#flushUnsent()
+    const afterwards = this.#hooks?.onOpening()
+    this.refresh()
+    afterwards?.()
+  }
+
+  get attached(): Zxid {
+    return this.#id
+  }
+
+  get leaseUntil(): number {
+    return this.lease.until
+  }
+
+  /**
+   * Extends the lease. The lease may have lapsed before the timer could report it, so the first `refresh` reports that
+   * lapse before the extension hides it.
+   */
+  confirm(sent: Moment): void {
+    this.refresh()
+    this.lease.confirm(sent)
+    // A sync that needs a txn could not get one while the lease had lapsed.
+    if (this.#queue.hasUnsent || this.#queue.hasSyncs) this.#host.flushLater(this)
+    this.refresh()
+  }
+
+  /** Every heartbeat includes this session, because the session lives as long as its process runs. */
+  takeHeartbeatDue(): boolean {
+    return true
+  }
+
+  /**
+   * Updates `syncRefusal`. Call it when the View's state has diverged from the leader's, and again after the repair.
+   * Fires no event.
+   */
+  refreshRefusal(): void {
+    this.syncRefusal = this.#refusal ?? (this.#host.isDiverged ? DIVERGED : undefined)
+  }
+
+  /** Fires 'lapse' if the lease has lapsed, and 'state' if the state has changed, since the last report. */
+  refresh(): void {
+    if (this.#ended !== undefined) return
+    this.#reportLapse()
+    this.#reportState(this.#isConnected ? 'connected' : 'suspended')
+  }
+
+  /**
+   * Queues a request. It is sent in a microtask, once the session has its id.
+   *
+   * @param trace Publishes how the request settles. Created here if absent and `vivarium:request` has subscribers.
+   */
+  submit<T>(
+    body: RequestBody,
+    bytes: number,
+    signal: AbortSignal | undefined,
+    convert: (result: OutcomeResult) => T,
+    owner: Requester,
+    trace?: RequestTrace,
+  ): Promise<T> {
+    this.held.submitAll()
+    if (trace === undefined && isTracing())
+      return traced(contextOf(body, this.tracedId), (started) =>
+        this.submit(body, bytes, signal, convert, owner, started),
+      )
+    if (this.#refusal !== undefined) return rejection(refusalError(this.#refusal), trace)
+    if (signal?.aborted === true) return handled(rejection(signal.reason, trace))
+    if (!owner.isPatient) {
+      if (this.#queue.withoutBackpressure >= REQUESTS_PER_SESSION_MAX)
+        return rejection(overloaded('requests'), trace)
+      if (this.#host.bytesInFlight + bytes > REQUEST_BYTES_IN_FLIGHT_MAX)
+        return rejection(overloaded('bytes'), trace)
+    }
+    return this.#enqueue(body, bytes, signal, convert, owner, trace)
+  }
+
+  /**
+   * Evaluates the read now. If the session has unsettled requests, evaluates it right after the newest of them is
+   * settled.
+   *
+   * @param operation The name of the session's method, for tracing. `path` is for tracing too.
+   */
+  read<T>(
+    operation: string,
+    path: string | undefined,
+    evaluate: () => T,
+    signal: AbortSignal | undefined,
+    owner: Requester,
+    trace?: RequestTrace,
+  ): Promise<T> {
+    this.held.submitCollected()
+    if (trace === undefined && isTracing())
+      return traced({ operation, path, session: this.#id }, (started) =>
+        this.read(operation, path, evaluate, signal, owner, started),
+      )
+    if (this.#refusal !== undefined) return rejection(refusalError(this.#refusal), trace)
+    if (signal?.aborted === true) return handled(rejection(signal.reason, trace))
+    const refusal = this.#readRefusal()
+    if (refusal !== undefined && !owner.resumes) return rejection(refusalError(refusal), trace)
+    // A read that resumes waits for a leader and for the next session. The read is queued behind a sync, which keeps it in order.
+    const mustWait = refusal !== undefined || (this.#id === 0 && !this.#host.isReadOnly)
+    if (mustWait && this.#queue.length === 0)
+      void this.#enqueue({ kind: 'sync' }, 0, undefined, () => undefined, owner)
+    if (this.#queue.length > 0) return this.#wait(evaluate, signal, owner, trace)
+    trace?.at(this.localState.tree.lastZxid)
+    return settled(evaluate, trace)
+  }
+
+  /** True if `read` would call `evaluate` at once, with no refusal, waiting or tracing. */
+  get readsAtOnce(): boolean {
+    return (
+      this.syncRefusal === undefined &&
+      this.#host.isEstablished &&
+      this.#id !== 0 &&
+      this.#queue.length === 0 &&
+      !this.held.isCollecting &&
+      !isTracing()
+    )
+  }
+
+  /**
+   * Returns the unsent requests with their cxids, and marks them as sent. A session that resumes sends nothing while its
+   * lease has lapsed. If it has expired, these requests are then known to be unapplied and can move to the next session,
+   * even if the View catches up by a snapshot, which does not show what the expired session has applied.
+   */
+  takeRequests(rounds: Rounds): SessionRequest[] {
+    const isInDoubt = this.#hooks !== undefined && this.#refusal === undefined && !this.#hasLease
+    if (this.#id === 0 || isInDoubt) return []
+    const { isEstablished } = this.#host
+    return this.#queue.take(this.#id, this.#id, rounds, REQUESTS_PER_SESSION_MAX, isEstablished)
+  }
+
+  settleSyncs(ended: number): boolean {
+    if (!this.#queue.hasSyncs) return false
+    this.#queue.settleSyncs(ended, this.localState.lastZxid)
+    this.#flushUnsent()
+    return this.#queue.hasSyncs
+  }
+
+  /** Settles request `cxid`. Called after its txn is applied and its watches have fired. */
+  onOutcome(cxid: number, outcome: Outcome): void {
+    this.#queue.settle(cxid, outcome)
+    this.#flushUnsent()
+  }
+
+  /** Settles requests from the outcomes in the session's record, after the View has caught up by a snapshot. */
+  onRecord(record: Pick<SessionRecord, 'id' | 'lastCxid' | 'outcomes'>): void {
+    assert(record.id === this.#id, 'the session record must have the id of this session')
+    this.#queue.settleAll(record)
+    this.#flushUnsent()
+  }
+
+  /** Rejects the waiting reads if there is no leader or the state may be wrong. */
+  failReads(): void {
+    const refusal = this.#readRefusal()
+    if (refusal === undefined) return
+    for (const read of this.#queue.takeReads()) read.fail(refusalError(refusal))
+  }
+
+  /**
+   * Ends the session in this process. If the application has called `close`, the final state is `closed`.
+   *
+   * @param refusal The error for all later calls.
+   * @param pendingError The error for the unsettled requests.
+   */
+  end(why: SessionEnd, refusal: Refusal, pendingError: ZooKeeperError): void {
+    if (this.#ended !== undefined) return
+    this.held.submitAll()
+    assert(why !== 'moved', 'a session of the application must not move between Views')
+    this.#ended = this.#closing === undefined ? why : 'closed'
+    this.#refusal = this.#ended === 'closed' ? CLOSED : refusal
+    this.syncRefusal = this.#refusal
+    if (this.#ended === 'expired') this.#host.blocks.onExpiry(this.timeoutMs, this.leaseUntil)
+    if (this.#ended === 'expired' && this.#hooks !== undefined)
+      this.#handOverRequests(this.#hooks, pendingError)
+    this.#reportLapse()
+    const error = this.#ended === 'closed' ? undefined : refusalError(refusal)
+    for (const entry of this.#queue.drain()) {
+      entry.request.fail(pendingError)
+      for (const read of entry.reads) read.fail(refusalError(this.#refusal))
+    }
+    if (this.#closeTimer !== undefined) this.#host.clock.clearTimer(this.#closeTimer)
+    this.#host.forget(this)
+    this.watches.end(error)
+    this.#reportState(this.#ended, error)
+    this.#closed?.()
+  }
+
+  /** Asks the ensemble to end the session, and waits until that txn is applied, at most `timeoutMs`. Never rejects. */
+  close(timeoutMs: number): Promise<void> {
+    this.held.submitCollected()
+    this.#closing ??= this.#close(timeoutMs)
+    return this.#closing
+  }
+
+  #close(timeoutMs: number): Promise<void> {
+    if (this.#ended !== undefined) {
+      this.#refusal = CLOSED
+      this.syncRefusal = CLOSED
+      this.#reportState('closed')
+      return Promise.resolve()
+    }
+    this.#refusal = CLOSED
+    this.syncRefusal = CLOSED
+    this.#reportLapse()
+    return new Promise((resolve) => {
+      this.#closed = resolve
+      if (this.#id === 0) {
+        this.#endClosed()
+        return
+      }
+      void this.#enqueue({ kind: 'closeSession' }, 0, undefined, () => undefined, OWN)
+      this.#closeTimer = this.#host.clock.setTimer(timeoutMs, () => this.#endClosed())
+    })
+  }
+
+  #endClosed(): void {
+    this.end(
+      'closed',
+      CLOSED,
+      outcomeUnknown('the session was closed before the request was settled'),
+    )
+  }
+
+  /** Hands the requests that resume over to the next session, and rejects the others. */
+  #handOverRequests(hooks: ResumeHooks, pendingError: ZooKeeperError): void {
+    const queue = this.#queue
+    this.#queue = new RequestQueue(this.#host)
+    const { requests, reads } = queue.restart(pendingError.code !== 'OUTCOME_UNKNOWN')
+    hooks.onExpiry(queue)
+    for (const request of requests) request.fail(pendingError)
+    for (const read of reads) {
+      if (read.resumes === true) read.evaluate()
+      else read.fail(refusalError(EXPIRED))
+    }
+  }
+
+  #flushUnsent(): void {
+    if (this.#queue.hasUnsent) this.#host.flushLater(this)
+  }
+
+  #enqueue<T>(
+    body: RequestBody,
+    bytes: number,
+    signal: AbortSignal | undefined,
+    convert: (result: OutcomeResult) => T,
+    owner: Requester,
+    trace?: RequestTrace,
+  ): Promise<T> {
+    const queue = this.#queue
+    const onAbort = signal && ((reason: unknown): void => abort(queue, entry, answer, reason))
+    const answer = new Deferred<T>(signal, onAbort, trace)
+    const auth = this.auth.length === 0 ? undefined : this.auth
+    const entry: QueuedRequest = queue.push(
+      new Submission(body, bytes, auth, answer, convert, owner, trace, this.localState),
+      isWithdrawal(signal),
+    )
+    this.#host.flushLater(this)
+    return answer.promise
+  }
+
+  #wait<T>(
+    evaluate: () => T,
+    signal: AbortSignal | undefined,
+    { resumes, isPatient }: Requester,
+    trace?: RequestTrace,
+  ): Promise<T> {
+    const queue = this.#queue
+    const counted = isPatient ? 0 : 1
+    if (queue.readsWaiting + counted > REQUESTS_PER_SESSION_MAX)
+      return rejection(overloaded('reads'), trace)
+    const answer = new Deferred<T>(signal, (reason) => answer.rejectQuietly(reason), trace)
+    queue.readsWaiting += counted
+    queue.wait({
+      resumes,
+      evaluate: () => {
+        queue.readsWaiting -= counted
+        if (!answer.isOpen) return
+        // This happens if the request before a read that resumes is withdrawn during a repair.
+        if (this.#host.isDiverged) return answer.reject(refusalError(DIVERGED))
+        trace?.at(this.localState.tree.lastZxid)
+        try {
+          answer.resolve(evaluate())
+        } catch (error) {
+          answer.reject(error)
+        }
+      },
+      fail: (error) => {
+        queue.readsWaiting -= counted
+        answer.rejectQuietly(error)
+      },
+    })
+    return answer.promise
+  }
+
+  #readRefusal(): Refusal | undefined {
+    if (this.#host.isDiverged) return DIVERGED
+    return this.#host.isEstablished || this.#host.isReadOnly ? undefined : LEADERLESS
+  }
+
+  #reportLapse(): void {
+    const was = this.#wasAlive
+    this.#wasAlive = this.alive
+    if (!was || this.#wasAlive) return
+    this.listeners.emit('lapse')
+    this.#hooks?.onLapse()
+  }
+
+  #reportState(state: SessionState, error?: ZooKeeperError): void {
+    if (state === this.#reportedState) return
+    this.#reportedState = state
+    if (error === undefined) this.listeners.emit('state', state)
+    else this.listeners.emit('state', state, error)
+    // A listener may have closed the session, which has then reported its newer state.
+    if (state === this.#reportedState) this.#hooks?.onState(state, error)
+  }
+}

@@ -1,0 +1,363 @@
+/**
+ * The stored format of a *key set*: all keys of one store or one keyed rate limiter. A key set is a log of command batches plus a
+ * snapshot, the *checkpoint*. Its znodes are children of the recipe's path, and contain JSON.
+ *
+ * - `<kind>-batch-<position>`: the commands of one write. The position is the znode's sequence number.
+ * - `<kind>-keys-<position>`: the *head* of a checkpoint, which has the keys as they were after the batch at that position. The head is
+ *   written last, so a checkpoint without a head is incomplete.
+ * - `<kind>-keys-<position>-<part>`: further keys of that checkpoint.
+ * - `<kind>-compacting`: the compaction lock, an ephemeral of the session that writes a checkpoint.
+ *
+ * Each process gets the current keys by loading the newest checkpoint into a table (key-table.ts) and applying all later batches. A
+ * command is a tuple `[kind, key, value, ...options]`. In a batch, consecutive commands that differ only in key and value form a `Run`.
+ *
+ * When Apache ZooKeeper's sequence numbers run out, writers create *unnumbered* batches: `<kind>-batch-<id>`, with a unique id of more
+ * than 20 digits instead of a sequence number. From the first such batch on, the position of every batch is `ZXID_POSITIONS` plus its
+ * czxid. Unnumbered batches, and checkpoints at such positions, have format 2. Earlier releases mistake the id for a position, and so
+ * read the batch and refuse its format. They would silently skip a name of another shape.
+ */
+import { InvariantError } from '../../core/base/assert.js'
+import { codeOf } from '../../core/base/kind.js'
+import { OPEN_ACL } from '../../core/protocol/acl.js'
+import type { Acl } from '../../core/protocol/acl.js'
+import { joinPath } from '../../core/protocol/path.js'
+import { op } from '../../app/api/op.js'
+import type { Op } from '../../app/api/op.js'
+import { refusalError } from '../../app/api/refusal.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Stat } from '../common/persistent-watch.js'
+import type { KeyMirror } from './key-mirror.js'
+import type { Command, Result, Stored } from './key-table.js'
+
+export type KeysKind = 'store' | 'limits'
+
+/** Identifies a key set, and the session through which it is accessed. */
+export interface KeySetRef {
+  readonly session: Coordinator
+  readonly path: string
+  readonly kind: KeysKind
+  /** On a client, the cached znodes of the key set. `undefined` on a replica, which reads its own tree. */
+  readonly mirror?: KeyMirror | undefined
+}
+
+/** A session's id in JSON. An id that a number cannot hold is a decimal string. */
+export type StoredId = number | string
+
+/** The JSON of a batch's znode. */
+export interface CommandBatch {
+  readonly session: StoredId
+  /** The batch's unique id, which keeps the versions of keys unique if positions restart. Batches of 0.2.0 have a number. */
+  readonly seen: number | string
+  /** An acknowledgement: the writer has received the results of its batches up to this position. */
+  readonly done?: number | undefined
+  /** The writer's session timeout. */
+  readonly timeoutMs?: number | undefined
+  readonly commands: readonly (Command | Run)[]
+}
+
+/** The results of a batch's commands. Checkpoints keep them for a writer that catches up by a snapshot, and so skips its own batch. */
+export interface BatchReply {
+  readonly position: number
+  /** The batch's czxid. Unlike the position, it never repeats. */
+  readonly zxid: number
+  /** A process that cannot see whether the writer's session is alive, such as a client, drops the reply after this `KeyTable.time`. */
+  readonly until?: number | undefined
+  readonly session: StoredId
+  readonly results: readonly Result[]
+}
+
+/** One key in a checkpoint. */
+export type RowFields = readonly [
+  key: string,
+  value: Stored,
+  version: string,
+  expiresAt: number | null,
+]
+
+/** The JSON of one part of a checkpoint. */
+export interface Part {
+  readonly items: readonly (RowFields | BatchReply)[]
+}
+
+/** The JSON of a checkpoint's head. `time` and `shiftMs` are those of the `KeyTable`. */
+export interface CheckpointHead extends Part {
+  readonly time: number
+  readonly shiftMs: number
+  /** The number of parts before the head. */
+  readonly parts: number
+  /** The number of keys in the whole checkpoint. */
+  readonly keys: number
+}
+
+/** The parsed name of one of a key set's znodes. */
+export interface ParsedName {
+  readonly name: string
+  readonly kind: KeysKind
+  readonly role: 'batch' | 'head' | 'part' | 'lock'
+  /** −1 for the lock, and for a batch with a negative sequence number, which is ignored. For other batches, use `positionAfter`. */
+  readonly position: number
+}
+
+const FORMAT = 1
+const UNNUMBERED_FORMAT = 2
+/** Positions from this value on are derived from zxids. Sequence numbers would need more than a hundred years to reach it. */
+export const ZXID_POSITIONS: number = 2 ** 48
+const SEQUENCE_DIGITS = 10
+const SESSION_DIGITS = 20
+const BATCH_NAME = /^(?:store|limits)-batch-\d{10,}$/
+const NAME = /^(store|limits)-(?:compacting|batch-(-?\d{10,})|keys-(\d+)(-\d+)?)$/
+
+/** @returns `undefined` for the name of any other znode. */
+export function parseZnodeName(name: string): ParsedName | undefined {
+  const match = NAME.exec(name)
+  if (match === null) return undefined
+  const [, found, batch, checkpoint, part] = match
+  const kind = found as KeysKind
+  if (batch !== undefined)
+    return { name, kind, role: 'batch', position: Math.max(Number(batch), -1) }
+  if (checkpoint === undefined) return { name, kind, role: 'lock', position: -1 }
+  return { name, kind, role: part === undefined ? 'head' : 'part', position: Number(checkpoint) }
+}
+
+/** A listing of a key set's znodes, sorted by position. */
+export interface KeysZnodes {
+  /** The names of the batches. There can be so many that parsing them all would block the event loop. */
+  readonly batches: string[]
+  readonly others: readonly ParsedName[]
+}
+
+export function listKeysZnodes(keySet: KeySetRef): KeysZnodes {
+  const { session, path, kind } = keySet
+  const isThere = session.local.existsSync(path) !== null
+  const batches: string[] = []
+  const others: ParsedName[] = []
+  for (const name of isThere ? session.local.getChildrenSync(path).children : []) {
+    if (!name.startsWith(kind)) continue
+    const isBatch = BATCH_NAME.test(name)
+    const other = isBatch ? undefined : parseZnodeName(name)
+    if (isBatch) batches.push(name)
+    if (other !== undefined) others.push(other)
+  }
+  batches.sort((left, right) => left.length - right.length || (left < right ? -1 : 1))
+  others.sort((left, right) => left.position - right.position)
+  const isByZxid =
+    isUnnumbered(batches.at(-1) ?? '') || (others.at(-1)?.position ?? 0) >= ZXID_POSITIONS
+  return { batches: isByZxid ? sortByZxid(keySet, batches, (name) => name) : batches, others }
+}
+
+/**
+ * True if the list has a strict order by sequence numbers. After an import or a write by hand, other names or czxids can
+ * give two batches one position, or a later batch a lower one.
+ */
+export function isBySequence({ kind }: KeySetRef, { batches, others }: KeysZnodes): boolean {
+  const length = `${kind}-batch-`.length + SEQUENCE_DIGITS
+  if ((others.at(-1)?.position ?? 0) >= ZXID_POSITIONS) return false
+  return batches.every((name) => name.length === length)
+}
+
+/** Sorts the items by the creation order of their znodes. */
+export function sortByZxid<T>(
+  keySet: KeySetRef,
+  items: readonly T[],
+  nameOf: (item: T) => string,
+): T[] {
+  return items
+    .map((item) => ({ item, czxid: czxidOf(keySet, nameOf(item)) ?? 0 }))
+    .sort((left, right) => left.czxid - right.czxid)
+    .map(({ item }) => item)
+}
+
+function czxidOf({ session, path }: KeySetRef, name: string): number | undefined {
+  return session.local.existsSync(joinPath(path, name))?.czxid
+}
+
+export function isUnnumbered(batch: string): boolean {
+  return batch.length - (batch.lastIndexOf('-') + 1) > SESSION_DIGITS
+}
+
+/** Returns the digits in a batch's name as a number. The id of an unnumbered batch is greater than all positions. */
+export function numberOf(batch: string): number {
+  return batch.includes('--') ? -1 : Number(batch.slice(batch.lastIndexOf('-') + 1))
+}
+
+/**
+ * Returns the position of a batch; −1 if the batch is to be ignored, or if its czxid is needed and its znode is gone.
+ *
+ * @param previous The position of the preceding batch or checkpoint. Once that is derived from a zxid, all later positions are.
+ */
+export function positionAfter(keySet: KeySetRef, batch: string, previous: number): number {
+  const number = numberOf(batch)
+  if (number < 0 || (previous < ZXID_POSITIONS && !isUnnumbered(batch))) return number
+  const czxid = czxidOf(keySet, batch)
+  return czxid === undefined ? -1 : ZXID_POSITIONS + czxid
+}
+
+/** The position that the next batch gets; `Infinity` if the path is missing. `created` counts all children that the znode has ever had. */
+export function nextPosition({ session: { scope }, path, mirror }: KeySetRef): number {
+  if (mirror !== undefined) return mirror.nextPosition
+  return scope.peek(path)?.created ?? Infinity
+}
+
+/** Sends a sync ahead of the writes that the session's stores are still batching (app/session/requests/held-writes.ts). */
+export function syncAhead({ session }: KeySetRef, signal?: AbortSignal): Promise<void> {
+  return session.scope.held.overtake(() => session.patient.sync('/', { signal }))
+}
+
+export function lockPath({ path, kind }: KeySetRef): string {
+  return joinPath(path, `${kind}-compacting`)
+}
+
+/** Returns the path of a checkpoint's part, or of its head if `part` is omitted. */
+export function checkpointPath({ path, kind }: KeySetRef, position: number, part?: number): string {
+  return joinPath(path, `${kind}-keys-${position}${part === undefined ? '' : `-${part}`}`)
+}
+
+export function storedIdOf({ current: { id } }: Coordinator): StoredId {
+  return typeof id === 'number' ? id : String(id)
+}
+
+/** Returns a unique id for a new batch. It is stored in the field `seen`. */
+export function batchIdOf(session: Coordinator): string {
+  const [id, number] = session.uniqueId()
+  return `${id.toString(36)}_${number.toString(36)}`
+}
+
+export function createBatch(
+  keySet: KeySetRef,
+  commands: readonly Command[],
+  done: number | undefined,
+  batchId: string = batchIdOf(keySet.session),
+): Op {
+  const { session, path, kind } = keySet
+  const [id, timeoutMs] = [storedIdOf(session), session.timeout]
+  const batch: CommandBatch = {
+    session: id,
+    seen: batchId,
+    done,
+    timeoutMs,
+    commands: joinRuns(commands),
+  }
+  const sequential = keySet.mirror?.isExhausted !== true
+  const data = JSON.stringify({ format: sequential ? FORMAT : UNNUMBERED_FORMAT, ...batch })
+  const name = `${kind}-batch-${sequential ? '' : uniqueDigits(session)}`
+  return op.create(joinPath(path, name), data, { sequential, acl: aclOf(keySet) })
+}
+
+function uniqueDigits(session: Coordinator): string {
+  const [id, number] = session.uniqueId()
+  return `1${String(BigInt.asUintN(64, BigInt(id))).padStart(SESSION_DIGITS, '0')}${number}`
+}
+
+/**
+ * Returns the operation that creates a part or the head of a checkpoint.
+ *
+ * @param part The index of a part, or the fields of the head.
+ * @param items The JSON text of each item.
+ */
+export function createCheckpointPart(
+  keySet: KeySetRef,
+  position: number,
+  part: number | Omit<CheckpointHead, 'items'>,
+  items: readonly string[],
+): Op {
+  const [index, head] = typeof part === 'number' ? [part, {}] : [undefined, part]
+  const path = checkpointPath(keySet, position, index)
+  const format = position < ZXID_POSITIONS ? FORMAT : UNNUMBERED_FORMAT
+  const start = JSON.stringify({ format, ...head }).slice(0, -1)
+  return op.create(path, `${start},"items":[${items.join(',')}]}`, { acl: aclOf(keySet) })
+}
+
+/**
+ * Returns operations that change nothing, but let their multi succeed when the replicated state has reached its size limit: a multi that
+ * creates an ephemeral may use a reserve above that limit.
+ */
+export function useReserve({ path, kind }: KeySetRef): Op[] {
+  const ephemeral = joinPath(path, `${kind}-reserve`)
+  return [op.create(ephemeral, '', { ephemeral: true }), op.delete(ephemeral)]
+}
+
+/** Keys and values get the ACL of the path, because they may be secrets. */
+function aclOf({ session: { scope }, path, mirror }: KeySetRef): readonly Acl[] | undefined {
+  const error = mirror?.aclError
+  if (error !== undefined) throw error
+  if (mirror !== undefined) return mirror.acl
+  const acl = scope.peek(path)?.acl
+  return acl === OPEN_ACL ? undefined : acl
+}
+
+/**
+ * Parses a znode's JSON, checks its format, and passes the content to `use`.
+ *
+ * @throws ZooKeeperError `BAD_DATA` if the data is not in this format, or makes `use` throw.
+ */
+export function readKeysZnode<T, R>(
+  session: Coordinator,
+  path: string,
+  use: (content: T, stat: Stat, bytes: number) => R,
+): R {
+  // With an encoding, the tree would keep the decoded text as long as the znode exists.
+  const { data, stat } = session.local.getDataSync(path)
+  return asKeysData(path, () => {
+    const content = JSON.parse(data.toString()) as T & { readonly format?: unknown }
+    if (content.format !== FORMAT && content.format !== UNNUMBERED_FORMAT)
+      throw new TypeError(`its format is neither ${FORMAT} nor ${UNNUMBERED_FORMAT}`)
+    return use(content, stat, data.length)
+  })
+}
+
+/** Runs `use`, which processes the content of the znode at `path`, and reports its failure as `BAD_DATA`. */
+export function asKeysData<R>(path: string, use: () => R): R {
+  try {
+    return use()
+  } catch (cause) {
+    if (codeOf(cause) === 'QUOTA_EXCEEDED' || cause instanceof InvariantError) throw cause
+    const message = `${path} does not hold the keys of a store or a rate limiter`
+    throw refusalError({ code: 'BAD_DATA', message, cause })
+  }
+}
+
+/**
+ * Consecutive commands of one kind with the same options, stored column by column. A value is the field after the key. Runs make a batch
+ * smaller, and every process parses it faster.
+ */
+export type Run = readonly [
+  kind: Command[0],
+  keys: readonly string[],
+  values: readonly unknown[],
+  ...options: unknown[],
+]
+
+/** Merges consecutive similar commands into runs. A command without a similar neighbour stays as it is. */
+function joinRuns(commands: readonly Command[]): (Command | Run)[] {
+  const items: (Command | Run)[] = []
+  for (let start = 0, end = 1; start < commands.length; start = end++) {
+    const first = commands[start]!
+    while (end < commands.length && areAlike(first, commands[end]!)) end += 1
+    items.push(end - start === 1 ? first : runOf(commands.slice(start, end)))
+  }
+  return items
+}
+
+export function splitRuns(items: readonly (Command | Run)[]): Command[] {
+  const commands: unknown[] = []
+  for (const item of items) {
+    const [kind, keys, values, first, second, third] = item as Run
+    if (typeof keys === 'string') commands.push(item)
+    else
+      for (let at = 0; at < keys.length; at++)
+        commands.push([kind, keys[at], values[at], first, second, third])
+  }
+  return commands as Command[]
+}
+
+/** True if the commands have the same kind (field 0) and the same options (fields 3 to 5). */
+function areAlike(left: Command, right: Command): boolean {
+  return (
+    left[0] === right[0] && left[3] === right[3] && left[4] === right[4] && left[5] === right[5]
+  )
+}
+
+function runOf(commands: readonly Command[]): Run {
+  const [kind, , , ...options] = commands[0]!
+  return [kind, commands.map((each) => each[1]), commands.map((each) => each[2]), ...options]
+}
