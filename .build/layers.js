@@ -92,7 +92,11 @@ export const LAYERS = {
   'app/tools': { packages: [NODE] },
   'app/view': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
   'app/session': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
-  'app/api': { packages: [NODE], only: ['shell/wire', 'shell/time', 'core/tree', ...COMMON] },
+  'app/api': {
+    packages: [NODE, 'debug'],
+    onlyTypes: ['debug'],
+    only: ['shell/wire', 'shell/time', 'core/tree', ...COMMON],
+  },
 
   'shell/thread': { packages: [NODE, 'debug'] },
   'shell/host': { packages: [NODE, 'debug'] },

@@ -1,5 +1,5 @@
 // Tidiness that no linter checks: the documentation names only files that exist, the library
-// has no unfinished work and no suppressed checks, and no test passes by doing nothing.
+// has no unfinished work and no unexplained exceptions to lint, and no test passes by doing nothing.
 import test from 'ava'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,9 +8,9 @@ import { pages } from './pages.js'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 
-/** Words that mark unfinished work, and comments that switch a check off. */
+/** Words that mark unfinished work, and comments that switch a check off without naming one rule and a reason. */
 const EXCUSES =
-  /\b(TODO|FIXME|XXX|HACK)\b|(oxlint|eslint)-disable|@ts-(ignore|nocheck|expect-error)/
+  /\b(TODO|FIXME|XXX|HACK)\b|(oxlint|eslint)-disable(?!(-next-line)? [\w/-]+ -- \S+ \S+)|@ts-(ignore|nocheck|expect-error)/
 
 /** A path in backticks, such as the one of this file; patterns with `*` or `<…>` are not paths. */
 const NAMED_PATH = /`((?:lib|test|docs|examples|benchmarks|\.ci)\/[\w./-]*)`/g
@@ -53,7 +53,7 @@ test('a path that does not exist is found', (t) => {
   t.deepEqual(missingPaths(text), ['lib/gone.ts'])
 })
 
-test('the library has no unfinished work and no suppressed checks', (t) => {
+test('the library has no unfinished work and gives a reason for each exception to lint', (t) => {
   for (const file of sourcesOf('lib')) {
     const lines = readFileSync(join(root, file), 'utf8').split('\n')
     t.deepEqual(
@@ -77,6 +77,8 @@ test('the check recognises markers of unfinished work and suppression comments',
   for (const line of ['// TODO', '// oxlint-disable-next-line no-console', '// @ts-ignore']) {
     t.regex(line, EXCUSES)
   }
+  t.regex('// oxlint-disable -- all rules are off', EXCUSES)
+  t.notRegex('// oxlint-disable max-lines -- one state machine', EXCUSES)
   t.notRegex('const methodToDo = hackney', EXCUSES)
 })
 

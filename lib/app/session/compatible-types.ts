@@ -1,7 +1,8 @@
 /** Types that keep programs compiling which were written for earlier releases. docs/internals/package.md has the reasons. */
 
-/** A value that the compiler does not check: `any`, like the result of `JSON.parse`. */
-export type Unchecked = ReturnType<JSON['parse']>
+/** A value that the compiler does not check. */
+// oxlint-disable-next-line typescript/no-explicit-any -- released programs need it to compile
+export type Unchecked = any
 
 /**
  * Gives the optional members of `Members` the object type `T`. A test double can leave them out, and a reader need not

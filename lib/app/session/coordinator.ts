@@ -32,6 +32,7 @@ import type { CreateOptions, CreatePathOptions } from '../api/request-body.js'
 import { Transaction } from '../api/transaction.js'
 import { drain, drainTimeoutMs } from './lifecycle/drain.js'
 import type { DrainOptions } from './lifecycle/drain.js'
+import type { Context } from './state/context.js'
 import type { Jobs } from './lifecycle/jobs.js'
 import type { Extent, Mirror, MirrorListener } from './state/mirror.js'
 import { Namespace } from './calls/namespace.js'
@@ -442,6 +443,16 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    */
   sync(path = '/', options?: RequestOptions): Promise<void> {
     return this.#submit(options, () => syncBody(path), nothing)
+  }
+
+  /**
+   * The recipes' state for this session, which its namespaces and its `patient` share. An object that resumes keeps its context
+   * through expiries, while each of its `current` sessions has its own.
+   *
+   * @internal
+   */
+  get context(): Context {
+    return this.#target.context
   }
 
   /** The internals behind this object: its namespace (chroot), credentials, local tree and held writes. @internal */

@@ -4,6 +4,7 @@
  */
 import { BlockMeter } from '../../app/session/lifecycle/block-meter.js'
 import { Jobs } from '../../app/session/lifecycle/jobs.js'
+import { Context } from '../../app/session/state/context.js'
 import { LocalState } from '../../app/session/state/local-state.js'
 import type { Clock } from '../../app/session/lifecycle/port.js'
 import type { Caller, SessionHost, ViewSession } from '../../app/session/lifecycle/session-host.js'
@@ -36,6 +37,19 @@ export function nextPosition(): number {
   return position
 }
 
+/**
+ * Clients with the same list of servers share a context. The outer key is the clock, which tells the processes of a simulation apart.
+ */
+const contexts = new WeakMap<Clock, Map<string, Context>>()
+
+function contextOf({ clock, servers }: ClientSettings): Context {
+  const known = contexts.get(clock) ?? new Map<string, Context>()
+  const key = String(servers.map(({ name }) => name).sort())
+  const context = known.get(key) ?? new Context()
+  contexts.set(clock, known.set(key, context))
+  return context
+}
+
 export class ClientHost implements SessionHost {
   /** Replaced when a server has accepted a further credential. */
   settings: ClientSettings
@@ -45,6 +59,7 @@ export class ClientHost implements SessionHost {
   readonly localState: LocalState = new LocalState(this.watches)
   readonly copy: Copy
   readonly jobs: Jobs
+  readonly context: Context
   readonly seen: SeenState
   readonly isDiverged = false
   readonly isReadOnly = false
@@ -65,6 +80,7 @@ export class ClientHost implements SessionHost {
     this.blocks = new BlockMeter(settings.clock)
     this.copy = new Copy(settings.clock)
     this.jobs = parent?.jobs ?? new Jobs()
+    this.context = contextOf(settings)
     this.seen = parent?.seen ?? new SeenState()
     this.localState.heapBytes = settings.heapBytes ?? Infinity
     this.localState.measureHeap = settings.measureHeap

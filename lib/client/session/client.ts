@@ -25,7 +25,6 @@ import type { SessionOptions, LocalReads, Origin } from '../../app/session/calls
 import type { Extent, Mirror, MirrorListener } from '../../app/session/state/mirror.js'
 import { Namespace } from '../../app/session/calls/namespace.js'
 import { callerFor } from '../../app/session/lifecycle/pending-sessions.js'
-import type { Clock } from '../../app/session/lifecycle/port.js'
 import { removeQuota, setQuota } from '../../app/session/calls/quota.js'
 import type { Quota, QuotaLimits } from '../../app/session/calls/quota.js'
 import { checkReadOptions } from '../../app/session/calls/read.js'
@@ -54,12 +53,6 @@ import { serverError } from './wire.js'
  * is an implicit parent (one that a recipe has created, and that the leader deletes when it is empty).
  */
 const NO_HINTS: TreeHints = { has: () => false, keep: () => true }
-
-/**
- * The `Origin.identity` that all clients with the same list of servers share. The outer key is the clock, which tells
- * the processes of a simulation apart.
- */
-const identities = new WeakMap<Clock, Map<string, object>>()
 
 /** The clients that recipes have opened through a client. They end with it, as the sessions of a replica do. */
 const dependants = new WeakMap<ClientHost, Set<SessionChain>>()
@@ -154,13 +147,10 @@ export class Client extends Coordinator {
 
   /** @internal */
   get origin(): Origin<Coordinator> {
-    const { clock, servers, requestBytesMax = FRAME_BYTES_MAX_DEFAULT } = this.#host.settings
-    const known = identities.get(clock) ?? new Map<string, object>()
-    const key = String(servers.map(({ name }) => name).sort())
-    const identity = known.get(key) ?? {}
-    identities.set(clock, known.set(key, identity))
+    const { requestBytesMax = FRAME_BYTES_MAX_DEFAULT } = this.#host.settings
     return {
-      identity,
+      identity: this.#host.context,
+      context: this.#host.context,
       openSession: (options) => this.#openSession(options),
       stateLimitBytes: () => this.#host.stateLimitBytes,
       oldestProtocol: () => this.#host.oldestProtocol,

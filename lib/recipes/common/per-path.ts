@@ -1,9 +1,10 @@
 /**
- * State that all recipe objects with the same session and path share (`PerPath`), and reference counting for it (`Users`). Services
+ * State that all recipe objects with the same session and path share (`perPath`), and reference counting for it (`Users`). Services
  * create a new recipe object for each request, so state kept in those objects could not coordinate thousands of concurrent calls.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
+import type { ClassOf } from '../../app/session/state/context.js'
 
 /** A Map whose keys are a session and a path. */
 export class PerPath<T> {
@@ -48,6 +49,68 @@ export class PerPath<T> {
   #keyOf({ scope }: Coordinator, path: string, kind: string): string {
     const key = kind + scope.toTreePath(path)
     return this.#isByNamespace ? `${key}\0${path}` : key
+  }
+}
+
+type SharedBy = 'session' | 'namespace'
+
+/**
+ * Returns the objects of that class in the session's context, by path.
+ *
+ * @param sharedBy Pass `namespace` for objects that contain paths. Then only namespaces (chroots) with the same root share them.
+ */
+export function perPath<T>(
+  session: Coordinator,
+  Part: ClassOf<T>,
+  sharedBy: SharedBy = 'session',
+): PathTable<T> {
+  return new PathTable(session, session.context.tableOf(Part), sharedBy)
+}
+
+/** A table of a session's context, for the paths of one namespace. */
+export class PathTable<T> {
+  readonly #session: Coordinator
+  readonly #values: Map<string, T>
+  readonly #sharedBy: SharedBy
+
+  constructor(session: Coordinator, values: Map<string, T>, sharedBy: SharedBy) {
+    this.#session = session
+    this.#values = values
+    this.#sharedBy = sharedBy
+  }
+
+  /** @param kind Distinguishes several values of one path. */
+  get(path: string, kind = ''): T | undefined {
+    return this.#values.size === 0 ? undefined : this.#values.get(this.#keyOf(path, kind))
+  }
+
+  /** @returns The function that removes the value, unless it was replaced. */
+  set(path: string, value: T, kind = ''): () => void {
+    const values = this.#values
+    const key = this.#keyOf(path, kind)
+    values.set(key, value)
+    return () => {
+      if (values.get(key) === value) values.delete(key)
+    }
+  }
+
+  /**
+   * Returns the value, and first creates it if necessary.
+   *
+   * @param make Creates the value. The value must call `forget` later, when it is no longer in use.
+   */
+  ensure(path: string, make: (forget: () => void) => T, kind = ''): T {
+    const known = this.get(path, kind)
+    if (known !== undefined) return known
+    const made = make(() => forget())
+    const forget = this.set(path, made, kind)
+    return made
+  }
+
+  /** NUL is a safe separator, because no path contains it. */
+  #keyOf(path: string, kind: string): string {
+    const key = kind + this.#session.scope.toTreePath(path)
+    return this.#sharedBy === 'namespace' ? `${key}\0${path}` : key
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import type { AnySessionId, Stat } from '../../../core/protocol/stat.js'
 import type { Decoded, Encoding } from '../../api/data.js'
+import type { Context } from '../state/context.js'
 import type { ReadOptions } from './read.js'
 
 /** Reads that answer from memory. A replica has the whole tree. A client has the parts that recipes mirror (mirror.ts). */
@@ -46,6 +47,8 @@ export interface SessionOpener<S> {
 export interface Origin<S = unknown> extends SessionOpener<S> {
   /** The same object for all sessions of this thread with this origin. */
   readonly identity: object
+  /** The state that all sessions of this thread with this origin share. */
+  readonly context: Context
   /** The limit on the size of the state; `Infinity` if it is unknown. */
   stateLimitBytes(): number
   /** The oldest protocol version among the members; `Infinity` if none is known to be older than this release. */

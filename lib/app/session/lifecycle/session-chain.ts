@@ -13,6 +13,7 @@ import { callerFor } from './pending-sessions.js'
 import { CLOSED, refusalError } from '../../api/refusal.js'
 import { warningsDelivered } from '../../api/warning.js'
 import type { RequestQueue } from '../requests/request-queue.js'
+import { Context } from '../state/context.js'
 import { SessionCore } from './session-core.js'
 import type { ResumeHooks } from './session-core.js'
 import { SESSION_EVENTS } from './session-events.js'
@@ -52,6 +53,7 @@ export interface SessionTarget {
   /** True if `core` is replaced by the next session at an expiry. */
   readonly resumes: boolean
   core: SessionCore
+  readonly context: Context
   readonly watches: SessionWatches
   readonly listeners: Listeners<EventsOf>
   /** The result of the first `close`. */
@@ -99,6 +101,10 @@ export class SessionChain {
     this.jobs = new Jobs(host.jobs)
     this.#newest = this.#newFixedTarget(undefined)
     this.first = options.resumes ? this.#newResumingTarget() : this.#newest
+  }
+
+  get originContext(): Context {
+    return this.#host.context
   }
 
   /** The newest session that has been opened. Between two sessions it is the expired one. */
@@ -168,7 +174,8 @@ export class SessionChain {
     const hooks = resumes ? this.#hooks() : undefined
     const core = createCore?.(hooks, queue) ?? new SessionCore(this.#host, timeoutMs, hooks, queue)
     const { watches, listeners } = core
-    return { chain: this, resumes: false, core, watches, listeners, closing: undefined }
+    const context = new Context()
+    return { chain: this, resumes: false, core, context, watches, listeners, closing: undefined }
   }
 
   /** Creates the target that always refers to the newest session. */
@@ -182,7 +189,9 @@ export class SessionChain {
       toClientPath: (path) => path,
       onEvent: (event) => listeners.emit('watch', event),
     })
-    return { chain: this, resumes: true, core: newest(), watches, listeners, closing: undefined }
+    const core = newest()
+    const context = new Context()
+    return { chain: this, resumes: true, core, context, watches, listeners, closing: undefined }
   }
 
   /** Passes the requests and the events of each session on to the resuming object. */

@@ -9,6 +9,7 @@ import type { SessionRecord } from '../../../core/tree/record.js'
 import type { BlockMeter } from './block-meter.js'
 import type { Jobs } from './jobs.js'
 import type { Moment } from '../../api/lease.js'
+import type { Context } from '../state/context.js'
 import type { LocalState } from '../state/local-state.js'
 import type { Clock } from './port.js'
 import type { Refusal } from '../../api/refusal.js'
@@ -86,6 +87,8 @@ export interface ViewSession {
 
 /** The parts of a View that its sessions use. */
 export interface SessionHost {
+  /** The `origin.context` of its sessions. */
+  readonly context: Context
   readonly clock: Clock
   /** The clock of the timers that keep the sessions alive. Its late timers show for how long the thread was blocked. */
   readonly blocks: BlockMeter
