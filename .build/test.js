@@ -13,7 +13,7 @@ import { AVA, root, slashed } from './shared.js'
  * longer than their tests. So they have no hooks, no samples and no top-level `await`, and their titles are unique in the folder.
  */
 const PURE =
-  /^test\/(parts\/(api|base|copy|link|open|protocol|recipes|replica|session|tree|view|wire|zab)|simulation\/(golden|model|sim\/checkers))\//
+  /^test\/(parts\/(api|base|copy|link|logging|open|protocol|recipes|replica|session|tree|view|wire|zab)|simulation\/(golden|model|sim\/checkers))\//
 const FLAG_WITH_VALUE = /^(--(match|timeout|concurrency|config)|-[mTc])$/
 
 const given = process.argv.slice(2).filter((word) => word !== '--pure')
