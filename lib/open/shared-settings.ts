@@ -5,7 +5,7 @@
 import { codeOf } from '../core/base/kind.js'
 import { parentOf } from '../core/protocol/path.js'
 import { badArguments, checkBoolean, checkFunction, describe } from '../app/api/arguments.js'
-import { handled } from '../app/api/deferred.js'
+import { INTERRUPTED, ignoring } from '../app/api/ignored-errors.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import type { ErrorContext } from '../app/session/service.js'
 import { namedPath } from '../recipes/common/named-paths.js'
@@ -13,7 +13,7 @@ import { peekStat } from '../recipes/common/reads.js'
 import { abortable, toJson } from '../recipes/common/requests.js'
 import { checkTimeoutOptions, withTimeout } from '../recipes/common/timeouts.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
-import { Config, shownValue } from '../recipes/state/config.js'
+import { Config } from '../recipes/state/config.js'
 import { allowingChanges, checkWriteBack } from '../recipes/state/frozen-values.js'
 import { preserving } from '../recipes/state/preserve-fields.js'
 import type { PreserveOptions } from '../recipes/state/preserve-fields.js'
@@ -166,14 +166,16 @@ export class SharedSettings<T = unknown, Input = T> {
   set(value: Input, options?: TimeoutOptions): Promise<void> {
     const { service, config, check, initial } = this.#parts
     const input: unknown = value
-    if (input === shownValue(config)?.value || input === initial.value)
+    if (input === Config.shownValue(config)?.value || input === initial.value)
       checkWriteBack(this.path, value, SharedSettings.prototype, 'set')
     return service.callWithSignal(this.path, options, async (signal) => {
       const checked = new Checked(value, check)
       const [{ session }, parent] = [service, parentOf(this.path)]
       // Without the parent, the write would be repeated behind later requests of the session.
       if (peekStat(session, this.path) === null && !peekStat(session, parent))
-        void handled(session.patient.create(parent, '', { signal }))
+        session.patient
+          .create(parent, '', { signal })
+          .catch(ignoring('create the parent of settings', 'NODE_EXISTS', INTERRUPTED, signal))
       await config.set(checked, { signal })
     })
   }

@@ -2,10 +2,10 @@
  * Tracks recipe objects (such as a `Cache`) that continue in the next session after their session has expired.
  *
  * Some programs open the next session themselves when one has expired, and create the same objects with it. The old
+ * object must end then. Otherwise the process would be in a group twice, or the program would get each change twice.
  *
  * A session's "origin" is the replica or client that opened it. `origin.position()` is a logical time that orders the opening of
  * sessions (`scope.openedAt`) and the events recorded here.
- * object must end then. Otherwise the process would be in a group twice, or the program would get each change twice.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Origin } from '../../app/session/calls/origin.js'
@@ -20,8 +20,27 @@ export interface RecipeIdentity {
   readonly text?: string
 }
 
-/** The objects that have lost a session, by origin and then by `keyOf` their identity. */
-const resumable = new WeakMap<object, Map<string, Set<ResumableObject>>>()
+/** The objects of one origin that have lost a session. */
+class ResumableObjects {
+  readonly #byIdentity = new Map<string, Set<ResumableObject>>()
+
+  get(identity: RecipeIdentity): ResumableObject[] {
+    return [...(this.#byIdentity.get(keyOf(identity)) ?? [])]
+  }
+
+  add(identity: RecipeIdentity, object: ResumableObject): void {
+    const key = keyOf(identity)
+    const objects = this.#byIdentity.get(key) ?? new Set()
+    this.#byIdentity.set(key, objects.add(object))
+  }
+
+  delete(identity: RecipeIdentity, object: ResumableObject): void {
+    const key = keyOf(identity)
+    const objects = this.#byIdentity.get(key)
+    objects?.delete(object)
+    if (objects?.size === 0) this.#byIdentity.delete(key)
+  }
+}
 
 export class ResumableObject {
   readonly #identity: RecipeIdentity
@@ -46,12 +65,7 @@ export class ResumableObject {
     this.#identity = identity
     this.#lostAt = this.#origin.position()
     this.end = end
-    const known = resumable.get(origin.identity) ?? new Map<string, Set<ResumableObject>>()
-    const key = keyOf(identity)
-    resumable.set(
-      origin.identity,
-      known.set(key, (known.get(key) ?? new Set<ResumableObject>()).add(this)),
-    )
+    origin.context.of(ResumableObjects).add(identity, this)
   }
 
   /**
@@ -68,14 +82,12 @@ export class ResumableObject {
     const { text } = wanted
     // A session that resumes was not opened to replace an expired one, so it counts as older than every loss.
     const id = session.resumes ? 1 : session.scope.openedAt
-    return [...(resumable.get(session.origin.identity)?.get(keyOf(wanted)) ?? [])].filter(
-      (object) => {
-        const isSame = text !== undefined && text === object.#identity.text
-        const isInTime =
-          id < object.#resumedAt || (hasEndListener && object.isEndReported) || isSame
-        return object.#lostAt < id && isInTime
-      },
-    )
+    const candidates = session.origin.context.of(ResumableObjects).get(wanted)
+    return candidates.filter((object) => {
+      const isSame = text !== undefined && text === object.#identity.text
+      const isInTime = id < object.#resumedAt || (hasEndListener && object.isEndReported) || isSame
+      return object.#lostAt < id && isInTime
+    })
   }
 
   /**
@@ -95,10 +107,7 @@ export class ResumableObject {
   }
 
   forget(): void {
-    const known = resumable.get(this.#origin.identity)
-    const key = keyOf(this.#identity)
-    known?.get(key)?.delete(this)
-    if (known?.get(key)?.size === 0) known.delete(key)
+    this.#origin.context.of(ResumableObjects).delete(this.#identity, this)
   }
 }
 

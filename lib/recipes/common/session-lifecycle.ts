@@ -6,6 +6,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { refusalError } from '../../app/api/refusal.js'
+import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 
 /**
@@ -57,6 +58,8 @@ export async function inSessions<T, S extends Coordinator>(
       if (initial.resumes && codeOf(error) === EXPIRED.code) signal?.throwIfAborted()
       if (!isExpired(session) || signal?.aborted === true) throw error
       if (!continues) throw codeOf(error) === EXPIRED.code ? refusalError(EXPIRED) : error
+      // NO_NODE: a session's ephemerals disappear before its expiry is reported.
+      ignore(error, 'finish a call before its session expired', INTERRUPTED, 'NO_NODE')
     }
   }
 }

@@ -6,6 +6,7 @@
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { checkOptions } from '../../app/api/arguments.js'
+import { Log } from '../../app/api/log.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -14,6 +15,8 @@ import type { Stat } from '../common/persistent-watch.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/wait-for.js'
 import { checkRecipeArgs, quiet, trackWrite } from '../common/call-lifecycle.js'
+
+const log = new Log('group')
 
 /** The options of {@link Barrier.close}. */
 export interface BarrierCloseOptions extends RequestOptions {
@@ -133,10 +136,12 @@ export class Barrier {
       // A client can miss the moment between an `open` and the next `close`.
       if (stat === null || (!this.#session.hasWholeTree && wasOpenBetween(lastStat, stat)))
         return true
+      if (log.isEnabled && stat.czxid !== lastStat?.czxid) logWaiting(this.path, stat)
       lastStat = stat
       return undefined
     }
     await awaitState(this.#session, this.path, isOpen, options?.signal)
+    if (lastStat !== undefined) log.debug('%s: the barrier was opened', this.path)
   }
 
   /**
@@ -176,4 +181,9 @@ export class Barrier {
 function wasOpenBetween(before: Stat | undefined, after: Stat): boolean {
   if (before === undefined || before.czxid === after.czxid) return false
   return before.ephemeralOwner === 0 || after.ephemeralOwner !== 0
+}
+
+function logWaiting(path: string, { ephemeralOwner }: Stat): void {
+  const orEnd = ephemeralOwner === 0 ? '' : `, or for the end of session ${ephemeralOwner}`
+  log.debug('%s: the barrier is closed, so a call waits for open()%s', path, orEnd)
 }

@@ -13,6 +13,8 @@
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
 import { badArguments, checkBoolean, checkOptions, describe } from '../../app/api/arguments.js'
+import { INTERRUPTED, handledElsewhere, ignore, ignoring } from '../../app/api/ignored-errors.js'
+import { Log } from '../../app/api/log.js'
 import { op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
@@ -30,11 +32,16 @@ import type { Round } from './waiting-members.js'
 import { LABEL } from '../common/znode-names.js'
 import { withReserve } from '../common/reserve.js'
 
+const log = new Log('group')
+
 /** This many members fit into the multi that starts a round. */
 const SIZE_MAX = 500
 
-/** Counts how often this thread has entered a temporary barrier. The count makes the names of members unique. */
-let enterCount = 0
+/** Counts how often the sessions of an origin have entered a temporary barrier. The count makes the names of members unique. */
+class BarrierEntries {
+  count = 0
+}
+
 /** Matches the name of a member that uses the option `temporary`. */
 const TEMPORARY = /^\d+-\d+-/
 
@@ -147,7 +154,7 @@ export class DoubleBarrier {
       })
       if (this.#contender !== undefined) this.#mirror = this.#session.mirror(this.path, EXTENT)
     } catch (error) {
-      this.#deleteContender().catch(() => undefined)
+      this.#deleteContender().catch(ignoring('leave a double barrier'))
       // When a session ends, its znodes disappear before its end is reported. So if the session has ended, throw that
       // error instead of the NO_NODE that it caused.
       throw this.#session.endReason ?? error
@@ -173,7 +180,7 @@ export class DoubleBarrier {
       if (members.includes(contender.name))
         await this.#awaitEnd(contender, members, options?.signal)
     } catch (error) {
-      this.#deleteContender().catch(() => undefined)
+      this.#deleteContender().catch(ignoring('leave a double barrier'))
       throw error
     }
     await abortable(this.#deleteContender(), options?.signal)
@@ -194,14 +201,16 @@ export class DoubleBarrier {
   ): Promise<OwnContender> {
     await abortable(this.#lastCreate, signal)
     // Sequence numbers start again when the path is deleted. Members wait for each other by name, so no name may recur.
-    const label = this.#isTemporary ? `${(enterCount += 1)}-${LABEL.member}` : LABEL.member
+    const label = this.#isTemporary
+      ? `${(session.origin.context.of(BarrierEntries).count += 1)}-${LABEL.member}`
+      : LABEL.member
     const creating = enter({ session, path: this.path, label, atLastNumber: 'accept' }, undefined)
     const created = abortable(creating, signal, ({ path }) => {
-      deleteOwn(session, path).catch(() => undefined)
+      deleteOwn(session, path).catch(ignoring('leave a double barrier'))
     })
     // Keep this line after the `abortable` call: promise callbacks run in the order of registration. An aborted `enter`
     // then sends its delete before the next `enter`, which awaits `#lastCreate`, sends its create.
-    this.#lastCreate = creating.catch(() => undefined)
+    this.#lastCreate = creating.catch(handledElsewhere)
     return created
   }
 
@@ -210,11 +219,16 @@ export class DoubleBarrier {
     contender: OwnContender,
     signal: AbortSignal | undefined,
   ): Promise<void> {
+    log.debug(
+      '%s waits to enter until %d members are waiting and no earlier round is running',
+      contender.path,
+      this.size,
+    )
     const wakers = [(wake: () => void) => this.#waitingMembers.subscribe(contender.name, wake)]
     for (;;) {
       const read = (): Step | undefined => (mirror.isExact ? this.#nextStep(contender) : undefined)
       const step = await waitFor(this.#session, read, { wakers, signal })
-      if (step.kind === 'in') return
+      if (step.kind === 'in') return log.debug('%s has entered', contender.path)
       await abortable(this.#startRound(step), signal)
     }
   }
@@ -283,6 +297,7 @@ export class DoubleBarrier {
         await abortable(deleteOwn(this.#session, own.path), signal)
       }
       const path = this.#at((isFirst ? members[to] : first) ?? '')
+      log.debug('%s waits until %s leaves', own.path, path)
       await awaitAbsence(this.#session, path, signal)
     }
   }
@@ -316,8 +331,10 @@ export class DoubleBarrier {
       if (this.#session.local.existsSync(this.path)?.numChildren !== 1) return
       if (!roundOf(this.#session, this.path).members.every((name) => TEMPORARY.test(name))) return
       await this.#session.patient.multi([op.delete(this.#ready), op.delete(this.path, 0)])
-    } catch {
+    } catch (error) {
       // A member has come for the next round, the application has written to the path, or the session has ended.
+      // NO_NODE: another member has deleted it first.
+      ignore(error, 'delete a double barrier', 'NOT_EMPTY', 'BAD_VERSION', 'NO_NODE', INTERRUPTED)
     }
   }
 }

@@ -9,6 +9,8 @@ import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { ZOOKEEPER_SEQUENCE_LAST, nextNumberOf } from '../../core/protocol/sequence.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { onAbort } from '../../app/api/abort.js'
+import { ignoring } from '../../app/api/ignored-errors.js'
+import { Log } from '../../app/api/log.js'
 import { badArguments, checkBoolean, checkName, checkOptions } from '../../app/api/arguments.js'
 import { op } from '../../app/api/op.js'
 import { Listeners } from '../../app/api/listeners.js'
@@ -32,6 +34,8 @@ import { PersistentMembership } from './membership.js'
 import { identityOf, ResumableObject } from '../common/resumable-object.js'
 import type { RecipeIdentity } from '../common/resumable-object.js'
 import { LABEL } from '../common/znode-names.js'
+
+const log = new Log('group')
 
 /** A member of a {@link GroupMembership}, in any process. The object is frozen; after a change there is a new one. */
 export interface Member<S extends Coordinator = DefaultSession> {
@@ -216,7 +220,7 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
     const identity = { ...this.#identity, kind, text: name ?? data }
     return inSessions(this.#session, { signal }, async (session) => {
       const undo = ({ path, czxid }: OwnZnode): void =>
-        void deleteOwn(session, path, czxid).catch(() => undefined)
+        void deleteOwn(session, path, czxid).catch(ignoring('undo an aborted join'))
       const entering = this.#enter(session, identity, data, { name, waitForName, signal })
       const own = await abortable(entering, signal, undo)
       return this.#keepMember(identity, name, data).adopt(session, own) as Membership<S>
@@ -291,6 +295,7 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
   ): Promise<void> {
     const signals = signal ? [this.#closing.signal, signal] : [this.#closing.signal]
     for (const each of signals) each.throwIfAborted()
+    logNameTaken(session, path)
     const stopping = new AbortController()
     const stops = signals.map((each) => onAbort(each, () => stopping.abort(each.reason)))
     try {
@@ -335,6 +340,7 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
         if (codeOf(error) !== 'NODE_EXISTS') throw error
       }
       if (chosen === undefined) return this.#create(session, undefined, data)
+      logNameTaken(session, path)
       await awaitAbsence(session, path, signal)
     }
   }
@@ -383,6 +389,8 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
   #onChange({ path, before, after }: CacheChange<unknown, S>): void {
     const was = before && this.#memberOf(path, before)
     const is = after && this.#memberOf(path, after)
+    if (was === undefined && is !== undefined) log.debug('%s has joined the group', path)
+    if (was !== undefined && is === undefined) log.debug('%s has left the group', path)
     if (was !== undefined && is !== undefined) this.#listeners.emit('update', is, was)
     else if (was !== undefined) this.#listeners.emit('leave', was)
     else if (is !== undefined) this.#listeners.emit('join', is)
@@ -410,4 +418,11 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
 function nameTaken(path: string, refusal: unknown): Error {
   const message = `${reasonOf(refusal)}. Another member of the group has this name. It may be a killed process, which stays a member until its session's timeout. To wait until the name is free, pass the option 'waitForName' to join()`
   return new ZooKeeperError('NODE_EXISTS', message, { path })
+}
+
+function logNameTaken(session: Coordinator, path: string): void {
+  if (!log.isEnabled) return
+  const owner = peekStat(session, path)?.ephemeralOwner
+  const holder = owner ? `session ${owner}` : 'another znode'
+  log.debug('%s: a join waits, because %s has this name', path, holder)
 }

@@ -3,6 +3,8 @@
  * session's lease lapses or the znode is gone. `PersistentMembership` then rejoins, which creates a new `Membership`.
  */
 import { checkSameZnode, op } from '../../app/api/op.js'
+import { INTERRUPTED, ignore, ignoring } from '../../app/api/ignored-errors.js'
+import { Log } from '../../app/api/log.js'
 import { nameOf } from '../../core/protocol/path.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -17,6 +19,8 @@ import { inSessions } from '../common/session-lifecycle.js'
 import { waitFor } from '../common/wait-for.js'
 import { ResumableObject } from '../common/resumable-object.js'
 import type { RecipeIdentity } from '../common/resumable-object.js'
+
+const log = new Log('group')
 
 /**
  * This process's membership of a group, from {@link GroupMembership.join}. Use it to update the metadata or to leave. After a loss
@@ -37,6 +41,11 @@ export class Membership<S extends Coordinator = DefaultSession> {
     this.path = ownership.path
     this.#ownership = ownership
     this.#persistent = persistent
+  }
+
+  /** @internal */
+  static persistentOf(membership: Membership<Coordinator>): PersistentMembership {
+    return membership.#persistent
   }
 
   /** The session that owns the member's znode. It does not resume. */
@@ -105,12 +114,9 @@ export class Membership<S extends Coordinator = DefaultSession> {
   }
 }
 
-/** For each membership, a signal that is aborted when the automatic rejoining stops for good. */
-const renewalEnds = new WeakMap<object, AbortSignal>()
-
 /** True if the process will not join again by itself: it has left, a later `join` has replaced it, or its znode was deleted. */
 export function isFinal(membership: Membership<Coordinator>): boolean {
-  return renewalEnds.get(membership)?.aborted === true
+  return Membership.persistentOf(membership).hasEnded
 }
 
 /** The znode of a member. */
@@ -154,12 +160,16 @@ export class PersistentMembership {
     this.#options = options
   }
 
+  /** True if the automatic rejoining has stopped for good. */
+  get hasEnded(): boolean {
+    return this.#ending.signal.aborted
+  }
+
   /** Makes a `Membership` for a znode that was created, and renews it after a loss. */
   adopt(session: Coordinator, own: OwnZnode): Membership<Coordinator> {
     const ownership = new Ownership(session, own)
     this.#ownership = ownership
     const membership = new Membership<Coordinator>(ownership, this)
-    renewalEnds.set(membership, this.#ending.signal)
     ownership.lost.addEventListener('abort', () => this.#onLost(session, own), { once: true })
     ownership.check()
     return membership
@@ -177,7 +187,7 @@ export class PersistentMembership {
   /** Stops the automatic rejoining. Also leaves the group if the membership has ever been lost. */
   close(): void {
     if (this.#resumable === undefined) this.#endRenewal()
-    else this.end().catch(() => undefined)
+    else this.end().catch(ignoring('leave a group'))
   }
 
   /** Ends the membership and its renewal. Resolves when the process is not a member any more. */
@@ -195,9 +205,13 @@ export class PersistentMembership {
   }
 
   #onLost(session: Coordinator, own: OwnZnode): void {
-    if (this.#ending.signal.aborted) return
+    if (this.hasEnded) return
     // The session is alive, so another client has deleted the znode. The process does not join again.
-    if (session.alive) return this.#endRenewal()
+    if (session.alive) {
+      log.debug('%s was deleted, so this process does not join again', own.path)
+      return this.#endRenewal()
+    }
+    log.debug('%s is lost, and joins again as soon as this process has a live session', own.path)
     this.#resumable?.forget()
     this.#resumable = new ResumableObject(session, this.#options.identity, () => this.end())
     if (this.#isLossKnown) this.#resumable.markLossKnown()
@@ -221,7 +235,8 @@ export class PersistentMembership {
         this.#options.onRenewal(membership, session)
       })
     } catch (error) {
-      if (isExpectedError(undefined, signal, error) || codeOf(error) === 'OUTCOME_UNKNOWN') return
+      if (isExpectedError(undefined, signal, error) || codeOf(error) === 'OUTCOME_UNKNOWN')
+        return ignore(error, 'join a group again', INTERRUPTED, signal)
       warn(`this process has not become a member again, at ${before.path}: ${reasonOf(error)}`)
     }
   }

@@ -4,6 +4,8 @@
  * @see org.apache.curator.framework.recipes.nodes.PersistentNode
  */
 import { Deferred } from '../../app/api/deferred.js'
+import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
+import { Log, errorName } from '../../app/api/log.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
@@ -16,11 +18,13 @@ import { isCoordinator } from '../../app/session/coordinator.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
-import { mirrored } from '../common/reads.js'
+import { mirrored, peekStat } from '../common/reads.js'
 import { withParent } from '../common/parents.js'
 import { awaitState, awaitVacancy } from '../common/wait-for.js'
 import { checkSession, quiet } from '../common/call-lifecycle.js'
 import { inSessions } from '../common/session-lifecycle.js'
+
+const log = new Log('group')
 
 /** The options of the {@link PersistentEphemeral} constructor. */
 export interface PersistentEphemeralOptions {
@@ -122,9 +126,9 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
     if (this.#czxid === undefined || session?.alive !== true) return undefined
     try {
       return this.#isThere(session) ? this.#czxid : undefined
-    } catch {
+    } catch (error) {
       // Reads fail while the replica has diverged from the leader, so the znode's existence is uncertain.
-      return undefined
+      return ignore(error, 'read a persistent ephemeral', 'CONNECTION_LOSS')
     }
   }
 
@@ -170,6 +174,7 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
     } catch (error) {
       // After NO_NODE or the end of the session, the znode is created again with the new data.
       if (codeOf(error) !== 'NO_NODE' && session.endReason === undefined) throw error
+      ignore(error, 'update a persistent ephemeral', 'NO_NODE', INTERRUPTED)
     }
   }
 
@@ -217,6 +222,9 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
         mirrored(session, this.path, 'znode', () => this.#maintain(session)),
       )
     } catch (error) {
+      if (signal.aborted) ignore(error, 'keep a persistent ephemeral', INTERRUPTED)
+      else if (log.isEnabled)
+        log.debug('%s is not created again after %s', this.path, errorName(error))
       this.#failure = { reason: error }
       const isAwaited = this.#waiting.size > 0
       for (const waiter of this.#waiting) waiter.reject(error)
@@ -244,6 +252,7 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
           return !this.#isThere(session) || undefined
         }
         await awaitState(session, this.path, isGone, signal)
+        log.debug('%s was deleted, and is created again', this.path)
         this.#czxid = undefined
       }
     } catch (error) {
@@ -261,6 +270,7 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
   }
 
   #notify(token: number, session: S): void {
+    if (log.isEnabled) log.debug('%s was created by session %s', this.path, session.id)
     this.#resolveWaiters()
     this.#listeners.emit('created', token, session)
     if ((this.#creator ?? session) !== session) this.#listeners.emit('resume', session)
@@ -280,6 +290,8 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
         return made.stat.czxid
       } catch (error) {
         if (codeOf(error) !== 'NODE_EXISTS') throw error
+        const owner = log.isEnabled && peekStat(session, this.path)?.ephemeralOwner
+        if (owner) log.debug('%s cannot be created while session %s owns it', this.path, owner)
         await awaitVacancy(session, this.path, error, signal)
       }
     }

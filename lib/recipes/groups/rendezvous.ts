@@ -7,6 +7,7 @@
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { badArguments, checkOptions, copyData } from '../../app/api/arguments.js'
+import { Log } from '../../app/api/log.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { mirrored } from '../common/reads.js'
@@ -14,6 +15,8 @@ import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/wait-for.js'
 import { checkRecipeArgs, quiet, trackWrite } from '../common/call-lifecycle.js'
 import { replaceData } from '../common/requests.js'
+
+const log = new Log('group')
 
 /** The accepted offer of a {@link Rendezvous}. It is the same for all processes. */
 export interface Meeting {
@@ -119,7 +122,15 @@ export class Rendezvous {
 
   async #wait(options: RequestOptions | undefined): Promise<Meeting> {
     checkOptions(options, { signal: true })
-    return awaitState(this.#session, this.path, () => this.#accepted(), options?.signal)
+    let isWaiting = false
+    const read = (): Meeting | undefined => {
+      const accepted = this.#accepted()
+      if (!accepted && !isWaiting) log.debug('%s: a call waits for the first offer', this.path)
+      if (accepted && isWaiting) log.debug('%s: the offer has arrived', this.path)
+      isWaiting = true
+      return accepted
+    }
+    return awaitState(this.#session, this.path, read, options?.signal)
   }
 
   /**

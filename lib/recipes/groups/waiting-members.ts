@@ -11,7 +11,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { contendersOf, withAnyNumber } from '../common/contenders.js'
 import { persistentWatch } from '../common/persistent-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
-import { PerPath } from '../common/per-path.js'
+import { perPath } from '../common/per-path.js'
 import { LABEL } from '../common/znode-names.js'
 
 /** The name of the znode that lists the members of the latest round. */
@@ -41,8 +41,6 @@ export function roundOf(session: Coordinator, path: string): Round {
   })
 }
 
-const all = new PerPath<WaitingMembers>()
-
 export class WaitingMembers {
   readonly #session: Coordinator
   readonly #path: string
@@ -62,7 +60,10 @@ export class WaitingMembers {
 
   /** Returns the session's shared object while it has subscribers, and otherwise a new one. */
   static of(session: Coordinator, path: string, size: number): WaitingMembers {
-    return all.get(session, path, String(size)) ?? new WaitingMembers(session, path, size)
+    return (
+      perPath(session, WaitingMembers).get(path, String(size)) ??
+      new WaitingMembers(session, path, size)
+    )
   }
 
   /** Returns the members with which a round can begin now, in the order of their arrival. */
@@ -91,7 +92,7 @@ export class WaitingMembers {
 
   #open(): void {
     this.#stops = [
-      all.set(this.#session, this.#path, this, String(this.#size)),
+      perPath(this.#session, WaitingMembers).set(this.#path, this, String(this.#size)),
       persistentWatch(this.#session, this.#path, EXTENT, {
         onEvent: (event) => {
           for (const name of this.#affectedBy(event)) this.#subscribers.get(name)?.()
@@ -106,9 +107,8 @@ export class WaitingMembers {
     try {
       if (parentOf(path) === this.#path && nameOf(path) !== READY)
         return [nameOf(path), ...(this.nextRound()?.slice(-1) ?? [])]
-    } catch {
-      // Each member gets the error from its own read.
-    }
+      // oxlint-disable-next-line errors/named-catch -- each member gets the error from its own read
+    } catch {}
     return [...this.#subscribers.keys()]
   }
 

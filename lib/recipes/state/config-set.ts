@@ -20,6 +20,8 @@ import {
   checkPath,
   checkRequestOptions,
 } from '../../app/api/arguments.js'
+import { INTERRUPTED, SESSION_ENDED, ignore, ignoring } from '../../app/api/ignored-errors.js'
+import { Log, errorName } from '../../app/api/log.js'
 import { Deferred, handled } from '../../app/api/deferred.js'
 import { checkSameZnode, checkUnchanged, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
@@ -37,12 +39,14 @@ import type { ConfigValues, Layout } from './config-copy.js'
 import { deleteOwn } from '../common/contender-znodes.js'
 import { Latest } from '../common/latest.js'
 import { serialized, serializedAll } from '../common/serialize.js'
-import { mirrored, notReady } from '../common/reads.js'
+import { mirrored, notReady, peekStat } from '../common/reads.js'
 import { checkRecipeArgs, quiet, trackWrite } from '../common/call-lifecycle.js'
 import { inSessions } from '../common/session-lifecycle.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 import { checkWriteBack } from './frozen-values.js'
 import { LiveObject, LiveWatch } from './live-object.js'
+
+const log = new Log('config')
 
 /** Name of the znode that exists while the values are complete. Used only with the option `ready`. */
 const READY = 'ready'
@@ -191,7 +195,10 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
       // Without its watch, the object's own copy cannot be updated.
       const copy = this.#watch.isLive ? this.#copy : new ConfigCopy(this.#layout)
       const isComplete = copy.update(this.#session, mirror)
-      if (!isComplete && isFirst) this.#warnIfAbandoned()
+      if (!isComplete && isFirst) {
+        log.debug("%s is incomplete, so ready() waits for its znode 'ready'", this.path)
+        this.#warnIfAbandoned()
+      }
       isFirst = false
       return isComplete ? copy.values : undefined
     }
@@ -345,7 +352,9 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
     }
     // Restores `ready` only if it existed, because an earlier writer may have left incomplete values.
     const undo = (): void =>
-      void session.patient.multi(wasReady ? end : end.slice(0, 1)).catch(() => undefined)
+      void session.patient
+        .multi(wasReady ? end : end.slice(0, 1))
+        .catch(ignoring('undo an aborted replace of a config set', INTERRUPTED))
     // The multi is sent without the signal: after an abort, its answer is needed to decide whether `undo` must run.
     const beginning = this.#attempt(session, mirror, undefined, plan, signal)
     const [, made] = await abortable(beginning, signal, undo)
@@ -359,7 +368,13 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
       await this.#write(session, [...changes], isOwn, signal)
       await session.patient.multi([isOwn, ...end])
     } catch (error) {
-      deleteOwn(session, this.#at(WRITING), made.stat.czxid).catch(() => undefined)
+      if (log.isEnabled)
+        log.debug(
+          '%s: a replace has failed with %s, and may have left incomplete values',
+          this.path,
+          errorName(error),
+        )
+      deleteOwn(session, this.#at(WRITING), made.stat.czxid).catch(ignoring('unlock a config set'))
       throw error
     }
   }
@@ -387,6 +402,7 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   ): Promise<readonly OperationResult<Coordinator['id']>[]> {
     for (;;) {
       waitSignal?.throwIfAborted()
+      if (this.#hasReady && log.isEnabled) this.#logWriter(session)
       if (this.#hasReady) await awaitAbsence(session, this.#at(WRITING), waitSignal)
       // A plan from a mixture of two states could write a part of the values.
       while (!mirror.isExact)
@@ -399,11 +415,20 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
         // These codes mean that another process wrote first. Its txn is applied locally by now, so the next plan sees
         // it. NO_NODE can also mean that `this.path` does not exist yet.
         const code = codeOf(error)
-        if (code === 'NODE_EXISTS' || code === 'BAD_VERSION') continue
+        if (code === 'NODE_EXISTS' || code === 'BAD_VERSION') {
+          log.debug('%s: another write came first (%s), so a write is repeated', this.path, code)
+          continue
+        }
         if (code !== 'NO_NODE') throw error
       }
       await session.patient.createPath(this.path, '', { signal })
     }
+  }
+
+  #logWriter(session: Coordinator): void {
+    const writer = peekStat(session, this.#at(WRITING))?.ephemeralOwner
+    if (writer !== undefined)
+      log.debug('%s: a write waits for the replace of session %s', this.path, writer)
   }
 
   /**
@@ -527,8 +552,9 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   #update(mirror: Mirror): void {
     try {
       this.#copy.update(this.#session, mirror)
-    } catch {
+    } catch (error) {
       // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
+      ignore(error, 'read a config set', 'CONNECTION_LOSS', SESSION_ENDED)
     }
   }
 

@@ -14,6 +14,8 @@ import {
   checkSignal,
   describe,
 } from '../../app/api/arguments.js'
+import { SESSION_ENDED, handledElsewhere, ignore } from '../../app/api/ignored-errors.js'
+import { Log, errorName } from '../../app/api/log.js'
 import type { OptionSet } from '../../core/base/option-set.js'
 import { bindContext } from '../../app/api/caller-context.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
@@ -36,6 +38,8 @@ import type { PreserveOptions } from './preserve-fields.js'
 import { LiveObject, LiveWatch } from './live-object.js'
 import { earlierOverwrites, overwrite } from './overwrites.js'
 import { serializedAll } from '../common/serialize.js'
+
+const log = new Log('config')
 
 /** After this many conflicts, an update checks whether it may write at all. */
 const ATTEMPTS_BEFORE_CHECK = 4
@@ -100,14 +104,6 @@ interface Shown<T> {
   readonly version: number
 }
 
-/** Assigned in the static block of `Config`, because only code in the class can read its private fields. */
-let readShown: typeof shownValue
-
-/** Returns the value that the config has last shown. Unlike `value`, it reads nothing and never throws. */
-export function shownValue<T, S extends AnySession<S>>(config: Config<T, S>): T | undefined {
-  return readShown(config)
-}
-
 /**
  * Dynamic configuration: one validated JSON value that is kept up to date in every process, without a restart.
  *
@@ -163,8 +159,9 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
   /** False on a client until it has read the znode. */
   #isLoaded = false
 
-  static {
-    readShown = (config) => config.#shown?.value
+  /** @internal Returns the value that the config has last shown. Unlike `value`, it reads nothing and never throws. */
+  static shownValue<T>(config: Config<T, Coordinator>): T | undefined {
+    return config.#shown?.value
   }
 
   /**
@@ -254,6 +251,8 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
         return this.#ready(options)
       }
     }
+    if (hasNoValue && this.#initial === undefined)
+      log.debug('%s has no value, so ready() waits until one is written', this.path)
     const read = (): Shown<T> | undefined => {
       const shown = this.#shownNow()
       // Reject if the invalid value was already stored when `ready` was called, because it may stay forever. Keep
@@ -271,7 +270,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
       const syncing = this.#session.patient.sync(this.path, options)
       // This read waits for the sync, and is evaluated before any later change is applied.
       const reading = this.#session.patient.exists(this.path, options)
-      reading.catch(() => undefined)
+      reading.catch(handledElsewhere)
       await syncing
       try {
         return await reading
@@ -344,6 +343,11 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
       for (let attempts = 1; ; attempts++) {
         const updated = await this.#tryUpdate(observed, signal)
         if (updated !== undefined) return updated.value
+        log.debug(
+          '%s: another write came before attempt %d of an update, which is repeated',
+          this.path,
+          attempts,
+        )
         if (attempts === ATTEMPTS_BEFORE_CHECK)
           await checkMayWrite(this.#session, this.path, signal)
       }
@@ -407,6 +411,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
     try {
       this.#validate(null)
       return false
+      // oxlint-disable-next-line errors/named-catch -- `validate` refuses a value with any error
     } catch {
       return true
     }
@@ -451,8 +456,9 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
       // The data is the same: only the ACL or the list of children has changed.
       if (stat && before && isSameData(stat, before)) return
       this.#loadValue(stat)
-    } catch {
+    } catch (error) {
       // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
+      ignore(error, 'read a config', 'CONNECTION_LOSS', SESSION_ENDED)
     }
   }
 
@@ -471,6 +477,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
       this.#fault = undefined
       this.#latest.push(value)
       this.#pendingEvents.push(() => {
+        log.debug('%s has changed to version %d', this.path, version)
         this.#hasWarned = false
         this.#watch.listeners.emit('change', value, version)
       })
@@ -480,6 +487,13 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   #refuse(error: unknown, hasValue: boolean): void {
+    if (log.isEnabled)
+      log.debug(
+        '%s: the stored value is %s (%s)',
+        this.path,
+        hasValue ? 'invalid, and is not used' : 'missing',
+        errorName(error),
+      )
     this.#fault = error
     this.#pendingEvents.push(() => {
       const isHeard = this.#watch.listeners.emit('invalid', error)

@@ -13,6 +13,8 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
+import { INTERRUPTED, SESSION_ENDED, ignore, ignoring } from '../../app/api/ignored-errors.js'
+import { Log } from '../../app/api/log.js'
 import { checkUnchanged, op } from '../../app/api/op.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -36,6 +38,8 @@ import {
 import type { Znode } from '../common/reads.js'
 import { onChange, waitFor } from '../common/wait-for.js'
 import { LABEL } from '../common/znode-names.js'
+
+const log = new Log('config')
 
 /** A process waits this many round trips per addition queued ahead of its own. Then it applies them all itself. */
 const TAKEOVER_ROUNDS = 3
@@ -200,10 +204,12 @@ async function add(counter: CounterRef, n: number): Promise<number | undefined> 
     const roundTripMs = Math.min(session.clock.mono() - sentMs, ROUND_TRIP_MS_MAX)
     // No process applies the additions in an untrusted queue.
     if (!(await isQueueTrusted(counter))) return undefined
+    log.debug('%s is contended, so an addition is queued as %s', counter.path, own)
     return await waiting.awaitSum(counter, own, TAKEOVER_ROUNDS * roundTripMs)
   } catch (error) {
     const end = session.endReason
     if (end === undefined) throw error
+    ignore(error, 'add to a counter', INTERRUPTED)
     const answer = waiting.answerAt(own, end)
     if (answer === undefined) throw end
     if (isAnswer(answer)) return sumIn(answer)
@@ -213,7 +219,7 @@ async function add(counter: CounterRef, n: number): Promise<number | undefined> 
     )
   } finally {
     waiting.stop?.()
-    if (own !== undefined) deleteOwn(session, own).catch(() => undefined)
+    if (own !== undefined) deleteOwn(session, own).catch(ignoring("delete a counter's addition"))
   }
 }
 
@@ -225,7 +231,14 @@ function watchAnswers(session: Coordinator, queue: string): Waiting {
     try {
       // After a snapshot, even a znode that was reported as created can already have its answer.
       if (session.local.existsSync(path)?.version !== 0) answers.set(path, answerTo(session, path))
-    } catch {
+    } catch (error) {
+      ignore(
+        error,
+        "read the sum of a counter's addition",
+        'CONNECTION_LOSS',
+        SESSION_ENDED,
+        'OUTCOME_UNKNOWN',
+      )
       answers.set(path, UNREAD)
     }
   }

@@ -7,6 +7,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { badArguments, checkRequestOptions, describe } from '../../app/api/arguments.js'
+import { Log } from '../../app/api/log.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { outcomeUnknown, refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -20,15 +21,20 @@ import { checkRecipeArgs, quiet, rejectCall } from '../common/call-lifecycle.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { Deferred } from '../../app/api/deferred.js'
 import { microtask } from '../../app/api/microtask.js'
-import { PerPath } from '../common/per-path.js'
+import { perPath } from '../common/per-path.js'
 import { maskedAclError } from '../common/inherited-acl.js'
 import { addThroughQueue, fetchIsContended, isContended, writersOf } from './counter-queue.js'
 import type { Count } from './counter-queue.js'
 
+const log = new Log('config')
+
 /** An empty string counts as 0, because another program may create the znode without data. */
 const DECIMAL = /^(-?\d+)?$/
 
-/** Releases the cached znode of a garbage-collected counter. A service may create a counter per request, and never close it. */
+/**
+ * Releases the cached znode of a garbage-collected counter. A service may create a counter per request, and never close it.
+ * The registry belongs to the thread, like the garbage collector. Nothing is looked up in it.
+ */
 const dropped = new FinalizationRegistry<Mirror>((mirror) => mirror.release())
 
 /**
@@ -220,7 +226,9 @@ export class Counter {
     if (stat === null)
       return (await createIfAbsent(this.#session, this.path, String(sum), signal)) ? sum : undefined
     const written = await replaceData(this.#session, this.path, String(sum), stat, signal)
-    return written === undefined ? 'overtaken' : sum
+    if (written !== undefined) return sum
+    log.debug('%s: another write came first, so an addition is repeated', this.path)
+    return 'overtaken'
   }
 
   async #addWithoutQueue(
@@ -228,6 +236,7 @@ export class Counter {
     choose: (value: number) => Addition,
     signal: AbortSignal | undefined,
   ): Promise<Attempt> {
+    log.debug('%s: an addition cannot use the queue, so faster processes can delay it', this.path)
     const attempt = await this.#addAlone(count, choose)
     if (attempt === 'overtaken') await checkMayWrite(this.#session, this.path, signal)
     return attempt
@@ -338,12 +347,10 @@ interface Pending {
   readonly answer: Deferred<number | undefined>
 }
 
-const all = new PerPath<CounterCalls>()
-
 /** Resolves with the sum for an `add`, and with `undefined` for a `set`. */
 function callCounter(call: CounterCall): Promise<number | undefined> {
   const { session, path } = call.znode
-  return (all.get(session, path) ?? new CounterCalls(session, path)).push(call)
+  return (perPath(session, CounterCalls).get(path) ?? new CounterCalls(session, path)).push(call)
 }
 
 /**
@@ -361,7 +368,7 @@ class CounterCalls {
 
   constructor(session: Coordinator, path: string) {
     const stops = [
-      all.set(session, path, this),
+      perPath(session, CounterCalls).set(path, this),
       session.jobs.begin({ name: `a write to ${path}`, isPipeline: true }),
     ]
     microtask(() => void this.#run(stops))

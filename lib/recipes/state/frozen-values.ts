@@ -4,6 +4,7 @@
  * a copy, and a write that may have lost such an assignment causes a warning.
  */
 import { warnOnce } from '../../app/api/warning.js'
+import { ignore } from '../../app/api/ignored-errors.js'
 
 type Fields = Record<string, unknown>
 
@@ -83,8 +84,9 @@ function settle(
 function isSameJson(left: unknown, right: unknown): boolean {
   try {
     return JSON.stringify(left) === JSON.stringify(right)
-  } catch {
+  } catch (error) {
     // The write refuses such a result, with a better message.
+    ignore(error, 'compare the result of an update', 'TypeError', 'RangeError')
     return false
   }
 }

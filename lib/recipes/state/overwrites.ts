@@ -6,10 +6,11 @@
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
+import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
 import { Deferred, handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { createParent } from '../common/parents.js'
-import { PerPath } from '../common/per-path.js'
+import { perPath } from '../common/per-path.js'
 import { peekStat } from '../common/reads.js'
 import { abortable } from '../common/requests.js'
 
@@ -25,16 +26,15 @@ interface Call extends Write {
   readonly answer: Deferred<number>
 }
 
-const busy = new PerPath<Overwrites>('namespace')
-
 /** Writes the znode, and resolves with its new version. */
 export function overwrite(session: Coordinator, path: string, write: Write): Promise<number> {
-  return busy.ensure(session, path, (forget) => new Overwrites(session, path, forget)).add(write)
+  const busy = perPath(session, Overwrites, 'namespace')
+  return busy.ensure(path, (forget) => new Overwrites(session, path, forget)).add(write)
 }
 
 /** Resolves when the session's earlier calls of `overwrite` for this path have settled. */
 export async function earlierOverwrites(session: Coordinator, path: string): Promise<void> {
-  await busy.get(session, path)?.ended
+  await perPath(session, Overwrites, 'namespace').get(path)?.ended
 }
 
 class Overwrites {
@@ -102,7 +102,9 @@ class Overwrites {
     // The create is sent without waiting for the response to `setData`, so that the write keeps its place in the session's order.
     const creating = creates ? handled(session.patient.create(path, data, { signal })) : undefined
     try {
-      return (await setting).version
+      const stat = await setting
+      creating?.catch(ignoring('create a config', 'NODE_EXISTS', INTERRUPTED, signal))
+      return stat.version
     } catch (error) {
       if (codeOf(error) !== 'NO_NODE' || version !== -1) throw error
     }

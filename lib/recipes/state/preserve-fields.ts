@@ -7,6 +7,7 @@
  */
 import { isBytes } from '../../core/base/kind.js'
 import { refusalError } from '../../app/api/refusal.js'
+import { ignore } from '../../app/api/ignored-errors.js'
 import { warn } from '../../app/api/warning.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { toJson } from '../common/requests.js'
@@ -45,7 +46,17 @@ interface Part {
   readonly hasHidden: boolean
 }
 
-const warned = new WeakMap<Coordinator, Set<string>>()
+/** The warnings of lost data that a session has emitted. Each of its namespaces counts separately. */
+class LossWarnings {
+  readonly #messages = new WeakMap<Coordinator, Set<string>>()
+
+  warnOnce(session: Coordinator, message: string): void {
+    const messages = this.#messages.get(session) ?? new Set()
+    if (messages.has(message) || messages.size === WARNINGS_MAX) return
+    this.#messages.set(session, messages.add(message))
+    warn(message)
+  }
+}
 
 /** Call this before an update overwrites a value that `validate` refuses. Warns, or throws `BAD_DATA` with the option `preserve`. */
 export function beforeReplacingInvalid(context: UpdateContext): void {
@@ -219,8 +230,8 @@ function isFields(value: unknown): value is Fields {
 function tryCopy(value: unknown): unknown {
   try {
     return isBytes(value) ? undefined : JSON.parse(toJson(value))
-  } catch {
-    return undefined
+  } catch (error) {
+    return ignore(error, 'copy a value as JSON', 'BAD_ARGUMENTS')
   }
 }
 
@@ -232,8 +243,5 @@ function refusal({ path }: UpdateContext, reason: string): Error {
 /** The warning names no key and no field, because those may be secrets. */
 function warnOfLoss({ session, path }: UpdateContext, what: string): void {
   const message = `an update of ${path} drops ${what}. The option 'preserve' keeps such data`
-  const messages = warned.get(session) ?? new Set()
-  if (messages.has(message) || messages.size === WARNINGS_MAX) return
-  warned.set(session, messages.add(message))
-  warn(message)
+  session.context.of(LossWarnings).warnOnce(session, message)
 }
