@@ -48,6 +48,7 @@ import { ConsumeLoop } from './consuming/consume-loop.js'
 import { awaitDelay } from './index/delay-scheduler.js'
 import { idMarkerOf, parseItemName } from './znodes/queue-format.js'
 import { indexOf, knownIndex } from './index/queue-index.js'
+import { claimFirst } from './index/claim.js'
 import type { Claim } from './index/claim.js'
 import type { QueueItem } from './dequeuing/queue-item.js'
 import { PUT_OPTIONS, checkConsume, checkPause, checkPut, checkState } from './queue-options.js'
@@ -418,7 +419,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
         for (;;) {
           const signals = [this.#closing.signal, stop]
           for (const signal of signals) signal.throwIfAborted()
-          const claim = await indexOf(session, this.path).claimFirst(signals)
+          const claim = await claimFirst(indexOf(session, this.path), signals)
           const taken = await take(claim, stop)
           if (taken !== undefined) return taken
         }

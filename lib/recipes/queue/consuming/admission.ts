@@ -3,7 +3,7 @@
  * while no other item does.
  */
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import { PerPath, Users } from '../../common/per-path.js'
+import { Users, perPath } from '../../common/per-path.js'
 
 /** A counter of running work, whose decrease can be awaited. */
 export class RunningItems {
@@ -30,8 +30,6 @@ export class RunningItems {
   }
 }
 
-const admissions = new PerPath<Admission>()
-
 /**
  * The running items of all `consume` calls of one session and queue. An item can reserve the session to run alone. If the
  * process then crashes, no other item of the queue was the cause.
@@ -48,6 +46,6 @@ export class Admission extends RunningItems {
   }
 
   static of(session: Coordinator, queue: string): Admission {
-    return admissions.ensure(session, queue, (forget) => new Admission(session, forget))
+    return perPath(session, Admission).ensure(queue, (forget) => new Admission(session, forget))
   }
 }

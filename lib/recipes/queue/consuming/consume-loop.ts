@@ -11,6 +11,8 @@ import { onAbort } from '../../../app/api/abort.js'
 import type { CallerContext } from '../../../app/api/caller-context.js'
 import { microtask } from '../../../app/api/microtask.js'
 import type { Op } from '../../../app/api/op.js'
+import { SESSION_ENDED, ignoring } from '../../../app/api/ignored-errors.js'
+import { errorName } from '../../../app/api/log.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { sendBatch, withoutChecks } from '../../common/batches.js'
 import type { Part, Results } from '../../common/batches.js'
@@ -35,6 +37,7 @@ import type { QueueItem } from '../dequeuing/queue-item.js'
 import { lockItems } from '../dequeuing/dequeue.js'
 import { fetchDeadLetterReason, isFinalAttempt, mustRunAlone, storeFailure } from './retries.js'
 import type { RetryRules } from './retries.js'
+import { log, logJob, logQueue, sessionName } from '../queue-log.js'
 
 /** The most locks that one batch asks for. With more, one process would take all items of a short queue. */
 const WANTED_MAX = 50
@@ -95,6 +98,8 @@ export class ConsumeLoop {
   #full: { readonly since: number; lastAt: number; busyAt: number } | undefined
   /** The first error that ends the loop. A job can throw `undefined`, so the error is wrapped. */
   #failure: { readonly error: unknown } | undefined
+  /** True if the log has said that `concurrency` is reached, and every batch since has reached it. */
+  #hasLoggedLimit = false
 
   /** @param session A session that does not resume. */
   constructor(session: Coordinator, plan: ConsumePlan, running: RunningItems) {
@@ -124,6 +129,14 @@ export class ConsumeLoop {
       this.#admission.calls.add(),
       index.use(),
     ]
+    if (log.isEnabled)
+      logQueue(
+        session,
+        queue,
+        'a consumer starts in session %s, with concurrency %d',
+        sessionName(session.id),
+        this.#plan.concurrency,
+      )
     if (rules) void index.lookUpQuota()
     if (keepDead) trimDeadLetters(session, queue, keepDead, ending.signal).catch(this.#waiter.onEnd)
     const counters = [this.#running, this.#admission]
@@ -132,6 +145,16 @@ export class ConsumeLoop {
       onAbort(ending.signal, resolve)
       this.#waitForItems()
     })
+    if (log.isEnabled) {
+      const reason = errorName(this.#failure ? this.#failure.error : ending.signal.reason)
+      logQueue(
+        session,
+        queue,
+        'a consumer stops (%s), with %d jobs running',
+        reason,
+        this.#running.count,
+      )
+    }
     index.stopWaiting(this.#waiter)
     this.#throttle?.close()
     for (const { listeners } of counters) listeners.delete(this.#waitForItems)
@@ -164,6 +187,13 @@ export class ConsumeLoop {
 
   #fail(error: unknown): void {
     const { signal } = this.#ending
+    if (this.#failure !== undefined)
+      logQueue(
+        this.#session,
+        this.#plan.queue,
+        'a stopping consumer has a further error: %s',
+        errorName(error),
+      )
     if (!signal.aborted || error !== signal.reason) this.#failure ??= { error }
     this.#ending.abort()
   }
@@ -226,7 +256,16 @@ export class ConsumeLoop {
       if (writes.length > 0) void sendBatch(this.#session, writes)
       if (finalAttempt !== undefined) this.#start(this.#runAlone(finalAttempt.reserve()))
     }
+    if (log.isEnabled) this.#logConcurrency()
     this.#waitForItems()
+  }
+
+  #logConcurrency(): void {
+    const { queue, concurrency } = this.#plan
+    const isAtLimit = this.#running.count >= concurrency
+    if (isAtLimit && !this.#hasLoggedLimit)
+      logQueue(this.#session, queue, 'a consumer has reached its concurrency of %d', concurrency)
+    this.#hasLoggedLimit = isAtLimit
   }
 
   #releaseCapacity(count: number): void {
@@ -238,6 +277,12 @@ export class ConsumeLoop {
   async #runAlone(claim: Claim): Promise<void> {
     const admission = this.#admission
     const { signal } = this.#ending
+    logJob(
+      claim,
+      'must run alone after %d crashes: it waits for %d running jobs, and no other starts',
+      claim.crashRecords.length,
+      admission.count,
+    )
     admission.isReserved = true
     try {
       await abortable(admission.none(), signal)
@@ -286,12 +331,20 @@ export class ConsumeLoop {
   async #awaitSpace(refusal: unknown, wasBusy: boolean): Promise<void> {
     const now = this.#session.clock.mono()
     if (now - (this.#full?.lastAt ?? now) > 10 * FULL_MS_MAX) this.#full = undefined
+    if (this.#full === undefined)
+      logQueue(
+        this.#session,
+        this.#plan.queue,
+        'jobs wait for space for their locks: QUOTA_EXCEEDED',
+      )
     const full = (this.#full ??= { since: now, lastAt: now, busyAt: now })
     full.lastAt = now
     if (wasBusy || this.#index.hasLocks) full.busyAt = now
     if (now - full.busyAt > 2 * FULL_MS_MAX) return this.#fail(refusal)
     const pauseMs = Math.min(Math.max(now - full.since, FULL_MS_MIN), FULL_MS_MAX)
-    await sleep(this.#session, pauseMs, this.#ending.signal).catch(() => undefined)
+    await sleep(this.#session, pauseMs, this.#ending.signal).catch(
+      ignoring('wait for space for a lock', SESSION_ENDED, this.#ending.signal),
+    )
   }
 
   /** Counts the items at the end of a batch that must be unlocked again, because more urgent items have become free meanwhile. */
@@ -326,6 +379,10 @@ export class ConsumeLoop {
   }
 
   async #awaitPermit(item: Item, throttle: JobThrottle): Promise<void> {
+    if (log.isEnabled) {
+      const { limit, interval } = this.#plan.rate!
+      logJob(item.place.claim, 'needs a permit of the rate limit (%d per %d ms)', limit, interval)
+    }
     const isWanted = (): boolean => item.held && !this.#index.isPaused
     const hasPermit = await throttle
       .permit(this.#ending.signal, isWanted)
@@ -337,6 +394,7 @@ export class ConsumeLoop {
   async #handleFinalAttempt(item: Item, rules: RetryRules, isAlone: boolean): Promise<void> {
     const reason = await fetchDeadLetterReason(rules, item.place.claim)
     if (reason !== undefined && item.held) {
+      logJob(item.place.claim, 'is given up: %s', reason)
       const report = (): void => this.#plan.onError(new Error(reason), item)
       await item.bury(reason).then(report, this.#unlessHarmless)
     } else if (!isAlone) await item.requeue().catch(this.#unlessHarmless)
@@ -353,6 +411,8 @@ export class ConsumeLoop {
     const { rules } = this.#plan
     const attempts = item.place.metadata.attempts ?? rules?.attempts
     if (attempts === undefined) return item.requeue()
+    if (log.isEnabled)
+      logJob(item.place.claim, 'has used %d of %d attempts', item.attempt, attempts)
     if (item.attempt < attempts) return storeFailure(item, failure.error, rules, this.#write)
     this.#leaving.push(item.place.claim.entry)
     return item.bury(failure.error)
@@ -365,14 +425,23 @@ export class ConsumeLoop {
   readonly #unlessHarmless = (error: unknown): void => {
     const harmless: unknown[] = ['NO_NODE', 'CONNECTION_LOSS', 'DATA_TOO_LARGE']
     if (!harmless.includes(codeOf(error))) this.#fail(error)
+    else
+      logQueue(
+        this.#session,
+        this.#plan.queue,
+        'the result of a job was not stored: %s',
+        errorName(error),
+      )
   }
 
   /** Calls the job function. Resolves with its error, or with `undefined` after a success. */
   async #process(item: Item): Promise<{ readonly error: unknown } | undefined> {
     const { late, rules, resumes } = this.#plan
     this.#index.free.onRun(item.place.claim.entry)
+    if (log.isEnabled) logJob(item.place.claim, 'starts attempt %d', item.attempt)
     try {
       await callJob(this.#plan, item)
+      if (log.isEnabled) logJob(item.place.claim, 'has finished attempt %d', item.attempt)
       this.#index.retries.onOwnSuccess()
       const lapse = item.lapse()
       if (lapse === 'unnoticed') await this.#unlessEnding(late.onSuccess(item.place))
@@ -380,6 +449,8 @@ export class ConsumeLoop {
       if (lapse === 'noticeable') await this.#unlessEnding(late.onFailure(item.place))
       return undefined
     } catch (error) {
+      if (log.isEnabled)
+        logJob(item.place.claim, 'has failed in attempt %d: %s', item.attempt, errorName(error))
       const hasLapsed = item.lapse() !== undefined
       this.#plan.onError(error, item)
       if (hasLapsed) await this.#unlessEnding(late.onFailure(item.place))
@@ -393,6 +464,8 @@ export class ConsumeLoop {
 
   /** Waits for the write only until the loop ends. Without a leader the write hangs, and must not delay the end of `consume`. */
   #unlessEnding(writing: Promise<void>): Promise<void> {
-    return abortable(writing, this.#ending.signal).catch(() => undefined)
+    return abortable(writing, this.#ending.signal).catch(
+      ignoring('wait for the late result of a job', this.#ending.signal),
+    )
   }
 }

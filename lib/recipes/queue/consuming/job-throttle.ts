@@ -5,10 +5,12 @@
  */
 import { joinPath } from '../../../core/protocol/path.js'
 import { onAbort } from '../../../app/api/abort.js'
+import { SESSION_ENDED, ignore } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { TimerHandle } from '../../../app/session/lifecycle/port.js'
 import { PermitQueue } from '../../limits/permit-queue.js'
 import { RATE } from '../znodes/queue-format.js'
+import { logQueue } from '../queue-log.js'
 
 /** An item keeps its lock if a permit will be free within this time. */
 const WAIT_MS_MAX = 1000
@@ -29,6 +31,7 @@ export class JobThrottle {
   /** The number of items that are being locked, or that wait for their permits. */
   waiting = 0
   readonly #session: Coordinator
+  readonly #queue: string
   readonly #permits: PermitQueue
   /** The limit of `waiting`: the number of permits that the rate grants in 200 ms. */
   readonly #waitingMax: number
@@ -43,6 +46,7 @@ export class JobThrottle {
   ) {
     const path = joinPath(queue, RATE)
     this.#session = session
+    this.#queue = queue
     this.#permits = new PermitQueue(session, {
       path,
       limit,
@@ -76,6 +80,7 @@ export class JobThrottle {
       return isWanted() && !signal.aborted
     } catch (error) {
       if (!stopping.signal.aborted) throw error
+      ignore(error, 'get a permit for a job', stopping.signal, SESSION_ENDED)
       return false
     } finally {
       stop()
@@ -90,6 +95,13 @@ export class JobThrottle {
   }
 
   #suspend(ms: number): void {
+    if (this.#suspendTimer === undefined)
+      logQueue(
+        this.#session,
+        this.#queue,
+        'the rate limit is reached: a consumer takes no job for %d ms',
+        Math.ceil(ms),
+      )
     this.#suspendTimer ??= this.#session.clock.setTimer(Math.ceil(ms), () => {
       this.#suspendTimer = undefined
       this.#onCapacity()

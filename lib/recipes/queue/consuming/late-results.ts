@@ -5,6 +5,7 @@
  */
 import { op, checkSameZnode } from '../../../app/api/op.js'
 import { codeOf } from '../../../core/base/kind.js'
+import { SESSION_ENDED, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { deleteOwn } from '../../common/contender-znodes.js'
 import { isLostWithSession } from '../../common/session-lifecycle.js'
@@ -66,9 +67,11 @@ export class LateResults {
     try {
       await write(queueSession)
     } catch (error) {
-      if (isLostWithSession(queueSession, error)) await write(queueSession).catch(() => undefined)
+      const giveUp = ignoring('store the result of a job that has lost its lock', SESSION_ENDED)
+      if (isLostWithSession(queueSession, error)) await write(queueSession).catch(giveUp)
       else if (queueSession.state === 'expired')
-        await inOwnSession(queueSession, write).catch(() => undefined)
+        await inOwnSession(queueSession, write).catch(giveUp)
+      else giveUp(error)
     } finally {
       endJob()
     }

@@ -9,6 +9,7 @@ import { codeOf } from '../../../core/base/kind.js'
 import { badArguments, checkDuration, describe } from '../../../app/api/arguments.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
+import { INTERRUPTED, SESSION_ENDED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { Write } from '../../common/batches.js'
 import { fetchZnode, textOf } from '../../common/reads.js'
@@ -97,7 +98,16 @@ export function storeFailure(
   const { queue, index, entry } = claim
   const checks = [checkSameZnode(lock, lockZxid), ...unreplacedCheck(place)]
   // For optional writes. A full tree refuses them, and the failure is counted without them.
-  const tryTo = (...ops: Op[]): void => void write(ops).catch(() => undefined)
+  const tryTo = (...ops: Op[]): void =>
+    void write(ops).catch(
+      ignoring(
+        'store the error or backoff of a job',
+        'NO_NODE',
+        'BAD_VERSION',
+        'QUOTA_EXCEEDED',
+        INTERRUPTED,
+      ),
+    )
   return item.settle(async () => {
     if (index.has(entry))
       index.retries.onOwnFailure(entry, stat.version + 1, rules?.delayMs ?? 0, write)
@@ -149,8 +159,9 @@ export function mustRunAlone(rules: RetryRules, { session, crashRecords }: Claim
   try {
     const wasAlone = (delivery: string): boolean => textOf(session, delivery)?.data === ALONE
     return crashRecords.length < rules.deaths || !crashRecords.some(wasAlone)
-  } catch {
+  } catch (error) {
     // A client has cached only the names of the delivery records, not their data.
+    ignore(error, 'read a delivery record', 'UNIMPLEMENTED', 'CONNECTION_LOSS', SESSION_ENDED)
     return true
   }
 }
@@ -161,7 +172,9 @@ export async function fetchDeadLetterReason(
   { session, crashRecords }: Claim,
 ): Promise<string | undefined> {
   if (crashRecords.length < rules.deaths) return undefined
-  const reads = crashRecords.map((delivery) => fetchZnode(session, delivery).catch(() => undefined))
+  const reads = crashRecords.map((delivery) =>
+    fetchZnode(session, delivery).catch(ignoring('read a delivery record', INTERRUPTED)),
+  )
   const deliveries = await Promise.all(reads)
   if (!deliveries.some((delivery) => String(delivery?.data) === ALONE)) return undefined
   return crashReason(

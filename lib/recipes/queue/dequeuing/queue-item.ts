@@ -12,6 +12,7 @@ import { implicitParentOptions } from '../../../core/protocol/retention.js'
 import { onAbort } from '../../../app/api/abort.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
+import { INTERRUPTED, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { DefaultSession } from '../../../app/session/any-session.js'
 import { fetchStat, peekStat } from '../../common/reads.js'
@@ -38,6 +39,7 @@ import { argumentError, describe } from '../../../app/api/arguments.js'
 import { namesOf } from '../../../core/base/option-set.js'
 import type { OptionSet } from '../../../core/base/option-set.js'
 import { warn } from '../../../app/api/warning.js'
+import { log, logJob } from '../queue-log.js'
 
 /** A longer error is truncated before it may use the reserve, the space that remains when the tree has reached its size limit. */
 const RESERVED_ERROR_LENGTH_MAX = 700
@@ -97,6 +99,15 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     this.#ownership = new Ownership(claim.session, { path: lock, czxid: lockZxid }, () => {
       if (!claim.session.alive) this.#lapse = claim.session.scope.wasBlocked ? 'block' : 'outage'
       if (this.#isSettling) return
+      if (this.#lapse === undefined) logJob(claim, 'is unlocked without a result')
+      else
+        logJob(
+          claim,
+          'has lost its lock: %s',
+          this.#lapse === 'block'
+            ? 'the thread was blocked'
+            : 'the session has ended or is cut off',
+        )
       removeDeliveryRecord(place)
       claim.release()
       this.#endJob()
@@ -210,6 +221,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
       if (codeOf(error) === 'DATA_TOO_LARGE') throw error
       const unlocking = unlock(this.place)
       if (codeOf(error) !== 'BAD_VERSION') throw error
+      logJob(this.place.claim, 'was replaced while it ran, and runs again')
       await Promise.all([unlocking, learnVersion(this.place.claim)])
       return undefined
     } finally {
@@ -228,6 +240,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   async done(): Promise<void> {
     const { place } = this
     await this.settle(() => place.claim.session.patient.multi(completionOf(place)))
+    if (log.isEnabled) logJob(place.claim, 'was acknowledged with done()')
   }
 
   /**
@@ -245,6 +258,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     if (!this.held) return
     const { place } = this
     const { session, queue, item } = place.claim
+    logJob(place.claim, 'goes to the end of the queue, with a delay of %d ms', delayMs)
     const creation = itemCreation(session, queue, item, this.data, `${place.token}.0`, delayMs)
     const ops = [...removalOf(place), ...unlockingOf(place), creation]
     const write = (): ReturnType<typeof writeInReserve> =>
@@ -305,13 +319,16 @@ export function removeDeliveryRecord({
   claim,
   delivery,
 }: Pick<HeldLock, 'claim' | 'delivery'>): void {
-  if (delivery !== undefined) deleteOwn(claim.session, delivery).catch(() => undefined)
+  if (delivery !== undefined)
+    deleteOwn(claim.session, delivery).catch(ignoring('delete a delivery record', INTERRUPTED))
 }
 
 /** Deletes the delivery record and then the lock, so that the next consumer does not count the record as a crash. Never rejects. */
 export function unlock(locked: HeldLock): Promise<void> {
   removeDeliveryRecord(locked)
-  return deleteOwn(locked.claim.session, locked.lock, locked.lockZxid).catch(() => undefined)
+  return deleteOwn(locked.claim.session, locked.lock, locked.lockZxid).catch(
+    ignoring('unlock a job', INTERRUPTED),
+  )
 }
 
 /**
@@ -319,8 +336,8 @@ export function unlock(locked: HeldLock): Promise<void> {
  * lock the item would fail, and it would back off. Never rejects.
  */
 async function learnVersion({ session, index, entry, path }: Claim): Promise<void> {
-  const stat = await fetchStat(session, path).catch(() => null)
-  if (stat !== null) index.learn(entry, stat)
+  const stat = await fetchStat(session, path).catch(ignoring('read the stat of a job', INTERRUPTED))
+  if (stat) index.learn(entry, stat)
 }
 
 export function unlockingOf({ lock, delivery }: HeldLock): Op[] {
@@ -383,6 +400,7 @@ async function parkIfTooLarge(locked: LockedItem, error: unknown): Promise<never
  */
 async function bury(locked: LockedItem, data: Buffer, error: unknown): Promise<void> {
   const { session, queue, item } = locked.claim
+  logJob(locked.claim, 'becomes a dead letter in attempt %d', locked.failures + 1)
   const metadata = { ...locked.metadata, replaced: undefined, requeued: undefined }
   const isTight = session.scope.state.bytes > STACKS_STATE_SHARE * session.origin.stateLimitBytes()
   const failure = {
@@ -403,6 +421,7 @@ async function bury(locked: LockedItem, data: Buffer, error: unknown): Promise<v
     const refusal =
       (await refusalOf(multiInFolders(session, opsFor(failure), item.isTemporary))) &&
       (await refusalOf(writeInReserve(locked, opsFor(small))))
+    if (typeof refusal === 'string') logJob(locked.claim, 'has no space for its error: %s', refusal)
     if (refusal === 'QUOTA_EXCEEDED') return await buryWithoutError(locked, data, failure.attempts)
     if (refusal === 'DATA_TOO_LARGE')
       await writeInReserve(
@@ -459,7 +478,7 @@ export interface RequeueOptions {
 
 const REQUEUE_OPTIONS: OptionSet<RequeueOptions> = { atEnd: true, delay: true }
 
-/** The options for which a warning was emitted. Each warns only once, because a consumer repeats its mistake with every item. */
+/** The options for which a warning was emitted. Each warns only once, because a consumer repeats its mistake with every item. The set belongs to the thread, like the warnings. */
 const warned = new Set<string>()
 
 /** Returns the delay in whole ms; 0 if it is missing or invalid. Wrong options only warn, because 0.1.0 accepted any. */
@@ -467,15 +486,15 @@ function requeueDelayMs(options: RequeueOptions | undefined): number {
   if (typeof options !== 'object' || options === null) return 0
   for (const [name, value] of Object.entries(options)) {
     if (!Object.hasOwn(REQUEUE_OPTIONS, name) && value !== undefined)
-      ignore(name, `its options are '${namesOf(REQUEUE_OPTIONS).join("' and '")}'`)
+      warnOnce(name, `its options are '${namesOf(REQUEUE_OPTIONS).join("' and '")}'`)
   }
   const delay = delayOf(options)
   if (typeof delay === 'number' && delay >= 0 && delay <= DELAY_MS_MAX) return Math.ceil(delay)
-  ignore('delay', `it must be a number of ms from 0 to ${DELAY_MS_MAX}, not ${describe(delay)}`)
+  warnOnce('delay', `it must be a number of ms from 0 to ${DELAY_MS_MAX}, not ${describe(delay)}`)
   return 0
 }
 
-function ignore(name: string, reason: string): void {
+function warnOnce(name: string, reason: string): void {
   if (warned.has(name)) return
   warned.add(name)
   warn(`requeue() ignores the option '${name}': ${reason}`)

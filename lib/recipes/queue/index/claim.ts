@@ -5,6 +5,7 @@
  * A claim also provides the paths of the item's auxiliary znodes (znodes/queue-format.ts), as the session's index knows them,
  * for the multi that finishes the item.
  */
+import { onAbort } from '../../../app/api/abort.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import {
   DELIVERIES,
@@ -16,7 +17,7 @@ import {
 } from '../znodes/queue-format.js'
 import type { ItemName } from '../znodes/queue-format.js'
 import type { IndexEntry } from './index-entry.js'
-import type { QueueIndex } from './queue-index.js'
+import type { QueueIndex, Waiter } from './queue-index.js'
 
 /** An item that a call tries to take. A new claim reserves nothing until `reserve` is called; each `reserve` needs a `release`. */
 export class Claim {
@@ -28,7 +29,7 @@ export class Claim {
   /** The parsed name of the item. */
   readonly item: ItemName
   readonly path: string
-  #endUse: (() => void) | undefined
+  #release: (() => void) | undefined
 
   constructor(index: QueueIndex, entry: IndexEntry) {
     this.index = index
@@ -78,19 +79,40 @@ export class Claim {
 
   /** Takes the item out of the index's free items, and keeps the index open. Idempotent. */
   reserve(): this {
-    if (this.#endUse !== undefined) return this
-    this.#endUse = this.index.users.add()
-    this.entry.claims += 1
-    this.index.refresh(this.entry)
+    this.#release ??= this.index.reserve(this.entry)
     return this
   }
 
   /** Undoes `reserve`. Idempotent. */
   release(): void {
-    if (this.#endUse === undefined) return
-    this.entry.claims -= 1
-    this.index.refresh(this.entry)
-    this.#endUse()
-    this.#endUse = undefined
+    this.#release?.()
+    this.#release = undefined
   }
+}
+
+/**
+ * Resolves with the first free item as soon as there is one.
+ *
+ * @throws The reason of the first signal that is aborted, or the error that ends the session.
+ */
+export function claimFirst(index: QueueIndex, signals: readonly AbortSignal[]): Promise<Claim> {
+  return new Promise((resolve, reject) => {
+    const end = (): void => {
+      index.stopWaiting(waiter)
+      for (const stop of stops) stop()
+    }
+    const waiter: Waiter = {
+      onFree: (entry) => {
+        resolve(new Claim(index, entry).reserve())
+        end()
+      },
+      onEnd: (error) => {
+        reject(error)
+        end()
+      },
+    }
+    const stops = signals.map((signal) => onAbort(signal, () => waiter.onEnd(signal.reason)))
+    stops.push(index.use())
+    index.wait(waiter)
+  })
 }

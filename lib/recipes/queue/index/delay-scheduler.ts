@@ -11,11 +11,13 @@ import { SlotHeap } from '../../../core/base/slot-heap.js'
 import type { Slotted } from '../../../core/base/slot-heap.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
+import { INTERRUPTED, SESSION_ENDED, ignoring } from '../../../app/api/ignored-errors.js'
+import { errorName } from '../../../app/api/log.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { warn } from '../../../app/api/warning.js'
 import type { Results } from '../../common/batches.js'
 import { rewrite } from '../../common/multis.js'
-import { PerPath } from '../../common/per-path.js'
+import { perPath } from '../../common/per-path.js'
 import { fetchZnode, isThere, unlessGone } from '../../common/reads.js'
 import { inSlices } from '../../common/slices.js'
 import { withReserve } from '../../common/reserve.js'
@@ -24,6 +26,7 @@ import { DueTimer, TICK_MS } from './due-timer.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import { itemCreation, itemPath, parseItemName } from '../znodes/queue-format.js'
 import type { ItemStat, ItemName } from '../znodes/queue-format.js'
+import { logQueue } from '../queue-log.js'
 
 /** Ten years. */
 export const DELAY_MS_MAX: number = 3650 * 86_400_000
@@ -42,8 +45,6 @@ interface Delayed extends Slotted {
   readonly dueAt: number
 }
 
-const all = new PerPath<DelayScheduler>('namespace')
-
 /** Returns the option `delay`, which may still be invalid. A time that has passed means now. */
 export function delayOf({ delay = 0 }: { readonly delay?: number | undefined }): number {
   return typeof delay === 'number' && delay < 0 ? 0 : delay
@@ -58,17 +59,20 @@ export function awaitDelay(
 ): void {
   const add = (stat: ItemStat | undefined): void => {
     if (stat === undefined || session.endReason !== undefined) return
-    all
-      .ensure(session, queue, (forget) => new DelayScheduler(session, queue, forget))
+    perPath(session, DelayScheduler, 'namespace')
+      .ensure(queue, (forget) => new DelayScheduler(session, queue, forget))
       .add(item, stat, known === undefined)
   }
   if (known !== undefined) add(known)
-  else session.access.withStat(itemPath(queue, item), add)?.catch(() => undefined)
+  else
+    session.access
+      .withStat(itemPath(queue, item), add)
+      ?.catch(ignoring('read a delayed job', 'NO_AUTH', INTERRUPTED))
 }
 
 /** Call it when a delayed item was deleted. */
 export function forgetDelay(session: Coordinator, queue: string, name: string): void {
-  all.get(session, queue)?.delete(name)
+  perPath(session, DelayScheduler, 'namespace').get(queue)?.delete(name)
 }
 
 /** The delayed items of one session and queue, with one timer for the earliest. It removes itself when it has no items. */
@@ -103,7 +107,8 @@ class DelayScheduler {
     const delayed = { name, czxid, dueAt: ctime + delayMs, slot: -1 }
     this.#byName.set(name, delayed)
     this.#inOrder.add(delayed)
-    if (needsLookup && ++this.#lookups >= LOOKUPS_MAX) this.#forgetGone().catch(() => undefined)
+    if (needsLookup && ++this.#lookups >= LOOKUPS_MAX)
+      this.#forgetGone().catch(ignoring('look up delayed jobs', INTERRUPTED))
     this.#timer.advance(ctime)
     this.#schedule()
   }
@@ -129,12 +134,13 @@ class DelayScheduler {
   async #wake(): Promise<void> {
     const session = this.#session
     if (session.clock.mono() - this.#lookedAt >= TICK_MS - RETRY_MS)
-      this.#forgetGone().catch(() => undefined)
+      this.#forgetGone().catch(ignoring('look up delayed jobs', INTERRUPTED))
     this.#isBusy = true
     try {
       const now = await this.#leaderTime()
       if (now !== undefined) await this.#replaceUntil(now)
     } catch (error) {
+      logQueue(session, this.#queue, 'could not end the delays that are over: %s', errorName(error))
       if (
         !this.#hasWarned &&
         session.endReason === undefined &&
@@ -143,7 +149,9 @@ class DelayScheduler {
         this.#hasWarned = true
         warn(`the delayed items of ${this.#queue} cannot be made ready: ${explain(error)}`)
       }
-      await sleep(session, RETRY_MS, undefined).catch(() => undefined)
+      await sleep(session, RETRY_MS, undefined).catch(
+        ignoring('wait to end a delay', SESSION_ENDED),
+      )
     }
     this.#isBusy = false
     this.#schedule()

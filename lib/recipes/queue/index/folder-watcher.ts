@@ -17,6 +17,7 @@
 import { joinPath } from '../../../core/protocol/path.js'
 import { codeOf } from '../../../core/base/kind.js'
 import { microtask } from '../../../app/api/microtask.js'
+import { INTERRUPTED, SESSION_ENDED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { listingOf, peekPartialStat } from '../../../app/session/replica-access.js'
 import type { StatReader } from '../../../app/session/calls/tree-access.js'
@@ -215,6 +216,7 @@ class ReplicaWatcher extends FolderWatcher {
       // The queue's path is so long that the path of a folder exceeds the limit.
       if (codeOf(error) === 'BAD_ARGUMENTS') return listener.onEnd(error as Error)
       // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
+      ignore(error, 'load a queue', 'CONNECTION_LOSS', SESSION_ENDED)
       this.#generation = undefined
     }
   }
@@ -244,7 +246,9 @@ class ClientWatcher extends FolderWatcher {
     slicesAhead: 1,
     pause: () => {
       if (this.urgentCalls === 0 || ++this.#pauses > PAUSES_MAX) return undefined
-      return sleep(this.session, PAUSE_MS, undefined).catch(() => undefined)
+      return sleep(this.session, PAUSE_MS, undefined).catch(
+        ignoring('pause the load of a queue', SESSION_ENDED),
+      )
     },
   }
   #reading: NameGroup | undefined
@@ -357,7 +361,10 @@ class ClientWatcher extends FolderWatcher {
     return reading?.catch(async (error: unknown) => {
       // An ACL hides the item. The attempt to take it will report that error.
       if (codeOf(error) === 'NO_AUTH') return
-      await sleep(session, RETRY_MS, undefined).catch(() => undefined)
+      ignore(error, 'read the stat of a job', INTERRUPTED)
+      await sleep(session, RETRY_MS, undefined).catch(
+        ignoring('wait to read a job again', SESSION_ENDED),
+      )
       if (session.endReason === undefined) await this.#fetchStat(reader, names, name)
     })
   }

@@ -3,6 +3,7 @@
  * records (the last error) and backoff overrides. These are not children of their item and can outlive it, so this class also
  * deletes the orphans.
  */
+import { INTERRUPTED, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { deleteOwn } from '../../common/contender-znodes.js'
 import { fetchStat } from '../../common/reads.js'
@@ -62,7 +63,9 @@ export class ItemRecords {
     if (items.size === 0) return
     this.#maybeOrphaned = new Set()
     void inSlices(this.#session, items, (item) =>
-      this.#isOrphan(item) ? this.#sweep(item).catch(() => undefined) : undefined,
+      this.#isOrphan(item)
+        ? this.#sweep(item).catch(ignoring('delete the records of a removed job', INTERRUPTED))
+        : undefined,
     )
   }
 

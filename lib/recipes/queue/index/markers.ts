@@ -11,6 +11,7 @@
 import { assert } from '../../../core/base/assert.js'
 import { SlotHeap } from '../../../core/base/slot-heap.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
+import { INTERRUPTED, SESSION_ENDED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { fetchStat } from '../../common/reads.js'
 import { SLICE_SIZE } from '../../common/slices.js'
@@ -25,6 +26,7 @@ import {
   markersOf,
 } from '../znodes/queue-format.js'
 import type { ItemName, Markers } from '../znodes/queue-format.js'
+import { logJob, logQueue } from '../queue-log.js'
 
 /** An index sees a marker and its item in quick succession. If one stays alone for this long, the other was deleted by hand. */
 const REPAIR_MS = 1000
@@ -58,6 +60,12 @@ export class MarkerIndex {
   successorOf({ key }: IndexEntry): IndexEntry | undefined {
     const waitQueue = key?.slot === 0 ? this.#waitQueues.get(keyPrefixIn(key.name)!) : undefined
     return waitQueue instanceof SlotHeap ? waitQueue.second?.entry : undefined
+  }
+
+  /** Returns the first item of the key, if the given item is a later one. */
+  firstBefore({ key }: IndexEntry): IndexEntry | undefined {
+    const waitQueue = key && key.slot > 0 ? this.#waitQueues.get(keyPrefixIn(key.name)!) : undefined
+    return waitQueue instanceof SlotHeap ? waitQueue.first?.entry : undefined
   }
 
   /** @param czxid `undefined` if the marker's znode does not exist. */
@@ -142,14 +150,17 @@ export class MarkerIndex {
       const suspects = [...this.#unmatched].slice(0, SLICE_SIZE)
       try {
         await sleep(this.#session, REPAIR_MS, this.#closing.signal)
-      } catch {
-        return
+      } catch (error) {
+        return ignore(error, 'wait to repair a queue', SESSION_ENDED, this.#closing.signal)
       }
       const markers = suspects
         .filter((marker) => this.#unmatched.has(marker))
         .map(({ name }) => name)
       // The next round repeats what has failed.
-      if (markers.length > 0) await this.#repair(markers, entries).catch(() => undefined)
+      if (markers.length > 0)
+        await this.#repair(markers, entries).catch(
+          ignoring('check the markers of a queue', INTERRUPTED),
+        )
     }
     this.#isRepairing = false
   }
@@ -172,9 +183,11 @@ export class MarkerIndex {
     const writes = markers.map(async (marker, at) => {
       const [path, stat, item] = [paths[at]!, stats[at], owners.get(marker)]
       const entry = item && entries.get(item.name)
-      if (stat && !item)
+      if (stat && !item) {
+        logQueue(session, queue, 'deleting the marker %s, whose job is gone', marker)
         await session.patient.multi([checkSameZnode(path, stat.czxid), op.delete(path)])
-      else if (item && !stat) {
+      } else if (item && !stat) {
+        logJob({ session, queue, item }, 'waits until its marker %s is created again', marker)
         const ops = [op.check(itemPath(queue, item)), op.create(path, '')]
         await multiInFolders(session, ops, item.isTemporary)
       } else if (entry !== undefined) {
@@ -183,7 +196,9 @@ export class MarkerIndex {
         this.#onChange(entry)
       }
     })
-    await Promise.allSettled(writes)
+    for (const result of await Promise.allSettled(writes))
+      if (result.status === 'rejected')
+        ignore(result.reason, 'repair a marker', 'NO_NODE', 'NODE_EXISTS', INTERRUPTED)
   }
 }
 

@@ -3,20 +3,31 @@
  * watches only the names of a queue's znodes. So a client's index reads an item's stat again when related names change. A
  * replica does not need this, because it gets an event for each failure.
  */
+import type { Coordinator } from '../../../app/session/coordinator.js'
 import { inSlices } from '../../common/slices.js'
 import { versionOfOverride } from '../znodes/queue-format.js'
 import type { ItemStat } from '../znodes/queue-format.js'
 import type { IndexEntry } from './index-entry.js'
-import type { QueueIndex } from './queue-index.js'
+import type { ItemRecords } from './item-records.js'
+import type { RetryScheduler } from './retry-scheduler.js'
+
+/** What this class uses of a `QueueIndex`. */
+interface Index {
+  readonly session: Coordinator
+  readonly records: ItemRecords
+  readonly retries: RetryScheduler
+  has(entry: IndexEntry): boolean
+  reread(entry: IndexEntry): Promise<void>
+}
 
 export class MissedFailures {
-  readonly #index: QueueIndex
+  readonly #index: Index
   readonly #entries: ReadonlyMap<string, IndexEntry>
   /** The items that may have failed since they were last read. */
   readonly #suspects = new Set<IndexEntry>()
   #hasReadAll = false
 
-  constructor(index: QueueIndex, entries: ReadonlyMap<string, IndexEntry>) {
+  constructor(index: Index, entries: ReadonlyMap<string, IndexEntry>) {
     this.#index = index
     this.#entries = entries
   }

@@ -8,7 +8,7 @@
  */
 import { joinPath } from '../../../core/protocol/path.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import { PerPath, Users } from '../../common/per-path.js'
+import { Users, perPath } from '../../common/per-path.js'
 import { fetchChildren, fetchStat } from '../../common/reads.js'
 import { forEachItem } from '../znodes/queue-folders.js'
 import {
@@ -43,11 +43,10 @@ const OWNERS: Record<Folder, (name: string) => string | undefined> = {
   [DELIVERIES]: itemOf,
 }
 
-const all = new PerPath<Lookup>('namespace')
-
 /** Closes the lookups as soon as no call uses them, unless a new call comes before. */
 export function releaseLookups(session: Coordinator, queue: string): void {
-  for (const folder of Object.keys(OWNERS)) all.get(session, queue, folder)?.users.release()
+  for (const folder of Object.keys(OWNERS))
+    perPath(session, Lookup, 'namespace').get(queue, folder)?.users.release()
 }
 
 /** Returns the names in `folder` that belong to those owners. The result is at least as new as the responses to earlier requests. */
@@ -102,7 +101,11 @@ async function nameOfId(
 
 function lookupOf(session: Coordinator, queue: string, folder: Folder): Lookup {
   session.scope.checkOpen()
-  return all.ensure(session, queue, (forget) => new Lookup(session, queue, folder, forget), folder)
+  return perPath(session, Lookup, 'namespace').ensure(
+    queue,
+    (forget) => new Lookup(session, queue, folder, forget),
+    folder,
+  )
 }
 
 /** A watched map from owners to their names in one folder. `ITEMS` stands for both the persistent and the temporary items. */

@@ -5,9 +5,10 @@
 import { codeOf } from '../../../core/base/kind.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
+import { INTERRUPTED, SESSION_ENDED, ignore } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { fetchLeaderTime } from '../../common/leader-time.js'
-import { PerPath, Users } from '../../common/per-path.js'
+import { Users, perPath } from '../../common/per-path.js'
 import { fetchStat, fetchZnode, unlessGone } from '../../common/reads.js'
 import { abortable } from '../../common/requests.js'
 import { serialized } from '../../common/serialize.js'
@@ -22,12 +23,25 @@ import {
   pauseEndOf,
 } from '../znodes/queue-format.js'
 import { TICK_MS } from './due-timer.js'
+import { logQueue } from '../queue-log.js'
 
 const RETRY_MS = 1000
 
 /** Kept while a session has `setPause` calls in progress: when its last timed pause was sent and its earliest end (monotonic). */
-const lastPauses = new PerPath<{ readonly calls: Users; sentAt: number; endAt: number }>()
-const timers = new PerPath<AbortController>()
+class LastPause {
+  readonly calls: Users
+  sentAt = -Infinity
+  endAt = -Infinity
+
+  constructor(session: Coordinator, forget: () => void) {
+    this.calls = new Users(session, forget)
+  }
+}
+
+/** A session's wait for the end of a timed pause. */
+class PauseTimer {
+  readonly stopping = new AbortController()
+}
 
 /**
  * Pauses or resumes. The calls of one session are serialized, because a pause may have to resend its write, which must not undo
@@ -43,11 +57,7 @@ export function setPause(
 ): Promise<void> {
   const [path, timed] = [pathIn(queue, LOCKS, PAUSED), pathIn(queue, LOCKS, PAUSED_FOR)]
   const calledAt = session.clock.mono()
-  const last = lastPauses.ensure(session, queue, (forget) => ({
-    calls: new Users(session, forget),
-    sentAt: -Infinity,
-    endAt: -Infinity,
-  }))
+  const last = perPath(session, LastPause).ensure(queue, (forget) => new LastPause(session, forget))
   const run = async (): Promise<void> => {
     if (durationMs === undefined) {
       last.endAt = -Infinity
@@ -82,14 +92,19 @@ export async function fetchIsPaused(session: Coordinator, queue: string): Promis
  */
 export function awaitPauseEnd(session: Coordinator, queue: string, isShown?: () => boolean): void {
   const kind = isShown ? 'index' : ''
-  timers.get(session, queue, kind)?.abort()
-  const timer = new AbortController()
-  const forget = timers.set(session, queue, timer, kind)
+  perPath(session, PauseTimer).get(queue, kind)?.stopping.abort()
+  const timer = new PauseTimer()
+  const { signal } = timer.stopping
+  const forget = perPath(session, PauseTimer).set(queue, timer, kind)
   const path = pathIn(queue, LOCKS, PAUSED_FOR)
+  let loggedVersion: number | undefined
   /** Returns the time until the next check; `undefined` if none is needed. */
   const endIfOver = async (): Promise<number | undefined> => {
     const pause = await fetchTimedPause(session, queue)
     if (pause === undefined) return isShown?.() === true ? RETRY_MS : undefined
+    if (pause.restMs > 0 && pause.version !== loggedVersion)
+      logQueue(session, queue, 'the pause ends in %d ms', pause.restMs)
+    loggedVersion = pause.version
     if (pause.restMs <= 0)
       await write(session, queue, [
         checkSameZnode(path, pause.czxid),
@@ -97,15 +112,22 @@ export function awaitPauseEnd(session: Coordinator, queue: string, isShown?: () 
       ])
     return Math.max(pause.restMs, 1)
   }
+  const retryLater = (error: unknown): number => {
+    ignore(error, 'end the pause of a queue', INTERRUPTED)
+    return RETRY_MS
+  }
   const run = async (): Promise<void> => {
-    for (let restMs; (restMs = await endIfOver().catch(() => RETRY_MS)) !== undefined;) {
+    for (let restMs; (restMs = await endIfOver().catch(retryLater)) !== undefined;) {
       // During an outage, a shorter pause may replace this one without an event.
       const [{ state }, timeoutMs] = [session, Math.min(restMs, TICK_MS)]
       const hasChanged = (): true | undefined => session.state !== state || undefined
-      await waitFor(session, hasChanged, { timeoutMs, signal: timer.signal })
+      await waitFor(session, hasChanged, { timeoutMs, signal })
     }
   }
-  run().then(forget, forget)
+  run().then(forget, (error: unknown) => {
+    ignore(error, 'wait for the end of a pause', SESSION_ENDED, signal)
+    forget()
+  })
 }
 
 /** Creates a timed pause, or extends the current one. Never shortens a pause. */
@@ -132,9 +154,11 @@ async function fetchTimedPause(
   const found = await fetchZnode(session, path)
   if (found === undefined) return undefined
   // A session that may not write uses its own clock.
-  const now = await fetchLeaderTime(session, `${path}/time`).catch((error: unknown) =>
-    codeOf(error) === 'NO_NODE' ? undefined : session.clock.wall(),
-  )
+  const now = await fetchLeaderTime(session, `${path}/time`).catch((error: unknown) => {
+    if (codeOf(error) === 'NO_NODE') return undefined
+    ignore(error, "read the leader's clock", 'NO_AUTH', INTERRUPTED)
+    return session.clock.wall()
+  })
   if (now === undefined) return undefined
   const { czxid, version, mtime } = found.stat
   return { czxid, version, restMs: pauseEndOf(found.data, mtime) - now }

@@ -15,6 +15,7 @@ import { joinPath } from '../../../core/protocol/path.js'
 import { implicitParentOptions } from '../../../core/protocol/retention.js'
 import { microtask } from '../../../app/api/microtask.js'
 import { op } from '../../../app/api/op.js'
+import { INTERRUPTED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { TimerHandle } from '../../../app/session/lifecycle/port.js'
 import type { Write } from '../../common/batches.js'
@@ -270,7 +271,7 @@ export class RetryScheduler {
         if (this.#hasMissingErrors) this.#flagMissingErrors()
         return this.#schedule()
       })
-      .catch(() => undefined)
+      .catch(ignoring('register a retry delay', INTERRUPTED))
       .then(() => {
         if (this.#registration === name) this.#review(name)
       })
@@ -282,14 +283,19 @@ export class RetryScheduler {
     if (this.#isMakingFolder || peekStat(this.#session, folder) !== null) return
     this.#isMakingFolder = true
     const end = (): void => void (this.#isMakingFolder = false)
-    write([op.create(folder, '', implicitParentOptions())]).then(end, end)
+    write([op.create(folder, '', implicitParentOptions())]).then(end, (error: unknown) => {
+      ignore(error, 'create the folder of retries', 'NODE_EXISTS', INTERRUPTED)
+      end()
+    })
   }
 
   #flagMissingErrors(): void {
     this.#hasMissingErrors = true
     if (this.#registration === undefined) return
     const path = pathIn(this.#queue, RETRIES, this.#registration)
-    flagMissingErrors(this.#session, path).catch(() => undefined)
+    flagMissingErrors(this.#session, path).catch(
+      ignoring('flag missing error records', 'NO_NODE', INTERRUPTED),
+    )
   }
 
   #review(name: string): void {
@@ -305,7 +311,7 @@ export class RetryScheduler {
     if (this.#registrationTimer !== undefined)
       this.#session.clock.clearTimer(this.#registrationTimer)
     deleteOwn(this.#session, pathIn(this.#queue, RETRIES, this.#registration)).catch(
-      () => undefined,
+      ignoring('unregister a retry delay', INTERRUPTED),
     )
     this.#registration = undefined
   }

@@ -11,6 +11,7 @@ import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import { outcomeUnknown } from '../../../app/api/refusal.js'
 import { warn } from '../../../app/api/warning.js'
+import { SESSION_ENDED, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { sendBatch } from '../../common/batches.js'
 import type { Part } from '../../common/batches.js'
@@ -25,6 +26,7 @@ import { multiInFolders } from '../znodes/queue-folders.js'
 import { DEAD_LETTERS, RACE_CODES, TEMPORARY_ITEMS, keyPrefixIn } from '../znodes/queue-format.js'
 import { fetchByState, scanDeadLetters } from '../index/item-scan.js'
 import type { ScannedItem, QueueState } from '../index/item-scan.js'
+import { logQueue } from '../queue-log.js'
 
 const BATCH_MAX = 200
 /** If the tree uses more than this share of its size limit, a retried dead letter may be refused. */
@@ -138,6 +140,8 @@ async function removeScanned(
     queue,
     removed.flatMap(({ state, item }) => (state === 'dead' ? [] : item.name)),
   )
+  if (removed.length > 0)
+    logQueue(session, queue, 'removed %d %s jobs', removed.length, removed[0]!.state)
   if (errors.length > 0) throw errors[0]
   return removed.length
 }
@@ -181,8 +185,12 @@ export function retryDeadLetters(bulk: Bulk): Promise<number> {
       waits = isFull && refused.length === some.length ? waits + 1 : 0
       isFull ||= refused.length > 0
       if (waits > SPACE_WAITS) throw noSpaceError(queue, total)
+      if (waits === 1) logQueue(session, queue, 'retryAll() waits for space: QUOTA_EXCEEDED')
       // The next step reports an abort, or the end of the session.
-      if (waits > 0) await sleep(session, SPACE_WAIT_MS, bulk.signal).catch(() => undefined)
+      if (waits > 0)
+        await sleep(session, SPACE_WAIT_MS, bulk.signal).catch(
+          ignoring('wait for space for dead letters', SESSION_ENDED, bulk.signal),
+        )
     }
     return total - before
   })
@@ -233,6 +241,8 @@ export async function trimDeadLetters(
         const isOver = ({ order }: ScannedItem, at: number): boolean =>
           at < letters.length - count || order < now - age
         const over = letters.filter(isOver)
+        if (over.length > 0)
+          logQueue(session, queue, '%d dead letters exceed keepDead', over.length)
         while (over.length > 0 && !signal.aborted)
           await removeScanned(session, queue, over.splice(0, BATCH_MAX))
         oldestAt = letters.find((letter, at) => !isOver(letter, at))?.order ?? now

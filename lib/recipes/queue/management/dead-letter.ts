@@ -26,6 +26,7 @@ import {
   idAndKeyOf,
 } from '../znodes/queue-format.js'
 import type { ItemName } from '../znodes/queue-format.js'
+import { logJob } from '../queue-log.js'
 
 /**
  * An entry of the dead-letter queue: an item that has failed too often, has crashed too many processes, or was given up with
@@ -136,6 +137,7 @@ export async function retryDeadLetter(
       const message = `the dead letter ${path} stays, because another item with its id is in the queue`
       throw new ZooKeeperError('NODE_EXISTS', message, { path })
     })
+  logJob({ session, queue, item }, 'is back from the dead letters')
 }
 
 /** @returns `undefined` if the dead letter is gone. */

@@ -8,6 +8,7 @@ import { parentOf } from '../../../core/protocol/path.js'
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
+import { INTERRUPTED, ignore } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { deleteOwn } from '../../common/contender-znodes.js'
 import { fetchStat, fetchZnode } from '../../common/reads.js'
@@ -39,6 +40,7 @@ import type { ItemName } from '../znodes/queue-format.js'
 import type { Target } from '../producing/call-order.js'
 import type { NewItem } from '../producing/put-pipeline.js'
 import { locate } from '../index/item-scan.js'
+import { log, logJob } from '../queue-log.js'
 
 /** `runNow` may use the reserve of a full tree only while `RETRIES` has fewer children than this. */
 const RESERVED_OVERRIDES = 100
@@ -75,6 +77,7 @@ export async function cancelItem(
   const ops = await abortable(removalOf(session, queue, item), signal)
   if (ops === undefined) return false
   await multiInFolders(session, ops, item.isTemporary, signal)
+  logJob({ session, queue, item }, 'was cancelled')
   await forgetRemoved(session, queue, [item.name])
   return true
 }
@@ -90,7 +93,9 @@ export async function forgetRemoved(
     const own = await fetchNamesOf(session, queue, folder, names)
     await Promise.all(own.map((name) => deleteOwn(session, pathIn(queue, folder, name))))
   }
-  await Promise.allSettled([sweep(DELIVERIES), sweep(RETRIES)])
+  for (const result of await Promise.allSettled([sweep(DELIVERIES), sweep(RETRIES)]))
+    if (result.status === 'rejected')
+      ignore(result.reason, 'delete the records of a removed job', INTERRUPTED)
 }
 
 /** Returns the operations that remove an item, which fail if a consumer locks it first; `undefined` if the item is running. */
@@ -141,6 +146,7 @@ export async function endDelay(
     ? multiInReserve(session, queue, ops, item.isTemporary, signal)
     : multiInFolders(session, ops, item.isTemporary, signal))
   forgetDelay(session.current, queue, item.name)
+  logJob({ session, queue, item }, 'was made due by runNow()')
   // Only the leader's clock tells whether the retry was due already.
   const wasDue = made?.kind === 'create' && made.stat.ctime >= (dueAt ?? Infinity)
   return !wasDue || unlocking.length > 0
@@ -171,6 +177,7 @@ export async function replaceItem(
     const ops = await abortable(replacementOf(target, item, fresh), signal)
     const made = (await multiInFolders(session, ops, item.isTemporary, signal)).at(-1)
     forgetDelay(session.current, queue, item.name)
+    if (log.isEnabled) logJob({ session, queue, item }, 'was replaced')
     return item.delayMs > 0 && made?.kind === 'create' ? made.path : itemPath(queue, item)
   }
   const path = await changeById({ session, queue, signal }, idMarker, replace, true)

@@ -16,7 +16,7 @@ import { codeOf } from '../../../core/base/kind.js'
 import { onAbort } from '../../../app/api/abort.js'
 import { Deferred } from '../../../app/api/deferred.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import { PerPath } from '../../common/per-path.js'
+import { perPath } from '../../common/per-path.js'
 import { abortable } from '../../common/requests.js'
 import { TOO_EARLY, putItem } from './put-pipeline.js'
 import type { KeyOrder, NewItem } from './put-pipeline.js'
@@ -48,7 +48,14 @@ interface Link {
 const BLOCKED = ''
 
 /** The last link of each list, while a queue has unsettled calls. */
-const all = new PerPath<{ readonly last: Map<string, Link>; readonly forget: () => void }>()
+class CallLists {
+  readonly last = new Map<string, Link>()
+  readonly forget: () => void
+
+  constructor(forget: () => void) {
+    this.forget = forget
+  }
+}
 
 export function putInOrder(
   session: Coordinator,
@@ -57,7 +64,7 @@ export function putInOrder(
   replace: Replace | undefined,
 ): Promise<string | undefined> {
   item.signal?.throwIfAborted()
-  const lists = all.get(session, queue)
+  const lists = perPath(session, CallLists).get(queue)
   if (lists === undefined && item.idMarker === undefined) return putItem(session, queue, item)
   const before = item.idMarker === undefined ? undefined : lists?.last.get(item.idMarker)?.call
   if (replace && before instanceof Put && before.canMerge(queue, item)) return before.add(item)
@@ -95,7 +102,10 @@ class Call {
   }
 
   join(list: string): Link {
-    const { last } = all.ensure(this.session, this.queue, (forget) => ({ last: new Map(), forget }))
+    const { last } = perPath(this.session, CallLists).ensure(
+      this.queue,
+      (forget) => new CallLists(forget),
+    )
     const link: Link = { list, call: this, previous: last.get(list), next: undefined }
     if (link.previous) link.previous.next = link
     last.set(list, link)
@@ -103,7 +113,7 @@ class Call {
   }
 
   leave({ list, previous, next }: Link): void {
-    const { last, forget } = all.get(this.session, this.queue)!
+    const { last, forget } = perPath(this.session, CallLists).get(this.queue)!
     if (previous) previous.next = next
     if (next) next.previous = previous
     else if (previous) last.set(list, previous)
@@ -142,7 +152,7 @@ class Put extends Call implements KeyOrder {
   constructor(session: Coordinator, queue: string, item: NewItem, replace: Replace | undefined) {
     super(session, queue)
     const { idMarker, keyPrefix } = item
-    const last = all.get(session, queue)?.last
+    const last = perPath(session, CallLists).get(queue)?.last
     this.#item = item
     this.#replace = replace
     this.#byId = idMarker === undefined ? undefined : this.join(idMarker)

@@ -16,16 +16,19 @@ import { joinPath, nameOf } from '../../../core/protocol/path.js'
 import { nextNumberOf } from '../../../core/protocol/sequence.js'
 import { onAbort } from '../../../app/api/abort.js'
 import { op } from '../../../app/api/op.js'
+import { INTERRUPTED, ignoring } from '../../../app/api/ignored-errors.js'
+import { errorName } from '../../../app/api/log.js'
 import type { Coordinator, Data } from '../../../app/session/coordinator.js'
 import { deleteOwn } from '../../common/contender-znodes.js'
 import { failedOp } from '../../common/multis.js'
-import { PerPath, Users } from '../../common/per-path.js'
+import { Users, perPath } from '../../common/per-path.js'
 import { fetchStat, peekStat } from '../../common/reads.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import {
   ITEMS,
   SEQUENCE_MAX,
   TEMPORARY_ITEMS,
+  decodeMarker,
   folderOf,
   itemNamePrefix,
   syntheticIdMarker,
@@ -37,6 +40,7 @@ import {
 import type { JobMetadata, Markers } from '../znodes/queue-format.js'
 import { checkCapacity, countPut } from './capacity.js'
 import { createParent } from '../../common/parents.js'
+import { log, logJob, logQueue } from '../queue-log.js'
 
 /** The checked arguments of a `put`. */
 export interface NewItem {
@@ -74,9 +78,10 @@ interface Put {
 /** The keep-alive node stays this long after the last put, so that a steady producer creates it only once. */
 const KEEP_ALIVE_MS = 1000
 
-const all = new PerPath<PutPipeline>('namespace')
 /** For each ensemble, the folders whose sequence numbers have passed `SEQUENCE_MAX`, as paths without a namespace. */
-const exhausted = new WeakMap<object, Set<string>>()
+class ExhaustedFolders {
+  readonly paths = new Set<string>()
+}
 
 /** @returns The path of the item; `undefined` if an item with its id is in the queue. */
 export function putItem(
@@ -88,19 +93,18 @@ export function putItem(
   item.signal?.throwIfAborted()
   checkCapacity(session, queue)
   const make = (forget: () => void): PutPipeline => new PutPipeline(session, queue, forget)
-  return all.ensure(session, queue, make).add(item, order)
+  return perPath(session, PutPipeline, 'namespace').ensure(queue, make).add(item, order)
 }
 
 function isExhausted(session: Coordinator, folder: string): boolean {
-  return exhausted.get(session.origin.identity)?.has(session.scope.toTreePath(folder)) === true
+  const { paths } = session.origin.context.of(ExhaustedFolders)
+  return paths.size > 0 && paths.has(session.scope.toTreePath(folder))
 }
 
 /** Remembers a folder that is running out of Apache ZooKeeper's sequence numbers. Later puts into it become temporary. */
 function trackSequence(session: Coordinator, folder: string, sequence: number): void {
   if (sequence <= SEQUENCE_MAX || !session.origin.isZooKeeper()) return
-  const { identity } = session.origin
-  const folders = exhausted.get(identity) ?? new Set<string>()
-  exhausted.set(identity, folders.add(session.scope.toTreePath(folder)))
+  session.origin.context.of(ExhaustedFolders).paths.add(session.scope.toTreePath(folder))
 }
 
 function needsKeepAlive({ isTemporary, idMarker, keyPrefix, metadata }: NewItem): boolean {
@@ -199,16 +203,29 @@ class PutPipeline {
     } catch (error) {
       const code = codeOf(error)
       if (code === 'NO_NODE') this.#hold(put)
-      else if (code === 'NODE_EXISTS' && put.item.idMarker !== undefined) put.resolve(undefined)
-      else if (isPersistent && code === 'NODE_EXISTS' && this.#session.origin.isZooKeeper()) {
+      else if (code === 'NODE_EXISTS' && put.item.idMarker !== undefined) {
+        if (log.isEnabled)
+          logQueue(
+            this.#session,
+            this.#queue,
+            "a put has found job '%s' in the queue already",
+            decodeMarker(put.item.idMarker).text,
+          )
+        put.resolve(undefined)
+      } else if (isPersistent && code === 'NODE_EXISTS' && this.#session.origin.isZooKeeper()) {
         // Apache ZooKeeper has run out of sequence numbers, and has repeated its last one.
         trackSequence(this.#session, this.#folder, Infinity)
         this.#hold(put)
-      } else put.reject(error)
+      } else this.#fail(put, error)
     }
     this.#inFlight -= 1
     if (isPersistent) this.#persistentInFlight -= 1
     this.#endIfIdle()
+  }
+
+  #fail(put: Put, error: unknown): void {
+    logQueue(this.#session, this.#queue, 'a put has failed: %s', errorName(error))
+    put.reject(error)
   }
 
   #onCreated(path: string, isPersistent: boolean): void {
@@ -216,6 +233,11 @@ class PutPipeline {
     if (isPersistent)
       trackSequence(this.#session, this.#folder, parseItemName(nameOf(path))?.sequence ?? 0)
     countPut(this.#session, this.#queue, path)
+    const item = log.isEnabled ? parseItemName(nameOf(path)) : undefined
+    if (item === undefined) return
+    const job = { session: this.#session, queue: this.#queue, item }
+    if (item.delayMs > 0) logJob(job, 'was put with a delay of %d ms', item.delayMs)
+    else logJob(job, 'was put')
   }
 
   async #create({ item, order, number }: Put): Promise<string> {
@@ -282,7 +304,7 @@ class PutPipeline {
         await this.#createKeepAlive()
       this.#isFolderKnown ||= needsFolder
     } catch (error) {
-      proceed = (put) => put.reject(error)
+      proceed = (put) => this.#fail(put, error)
     }
     this.#waiting = undefined
     for (const put of [...waiting.keys()].sort((left, right) => left.number - right.number)) {
@@ -294,7 +316,9 @@ class PutPipeline {
 
   /** Returns false after an error: the folder may not be read, or the session has ended. The puts will then report any problem. */
   async #isFolderMissing(): Promise<boolean> {
-    const stat = await fetchStat(this.#session, this.#folder).catch(() => undefined)
+    const stat = await fetchStat(this.#session, this.#folder).catch(
+      ignoring('read the folder of jobs', 'NO_AUTH', INTERRUPTED),
+    )
     if (stat) trackSequence(this.#session, this.#folder, nextNumberOf(stat))
     return stat === null
   }
@@ -309,7 +333,9 @@ class PutPipeline {
 
   #dropKeepAlive(): void {
     if (this.#keepAlive !== undefined)
-      deleteOwn(this.#session, this.#keepAlive.path).catch(() => undefined)
+      deleteOwn(this.#session, this.#keepAlive.path).catch(
+        ignoring('delete a keep-alive node', INTERRUPTED),
+      )
     this.#keepAlive = undefined
   }
 

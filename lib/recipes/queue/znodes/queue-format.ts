@@ -39,6 +39,7 @@ import { decodeName } from '../../../app/api/names.js'
 import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import { shortName } from '../../../app/api/short-name.js'
+import { ignore } from '../../../app/api/ignored-errors.js'
 import type { Coordinator, Data } from '../../../app/session/coordinator.js'
 
 /** Holds the persistent items. This folder is never deleted, so that its sequence numbers never repeat. */
@@ -198,7 +199,8 @@ export function decodeMarker(marker: string): { readonly text: string; readonly 
   const name = marker.slice(marker.indexOf('=') + 1, marker.indexOf(','))
   try {
     return { text: decodeName(name.replaceAll('%2C', ',').replaceAll('%40', '@')), isHash: false }
-  } catch {
+  } catch (error) {
+    ignore(error, 'decode the id or key of a job', 'BAD_ARGUMENTS')
     return { text: name, isHash: true }
   }
 }
@@ -392,7 +394,8 @@ export function failuresOf(
 export function parseObject<T>(data: Buffer | undefined): Partial<T> {
   try {
     return data === undefined || data.length === 0 ? {} : { ...(JSON.parse(String(data)) as T) }
-  } catch {
+  } catch (error) {
+    ignore(error, 'parse a record of a job', 'SyntaxError')
     return {}
   }
 }

@@ -186,12 +186,7 @@ export const QUEUE_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue',
     bug: 'the persistent and the temporary puts of a session do not wait for each other',
     file: 'queue/producing/put-pipeline.js',
-    edits: [
-      [
-        'all.ensure(session, queue, make)',
-        'all.ensure(session, queue, make, `${item.isTemporary}`)',
-      ],
-    ],
+    edits: [['.ensure(queue, make)', '.ensure(queue, make, `${item.isTemporary}`)']],
   },
   {
     name: 'pause-before-lock',
