@@ -9,6 +9,7 @@
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
 import type { OperationResult } from '../../core/protocol/request.js'
 import type { Op } from '../../app/api/op.js'
+import { INTERRUPTED, handledElsewhere, ignore } from '../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { OPERATION_BYTES, RECEIPT_OPERATIONS, payloadBytesOf } from './multis.js'
 
@@ -73,8 +74,9 @@ async function sendParts(
   let results: Results = []
   try {
     results = await session.access.sendParts(opsOf(all), parts)
-  } catch {
+  } catch (error) {
     // The session has ended, or a path is too long. Each part gets its error when it is retried alone.
+    ignore(error, 'send a batch', 'BAD_ARGUMENTS', INTERRUPTED)
   }
   const applied = distribute(all, results)
   const failed = writes.filter((part) => !applied.has(part))
@@ -82,10 +84,10 @@ async function sendParts(
   if (failed.length > 0) await Promise.all(failed.map((part) => part.sendAlone()))
 }
 
-/** Sends the parts as one ordinary, atomic multi. If the multi fails, retries each part alone. */
+/** Sends the parts as one ordinary, atomic multi. If the multi fails, retries each part alone, which then gets its own error. */
 async function sendAtomically(session: Coordinator, parts: readonly Part[]): Promise<void> {
   const results =
-    parts.length > 1 ? await session.patient.multi(opsOf(parts)).catch(() => undefined) : undefined
+    parts.length > 1 ? await session.patient.multi(opsOf(parts)).catch(handledElsewhere) : undefined
   if (results === undefined) await Promise.all(parts.map((part) => part.sendAlone()))
   else distribute(parts, withoutChecks(results))
 }

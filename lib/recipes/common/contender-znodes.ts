@@ -18,6 +18,8 @@ import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Created } from '../../app/api/outcome.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
+import { INTERRUPTED, ignore, ignoring } from '../../app/api/ignored-errors.js'
+import { Log } from '../../app/api/log.js'
 import { awaitSequenceReset, resetSequence } from './sequence-reset.js'
 import { createContender, createAtomically } from './new-wait-queues.js'
 import { withParent } from './parents.js'
@@ -30,13 +32,16 @@ import type { Contender } from './contenders.js'
 import { SharedWrites } from './shared-writes.js'
 import { withReserve } from './reserve.js'
 
+const log = new Log('lock')
+
 const FLAGS = { ephemeral: true, sequential: true } as const
 const FLAGS_WITH_STAT = { ...FLAGS, stat: true } as const
 
 /** The `cause` of the error when the sequence numbers are exhausted, and can be reset only after the present contenders have left. */
 export const OCCUPIED = 'the present contenders must leave first'
 
-const deletes = new SharedWrites()
+/** The deletes of `deleteOwnBatched` in one session. */
+class SharedDeletes extends SharedWrites {}
 
 export interface OwnContender extends Contender {
   /** The czxid of the znode. It differs from that of any later znode with the same name. */
@@ -133,7 +138,7 @@ export async function enter(
 ): Promise<OwnContender> {
   signal?.throwIfAborted()
   return abortable(create(options, signal), signal, (contender) => {
-    deleteOwn(options.session, contender.path).catch(() => undefined)
+    deleteOwn(options.session, contender.path).catch(ignoring('leave a wait queue'))
   })
 }
 
@@ -177,6 +182,7 @@ async function create(
     return Object.assign(contender, { czxid: created.stat.czxid })
   } catch (error) {
     if (isOnce === true || !isWithoutReceipt(session, error)) throw session.endReason ?? error
+    log.debug('%s: the outcome of a create is unknown, so its call queues again', path)
     await deleteUnconfirmed(session, path, namePrefix)
     signal?.throwIfAborted()
     return create(options, signal, hadLastNumber)
@@ -187,6 +193,7 @@ async function create(
 async function resetOrThrow(options: EnterOptions, signal: AbortSignal | undefined): Promise<void> {
   const { session, path, atLastNumber } = options
   if (!session.origin.isZooKeeper()) throw sequenceExhausted(path)
+  log.debug('%s: has no more sequence numbers until all its contenders have left', path)
   if (atLastNumber === 'wait') return awaitSequenceReset(session, path, signal)
   const outcome = await resetSequence(session, path)
   if (outcome !== 'done')
@@ -226,9 +233,11 @@ export async function initQueueData(
     if (stat === null || stat.dataLength > 0) return
     // If the tree has reached its size limit, `ops` let the write use the reserved space (reserve.ts).
     await withReserve(path, (ops) => replaceData(session, path, data, stat, undefined, ops))
-  } catch {
+  } catch (error) {
     // Another process was faster, or an ACL forbids the write, or the session is ending. The error is ignored, because
     // `ContendOptions.check` validates the znode's data later.
+    // UNIMPLEMENTED: a client has no local stat. It writes the data when it lists the contenders.
+    ignore(error, 'write the data of a wait queue', 'NO_AUTH', 'UNIMPLEMENTED', INTERRUPTED)
   }
 }
 
@@ -263,7 +272,7 @@ export function deleteOwnBatched(session: Coordinator, path: string, czxid: numb
 function deleteInSharedWrite(session: Coordinator, path: string, czxid: number): Promise<void> {
   if (!isOwnName(session, path)) return deleteOwn(session, path, czxid)
   return new Promise((resolve) => {
-    deletes.add(session, [op.delete(path)], (result) => {
+    session.context.of(SharedDeletes).add(session, [op.delete(path)], (result) => {
       // If the write failed because the znode was deleted by hand, a new contender may have its name by now.
       const isLeft = result === undefined && isThere(session, path, czxid)
       resolve(isLeft ? deleteOwn(session, path) : undefined)

@@ -14,21 +14,26 @@ import type { Op } from '../../app/api/op.js'
 import type { Created } from '../../app/api/outcome.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { createParent, isMissing } from './parents.js'
-import { PerPath } from './per-path.js'
+import { perPath } from './per-path.js'
 import { SharedWrites } from './shared-writes.js'
 
 type CreateResult = Created<Coordinator['id']>
 
 const CONTAINER = { container: true }
 
-const writes = new SharedWrites()
-/** For each wait queue that is being created, the later calls. They are held back, so that they cannot overtake if that write fails. */
-const deferredCalls = new PerPath<(() => void)[]>()
-/** The number of wait queues that each session is creating. */
-const counts = new WeakMap<Coordinator, number>()
+/** The creates of one session whose wait queues may be missing. */
+class NewWaitQueues {
+  readonly writes = new SharedWrites()
+  /** The number of wait queues that each session object, such as a namespace, is creating. */
+  readonly counts = new WeakMap<Coordinator, number>()
+  /** The in-flight creates of `createAtomically`. */
+  readonly inFlight = new Set<Promise<CreateResult>>()
+}
 
-/** The in-flight creates of `createAtomically`, by session. */
-const inFlight = new WeakMap<object, Set<Promise<CreateResult>>>()
+/** The later calls for a wait queue that is being created. They are held back, so that they cannot overtake if that write fails. */
+class DeferredCalls {
+  readonly waiting: (() => void)[] = []
+}
 
 /**
  * Creates a contender on a replica. The calls of one session for one wait queue take effect in order.
@@ -42,7 +47,7 @@ export function createContender(
   contender: Op | undefined,
   alone: () => Promise<CreateResult>,
 ): Promise<CreateResult> {
-  const waiting = deferredCalls.get(session, queue)
+  const waiting = perPath(session, DeferredCalls).get(queue)?.waiting
   if (waiting !== undefined) return new Promise((resolve) => waiting.push(() => resolve(alone())))
   if (contender === undefined || !isMissing(session, queue)) return alone()
   const isFirst = count(session, 1) === 1
@@ -77,32 +82,31 @@ export function createAtomically(
     return created
   }
   const lead = async (): Promise<CreateResult> => {
-    const waiting: (() => void)[] = []
-    const forget = deferredCalls.set(session, queue.path, waiting)
+    const deferred = new DeferredCalls()
+    const forget = perPath(session, DeferredCalls).set(queue.path, deferred)
     try {
       return await alone()
     } finally {
       forget()
-      for (const startCall of waiting) startCall()
+      for (const startCall of deferred.waiting) startCall()
     }
   }
-  const earlier = deferredCalls.get(session, queue.path)
+  const earlier = perPath(session, DeferredCalls).get(queue.path)?.waiting
   const created =
     earlier === undefined
       ? lead()
       : new Promise<CreateResult>((resolve) => earlier.push(() => resolve(alone())))
-  const { target } = session.scope
-  const all = inFlight.get(target) ?? new Set()
-  const end = (): void => void all.delete(created)
-  inFlight.set(target, all.add(created))
+  const { inFlight } = session.context.of(NewWaitQueues)
+  const end = (): void => void inFlight.delete(created)
+  inFlight.add(created)
   created.then(end, end)
   return created
 }
 
 /** Settles when the session's in-flight creates of `createAtomically` are answered. `undefined` if there are none. */
 export function whenEntered(session: Coordinator): Promise<unknown> | undefined {
-  const all = inFlight.get(session.current.scope.target)
-  return all === undefined || all.size === 0 ? undefined : Promise.allSettled(all)
+  const { inFlight } = session.current.context.of(NewWaitQueues)
+  return inFlight.size === 0 ? undefined : Promise.allSettled(inFlight)
 }
 
 /** @returns The result of the last operation; `undefined` if a parent is missing or the queue exists. */
@@ -120,6 +124,7 @@ async function attempt(
 }
 
 function count(session: Coordinator, change: number): number {
+  const { counts } = session.context.of(NewWaitQueues)
   const sum = (counts.get(session) ?? 0) + change
   counts.set(session, sum)
   return sum
@@ -133,13 +138,14 @@ function createInSharedWrite(
   alone: () => Promise<CreateResult>,
 ): Promise<CreateResult> {
   void createParent(session, parentOf(queue))
-  const waiting: (() => void)[] = []
-  const forget = deferredCalls.set(session, queue, waiting)
+  const deferred = new DeferredCalls()
+  const forget = perPath(session, DeferredCalls).set(queue, deferred)
+  const { writes } = session.context.of(NewWaitQueues)
   return new Promise((resolve) => {
     writes.add(session, [op.create(queue, undefined, CONTAINER), contender], (result) => {
       forget()
       resolve(result?.kind === 'create' ? result : alone())
-      for (const startCall of waiting) startCall()
+      for (const startCall of deferred.waiting) startCall()
     })
   })
 }

@@ -8,8 +8,9 @@ import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { implicitParentOptions } from '../../core/protocol/retention.js'
 import { handled } from '../../app/api/deferred.js'
+import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
-import { PerPath } from './per-path.js'
+import { perPath } from './per-path.js'
 import { peekStat } from './reads.js'
 import { abortable } from './requests.js'
 import { isLostWithSession } from './session-lifecycle.js'
@@ -40,8 +41,15 @@ type AwaitParents = () => Promise<unknown>
 
 const PERSISTENT: ParentOptions = { lifetime: 'persistent' }
 
-/** The in-flight creates. Concurrent calls share them. */
-const creating = new PerPath<Promise<unknown>>()
+/** An in-flight create of a parent. Concurrent calls share it. */
+class ParentCreate {
+  /** A caller awaits this, and so gets its error, only if the parent turns out to be missing. */
+  readonly done: Promise<unknown>
+
+  constructor(done: Promise<unknown>) {
+    this.done = handled(done)
+  }
+}
 
 /**
  * Sends `request`, and creates `parent` and its ancestors if they are missing. Repeats that while `request` rejects with
@@ -114,7 +122,11 @@ export function createParent(
 ): Promise<unknown>[] {
   if (peekStat(session, parent)) return []
   const share = (kind: string, send: () => Promise<unknown>): Promise<unknown>[] => [
-    creating.ensure(session, parent, (forget) => handled(send().finally(forget)), kind),
+    perPath(session, ParentCreate).ensure(
+      parent,
+      (forget) => new ParentCreate(send().finally(forget)),
+      kind,
+    ).done,
   ]
   const isPersistent = options.lifetime === 'persistent'
   const [own, above] = isPersistent ? [{ ...PERSISTENT, data: '' }, PERSISTENT] : [options, {}]
@@ -149,7 +161,7 @@ export async function createIfAbsent(
 
 /** True if the local state lacks the znode, and this session has no in-flight create of it as a parent. */
 export function isMissing(session: Coordinator, path: string): boolean {
-  return peekStat(session, path) === null && creating.get(session, path) === undefined
+  return peekStat(session, path) === null && perPath(session, ParentCreate).get(path) === undefined
 }
 
 /** Returns `path` and its ancestors as far as the local state lacks them, from the top down. */
@@ -166,7 +178,9 @@ async function fetchMissing(session: Coordinator, path: string): Promise<string[
   for (let at = path; at !== '/'; at = parentOf(at)) paths.unshift(parentOf(at))
   // After an error the znode exists but may not be read, or the connection was lost. The caller's request decides.
   const stats = await Promise.all(
-    paths.map((one) => session.patient.exists(one).catch(() => undefined)),
+    paths.map((one) =>
+      session.patient.exists(one).catch(ignoring('look for a parent', 'NO_AUTH', INTERRUPTED)),
+    ),
   )
   return paths.slice(stats.findLastIndex((stat) => stat !== null) + 1)
 }
@@ -176,7 +190,7 @@ function create(
   path: string,
   { lifetime = 'implicit', data }: ParentOptions,
 ): Promise<unknown> {
-  return creating.ensure(session, path, (forget) => {
+  return perPath(session, ParentCreate).ensure(path, (forget) => {
     const stays =
       lifetime === 'persistent' || path === '/' || parentOf(session.scope.toTreePath(path)) === '/'
     const parentOptions = stays ? {} : implicitParentOptions()
@@ -193,6 +207,8 @@ function create(
       codeOf(error) === 'QUOTA_EXCEEDED' && stays && lifetime === 'implicit'
         ? session.patient.create(path, data, implicitParentOptions()).then(forget, onError)
         : onError(error)
-    return handled(session.patient.create(path, data, options).then(forget, orImplicitParent))
-  })
+    return new ParentCreate(
+      session.patient.create(path, data, options).then(forget, orImplicitParent),
+    )
+  }).done
 }

@@ -5,6 +5,7 @@ import { outcomeUnknown } from '../../app/api/refusal.js'
 import { codeOf, isError } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
+import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import type { Stat } from './persistent-watch.js'
 
@@ -99,6 +100,7 @@ export async function checkMayWrite(
   const ops = [op.setData(path, ''), op.check(path, 0), op.check(path, 1)]
   await session.patient.multi(ops, { signal }).catch((error: unknown) => {
     if (codeOf(error) === 'NO_AUTH') throw error
+    ignore(error, 'check the permission to write', 'BAD_VERSION', 'NO_NODE', INTERRUPTED, signal)
   })
 }
 

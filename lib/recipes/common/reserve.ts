@@ -7,6 +7,9 @@ import { codeOf } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
+import { Log } from '../../app/api/log.js'
+
+const log = new Log('session')
 
 /**
  * Sends a multi. After `QUOTA_EXCEEDED`, retries it with two extra operations, `reserving`, which create an ephemeral in `parent`
@@ -20,6 +23,7 @@ export async function withReserve<T>(
     return await send([])
   } catch (refusal) {
     if (codeOf(refusal) !== 'QUOTA_EXCEEDED') throw refusal
+    log.debug('%s: retries a write in the reserved space after QUOTA_EXCEEDED', parent)
     const path = joinPath(parent, 'vivarium-reserve')
     const reserving = [op.create(path, '', { ephemeral: true }), op.delete(path)]
     return send(reserving).catch((error: unknown) => {

@@ -4,10 +4,18 @@
  */
 import { Deferred } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { PerPath } from './per-path.js'
+import { perPath } from './per-path.js'
 import { abortable } from './requests.js'
 
-const lastCalls = new PerPath<Promise<unknown>>()
+/** The latest call for a path. */
+class SerializedCall {
+  /** Resolves when this call and all earlier ones have ended. */
+  readonly ended: Promise<void>
+
+  constructor(ended: Promise<void>) {
+    this.ended = ended
+  }
+}
 
 /**
  * Runs the calls for one path one after the other. Concurrent compare-and-sets would make each other fail, so that n
@@ -23,11 +31,12 @@ export function serialized<T>(
   run: () => Promise<T>,
   kind = '',
 ): Promise<T> {
-  const before = lastCalls.get(session, path, kind) ?? Promise.resolve()
+  const lastCalls = perPath(session, SerializedCall)
+  const before = lastCalls.get(path, kind)?.ended ?? Promise.resolve()
   const running = abortable(before, signal).then(run)
   // `then` drops the results. Otherwise each promise would keep the results of all earlier ones in memory.
   const last = Promise.allSettled([before, running]).then((): void => forget())
-  const forget = lastCalls.set(session, path, last, kind)
+  const forget = lastCalls.set(path, new SerializedCall(last), kind)
   return running
 }
 

@@ -7,6 +7,7 @@
 import type { OperationResult } from '../../core/protocol/request.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Op } from '../../app/api/op.js'
+import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 
 /** With the longest paths, this many operations still fit in a request to Apache ZooKeeper. */
@@ -23,6 +24,7 @@ interface Batch {
 }
 
 export class SharedWrites {
+  /** By session object, because the paths of a multi belong to one namespace. */
   readonly #open = new WeakMap<Coordinator, Batch>()
 
   /** @param session A session that does not resume. */
@@ -38,11 +40,15 @@ export class SharedWrites {
     const answer = (results: readonly Result[]): void => {
       for (const { last, receive } of batch.calls) receive(results[last])
     }
+    const onError = (error: unknown): void => {
+      ignore(error, 'share a write', 'NODE_EXISTS', 'NO_NODE', 'NO_AUTH', INTERRUPTED)
+      answer([])
+    }
     this.#open.set(session, batch)
     microtask(() => {
       if (this.#open.get(session) === batch) this.#open.delete(session)
       if (batch.calls.length === 1) answer([])
-      else session.patient.multi(batch.ops).then(answer, () => answer([]))
+      else session.patient.multi(batch.ops).then(answer, onError)
     })
     return batch
   }

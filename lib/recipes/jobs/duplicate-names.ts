@@ -14,12 +14,13 @@ interface Call {
   readonly times?: string
 }
 
-const calls = new ThreadUses<Call>()
+class NamedCalls extends ThreadUses<Call> {}
 
 /** Calls `run`. The name is in use until `run` ends or `stop` is aborted. */
 export async function usingName<T>(call: Call, run: () => Promise<T>): Promise<T> {
   const { session, path } = call
-  if (hasDuplicate(call)) {
+  const calls = session.origin.context.of(NamedCalls)
+  if (hasDuplicate(calls, call)) {
     warnOnce(
       `this process has started ${path} twice. Two calls with one name count as one job, so only one of them gets each turn. Give each job its own name, or stop the first one`,
     )
@@ -32,7 +33,7 @@ export async function usingName<T>(call: Call, run: () => Promise<T>): Promise<T
   }
 }
 
-function hasDuplicate({ session, path, stop, times }: Call): boolean {
+function hasDuplicate(calls: NamedCalls, { session, path, stop, times }: Call): boolean {
   if (stop.aborted) return false
   for (const other of calls.of(session, path) ?? []) {
     // A framework may load a module twice. Each copy then starts the same job in its own session.

@@ -6,12 +6,16 @@
  * process of 0.3.0 becomes the owner, it rewrites the record without the runs, so no outdated result stays.
  */
 import { codeOf } from '../../core/base/kind.js'
+import { ignore } from '../../app/api/ignored-errors.js'
+import { Log } from '../../app/api/log.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { replaceData } from '../common/requests.js'
 import { withReserve } from '../common/reserve.js'
 import { Cron } from './cron.js'
 import { SettledTimes } from './settled-times.js'
+
+const log = new Log('schedule')
 
 /** The data of a process's znode in the election below `turns`. It shows support for `requestRun`, which 0.3.0 lacks. */
 export const ACCEPTS_REQUESTS = 'takes-requests'
@@ -86,7 +90,8 @@ export function withEnd(record: ScheduleRecord, run: EndedRun): ScheduleRecord {
 export function cronOf({ expression, timeZone }: ScheduleRecord): Cron | undefined {
   try {
     return new Cron(expression, timeZone)
-  } catch {
+  } catch (error) {
+    ignore(error, 'parse a stored cron expression', 'BAD_ARGUMENTS')
     return undefined
   }
 }
@@ -113,6 +118,7 @@ export async function writeRecord(
     return await write(record)
   } catch (error) {
     if (codeOf(error) !== 'QUOTA_EXCEEDED' || record.isRequested === true) throw error
+    log.debug('%s: records no runs, because of QUOTA_EXCEEDED', path)
     const { expression, timeZone, settled } = record
     return write({ expression, timeZone, settled })
   }
@@ -128,7 +134,8 @@ type Fields = Partial<Record<string, unknown>>
 function parseFields(data: string): Fields {
   try {
     return { ...(JSON.parse(data) as object | null) }
-  } catch {
+  } catch (error) {
+    ignore(error, 'parse the record of a schedule', 'SyntaxError')
     return {}
   }
 }

@@ -11,6 +11,8 @@ import { codeOf } from '../../core/base/kind.js'
 import { badArguments, checkFunction, checkOptions, describe } from '../../app/api/arguments.js'
 import type { OptionSet } from '../../core/base/option-set.js'
 import { warn } from '../../app/api/warning.js'
+import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
+import { Log } from '../../app/api/log.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { fetchTexts, mirrored, peekStat } from '../common/reads.js'
@@ -25,9 +27,12 @@ import { usingName } from './duplicate-names.js'
 import { onChange, sleep, waitFor } from '../common/wait-for.js'
 import { checkTimeout } from '../common/timeouts.js'
 import { ACCEPTS_REQUESTS, cronOf, parseRecord, withEnd, writeRecord } from './schedule-record.js'
-import type { EndedRun } from './schedule-record.js'
+import type { EndedRun, ScheduleRecord } from './schedule-record.js'
 import { runJob } from './scheduled-run.js'
 import type { JobPlan, ScheduledJob, ScheduledRun } from './scheduled-run.js'
+import { timeText } from '../common/date.js'
+
+const log = new Log('schedule')
 
 /**
  * With the option `missed: 'skip'`, a run may begin this long after its scheduled time. If the process that runs the
@@ -224,6 +229,7 @@ async function runAsOwner(
   /** The wall-clock time at which the latest run of this process ended. */
   let busyUntil = -Infinity
   let ended: EndedRun | undefined
+  let loggedWakeAt: number | undefined
   for (;;) {
     signal.throwIfAborted()
     const [found] = await fetchTexts(session, [path], signal).catch(unlessRepairing)
@@ -249,6 +255,9 @@ async function runAsOwner(
       if (missed === 'skip' && time !== undefined && isMissed(time, busyUntil, now))
         time = undefined
     } else if (record.isRequested === undefined) {
+      if (log.isEnabled && step.wakeAt !== loggedWakeAt)
+        log.debug('%s: the next run is at %s', path, timeText(step.wakeAt))
+      loggedWakeAt = step.wakeAt
       const isChanged = (): true | undefined =>
         (peekStat(session, path)?.mzxid ?? 0) > found.stat.mzxid || undefined
       const timeoutMs = Math.min(step.wakeAt - now, SLEEP_MS_MAX)
@@ -261,6 +270,8 @@ async function runAsOwner(
     const running = time === undefined ? undefined : { time, startedAt: now, byHand }
     const next = { ...record, expression, timeZone, settled, running, isRequested: undefined }
     const written = await writeRecord(session, path, next, found.stat)
+    if (log.isEnabled && written !== undefined && 'time' in step)
+      logSettled(plan, record, step.time, time === step.time)
     if (written === undefined || running === undefined) continue
     plan.signal?.throwIfAborted()
     if (!ownership.held) continue
@@ -269,10 +280,34 @@ async function runAsOwner(
     const { run, report } = await runJob(plan, ownership, running, written.mzxid)
     ended = run
     busyUntil = session.clock.wall()
-    const recording = writeRecord(session, path, withEnd(next, run), written).catch(() => undefined)
+    const recording = writeRecord(session, path, withEnd(next, run), written).catch(
+      ignoring('record the end of a run', INTERRUPTED),
+    )
     report?.()
     await abortable(recording, signal)
   }
+}
+
+/** Logs a new expression, and the times up to `due` that get no run. */
+function logSettled(
+  { path, cron }: Plan,
+  before: ScheduleRecord,
+  due: number | undefined,
+  isRun: boolean,
+): void {
+  if (before.expression !== cron.expression || before.timeZone !== cron.timeZone)
+    log.debug("%s: the expression is now '%s' in %s", path, cron.expression, cron.timeZone)
+  if (due === undefined) return
+  const first = cron.after(before.settled.at(due)?.[1] ?? due)
+  if (first < due)
+    log.debug(
+      '%s: has missed the times from %s until before %s',
+      path,
+      timeText(first),
+      timeText(due),
+    )
+  if (!isRun)
+    log.debug("%s: skips the late run of %s, because 'missed' is 'skip'", path, timeText(due))
 }
 
 function isMissed(time: number, busyUntil: number, now: number): boolean {

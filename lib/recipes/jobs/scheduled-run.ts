@@ -6,14 +6,18 @@ import { explain } from '../../core/base/explanation.js'
 import { isError } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
 import { warn } from '../../app/api/warning.js'
+import { SESSION_ENDED, ignoring } from '../../app/api/ignored-errors.js'
+import { Log, errorName } from '../../app/api/log.js'
 import type { DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { dateOf } from '../common/date.js'
+import { dateOf, timeText } from '../common/date.js'
 import { inSessions } from '../common/session-lifecycle.js'
 import { sleep } from '../common/wait-for.js'
 import type { Cron } from './cron.js'
 import type { EndedRun, StartedRun } from './schedule-record.js'
 import type { SingletonRun, JobOwnership } from './singleton.js'
+
+const log = new Log('schedule')
 
 /** After its timeout, a job gets at most this long to end, so that its cleanup does not overlap with the next run. */
 const GRACE_MS_MAX = 5000
@@ -60,7 +64,7 @@ export async function runJob(
   started: StartedRun,
   token: number,
 ): Promise<Result> {
-  const { job, onError, timeoutMs, signal: callerSignal } = plan
+  const { path, job, onError, timeoutMs, signal: callerSignal } = plan
   const { session } = ownership
   const [ending, over] = [new AbortController(), new AbortController()]
   const stops = [ownership.lost, callerSignal].map(
@@ -75,22 +79,38 @@ export async function runJob(
       return timeout === undefined && ownership.held
     },
   }
+  if (log.isEnabled)
+    log.debug(
+      '%s: starts the %s run of %s',
+      path,
+      started.byHand ? 'manual' : 'scheduled',
+      timeText(started.time),
+    )
   const begunAt = session.clock.mono()
-  warnIfOverdue(plan, session, started, over.signal).catch(() => undefined)
+  warnIfOverdue(plan, session, started, over.signal).catch(
+    ignoring('watch for an overdue run', over.signal, SESSION_ENDED),
+  )
   const expire = async (): Promise<void> => {
     await delay(session, timeoutMs, over.signal)
     timeout = timeoutError(timeoutMs)
+    log.debug('%s: aborts the run at its timeout of %d ms', path, timeoutMs)
     ending.abort(timeout)
     await delay(session, Math.min(timeoutMs, GRACE_MS_MAX), over.signal)
   }
   const thrown = await new Promise<{ readonly error: unknown } | void>((resolve) => {
-    if (timeoutMs !== Infinity) expire().then(resolve, () => undefined)
+    if (timeoutMs !== Infinity)
+      expire().then(resolve, ignoring('time a run', over.signal, SESSION_ENDED))
     const call = async (): Promise<void> => void (await job(ending.signal, thisRun))
     call().then(resolve, (error: unknown) => resolve({ error }))
   })
   over.abort()
   for (const stop of stops) stop?.()
   const run = { ...started, duration: Math.round(session.clock.mono() - begunAt) }
+  if (log.isEnabled) {
+    const failure = timeout === undefined ? thrown : { error: timeout }
+    const result = failure === undefined ? 'succeeded' : `failed with ${errorName(failure.error)}`
+    log.debug('%s: the run has %s after %d ms', path, result, run.duration)
+  }
   if (timeout !== undefined)
     return { run: { ...run, error: timeout.message }, report: () => onError(timeout, thisRun) }
   if (thrown === undefined) return { run }
@@ -120,6 +140,7 @@ async function warnIfOverdue(
 ): Promise<void> {
   do await sleep(session, OVERDUE_MS / 2, signal)
   while (session.clock.wall() < cron.after(startedAt) + OVERDUE_MS)
+  log.debug('%s: the run of %s has not ended, and holds up later runs', path, timeText(time))
   warn(
     `the run of ${path} for ${dateOf(time).toISOString()} has not ended, and holds up later runs. The option 'timeout' limits a run`,
   )

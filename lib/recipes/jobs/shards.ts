@@ -11,6 +11,8 @@ import { nameOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import { CallerContext } from '../../app/api/caller-context.js'
 import { badArguments, checkOptions, describe } from '../../app/api/arguments.js'
+import { ignoring } from '../../app/api/ignored-errors.js'
+import { Log, errorName } from '../../app/api/log.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { Cache } from '../state/cache.js'
@@ -26,13 +28,17 @@ import { checkJob } from './singleton.js'
 import type { SingletonRun } from './singleton.js'
 import { usingName } from './duplicate-names.js'
 
+const log = new Log('schedule')
+
 const SHARDS_MAX = 10_000
 
 /**
- * Counts the calls of `shards`. Each call gives its group and cache a unique `kind`, so that a later call does not replace them
+ * Counts the calls of `shards` of one origin. Each call gives its group and cache a unique `kind`, so that a later call does not replace them
  * after an expiry (../common/resumable-object.ts).
  */
-let calls = 0
+class ShardsCalls {
+  count = 0
+}
 
 /** The options of {@link shards}. */
 export interface ShardsOptions {
@@ -146,7 +152,7 @@ async function start(
   signal: AbortSignal,
 ): Promise<never> {
   signal.throwIfAborted()
-  const kind = `shards ${(calls += 1)}`
+  const kind = `shards ${(initial.origin.context.of(ShardsCalls).count += 1)}`
   const own = await inSessions(initial, { signal, resume: true }, async (current) => {
     const session = initial.resumes ? initial : current
     const group = new GroupMembership(session, `${path}/members`, { temporary: true }, kind)
@@ -155,7 +161,7 @@ async function start(
       // A client reads the owners while it joins.
       return await mirrored(session, owners, 'subtree', async () => {
         const membership = await group.join({ shards: count }, { signal })
-        return new OwnShards({ session, group, membership, owners, count, job }, kind)
+        return new OwnShards({ session, path, group, membership, owners, count, job }, kind)
       })
     } catch (error) {
       group.close()
@@ -167,6 +173,7 @@ async function start(
 
 interface ShardsSetup {
   readonly session: Coordinator
+  readonly path: string
   readonly group: GroupMembership<Coordinator>
   readonly membership: Membership<Coordinator>
   /** The parent of the ephemeral znodes that mark the owner of each shard. */
@@ -194,6 +201,7 @@ class OwnShards {
   readonly #context = new CallerContext()
   #isBalanceScheduled = false
   #isJoining = false
+  #loggedBalance: string | undefined
 
   constructor(setup: ShardsSetup, kind: string) {
     this.#setup = setup
@@ -228,9 +236,11 @@ class OwnShards {
     }
     for (let shard = 0; shard < count; shard += 1) this.#updateFree(shard)
     await aborted(this.#ending.signal)
+    if (log.isEnabled)
+      log.debug('%s: stops: %s', this.#setup.path, errorName(this.#ending.signal.reason))
     stop()
     // Leave the group first. The quotas of the others then grow, so they take each shard as soon as its job has ended.
-    this.#membership.leave().catch(() => undefined)
+    this.#membership.leave().catch(ignoring('leave the group of shards'))
     for (const job of this.#retained.values()) job.abort(this.#ending.signal.reason)
     await Promise.all(this.#jobs)
     this.#owners.close()
@@ -274,6 +284,16 @@ class OwnShards {
     }
     // Each member starts at a different offset, so that two members seldom try to acquire the same shard.
     for (const shard of this.#free.take(missing, rank / members)) this.#acquire(shard)
+    if (log.isEnabled) this.#logBalance(quota, members)
+  }
+
+  #logBalance(quota: number, members: number): void {
+    const { path, count } = this.#setup
+    const wait = this.#retained.size < quota ? ', and waits for their owners to release some' : ''
+    const text = `is to own ${quota} of ${count} shards in a group of ${members}${wait}`
+    if (text !== this.#loggedBalance)
+      log.debug('%s: session %s %s', path, String(this.#membership.session.id), text)
+    this.#loggedBalance = text
   }
 
   /** Rejoins if the member's znode was deleted manually. After other losses the group rejoins by itself. Never rejects. */
@@ -281,6 +301,7 @@ class OwnShards {
     const { session, group, count } = this.#setup
     if (this.#isJoining || !group.live || !isFinal(this.#membership)) return
     this.#isJoining = true
+    log.debug('%s: joins again, because its member znode was deleted', this.#setup.path)
     try {
       this.#membership = await group.join({ shards: count }, { signal: this.#ending.signal })
       if (this.#ending.signal.aborted) await this.#membership.leave()
@@ -328,6 +349,15 @@ class OwnShards {
   async #ownOne(session: Coordinator, shard: number, ending: AbortController): Promise<void> {
     const ownership = await this.#tryOwn(session, shard)
     if (ownership === undefined) return
+    const { path } = this.#setup
+    if (log.isEnabled) {
+      log.debug('%s: session %s owns shard %d', path, String(session.id), shard)
+      onAbort(ending.signal, () => {
+        const { lost } = ownership
+        const why = lost.aborted ? `is lost (${errorName(lost.reason)})` : 'must move'
+        log.debug('%s: shard %d %s; waits for its job to stop', path, shard, why)
+      })
+    }
     const stop = onAbort(ownership.lost, () => ending.abort(ownership.lost.reason))
     ownership.check()
     const run = {
@@ -342,9 +372,12 @@ class OwnShards {
       if (!ending.signal.aborted) await this.#setup.job(ending.signal, run)
       await aborted(ending.signal)
     } catch (error) {
+      if (log.isEnabled)
+        log.debug('%s: the job of shard %d has ended with %s', path, shard, errorName(error))
       if (!ending.signal.aborted) throw error
     } finally {
       stop()
+      log.debug('%s: releases shard %d', path, shard)
       await ownership.release()
     }
   }

@@ -10,12 +10,16 @@ import {
   describe,
 } from '../../app/api/arguments.js'
 import { onAbort } from '../../app/api/abort.js'
+import { ignoring } from '../../app/api/ignored-errors.js'
+import { Log, errorName } from '../../app/api/log.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { LeaderElection } from '../locks/leader-election.js'
 import type { Leadership } from '../locks/leader-election.js'
 import { longRunning } from '../common/call-lifecycle.js'
 import { usingName } from './duplicate-names.js'
+
+const log = new Log('schedule')
 
 /** The options of {@link singleton}. */
 export interface SingletonOptions {
@@ -162,15 +166,16 @@ export async function runWhenElected<T>(
 ): Promise<T> {
   const election = new LeaderElection(session, path)
   for (;;) {
+    log.debug('%s: stands by until this process is elected (see vivarium:lock)', path)
     const leadership = await election
       .campaign({ signal: stop, resume, data })
       .catch((error: unknown) => {
         throw stop.aborted ? stop.reason : error
       })
-    const outcome = stop.aborted ? undefined : await run(leadership, job, stop)
+    const outcome = stop.aborted ? undefined : await run(path, leadership, job, stop)
     // `resign` is not awaited, because without a quorum it stays pending. Its delete is still sent before all later
     // requests of the session.
-    leadership.resign().catch(() => undefined)
+    leadership.resign().catch(ignoring('resign from a job'))
     stop.throwIfAborted()
     if (outcome?.wasLeader === true) return outcome.result()
   }
@@ -183,6 +188,7 @@ interface Outcome<T> {
 }
 
 async function run<T>(
+  path: string,
   leadership: Leadership<Coordinator>,
   job: ElectedJob<T>,
   signal: AbortSignal,
@@ -201,10 +207,18 @@ async function run<T>(
       return leadership.isLeader
     },
   }
+  log.debug('%s: session %s is elected, and owns the job', path, String(session.id))
+  if (log.isEnabled) {
+    onAbort(ending.signal, () =>
+      log.debug('%s: waits for the job to stop: %s', path, errorName(ending.signal.reason)),
+    )
+  }
   try {
     const value = await job(ending.signal, ownership)
+    log.debug('%s: the job has returned', path)
     return { wasLeader: leadership.isLeader, result: () => value }
   } catch (error) {
+    if (log.isEnabled) log.debug('%s: the job has ended with %s', path, errorName(error))
     const result = (): never => {
       throw error
     }

@@ -1,5 +1,6 @@
 /** The offsets of a time zone from UTC, and the instants at which they change, as for daylight saving time. Based on `Intl`. */
 import { badArguments, describe } from '../../app/api/arguments.js'
+import { ignore } from '../../app/api/ignored-errors.js'
 
 export const DAY_MS = 86_400_000
 
@@ -29,7 +30,8 @@ export class TimeZone {
     if (typeof timeZone !== 'string') throw badArguments(`${expected}, not ${describe(timeZone)}`)
     try {
       this.#format = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' })
-    } catch {
+    } catch (error) {
+      ignore(error, 'look up a time zone', 'RangeError')
       throw badArguments(`${expected}, not ${describe(timeZone)}`)
     }
     this.name = this.#format.resolvedOptions().timeZone

@@ -10,8 +10,6 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 /** A timestamp that is off by more than this shows that a clock was stepped. */
 export const STEP_MS = 1000
 
-const timings = new WeakMap<object, LeaderTiming>()
-
 export class LeaderTiming {
   /** The round-trip time of the latest write. */
   roundTripMs = 0
@@ -23,15 +21,13 @@ export class LeaderTiming {
   /** The epoch and offset of the previous leader that this process knew. */
   #former: { readonly epoch: number; readonly aheadMs: number } | undefined
 
-  private constructor(clock: Clock) {
+  constructor(clock: Clock) {
     this.#clock = clock
   }
 
   /** Returns the instance that all sessions of the same replica or client share. */
-  static of({ origin: { identity }, clock }: Coordinator): LeaderTiming {
-    const timing = timings.get(identity) ?? new LeaderTiming(clock)
-    timings.set(identity, timing)
-    return timing
+  static of({ origin, clock }: Coordinator): LeaderTiming {
+    return origin.context.of(LeaderTiming, clock)
   }
 
   /** @param sentAt The time at which this process sent the write, by its monotonic clock. */

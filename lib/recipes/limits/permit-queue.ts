@@ -20,6 +20,10 @@ import type { PermitState } from './permit-stock.js'
 import { pathsOf } from './permit-znodes.js'
 import type { RawZnodes, LimiterConfig, ParsedZnodes } from './permit-znodes.js'
 import { Fifo } from '../../core/base/fifo.js'
+import { INTERRUPTED, ignore, ignoring } from '../../app/api/ignored-errors.js'
+import { Log, errorName } from '../../app/api/log.js'
+
+const log = new Log('limit')
 
 /** The usual backoff before the next batch. It lets another process finish a write, unless responses are slow. */
 const PAUSE_MS = 20
@@ -63,6 +67,8 @@ export class PermitQueue {
   #seenZxid: number | undefined
   /** The number of batches for which this process still assumes contention. */
   #contendedBatches = 0
+  /** True if the log has said since the latest batch that the limit is exhausted. */
+  #isFullLogged = false
 
   constructor(session: Coordinator, rate: LimiterConfig) {
     this.#initialSession = session
@@ -130,7 +136,8 @@ export class PermitQueue {
         if (this.#calls.size === 0) break
         await this.#handOut()
       } else if (this.#calls.size > 0) await this.#refill()
-      else if (stock.unused > 0) await this.#step(this.#session).catch(() => stock.abandon())
+      else if (stock.unused > 0)
+        await this.#step(this.#session).catch((error: unknown) => this.#abandon(error))
       else break
     }
     this.#isServing = false
@@ -158,6 +165,8 @@ export class PermitQueue {
       })
     } catch (error) {
       this.#stock.abandon()
+      if (log.isEnabled)
+        log.debug('%s: cannot reserve permits: %s', this.#rate.path, errorName(error))
       for (const call of this.#calls) call.reject(error)
     }
   }
@@ -171,10 +180,15 @@ export class PermitQueue {
       return () => (this.#wakeHolding = undefined)
     }
     const options = { wakers: [waker], timeoutMs: stock.restMs }
-    await waitFor(this.#session, () => stock.unused === 0 || undefined, options).catch(() =>
-      stock.abandon(),
+    await waitFor(this.#session, () => stock.unused === 0 || undefined, options).catch(
+      (error: unknown) => this.#abandon(error),
     )
     await this.#serve()
+  }
+
+  #abandon(error: unknown): void {
+    ignore(error, 'give back unused permits', INTERRUPTED)
+    this.#stock.abandon()
   }
 
   /** Makes one attempt to replace the batch of this process, or waits until an attempt makes sense. */
@@ -189,7 +203,7 @@ export class PermitQueue {
       if (this.#tries.size === 0 && this.#priority.mustYield(session, state.stored))
         return sleep(session, PAUSE_MS)
     }
-    const semaphore = WriteSemaphore.of(session)
+    const semaphore = session.context.of(WriteSemaphore)
     const waiting = semaphore.begin()
     try {
       await this.#reserve(session, waiting ? await waiting.then(() => this.#read(session)) : state)
@@ -209,6 +223,7 @@ export class PermitQueue {
     this.#count(written)
     this.#losses = 0
     if (!stock.hasPermit) return
+    this.#isFullLogged = false
     this.#priority.end()
     this.#pause(session)
   }
@@ -237,6 +252,7 @@ export class PermitQueue {
 
   /** Waits until permits leave the sliding window, or until another process writes, which may have returned unused permits. */
   async #awaitCapacity(session: Coordinator, { freeAt, stored }: PermitState): Promise<void> {
+    if (log.isEnabled && !this.#isFullLogged) this.#logFull(freeAt - session.clock.mono())
     for (const call of this.#tries) call.resolve(false)
     if (this.#calls.size === 0) return
     const { path } = this.#rate
@@ -255,6 +271,18 @@ export class PermitQueue {
     await mirrored(session, path, 'znode', () => waitFor(session, check, options))
     this.fullUntil = -Infinity
     this.#pause(session)
+  }
+
+  #logFull(restMs: number): void {
+    const { path, limit, intervalMs } = this.#rate
+    this.#isFullLogged = true
+    log.debug(
+      '%s: the limit of %d in %d ms is exhausted; the next permit is free in %d ms',
+      path,
+      limit,
+      intervalMs,
+      Math.ceil(restMs),
+    )
   }
 
   /**
@@ -276,18 +304,10 @@ export class PermitQueue {
  */
 const WRITES_MAX = 128
 
-const semaphores = new WeakMap<object, WriteSemaphore>()
-
 /** A semaphore within the process that enforces `WRITES_MAX` for one session. */
 class WriteSemaphore {
   #free = WRITES_MAX
   readonly #waiting = new Fifo<() => void>()
-
-  static of({ scope: { target } }: Coordinator): WriteSemaphore {
-    const known = semaphores.get(target) ?? new WriteSemaphore()
-    semaphores.set(target, known)
-    return known
-  }
 
   /** Acquires the semaphore. Returns a promise only if the caller must wait. */
   begin(): Promise<void> | undefined {
@@ -332,19 +352,25 @@ class PermitPriority {
   }
 
   /** Call this after each read of the znodes while calls wait. Asks for priority if they have waited too long, and no process has it. */
-  want(session: Coordinator, { log, priority }: ParsedZnodes): void {
+  want(session: Coordinator, stored: ParsedZnodes): void {
     const now = session.clock.mono()
     const waitedMs = now - (this.#wantedSince ??= now)
     if (now >= this.#renewAt) this.#withdraw()
     const isLate = waitedMs >= this.#rate.intervalMs + STARVATION_MS
-    if (!isLate || log === undefined || priority !== undefined || this.#isAsking) return
+    if (!isLate || stored.log === undefined || stored.priority !== undefined || this.#isAsking)
+      return
     this.#isAsking = true
+    log.debug(
+      '%s: asks for priority after %d ms without a permit',
+      this.#rate.path,
+      Math.round(waitedMs),
+    )
     // Without the znode, this process only competes as before.
     const made = session.whole
       .create(pathsOf(session, this.#rate).priority, '', { ephemeral: true, stat: true })
       .then(
         ({ stat }) => stat.czxid,
-        () => undefined,
+        ignoring('ask for priority at a rate limiter', 'NODE_EXISTS', INTERRUPTED),
       )
       .finally(() => (this.#isAsking = false))
     this.#own = { session, made }
@@ -365,7 +391,7 @@ class PermitPriority {
       .then((czxid) =>
         czxid === undefined ? undefined : deleteOwn(session.whole, priority, czxid),
       )
-      .catch(() => undefined)
+      .catch(ignoring('give up the priority at a rate limiter'))
     this.#own = undefined
   }
 
@@ -373,7 +399,11 @@ class PermitPriority {
   mustYield({ clock, id }: Coordinator, { priority }: ParsedZnodes): boolean {
     if (priority === undefined || priority.ephemeralOwner === id) return false
     const { czxid } = priority
-    if (this.#yielding?.czxid !== czxid) this.#yielding = { czxid, since: clock.mono() }
+    if (this.#yielding?.czxid !== czxid) {
+      this.#yielding = { czxid, since: clock.mono() }
+      const owner = String(priority.ephemeralOwner)
+      log.debug('%s: leaves the free permits to the starving session %s', this.#rate.path, owner)
+    }
     return clock.mono() - this.#yielding.since < YIELD_MS
   }
 }

@@ -12,6 +12,7 @@ import { parentOf } from '../../core/protocol/path.js'
 import type { Clock } from '../../app/session/lifecycle/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { Log } from '../../app/api/log.js'
 import { fetchTexts } from '../common/reads.js'
 import { LeaderTiming } from './leader-timing.js'
 import { failedOp } from '../common/multis.js'
@@ -39,13 +40,21 @@ import type {
   NewBatch,
 } from './permit-znodes.js'
 
+const log = new Log('limit')
+
 /** The error codes of a write that mean that the znodes have changed since they were read. */
 const CONFLICTS: readonly unknown[] = ['BAD_VERSION', 'NODE_EXISTS', 'NO_NODE', 'NOT_EMPTY']
 
-/** The clients or replicas whose server has refused a znode with a TTL. */
-const withoutTtl = new WeakSet<object>()
-/** When an ACL last refused each session's write of a permit log, by the monotonic clock. */
-const logRefusedAt = new WeakMap<object, number>()
+/** What the servers of one origin have refused to its rate limiters. */
+class LimiterRefusals {
+  isTtlRefused = false
+  /**
+   * When an ACL last refused the write of a permit log, by the monotonic clock. The key is
+   * `session.jobs`, which stays the same after an expiry.
+   */
+  readonly logRefusedAt = new WeakMap<object, number>()
+}
+
 /** After this time a session tries the log again, because an operator may have corrected the ACL. */
 const LOG_RETRY_MS = 60_000
 
@@ -71,6 +80,7 @@ export class PermitStock {
   readonly #paths: Paths
   readonly #clock: Clock
   readonly #timing: LeaderTiming
+  readonly #refusals: LimiterRefusals
   readonly #window: PermitWindow
   /** The hold of a batch for calls that already wait. It only has to cover the write's round trip. */
   readonly #shortHoldMs: number
@@ -86,6 +96,7 @@ export class PermitStock {
     this.#paths = pathsOf(session, rate)
     this.#clock = session.clock
     this.#timing = LeaderTiming.of(session)
+    this.#refusals = session.origin.context.of(LimiterRefusals)
     this.#window = new PermitWindow(session.clock, this.#timing, rate.intervalMs)
     this.#shortHoldMs = Math.min(Math.max(rate.intervalMs / 50, 5), 50)
     this.#longHoldMs = Math.min(Math.max(rate.intervalMs / 10, 5), HOLD_MS_MAX)
@@ -136,12 +147,12 @@ export class PermitStock {
   async fetch(session: Coordinator): Promise<RawZnodes> {
     const paths = this.#paths
     try {
-      const [main, log, priority] = await fetchTexts(session.whole, [
+      const [main, permitLog, priority] = await fetchTexts(session.whole, [
         paths.main,
         paths.log,
         paths.priority,
       ])
-      return { main, log, priority: priority?.stat }
+      return { main, log: permitLog, priority: priority?.stat }
     } catch (error) {
       if (codeOf(error) !== 'NO_AUTH' || (error as ZooKeeperError).path !== paths.main) throw error
       // The caller knows the path in its namespace.
@@ -178,7 +189,8 @@ export class PermitStock {
     const holdMs = this.#holdMs(count > calls)
     const earlier = state.batches.filter((one) => one.count > 0).map((one) => this.#shortened(one))
     const sentAt = this.#clock.mono()
-    const hasTtl = !withoutTtl.has(session.origin.identity)
+    const { isTtlRefused, logRefusedAt } = this.#refusals
+    const hasTtl = !isTtlRefused
     const hasLog = sentAt - (logRefusedAt.get(session.jobs) ?? -Infinity) > LOG_RETRY_MS
     const next = { earlier, holdMs, count, unused: this.unused, hasTtl, hasLog }
     const written = await this.#write(session, state.stored, next)
@@ -193,6 +205,12 @@ export class PermitStock {
     const isSameLog = stat.version === 0 || stat.czxid === read?.czxid
     const ownBatch = { zxid: stat.mzxid, sentAt, holdMs, count, unused: count, usedAt: sentAt }
     this.#ownBatch = isSameLog ? ownBatch : undefined
+    if (log.isEnabled && count > 0) {
+      const use = this.hasPermit
+        ? `hands them out for up to ${holdMs} ms`
+        : 'the response came too late to use them'
+      log.debug('%s: has reserved %d of %d free permits; %s', this.#rate.path, count, free, use)
+    }
     return { main: written?.main, log: written?.log ?? state.found.log }
   }
 
@@ -206,6 +224,7 @@ export class PermitStock {
     const whole = session.whole
     const onRefusal = (error: unknown): void => {
       if (codeOf(error) !== 'NO_AUTH') throw error
+      const { logRefusedAt } = this.#refusals
       if (!logRefusedAt.has(session.jobs)) warn(noLogWarning(this.#rate.path))
       logRefusedAt.set(session.jobs, this.#clock.mono())
     }
@@ -228,12 +247,13 @@ export class PermitStock {
       const code = codeOf(error)
       // The write may have returned the unused permits. A retry would return them again, and so free permits that were used.
       if (code === 'OUTCOME_UNKNOWN') this.abandon()
-      if (code === 'UNIMPLEMENTED' && next.hasTtl) withoutTtl.add(session.origin.identity)
+      if (code === 'UNIMPLEMENTED' && next.hasTtl) this.#refusals.isTtlRefused = true
       else if (code === 'NO_AUTH' && failedOp(ops, error)?.path === this.#paths.log)
         onRefusal(error)
       else if (!CONFLICTS.includes(code)) throw error
       // If a parent could not be created, another attempt would fail too.
       if (code === 'NO_NODE') await awaitParents()
+      log.debug('%s: retries its write after %s', this.#rate.path, code)
     }
     return undefined
   }

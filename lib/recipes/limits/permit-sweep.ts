@@ -6,6 +6,7 @@
  * those of dead processes. Each deletion checks that no other client has claimed the sweep since.
  */
 import { op } from '../../app/api/op.js'
+import { INTERRUPTED, SESSION_ENDED, ignore, ignoring } from '../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { fetchChildren, fetchTexts } from '../common/reads.js'
@@ -15,25 +16,28 @@ import { PERMIT_LOGS, opsToDelete, pathsOfLog } from './permit-znodes.js'
 const PERIOD_MS = 60_000
 const LIMITERS_AT_ONCE = 64
 
-/** For each session that sweeps, the time until which it continues, by the monotonic clock. */
-const sweeping = new WeakMap<object, number>()
+/** The sweeps of one session. */
+class PermitSweeps {
+  /** When they end, by the monotonic clock; `undefined` while the session does not sweep. */
+  until: number | undefined
+}
 
 /** Sweeps now, and then once a minute until znodes that are written now with this TTL have expired. */
 export function sweepFor(session: Coordinator, ttlMs: number): void {
-  const { target } = session.scope
-  const known = sweeping.get(target)
-  sweeping.set(target, Math.max(known ?? 0, session.clock.mono() + ttlMs + 2 * PERIOD_MS))
-  if (known === undefined) void sweepPeriodically(session.whole, target)
+  const sweeps = session.context.of(PermitSweeps)
+  const known = sweeps.until
+  sweeps.until = Math.max(known ?? 0, session.clock.mono() + ttlMs + 2 * PERIOD_MS)
+  if (known === undefined) void sweepPeriodically(session.whole, sweeps)
 }
 
 /** Never rejects. */
-async function sweepPeriodically(whole: Coordinator, key: object): Promise<void> {
-  while (whole.endReason === undefined && whole.clock.mono() < (sweeping.get(key) ?? 0)) {
-    // An error means that another client has claimed the sweep, or that the session has ended.
-    await sweep(whole).catch(() => undefined)
-    await sleep(whole, PERIOD_MS).catch(() => undefined)
+async function sweepPeriodically(whole: Coordinator, sweeps: PermitSweeps): Promise<void> {
+  while (whole.endReason === undefined && whole.clock.mono() < (sweeps.until ?? 0)) {
+    // BAD_VERSION: another client has claimed the sweep.
+    await sweep(whole).catch(ignoring('sweep rate limiters', 'BAD_VERSION', 'NO_NODE', INTERRUPTED))
+    await sleep(whole, PERIOD_MS).catch(ignoring('wait for the next sweep', SESSION_ENDED))
   }
-  sweeping.delete(key)
+  sweeps.until = undefined
 }
 
 async function sweep(whole: Coordinator): Promise<void> {
@@ -44,7 +48,18 @@ async function sweep(whole: Coordinator): Promise<void> {
   const names = [...(await fetchChildren(whole, PERMIT_LOGS))]
   while (names.length > 0) {
     const some = names.splice(-LIMITERS_AT_ONCE)
-    await Promise.allSettled(some.map((name) => deleteIfOld(whole, name, claim)))
+    const results = await Promise.allSettled(some.map((name) => deleteIfOld(whole, name, claim)))
+    for (const result of results) {
+      if (result.status === 'rejected')
+        ignore(
+          result.reason,
+          'delete an unused rate limiter',
+          'BAD_VERSION',
+          'NO_NODE',
+          'NOT_EMPTY',
+          INTERRUPTED,
+        )
+    }
     if ((await whole.exists(PERMIT_LOGS))?.version !== claim.version) return
   }
 }

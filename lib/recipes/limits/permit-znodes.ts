@@ -21,6 +21,7 @@ import { checkAfterWrite } from '../common/requests.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { refusalError } from '../../app/api/refusal.js'
+import { ignore } from '../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 
 /** The parent of all permit logs, as an absolute path outside any namespace (chroot). */
@@ -339,8 +340,9 @@ function parseLog(path: string, data: string): Log {
     const { end, taken, ttlMs, holdMs, count, earlier } = log
     const areNumbers = [end, taken, ttlMs, holdMs, count, ...earlier.flat()].every(Number.isFinite)
     if (areNumbers && earlier.every(({ length }) => length >= 5)) return log
-  } catch {
+  } catch (error) {
     // The text is no JSON, or it has another shape.
+    ignore(error, 'parse a permit log', 'SyntaxError', 'TypeError')
   }
   throw badData(path)
 }

@@ -25,19 +25,13 @@ import type { Consumption } from '../store/key-points.js'
 import type { Command } from '../store/key-table.js'
 import type { ReaderCount } from '../store/shared-keys.js'
 import { SYNC } from '../store/key-writes.js'
-import { PerPath } from '../common/per-path.js'
+import { perPath } from '../common/per-path.js'
 import { PermitQueue } from './permit-queue.js'
 import type { LimiterConfig } from './permit-znodes.js'
 import { SharedKeys, checkKey, readKeys } from '../store/shared-keys.js'
 
 /** A leap year. */
 const INTERVAL_MS_MAX = 366 * 86_400_000
-
-/**
- * The queues that have calls or permits. Limiters with equal arguments share one, because a program may create a
- * limiter for each request.
- */
-const busyQueues = new PerPath<PermitQueue>()
 
 /** The options of the {@link RateLimiter} constructor. */
 export interface RateLimiterOptions {
@@ -266,12 +260,17 @@ export class RateLimiter {
     })
   }
 
+  /**
+   * Limiters with equal arguments share a queue while it has calls or permits, because a program may
+   * create a limiter for each request.
+   */
   #busyQueue(): PermitQueue {
+    const busyQueues = perPath(this.#session, PermitQueue)
     const { path, limit, intervalMs } = this.#rate
     const kind = `${limit} ${intervalMs} `
-    this.#queue = busyQueues.get(this.#session, path, kind) ?? this.#queue
+    this.#queue = busyQueues.get(path, kind) ?? this.#queue
     this.#queue ??= new PermitQueue(this.#session, this.#rate)
-    this.#queue.onIdle = busyQueues.set(this.#session, path, this.#queue, kind)
+    this.#queue.onIdle = busyQueues.set(path, this.#queue, kind)
     return this.#queue
   }
 }

@@ -15,11 +15,12 @@ import { contendersAmong } from '../common/contenders.js'
 import type { Contender } from '../common/contenders.js'
 import { initQueueData } from '../common/contender-znodes.js'
 import type { OwnContender } from '../common/contender-znodes.js'
-import { PerPath, Users } from '../common/per-path.js'
+import { perPath, Users } from '../common/per-path.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
 import { WaitQueue } from './wait-queue.js'
 import { ReadWatches } from './read-watches.js'
 import type { ContenderView, ContendOptions, ContenderState } from './wait-queue.js'
+import { WaitLog } from './lock-log.js'
 
 /** A contender with more blockers than this, as in a large semaphore, watches the parent znode instead. */
 const BLOCKERS_MAX = 128
@@ -32,14 +33,13 @@ interface Listing {
   readonly error?: unknown
 }
 
-const waitQueues = new PerPath<ClientWaitQueue>('namespace')
-
 export class ClientWaitQueue {
   /** The options of the first call. All calls with the same rule share this object, so use only fields that are equal for all. */
   readonly #options: ContendOptions
   readonly #watches: ReadWatches
   readonly #users: Users
   readonly #waitQueue: WaitQueue
+  readonly #waitLog: WaitLog
   #listing: Listing = {}
   /** The listing shows the session's creates up to this zxid. */
   #listedZxid = 0
@@ -56,6 +56,7 @@ export class ClientWaitQueue {
   private constructor(options: ContendOptions, forget: () => void) {
     this.#options = options
     this.#waitQueue = new WaitQueue(options.rule)
+    this.#waitLog = new WaitLog(options.session, options.path, this.#waitQueue)
     this.#watches = new ReadWatches(options.session, (event) => this.#onEvent(event))
     this.#users = new Users(options.session, () => {
       forget()
@@ -65,8 +66,7 @@ export class ClientWaitQueue {
 
   static viewOf(options: ContendOptions): ContenderView {
     const { session, path, label, rule } = options
-    const shared = waitQueues.ensure(
-      session,
+    const shared = perPath(session, ClientWaitQueue, 'namespace').ensure(
       path,
       (forget) => new ClientWaitQueue(options, forget),
       rule.name,
@@ -80,6 +80,7 @@ export class ClientWaitQueue {
       // If the data differs, the caller enters and gets the error of `check`.
       isTaken: () =>
         shared.#listing.data === options.queueData && !shared.#waitQueue.isOpenTo(label),
+      logRefusal: () => shared.#waitLog.logRefusal(),
       end: shared.#users.add(),
     }
   }
@@ -176,6 +177,7 @@ export class ClientWaitQueue {
     const isWaiting = (name: string): boolean => waitQueue.wakers.has(name)
     const at = contenders.findIndex(({ name }) => isWaiting(name) && !waitQueue.isAdmitted(name))
     const blockers = at < 0 ? [] : rule.blockers(contenders.slice(0, at), contenders[at]!)
+    this.#waitLog.update(blockers.at(-1))
     const before = this.#blockers
     this.#blockers = new Set(blockers.length > BLOCKERS_MAX ? [parentPath] : blockers.map(pathOf))
     for (const path of [...before, ...this.#blockers, ...this.#changed]) {

@@ -14,6 +14,7 @@ import type { RequestOptions } from '../../app/api/arguments.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { codeOf } from '../../core/base/kind.js'
+import { ignoring } from '../../app/api/ignored-errors.js'
 import { quiet, untilDrain, checkRecipeArgs } from '../common/call-lifecycle.js'
 import type { OwnContender } from '../common/contender-znodes.js'
 import { LatestIterator } from '../common/latest.js'
@@ -25,6 +26,7 @@ import { oneAtATime } from './wait-queue.js'
 import { Ownership } from '../common/ownership.js'
 import { contend } from './waiting.js'
 import { KAZOO_LABEL, LABEL } from '../common/znode-names.js'
+import { logHolder } from './lock-log.js'
 
 const RULE = oneAtATime(LABEL.candidate, KAZOO_LABEL.lock)
 
@@ -155,7 +157,7 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
     const won = await inSessions(this.#session, { signal, resume }, (session) => {
       const contendOptions = { session, path: this.path, label: LABEL.candidate, data, rule: RULE }
       return contend(contendOptions, signal, (contender) => {
-        const handle = leadership(session, contender, view)
+        const handle = leadership(session, this.path, contender, view)
         const { path, czxid: term } = contender
         view.onWon?.(
           { data: Buffer.from(data ?? ''), term, session: session.id, path },
@@ -166,7 +168,8 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
     })
     // `leader()` must show the new leader when its campaign resolves. Stop waiting for that if the leadership ends.
     const refreshing = view.refresh?.()
-    if (refreshing !== undefined) await abortable(refreshing, won.signal).catch(() => undefined)
+    if (refreshing !== undefined)
+      await abortable(refreshing, won.signal).catch(ignoring('read the new leader', won.signal))
     return won
   }
 
@@ -238,15 +241,18 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
 
 function leadership<S extends Coordinator>(
   session: S,
+  path: string,
   contender: OwnContender,
   view: LeaderView,
 ): Leadership<S> {
   const ending = new AbortController()
   let isResigning = false
   const ownership = new Ownership(session, contender, () => {
+    logEnd?.()
     const resigned = new DOMException('the leader has resigned', 'AbortError')
     ending.abort(isResigning ? resigned : ownership.whyNotHeld())
   })
+  const logEnd = logHolder(path, 'the leadership', ownership)
   ownership.check()
   let resigning: Promise<void> | undefined
   const resign = (): Promise<void> => {

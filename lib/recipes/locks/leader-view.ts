@@ -9,6 +9,7 @@ import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { joinPath } from '../../core/protocol/path.js'
+import { SESSION_ENDED, ignoring } from '../../app/api/ignored-errors.js'
 import { contendersAmong } from '../common/contenders.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 import { notReady } from '../common/reads.js'
@@ -110,7 +111,10 @@ class ReplicaLeaderView implements LeaderView {
       release()
       const paths = [...watched]
       watched.clear()
-      for (const path of paths) session.removeWatches(path, watch).catch(() => undefined)
+      for (const path of paths)
+        session
+          .removeWatches(path, watch)
+          .catch(ignoring('remove a watch', 'NO_WATCHER', SESSION_ENDED))
     }
     return { read, stop }
   }

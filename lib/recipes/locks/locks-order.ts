@@ -10,9 +10,10 @@
  * `ifAvailable` requests of one mode.
  */
 import { Fifo } from '../../core/base/fifo.js'
+import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { whenEntered } from '../common/new-wait-queues.js'
-import { PerPath } from '../common/per-path.js'
+import { perPath } from '../common/per-path.js'
 
 /** Holds back the requests for one name while earlier `ifAvailable` requests are undecided. `mode` is `undefined` for other calls. */
 interface Gate {
@@ -20,8 +21,6 @@ interface Gate {
   mode: string | undefined
   readonly waiting: Fifo<{ readonly mode: string | undefined; readonly start: () => void }>
 }
-
-const orders = new PerPath<LocksOrder>()
 
 export class LocksOrder {
   readonly #session: Coordinator
@@ -32,7 +31,7 @@ export class LocksOrder {
 
   private constructor(session: Coordinator, path: string) {
     this.#session = session
-    this.#forget = orders.set(session, path, this)
+    this.#forget = perPath(session, LocksOrder).set(path, this)
   }
 
   /** Calls `acquire` at once, or when the earlier requests with `ifAvailable` for that name are decided. */
@@ -42,7 +41,7 @@ export class LocksOrder {
     name: string,
     acquire: () => Promise<T>,
   ): Promise<T> {
-    const order = orders.get(session, path)
+    const order = perPath(session, LocksOrder).get(path)
     const gate = order === undefined ? undefined : order.#gates.get(name)
     if (gate === undefined) return acquire()
     return new Promise((resolve) => {
@@ -60,7 +59,7 @@ export class LocksOrder {
     { name, mode }: { readonly name: string; readonly mode: string },
     acquire: () => Promise<T>,
   ): Promise<T> {
-    const order = orders.get(session, path) ?? new LocksOrder(session, path)
+    const order = perPath(session, LocksOrder).get(path) ?? new LocksOrder(session, path)
     const gate = order.#gates.get(name) ?? { undecided: 0, mode, waiting: new Fifo() }
     order.#gates.set(name, gate)
     return new Promise((resolve) => {
@@ -80,10 +79,12 @@ export class LocksOrder {
 
   /** Call this when a request is aborted. */
   static onAbort(session: Coordinator, path: string): void {
-    const order = orders.get(session, path) ?? new LocksOrder(session, path)
+    const order = perPath(session, LocksOrder).get(path) ?? new LocksOrder(session, path)
     // After the first sync the create is answered, and after the second one the delete.
     const sync = (): Promise<void> =>
-      order.#session.patient.scope.syncByTxn().catch(() => undefined)
+      order.#session.patient.scope
+        .syncByTxn()
+        .catch(ignoring('sync after an aborted request for a lock', INTERRUPTED))
     const withdrawal = (whenEntered(session)?.then(sync) ?? sync()).then(sync).then(() => {
       if (order.#withdrawal === withdrawal) order.#withdrawal = undefined
       order.#endIfIdle()
@@ -93,7 +94,7 @@ export class LocksOrder {
 
   /** Resolves when all earlier requests are sent or withdrawn. Returns `undefined` if there is nothing to wait for. */
   static sent(session: Coordinator, path: string): Promise<unknown> | undefined {
-    const order = orders.get(session, path)
+    const order = perPath(session, LocksOrder).get(path)
     if (order === undefined) return whenEntered(session)
     const passed = [...order.#gates.values()].map(
       ({ waiting }) => new Promise<void>((start) => waiting.push({ mode: undefined, start })),

@@ -12,6 +12,8 @@ import {
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { attempt, Deferred } from '../../app/api/deferred.js'
 import { decodeName, encodeName } from '../../app/api/names.js'
+import { ignore, ignoring } from '../../app/api/ignored-errors.js'
+import { errorName } from '../../app/api/log.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { DefaultSession } from '../../app/session/any-session.js'
 import type { Mirror } from '../../app/session/state/mirror.js'
@@ -22,6 +24,7 @@ import type { LockHandle } from '../common/ownership.js'
 import { LocksOrder } from './locks-order.js'
 import { isReader, ReadWriteLock, READ_WRITE_RULE } from './read-write-lock.js'
 import { abortable } from '../common/requests.js'
+import { log } from './lock-log.js'
 
 /** A client tries at most this often to read all requests as of one moment. */
 const QUERY_ROUNDS_MAX = 8
@@ -191,7 +194,7 @@ export class Locks<S extends Coordinator = DefaultSession> {
       let handle = await this.#acquire(request)
       // The abort or the loss may come between the grant and this code.
       while (handle !== undefined && (!handle.held || signal?.aborted === true)) {
-        handle.release().catch(() => undefined)
+        handle.release().catch(ignoring('release a lock'))
         handle = ifAvailable ? undefined : await this.#acquire(request)
       }
       await runWith(handle, request, answer).catch((error: unknown) => answer.reject(error))
@@ -214,7 +217,7 @@ export class Locks<S extends Coordinator = DefaultSession> {
       return await abortable(
         acquiring,
         signal,
-        (late) => void late.release().catch(() => undefined),
+        (late) => void late.release().catch(ignoring('release a lock')),
       )
     } finally {
       stop?.()
@@ -295,9 +298,16 @@ async function runWith(
     attempt(() => Promise.resolve(run(Object.freeze(lock)))),
   ])
   // Reading `held` detects a loss that no event has reported yet.
-  if (!handle.held) return
+  if (!handle.held) {
+    if (log.isEnabled && outcome.status === 'rejected')
+      log.debug('the function of the lost lock %s has thrown %s', name, errorName(outcome.reason))
+    return
+  }
   const [release] = await Promise.allSettled([handle.release()])
-  if (outcome.status === 'rejected') throw outcome.reason
+  if (outcome.status === 'rejected') {
+    if (release.status === 'rejected') ignore(release.reason, 'release a lock')
+    throw outcome.reason
+  }
   if (release.status === 'rejected') throw release.reason
   answer.resolve(outcome.value)
 }
@@ -306,7 +316,8 @@ async function runWith(
 function toName(child: string): string | undefined {
   try {
     return decodeName(child)
-  } catch {
+  } catch (error) {
+    ignore(error, 'decode the name of a lock', 'BAD_ARGUMENTS')
     return undefined
   }
 }

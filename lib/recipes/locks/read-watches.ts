@@ -3,6 +3,7 @@
  * would cause an event for each contender, so recipes with many waiting processes watch single znodes.
  */
 import type { WatchListener } from '../../app/api/arguments.js'
+import { SESSION_ENDED, ignoring } from '../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 
@@ -56,6 +57,8 @@ export class ReadWatches {
   }
 
   #remove(path: string, watch: WatchListener): void {
-    this.#session.removeWatches(path, watch).catch(() => undefined)
+    this.#session
+      .removeWatches(path, watch)
+      .catch(ignoring('remove a watch', 'NO_WATCHER', SESSION_ENDED))
   }
 }

@@ -4,6 +4,7 @@
  */
 import { joinPath } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
+import { ignoring } from '../../app/api/ignored-errors.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Contender } from '../common/contenders.js'
@@ -143,8 +144,9 @@ async function downgrade<S extends Coordinator>(
       throw new Error('the second result of the multi in downgrade() must be a create')
     return plainHandle(adopt({ session, path: reader, czxid: created.stat.czxid }, writer.token))
   } catch (error) {
-    deleteOwn(session, writer.path).catch(() => undefined)
-    if (isWithoutReceipt(session, error)) deleteOwn(session, reader).catch(() => undefined)
+    deleteOwn(session, writer.path).catch(ignoring('release a write lock'))
+    if (isWithoutReceipt(session, error))
+      deleteOwn(session, reader).catch(ignoring('release a read lock'))
     throw session.endReason ?? error
   }
 }

@@ -12,12 +12,14 @@ import { ThreadUses } from './thread-uses.js'
 const WARN_AFTER_MS = 60_000
 
 /** Holders are numbered in the order in which they got their locks. */
-const holders = new ThreadUses<number>()
-let lastHolder = 0
+class LockHolders extends ThreadUses<number> {
+  last = 0
+}
 
 /** @returns The function to call when the holder has released or lost the lock. */
 export function trackHolder(session: Coordinator, path: string): () => void {
-  return holders.add(session, path, (lastHolder += 1))
+  const holders = session.origin.context.of(LockHolders)
+  return holders.add(session, path, (holders.last += 1))
 }
 
 /** @returns The function to call when the wait is over; `undefined` if the call cannot wait for itself. */
@@ -26,9 +28,10 @@ export function trackWait(
   path: string,
   permits: number = 1,
 ): (() => void) | undefined {
+  const holders = session.origin.context.of(LockHolders)
   const ownHolders = holders.of(session, path)
   if (ownHolders === undefined || ownHolders.size < permits) return undefined
-  const lastAtCall = lastHolder
+  const lastAtCall = holders.last
   const timer = session.clock.setTimer(WARN_AFTER_MS, () => {
     if (([...ownHolders][permits - 1] ?? Infinity) > lastAtCall) return
     warnOnce(

@@ -4,7 +4,9 @@
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
 
-export class ThreadUses<Use> {
+/** Each kind of use has a subclass, whose object is in `origin.context`. */
+export abstract class ThreadUses<Use> {
+  /** By `jobs.all`, because separate clients of the same servers act like separate processes. */
   readonly #threads = new WeakMap<object, Map<string, Set<Use>>>()
 
   /** Returns the uses, the oldest first; `undefined` if there is none. */

@@ -50,6 +50,8 @@ export interface ContenderView {
   onAdmission(own: OwnContender, wake: () => void): () => void
   /** True if a new contender would have to wait, as far as this process knows. */
   isTaken(): boolean
+  /** Logs the holders because of which a call gives up at once. */
+  logRefusal(): void
   /** Releases the shared wait queue. */
   end(): void
 }

@@ -61,14 +61,18 @@ export const PLANTED: readonly PlantedBug[] = [
     recipe: 'lock',
     bug: 'a wait that is aborted leaves its znode',
     file: 'locks/waiting.js',
-    edits: [['deleteOwn(session, path).catch(() => undefined)', 'void [session, path]']],
+    edits: [
+      ["deleteOwn(session, path).catch(ignoring('leave a wait queue'))", 'void [session, path]'],
+    ],
   },
   {
     name: 'create-aborted',
     recipe: 'lock',
     bug: 'the znode of an aborted create is not deleted',
     file: 'common/contender-znodes.js',
-    edits: [['deleteOwn(options.session, contender.path).catch(() => undefined);', '']],
+    edits: [
+      ["deleteOwn(options.session, contender.path).catch(ignoring('leave a wait queue'));", ''],
+    ],
   },
   {
     name: 'abort-leaves-watch',
@@ -160,7 +164,7 @@ export const PLANTED: readonly PlantedBug[] = [
     recipe: 'simple-lock',
     bug: 'the znode of an aborted create is not deleted',
     file: 'locks/simple-lock.js',
-    edits: [['deleteOwn(session, path, created.czxid).catch(() => undefined);', ';']],
+    edits: [["deleteOwn(session, path, created.czxid).catch(ignoring('release a lock'));", ';']],
   },
   {
     name: 'simple-watch-left',

@@ -44,7 +44,7 @@ export const MESSAGES_PLANTED: readonly PlantedBug[] = [
     file: 'locks/locks.js',
     edits: [
       ['onAbort(lost, ', 'void (lost, '],
-      ['if (!handle.held)\n        return;', ''],
+      ['if (!handle.held) {', 'if (false) {'],
     ],
   },
   {
