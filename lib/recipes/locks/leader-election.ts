@@ -248,11 +248,10 @@ function leadership<S extends Coordinator>(
   const ending = new AbortController()
   let isResigning = false
   const ownership = new Ownership(session, contender, () => {
-    logEnd?.()
     const resigned = new DOMException('the leader has resigned', 'AbortError')
     ending.abort(isResigning ? resigned : ownership.whyNotHeld())
   })
-  const logEnd = logHolder(path, 'the leadership', ownership)
+  logHolder(path, 'the leadership', ownership)
   ownership.check()
   let resigning: Promise<void> | undefined
   const resign = (): Promise<void> => {

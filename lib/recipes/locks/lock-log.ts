@@ -3,8 +3,7 @@
  * and in the logs of those who wait for it.
  */
 import { nameOf } from '../../core/protocol/path.js'
-import { Log, errorName } from '../../app/api/log.js'
-import { microtask } from '../../app/api/microtask.js'
+import { Log } from '../../app/api/log.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Contender } from '../common/contenders.js'
 import type { Ownership } from '../common/ownership.js'
@@ -16,43 +15,17 @@ export const log: Log = new Log('lock')
 const HOLDERS_MAX = 8
 /** Matches the label of a contender of this library, which begins with its session's id. */
 const OWN_LABEL = /^(-?\d+)-(?:\d+-)?[a-z_]+-?$/i
-const LOSSES: Readonly<Record<string, string>> = {
-  CONNECTION_LOSS: "the session's lease has lapsed",
-  NO_NODE: 'somebody has deleted the znode',
-}
 
 /**
- * Logs that an ownership has begun.
+ * Logs that an ownership has begun. The ownership itself logs its release or loss.
  *
  * @param what Such as "the lock".
- * @returns The function to call when it ends; `undefined` if the log is off.
  */
-export function logHolder(
-  path: string,
-  what: string,
-  ownership: Ownership,
-): (() => void) | undefined {
-  if (!log.isEnabled) return undefined
-  const { session, lost, token } = ownership
+export function logHolder(path: string, what: string, ownership: Ownership): void {
+  if (!log.isEnabled) return
+  const { session, token } = ownership
   const holder = znodeText(nameOf(ownership.path), session.id)
-  const since = session.clock.mono()
   log.debug('%s: %s has acquired %s, with token %d', path, holder, what, token)
-  const logEnd = (): void => {
-    const heldMs = Math.round(session.clock.mono() - since)
-    if (!lost.aborted)
-      return log.debug('%s: %s releases %s after %d ms', path, holder, what, heldMs)
-    const code = errorName(lost.reason)
-    log.debug(
-      '%s: %s has lost %s after %d ms: %s',
-      path,
-      holder,
-      what,
-      heldMs,
-      LOSSES[code] ?? code,
-    )
-  }
-  // `lost` is aborted only after the ownership has ended.
-  return () => microtask(logEnd)
 }
 
 /** @param owner The id of the znode's session, if it is known. */

@@ -48,11 +48,11 @@ test.serial('a lock logs each holder that a call waits for, and how each call en
     lines,
     `/l: ${znodeOf(one)} has acquired the lock`,
     `${znodeOf(three)} waits for the holder ${znodeOf(one)}`,
-    `${znodeOf(one)} releases the lock`,
+    `/l/${one.id}-lock-0+ is released`,
     `${znodeOf(three)} waits for the holder ${znodeOf(two)}`,
     `tryAcquire does not wait for the holder ${znodeOf(two)}`,
     'gives up waiting: RangeError',
-    `${znodeOf(two)} has lost the lock .* deleted the znode`,
+    `/l/${two.id}-lock-0+1 is lost: the znode was deleted`,
   )
 })
 
