@@ -8,7 +8,8 @@ import { codeOf } from '../core/base/kind.js'
 import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
 
 /** An alias of `any` that stands for a type of another library, so that Vivarium's declarations compile without that library installed. */
-export type Foreign = ReturnType<JSON['parse']>
+// oxlint-disable-next-line typescript/no-explicit-any -- it must fit each type of the other library
+export type Foreign = any
 
 /**
  * @param dependency Loads this dependency of the peer instead, in the version that the peer uses.
