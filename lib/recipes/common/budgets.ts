@@ -69,9 +69,8 @@ export class HeapBudget {
   }
 }
 
+/** This belongs to the thread, because all its sessions share one heap. */
 export const heapBudget: HeapBudget = new HeapBudget()
-
-const stateBudgets = new WeakMap<object, StateBudget>()
 
 export class StateBudget {
   /** The estimated size of the data that this session knows of. */
@@ -82,14 +81,12 @@ export class StateBudget {
   /** The lowest total size of the other znodes in the period that started at `since`, and in the period before. */
   #others = { since: -Infinity, bytes: Infinity, earlierBytes: Infinity }
 
-  private constructor(session: Coordinator) {
+  constructor(session: Coordinator) {
     this.#session = session
   }
 
   static of(session: Coordinator): StateBudget {
-    const budget = stateBudgets.get(session.scope.target) ?? new StateBudget(session)
-    stateBudgets.set(session.scope.target, budget)
-    return budget
+    return session.context.of(StateBudget, session)
   }
 
   get stateLimitBytes(): number {

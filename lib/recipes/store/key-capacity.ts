@@ -12,8 +12,7 @@ import { refusalError } from '../../app/api/refusal.js'
 import { warn } from '../../app/api/warning.js'
 import { StateBudget, heapBudget } from '../common/budgets.js'
 import { OldLimits } from './key-old-limits.js'
-import { KeyShare } from './key-shares.js'
-import type { Pool } from './key-shares.js'
+import { KeyShare, Pool } from './key-shares.js'
 import { growthOf, heapBytesOf } from './key-table.js'
 import type { Command, KeyTable, Size } from './key-table.js'
 import type { KeySetRef } from './key-znodes.js'
@@ -82,12 +81,16 @@ interface Growth extends Size {
   keys: number
 }
 
-/** Per-thread accounting for the sets that are in a heap with a limit. */
-const thread = { capacities: new Set<KeyCapacity>(), decodedBytes: 0, usedBytesAtMove: 0 }
-const heapPool: Pool = { takenBytes: 0, nonEvictingBytes: 0 }
-const statePools = new WeakMap<StateBudget, Pool>()
-/** For each session, the heap bytes of the sets that it is compacting. */
-const compactingBytes = new Map<KeySetRef['session'], number>()
+/** The accounts of the sets in the heap. They belong to the thread, because all its sessions share that heap. */
+const thread = {
+  /** Empty if the heap has no limit. */
+  capacities: new Set<KeyCapacity>(),
+  pool: new Pool(),
+  /** For each session, the heap bytes of the sets that it is compacting. */
+  compactingBytes: new Map<KeySetRef['session'], number>(),
+  decodedBytes: 0,
+  usedBytesAtMove: 0,
+}
 
 export class KeyCapacity {
   /** True if an object of this process uses the keys with the option `evict`. */
@@ -101,7 +104,7 @@ export class KeyCapacity {
   readonly #keySet: KeySetRef
   readonly #state: StateBudget
   readonly #stateShare: KeyShare
-  readonly #heapShare = new KeyShare(heapPool)
+  readonly #heapShare = new KeyShare(thread.pool)
   readonly #oldLimits: OldLimits
   #table: KeyTable | undefined
   /** What this set has added to the budgets. */
@@ -115,9 +118,7 @@ export class KeyCapacity {
   constructor(keySet: KeySetRef) {
     this.#keySet = keySet
     this.#state = StateBudget.of(keySet.session)
-    const pool = statePools.get(this.#state) ?? { takenBytes: 0, nonEvictingBytes: 0 }
-    statePools.set(this.#state, pool)
-    this.#stateShare = new KeyShare(pool)
+    this.#stateShare = new KeyShare(keySet.session.context.of(Pool))
     this.#oldLimits = new OldLimits(keySet.session)
     this.isLimit = keySet.kind === 'limits'
   }
@@ -125,7 +126,7 @@ export class KeyCapacity {
   get mayCompact(): boolean {
     let bytes = 0
     // A compaction whose session is cut off may wait for hours.
-    for (const [session, each] of compactingBytes) if (session.alive) bytes += each
+    for (const [session, each] of thread.compactingBytes) if (session.alive) bytes += each
     return bytes <= COMPACTING_SHARE * heapBudget.bytesFor(this.#keySet.session)
   }
 
@@ -133,9 +134,9 @@ export class KeyCapacity {
   beginCompaction(): () => void {
     const { session } = this.#keySet
     const add = (bytes: number): void => {
-      const sum = (compactingBytes.get(session) ?? 0) + bytes
-      if (sum > 0) compactingBytes.set(session, sum)
-      else compactingBytes.delete(session)
+      const sum = (thread.compactingBytes.get(session) ?? 0) + bytes
+      if (sum > 0) thread.compactingBytes.set(session, sum)
+      else thread.compactingBytes.delete(session)
     }
     const heapBytes = Math.ceil(this.#counted.heapBytes)
     add(heapBytes)

@@ -25,8 +25,8 @@ class Usage {
   nonEvictingBytes = 0
 }
 
+/** This belongs to the thread, because all its sessions share one heap. */
 const heapUsage = new Usage()
-const stateUsages = new WeakMap<object, Usage>()
 
 export class OldLimits {
   readonly #session: Coordinator
@@ -38,10 +38,8 @@ export class OldLimits {
   #heapRatio = 1
 
   constructor(session: Coordinator) {
-    const usage = stateUsages.get(session.scope.target) ?? new Usage()
-    stateUsages.set(session.scope.target, usage)
     this.#session = session
-    this.#usages = { bytes: usage, heapBytes: heapUsage }
+    this.#usages = { bytes: session.context.of(Usage), heapBytes: heapUsage }
   }
 
   /** Releases before 0.3.0 have no limits on keys. */

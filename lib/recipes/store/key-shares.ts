@@ -15,9 +15,9 @@ const EVICTING_SHARE_MIN = 1 / 16
 const OVERDRAWN_SHARES = 2
 
 /** The bytes that all sets take from one pool, and the bytes that the sets without `evict` take. */
-export interface Pool {
-  takenBytes: number
-  nonEvictingBytes: number
+export class Pool {
+  takenBytes = 0
+  nonEvictingBytes = 0
 }
 
 /** One set's share of one pool. */

@@ -8,7 +8,6 @@
 import { Deferred, attempt } from '../../app/api/deferred.js'
 import { onAbort } from '../../app/api/abort.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { PerPath } from '../common/per-path.js'
 
 /** Stands for the key of a `clear`. */
 export const ALL_KEYS: unique symbol = Symbol('all keys')
@@ -21,9 +20,7 @@ interface Waiting {
   readonly start: () => void
 }
 
-/** The `UpdateOrder` of each store that has updates in progress. */
-export const updateOrders: PerPath<UpdateOrder> = new PerPath()
-
+/** A store has such an object only while it has updates in progress. */
 export class UpdateOrder {
   readonly #session: Coordinator
   readonly #onIdle: () => void

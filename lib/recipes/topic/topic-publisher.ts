@@ -15,7 +15,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { rejectCall } from '../common/call-lifecycle.js'
 import { payloadBytesOf } from '../common/multis.js'
 import { createParent } from '../common/parents.js'
-import { PerPath } from '../common/per-path.js'
+import { perPath } from '../common/per-path.js'
 import { SharedRequest, BatchedCall } from '../common/timeouts.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
 import { TopicSubscribers } from './topic-subscribers.js'
@@ -44,8 +44,6 @@ interface MessageBatch {
   units: number
 }
 
-const all = new PerPath<Publisher>()
-
 /** @param path The znode of the messages. */
 export function publish(
   session: Coordinator,
@@ -54,7 +52,7 @@ export function publish(
   options: TimeoutOptions,
 ): Promise<void> {
   if (options.signal?.aborted === true) return handled(Promise.reject(options.signal.reason))
-  return (all.get(session, path) ?? new Publisher(session, path)).add(line, options)
+  return (perPath(session, Publisher).get(path) ?? new Publisher(session, path)).add(line, options)
 }
 
 class Publisher {
@@ -87,7 +85,7 @@ class Publisher {
     this.#subscribers = session.hasWholeTree ? undefined : TopicSubscribers.of(this.#session, path)
     this.#stops = [
       ...(this.#subscribers === undefined ? [] : [this.#subscribers.use()]),
-      all.set(session, path, this),
+      perPath(session, Publisher).set(path, this),
       session.jobs.begin({ name: `a message to ${parentOf(path)}`, isPipeline: true }),
     ]
   }

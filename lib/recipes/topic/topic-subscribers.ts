@@ -10,7 +10,7 @@ import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { createParent } from '../common/parents.js'
-import { PerPath, Users } from '../common/per-path.js'
+import { Users, perPath } from '../common/per-path.js'
 import { persistentWatch } from '../common/persistent-watch.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { peekStat } from '../common/reads.js'
@@ -19,8 +19,6 @@ import { IDLE_MS, subscribersPath } from './topic-messages.js'
 
 /** A client caches this information for this long after its last message. The znode of the messages lives longer. */
 const LINGER_MS = IDLE_MS / 3
-
-const all = new PerPath<TopicSubscribers>()
 
 export class TopicSubscribers {
   readonly hasTtl: boolean
@@ -49,8 +47,7 @@ export class TopicSubscribers {
 
   /** @param path The znode of the messages. */
   static of(session: Coordinator, path: string): TopicSubscribers {
-    return all.ensure(
-      session,
+    return perPath(session, TopicSubscribers).ensure(
       path,
       (forget) => new TopicSubscribers(session.patient, path, forget),
     )
