@@ -8,6 +8,10 @@ import { checkFunction, describe } from '../app/api/arguments.js'
 import type { ErrorContext } from '../app/session/service.js'
 import { sleep } from '../recipes/common/wait-for.js'
 import type { OpenService } from './open-service.js'
+import { SESSION_ENDED, ignore, ignoring } from '../app/api/ignored-errors.js'
+import { Log } from '../app/api/log.js'
+
+const log = new Log('open')
 
 /** The backoff after a failure doubles up to the maximum. It is reset after a run that has lasted as long as that maximum. */
 const DELAY_MS = 1000
@@ -31,21 +35,24 @@ type Work = (signal: AbortSignal) => Promise<unknown>
 
 /** Runs `work` with retries until it resolves or is stopped. The first call of `work` is synchronous. */
 export function inBackground(service: OpenService, context: ErrorContext, work: Work): Running {
+  log.debug('%s %s: background work starts', context.kind, context.name)
   const stopping = new AbortController()
   const jobs = service.session.jobs.all
   jobs.unawaitedWork += 1
   const running = retryWithBackoff(service, context, stopping.signal, work)
   void running.then(() => {
+    log.debug('%s %s: background work has ended', context.kind, context.name)
     if (stopping.signal.aborted || service.session.state !== 'failed') jobs.unawaitedWork -= 1
   })
   const stop = async (): Promise<void> => {
+    log.debug('%s %s: stop() waits for the running work', context.kind, context.name)
     stopping.abort()
     let off = (): void => undefined
     const outage = new Promise((resolve) => {
       off = service.onOutage(resolve)
       service.checkEnsemble('/', service.timeoutMs)
     })
-    await Promise.race([running, outage.catch(() => undefined)])
+    await Promise.race([running, outage.catch(ignoring('wait for work to stop', 'TimeoutError'))])
     off()
   }
   return { stop, [Symbol.asyncDispose]: stop }
@@ -106,10 +113,12 @@ export async function retryWithBackoff(
       if (!isClosed && !isAbort(error, signal)) service.report(error, context)
     }
     if (session.clock.mono() - startedAt >= DELAY_MS_MAX) delayMs = DELAY_MS
+    if (log.isEnabled && !signal.aborted && session.endReason === undefined)
+      log.debug('%s %s: restarts in %d ms, after an error', context.kind, context.name, delayMs)
     try {
       await sleep(session, delayMs, signal)
-    } catch {
-      return
+    } catch (error) {
+      return ignore(error, 'wait for a restart', SESSION_ENDED, signal)
     }
   }
 }

@@ -10,6 +10,9 @@ import { OpenService } from './open-service.js'
 import { Shared } from './shared.js'
 import { warnOfUnknownVariables } from './unknown-variables.js'
 import { Variables } from './variables.js'
+import { Log } from '../app/api/log.js'
+
+const log = new Log('open')
 
 /** Publishes each session that `open` has connected. `vivarium/cluster` learns from it that a worker is ready. */
 const connected = channel('vivarium:client')
@@ -22,6 +25,7 @@ export async function start(
   warnOfUnknownVariables(values)
   const variables = new Variables(values)
   const deployment = deploymentOf(options, variables)
+  if (log.isEnabled) logDeployment(deployment, values)
   const session = await sessionOf(deployment).catch((error: unknown) => {
     throw variables.explain(error)
   })
@@ -30,7 +34,13 @@ export async function start(
   SharedKeys.sweepChildren(session, '/limits', 'limits')
   const { timeout, onError } = options
   const name = nameOf(deployment)
-  return new Shared(new OpenService(session, { name, timeout, onError, token: variables.token() }))
+  const service = new OpenService(session, { name, timeout, onError, token: variables.token() })
+  log.debug(
+    'is open at %s, and calls time out after %d ms',
+    name || 'its session',
+    service.timeoutMs,
+  )
+  return new Shared(service)
 }
 
 async function sessionOf(deployment: Deployment): Promise<Coordinator> {
@@ -60,4 +70,22 @@ async function sessionOf(deployment: Deployment): Promise<Coordinator> {
 function nameOf(deployment: Deployment): string {
   if (deployment.kind === 'client') return deployment.servers
   return deployment.kind === 'replica' ? deployment.options.dir : ''
+}
+
+/** Logs only the names of variables, because their values may be secrets. */
+function logDeployment(
+  deployment: Deployment,
+  values: Readonly<Record<string, string | undefined>>,
+): void {
+  const names = Object.keys(values).filter((name) => name.startsWith('VIVARIUM_') && values[name])
+  log.debug('opens %s (variables: %s)', roleOf(deployment), names.join(', ') || 'none')
+}
+
+function roleOf(deployment: Deployment): string {
+  if (deployment.kind === 'session') return 'with a session of the program'
+  if (deployment.kind === 'client') return 'as a client'
+  if (deployment.kind === 'thread') return 'with the replica of another thread'
+  const { discover, peers } = deployment.options
+  if (discover !== undefined) return 'as a replica that discovers the other instances'
+  return peers === undefined ? 'as a replica in a directory' : 'as one of the listed replicas'
 }

@@ -164,6 +164,7 @@ export function frozen<T>(result: T): T {
 export function checkSecondPass<T>(check: (value: unknown) => T, result: T): void {
   try {
     if (isDeepStrictEqual(check(asStored(result)), result)) return
+    // oxlint-disable-next-line errors/named-catch -- a program's `validate` can throw anything
   } catch {
     // The error below has the advice.
   }

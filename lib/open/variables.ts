@@ -12,6 +12,7 @@ import type { ClientTlsOptions } from '../client/link/network.js'
 import { parseAddress } from '../shell/transport/address.js'
 import { parseAddresses } from '../app/join/discover-options.js'
 import { acceptSecretIn } from '../app/join/secret.js'
+import { ignore } from '../app/api/ignored-errors.js'
 
 const PEERS_EXAMPLE = '{"1":"tcp://10.0.0.1:2888","2":"tcp://10.0.0.2:2888"}'
 const TLS_FILES = { ca: 'ca.crt', cert: 'tls.crt', key: 'tls.key' } as const
@@ -189,7 +190,8 @@ function parsePeers(text: string): Record<number, string> {
 function jsonEntriesOf(text: string): [string, unknown][] {
   try {
     return text.startsWith('{') ? Object.entries(JSON.parse(text) as object) : []
-  } catch {
+  } catch (error) {
+    ignore(error, 'parse a variable', 'SyntaxError')
     return []
   }
 }

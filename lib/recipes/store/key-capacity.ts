@@ -16,6 +16,7 @@ import { KeyShare, Pool } from './key-shares.js'
 import { growthOf, heapBytesOf } from './key-table.js'
 import type { Command, KeyTable, Size } from './key-table.js'
 import type { KeySetRef } from './key-znodes.js'
+import { log } from './key-log.js'
 
 /** A set leaves this fraction of its own size free, so the largest set becomes full first. */
 const SPARE_SHARE = 1 / 4
@@ -271,6 +272,7 @@ export class KeyCapacity {
 
   /** Warns of the first refusal, because libraries often swallow the error. */
   onRefusal(reason: string): void {
+    log.debug('%s: refuses a write: %s', this.#keySet.path, reason)
     if (!this.warned.ofRefusal) warn(`${this.#keySet.path} is full and refuses new keys: ${reason}`)
     this.warned.ofRefusal = true
   }
@@ -280,7 +282,7 @@ export class KeyCapacity {
    * its limit shrinks only by the size of the commands, so that one write never deletes much of what was stored.
    */
   keysThatFit(commands: readonly Command[]): number | undefined {
-    const { fullness, limit, mayGrow } = this.#measure()
+    const { fullness, limit, mayGrow, describe } = this.#measure()
     const [counted, allowed] = [this.#counted, this.#allowed]
     for (const of of ['bytes', 'heapBytes'] as const)
       allowed[of] = Math.max(Math.min(allowed[of], counted[of]), limit[of])
@@ -289,6 +291,8 @@ export class KeyCapacity {
     const own = this.#growthBy(commands)
     // Further requests for known keys must not make a rate limit evict other keys.
     if (own.bytes === 0 || (own.keys === 0 && this.isLimit && mayGrow)) return undefined
+    if (log.isEnabled)
+      log.debug('%s: is full, so a batch may evict keys: %s', this.#keySet.path, describe())
     // Commands that were passed to `reserve` are already included in `#inFlight`.
     const growth = this.#inFlight.bytes > own.bytes ? this.#inFlight : own
     const bytesOver = (of: keyof Size): number =>

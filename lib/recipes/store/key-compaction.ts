@@ -29,6 +29,8 @@ import {
 } from './key-znodes.js'
 import type { KeySetRef, RowFields } from './key-znodes.js'
 import { multisOf, payloadBytesOf } from '../common/multis.js'
+import { INTERRUPTED, ignore, ignoring } from '../../app/api/ignored-errors.js'
+import { log } from './key-log.js'
 
 /** A checkpoint's part has at most this many UTF-16 code units, unless it has a single item. */
 const PART_UNITS_MAX = 256 * 1024
@@ -70,7 +72,10 @@ export async function compact(
     table.keepsRows = true
     await replaceBatches(keySet, copy, czxid).finally(() => (table.keepsRows = false))
   } catch (error) {
-    if (codeOf(error) === 'QUOTA_EXCEEDED') await deleteParts(keySet, czxid).catch(() => undefined)
+    if (codeOf(error) === 'QUOTA_EXCEEDED')
+      await deleteParts(keySet, czxid).catch(
+        ignoring('delete an incomplete checkpoint', 'NO_NODE', INTERRUPTED),
+      )
     if (isThere(session, lock, czxid)) await deleteOwn(session, lock, czxid)
     throw error
   }
@@ -98,10 +103,14 @@ export async function breakHold(keySet: KeySetRef, { table, logBytes }: KeyCopy)
     const stat = session.local.existsSync(lock)
     if (stat?.dataLength !== HOLD.length) return
     const isOld = table.time - table.shiftMs - stat.ctime > HOLD_MS_MAX
-    if (isOld || logBytes > HOLD_SHARE * session.origin.stateLimitBytes())
-      await send(keySet, [checkSameZnode(lock, stat.czxid), op.delete(lock)])
-  } catch {
-    // The lock is gone, or the calls of the application report the error.
+    if (!isOld && logBytes <= HOLD_SHARE * session.origin.stateLimitBytes()) return
+    log.debug(
+      '%s: deletes the lock of a reading client, because a compaction is overdue',
+      keySet.path,
+    )
+    await send(keySet, [checkSameZnode(lock, stat.czxid), op.delete(lock)])
+  } catch (error) {
+    ignore(error, 'delete the compaction lock of a reading client', 'NO_NODE', INTERRUPTED)
   }
 }
 
@@ -123,6 +132,7 @@ export async function deleteOverflow(
     await syncAhead(keySet)
     await copy.catchUp()
     if (!copy.isOverflowing || !begin()) return
+    log.debug('%s: deletes all keys, because they do not fit into the heap', path)
     const { batches, others } = listKeysZnodes(keySet)
     const names = [...batches.map((name) => ({ name, position: numberOf(name) })), ...others]
     names.sort((left, right) => left.position - right.position)
@@ -201,6 +211,13 @@ async function replaceBatches(keySet: KeySetRef, copy: KeyCopy, czxid: number): 
     yield op.delete(lock)
   }
   await write(ending())
+  log.debug(
+    '%s: compacted up to batch %d (batches: %d, keys: %d)',
+    path,
+    position,
+    batches.length,
+    keys,
+  )
 }
 
 /** Sends a multi without first flushing the store's waiting calls, which must keep waiting for the compaction. */

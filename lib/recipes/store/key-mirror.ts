@@ -23,6 +23,8 @@ import { createParent } from '../common/parents.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { peekStat } from '../common/reads.js'
 import { maskedAclError, readAcl, throwUnlessUnknown } from '../common/inherited-acl.js'
+import { INTERRUPTED, ignore, ignoring } from '../../app/api/ignored-errors.js'
+import { log } from './key-log.js'
 
 /** A client that holds the lock releases it after this many round trips without a consistent cache. */
 const WAITS_MAX = 3
@@ -188,7 +190,9 @@ export class KeyMirror {
         patient.create(stem, '', { ephemeral: true, sequential: true }),
       )
       // If the delete fails, the ephemeral is deleted with its session.
-      scope.held.overtake(() => deleteOwn(patient, path)).catch(() => undefined)
+      scope.held
+        .overtake(() => deleteOwn(patient, path))
+        .catch(ignoring('delete the probe of a sequence number', INTERRUPTED))
       return Number(path.slice(stem.length)) + 1
     } catch (error) {
       if (codeOf(error) === 'NO_AUTH' || codeOf(error) === 'QUOTA_EXCEEDED') return Infinity
@@ -206,8 +210,9 @@ export class KeyMirror {
     this.#isSeeking = true
     try {
       while (await this.#isStillInexact()) await this.#holdCompactions()
-    } catch {
+    } catch (error) {
       // The session has ended, or may not take the lock. The cache then becomes consistent when the compactions pause.
+      ignore(error, 'block the compactions of a store', 'NO_AUTH', 'NO_NODE', INTERRUPTED)
     }
     this.#isSeeking = false
   }
@@ -221,6 +226,7 @@ export class KeyMirror {
       if (codeOf(error) !== 'NODE_EXISTS') throw error
     })
     if (made === undefined) return
+    log.debug('%s: this client blocks compactions until it has read all batches', this.#path)
     try {
       for (let waits = 0; waits < WAITS_MAX && (await this.#isStillInexact());) waits += 1
     } finally {

@@ -13,6 +13,8 @@ import { fetchChildren, fetchStat } from '../common/reads.js'
 import { sleep } from '../common/wait-for.js'
 import { parseZnodeName } from './key-znodes.js'
 import type { KeySetRef } from './key-znodes.js'
+import { INTERRUPTED, SESSION_ENDED, ignore } from '../../app/api/ignored-errors.js'
+import { log } from './key-log.js'
 
 const TICK_MS = 2000
 const SETS_AT_ONCE = 32
@@ -93,8 +95,10 @@ export class KeySweeper<Saved> {
   /** Until the session ends, also sweeps the sets at the children of `path`, even if the session has never used them. Never rejects. */
   async sweepChildren({ session, path: parent, kind }: KeySetRef): Promise<void> {
     for (let pauseMs = TICK_MS; await this.#pause(pauseMs);) {
-      // The session may lack the permission.
-      const names = await fetchChildren(session, parent).catch(() => [])
+      const names = await fetchChildren(session, parent).catch((error: unknown) => {
+        ignore(error, 'list the stores', 'NO_AUTH', INTERRUPTED)
+        return []
+      })
       for (const [index, name] of names.entries()) {
         const idleSet = { session, path: joinPath(parent, name), kind, bytes: 0 }
         if (!this.#entries.has(entryIdOf(idleSet)) && !this.#sets.has(idleSet)) this.add(idleSet)
@@ -142,8 +146,8 @@ export class KeySweeper<Saved> {
         Object.assign(entry, { pzxid: stat.pzxid, openAt: undefined, pollMs: POLL_MS_MIN })
       } else if ((entry.openAt ?? 0) <= session.clock.mono())
         await this.#openOrPostpone(entry, isStillTracked)
-    } catch {
-      // The calls of the application report why the znodes cannot be read.
+    } catch (error) {
+      ignore(error, 'poll an idle store', 'NO_AUTH', INTERRUPTED)
       entry.openAt = undefined
     }
     if (isStillTracked()) this.#schedule(entry)
@@ -157,9 +161,15 @@ export class KeySweeper<Saved> {
     const now = session.clock.mono()
     if (bytes === 0) entry.openAt = Infinity
     else if (entry.openAt === undefined) entry.openAt = now + bytes / IDLE_BYTES_PER_MS
-    else if (heapBudget.usedBytes + this.#openBytes + heapBytes > heapBudget.bytesFor(session))
+    else if (heapBudget.usedBytes + this.#openBytes + heapBytes > heapBudget.bytesFor(session)) {
+      log.debug(
+        '%s: compaction postponed by %d ms: the heap has no room to load %d stored bytes',
+        entry.path,
+        entry.pollMs,
+        bytes,
+      )
       entry.openAt = now + entry.pollMs
-    else if (isStillTracked()) {
+    } else if (isStillTracked()) {
       this.#openBytes += heapBytes
       await this.#sets.sweep(entry).finally(() => (this.#openBytes -= heapBytes))
     }
@@ -174,7 +184,10 @@ export class KeySweeper<Saved> {
   #pause(ms: number): Promise<boolean> {
     return sleep(this.#session, ms).then(
       () => true,
-      () => false,
+      (error: unknown) => {
+        ignore(error, 'wait for the next poll of idle stores', SESSION_ENDED)
+        return false
+      },
     )
   }
 

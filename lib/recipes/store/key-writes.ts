@@ -6,6 +6,7 @@
  * the next batch. But when the session is about to send another request, a store first sends all its waiting calls, so that they keep
  * their place in the session's order.
  */
+// oxlint-disable max-lines -- the steps of a batch share its queue and counters
 import { handled } from '../../app/api/deferred.js'
 import { Fifo } from '../../core/base/fifo.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -29,6 +30,8 @@ import { nameOf } from '../../core/protocol/path.js'
 import { batchIdOf, createBatch, numberOf, syncAhead, useReserve } from './key-znodes.js'
 import type { BatchReply, KeySetRef } from './key-znodes.js'
 import { createParent } from '../common/parents.js'
+import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
+import { failureText, log } from './key-log.js'
 
 const COMMANDS_MAX = 1000
 /** An upper bound for the bytes of a command without its key and value, plus the bytes of an empty batch. */
@@ -132,7 +135,16 @@ export class KeyWrites {
     const points = this.#copy.tryRead()?.pointsOf(key)
     if (points === undefined || points.length === 0 || this.#refunds.has(key)) return undefined
     const consumption = checkPoints(points, this.#copy.now(), count, limit, intervalMs)
-    return consumption.allowed ? undefined : consumption
+    if (consumption.allowed) return undefined
+    if (log.isEnabled)
+      log.debug(
+        '%s: refuses a key for %d ms: its limit is %d points in %d ms',
+        this.#keySet.path,
+        consumption.retryAfter,
+        limit,
+        intervalMs,
+      )
+    return consumption
   }
 
   /**
@@ -238,12 +250,13 @@ export class KeyWrites {
     const { session, mirror } = this.#keySet
     await this.#copy.catchUp()
     if (mirror?.isExact === false || !this.#copy.isLoaded) session.scope.checkOpen()
-    await mirror?.prepare().catch(() => undefined)
+    await mirror?.prepare().catch(ignoring('fetch the ACL of a store', 'NO_AUTH', INTERRUPTED))
   }
 
   /** Prepares a client for writing: reads the znodes, creates the path if it is missing, and fetches its ACL. */
   async #prepareClient(): Promise<void> {
-    const { mirror } = this.#keySet
+    const { mirror, path } = this.#keySet
+    log.debug('%s: writes wait until this client has read the keys and the ACL', path)
     this.#retrying += 1
     try {
       while (!this.#isPrepared) {
@@ -325,6 +338,13 @@ export class KeyWrites {
       if (throttling !== undefined) await throttling
       for (const [index, call] of calls.entries()) settle(call, results[index]!)
     } catch (error) {
+      if (log.isEnabled)
+        log.debug(
+          '%s: a batch has failed (calls: %d): %s',
+          this.#keySet.path,
+          calls.length,
+          failureText(error),
+        )
       // When the replicated state is full, deletions are retried with its reserve, so that keys can still be deleted.
       if (codeOf(error) === 'QUOTA_EXCEEDED' && !usesReserve) retries = calls.filter(isDeletion)
       if (calls[0]?.answer.request?.isAbandoned === true) await this.#awaitAbandoned(error)
@@ -333,12 +353,17 @@ export class KeyWrites {
     }
     for (const { command } of retries) this.#countRefund(command, 1)
     for (const { command } of batch) this.#countRefund(command, -1)
-    if (retries.length > 0) await this.#send(retries, true)
+    if (retries.length === 0) return
+    log.debug('%s: retries the deletions with the reserve of the state', this.#keySet.path)
+    await this.#send(retries, true)
   }
 
   /** Waits while a timed-out batch is still in flight. Later calls must stay queued here, where a timeout can still cancel them. */
   async #awaitAbandoned(error: unknown): Promise<void> {
-    if (codeOf(error) === 'OUTCOME_UNKNOWN') await syncAhead(this.#keySet).catch(() => undefined)
+    if (codeOf(error) === 'OUTCOME_UNKNOWN')
+      await syncAhead(this.#keySet).catch(
+        ignoring('wait for a batch that has timed out', INTERRUPTED),
+      )
   }
 
   async #write(calls: readonly Call[], usesReserve: boolean): Promise<readonly Result[]> {
@@ -367,6 +392,15 @@ export class KeyWrites {
     if (calls.length > 0 && this.#keySet.mirror !== undefined) await this.#copy.catchUp()
     this.#copy.tryRead()
     const reply = replyTo(created.stat.czxid)
+    if (log.isEnabled)
+      log.debug(
+        '%s: wrote %s (calls: %d, refused by a limit: %d, still waiting: %d)',
+        path,
+        nameOf(created.path),
+        calls.length,
+        reply?.results.filter(isRefusal).length ?? 0,
+        this.#waiting.length,
+      )
     if (calls.length === 0) return []
     this.last = reply && { position: reply.position, zxid: reply.zxid }
     if (reply?.results.length === commands.length) return reply.results.slice(-calls.length)
@@ -444,6 +478,7 @@ export class KeyWrites {
           isRetrying = true
           await Promise.all([...parents, syncAhead(this.#keySet)])
           if (this.#written > number) throw error
+          log.debug('%s: retries a batch after %s', path, codeOf(error))
         }
       }
     } finally {
@@ -471,6 +506,10 @@ function settle({ command, convert, answer }: Call, result: Result): void {
 /** True if the call may delete all keys of a set that overflows the heap. A process that cannot load the keys cannot find the oldest. */
 function mayDeleteAll(call: Call): boolean {
   return isClear(call) || call.evicts || (call.isOfCache && call.command !== SYNC)
+}
+
+function isRefusal(result: Result): boolean {
+  return result === 'full' || (typeof result === 'object' && !result.allowed)
 }
 
 function isClear({ command: [kind] }: Call): boolean {

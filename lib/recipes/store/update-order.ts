@@ -8,6 +8,7 @@
 import { Deferred, attempt } from '../../app/api/deferred.js'
 import { onAbort } from '../../app/api/abort.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { handledElsewhere } from '../../app/api/ignored-errors.js'
 
 /** Stands for the key of a `clear`. */
 export const ALL_KEYS: unique symbol = Symbol('all keys')
@@ -89,7 +90,7 @@ export class UpdateOrder {
     let isOver = false
     this.#session.clock.afterTurn(() => {
       if (isOver) return
-      this.#during(this.#paused, key, () => result).catch(() => undefined)
+      this.#during(this.#paused, key, () => result).catch(handledElsewhere)
       this.#advance()
     })
     return result.finally(() => (isOver = true))

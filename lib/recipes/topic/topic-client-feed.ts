@@ -27,6 +27,10 @@ import { TopicRegistration } from './topic-registration.js'
 import { isKept, isUnnumbered, keptNumber, subscribersPath } from './topic-messages.js'
 import { reportListedWrites, reportWrites } from './topic-writes.js'
 import type { FeedCallbacks, Position, Reader, Write } from './topic-writes.js'
+import { INTERRUPTED, ignore, ignoring } from '../../app/api/ignored-errors.js'
+import { Log } from '../../app/api/log.js'
+
+const log = new Log('topic')
 
 const SWEEP_MS = 1000
 /** A subscription starts when publishers have seen its registration, or after this many round trips. */
@@ -88,7 +92,7 @@ export class ClientFeed {
     this.#stopWatching()
     void Promise.resolve(this.#checking)
       .then(() => this.#registration.remove())
-      .catch(() => undefined)
+      .catch(ignoring('unregister a subscriber', INTERRUPTED))
       .then(() => this.#mirror.release())
   }
 
@@ -211,6 +215,10 @@ export class ClientFeed {
   }
 
   async #checkAll(): Promise<void> {
+    log.debug(
+      '%s: a subscriber waits for the server to confirm its registration and position',
+      parentOf(this.#reader.path),
+    )
     while (this.#isCheckDue && !this.#isStopped) {
       this.#isCheckDue = false
       await this.#session.sync()
@@ -237,6 +245,10 @@ export class ClientFeed {
   }
 
   #onServerStat(stat: Stat): void {
+    log.debug(
+      '%s: a subscriber is registered with the server, and gets messages',
+      parentOf(this.#reader.path),
+    )
     this.#serverStat = stat
     const created = this.#nextNumberOf(stat, this.#counted)
     this.#counted = { stat, created, countedZxid: stat.pzxid }
@@ -251,8 +263,9 @@ export class ClientFeed {
       () => this.#sweepLater(),
       (error: unknown) => {
         // Otherwise the kept writes would grow without end.
-        if (codeOf(error) === 'NO_AUTH') this.#reader.callbacks.onEnd(error as Error)
-        else this.#sweepLater()
+        if (codeOf(error) === 'NO_AUTH') return this.#reader.callbacks.onEnd(error as Error)
+        ignore(error, 'delete old messages', INTERRUPTED)
+        this.#sweepLater()
       },
     )
   }

@@ -26,6 +26,10 @@ import {
   subscribersPath,
   unnumberedPath,
 } from './topic-messages.js'
+import { INTERRUPTED, handledElsewhere, ignoring } from '../../app/api/ignored-errors.js'
+import { Log, errorName } from '../../app/api/log.js'
+
+const log = new Log('topic')
 
 /** The maximum size of a batch, in UTF-16 code units. */
 const BATCH_UNITS_MAX = 64 * 1024
@@ -129,6 +133,7 @@ class Publisher {
 
   /** Defers the batches until a client knows whether to write them as kept writes, and with which ACL. */
   async #prepare(subscribers: TopicSubscribers, batches: readonly MessageBatch[]): Promise<void> {
+    log.debug('%s: messages wait until this client knows the subscribers and the ACL', this.#topic)
     const later = new Set(batches)
     this.#deferred = { refused: new Map(), later }
     this.#inFlight += 1
@@ -158,6 +163,7 @@ class Publisher {
       const lines = batch.messages.map(({ line }) => line)
       batch.request = new SharedRequest(batch.messages.map(({ answer }) => answer))
       await batch.request.send((signal) => this.#request(lines, signal ?? batch.signal))
+      if (log.isEnabled) log.debug('%s: published (messages: %d)', this.#topic, lines.length)
       this.#rejectOvertaken()
       for (const { answer } of batch.messages) answer.resolve()
     } catch (error) {
@@ -194,7 +200,7 @@ class Publisher {
       const number = Number(path.slice(stem.length))
       if (!Number.isNaN(number)) subscribers.onKept(number < 0 ? undefined : number)
     }
-    creating.then(onCreated, () => undefined)
+    creating.then(onCreated, handledElsewhere)
     return creating
   }
 
@@ -225,7 +231,9 @@ class Publisher {
   #create(): void {
     const session = this.#session
     // If the znode exists, the create fails, and the znode could expire right after that. An empty write renews its TTL.
-    void handled(session.setData(this.#path, ''))
+    session
+      .setData(this.#path, '')
+      .catch(ignoring('renew the TTL of a topic', 'NO_NODE', 'NO_AUTH', INTERRUPTED))
     const parents = createParent(session, parentOf(this.#path))
     const acl = session.scope.peek(this.#topic)?.acl
     const created = session
@@ -252,6 +260,13 @@ class Publisher {
   }
 
   #reject({ messages, signal, request }: MessageBatch, error: unknown): void {
+    if (log.isEnabled)
+      log.debug(
+        '%s: publishing has failed (messages: %d): %s',
+        this.#topic,
+        messages.length,
+        errorName(error),
+      )
     if (request?.isAbandoned === true) return
     for (const { answer } of messages) rejectCall(answer, this.#session, signal, error)
   }
@@ -263,6 +278,11 @@ class Publisher {
     // The open batch joins the deferred ones, so that it does not overtake them.
     if (deferred !== undefined) this.#session.scope.held.submitCollected()
     this.#deferred = undefined
+    if (deferred !== undefined && deferred.refused.size > 0)
+      log.debug(
+        '%s: publishes again, because its znode was missing or had no sequence number left',
+        this.#topic,
+      )
     const batches = deferred === undefined ? [] : [...deferred.refused.keys(), ...deferred.later]
     if (batches.length > 0 && this.#subscribers?.isKnown === false)
       void this.#prepare(this.#subscribers, batches)

@@ -18,6 +18,10 @@ import { ClientFeed } from './topic-client-feed.js'
 import { feed } from './topic-writes.js'
 import type { FeedCallbacks } from './topic-writes.js'
 import { fromLine } from './topic-messages.js'
+import { SESSION_ENDED, ignore } from '../../app/api/ignored-errors.js'
+import { Log, errorName } from '../../app/api/log.js'
+
+const log = new Log('topic')
 
 /** The options of a topic's `subscribe`. */
 export interface SubscribeOptions {
@@ -77,15 +81,19 @@ export class TopicSubscription<T> extends BufferedIterator<T> implements Subscri
     const reason: unknown =
       signal?.aborted === true ? signal.reason : (session.endReason ?? refusalOf(session, path))
     if (reason !== undefined) {
+      if (log.isEnabled) log.debug('%s: cannot subscribe: %s', this.#topic, errorName(reason))
       this.end({ reason })
       return
     }
     const callbacks: FeedCallbacks = {
       onLines: (lines) => this.#onLines(lines),
       onGap: (cause) => this.#onGap(cause),
-      onEnd: (error) =>
-        this.end(codeOf(error) === 'SESSION_CLOSED' ? undefined : { reason: error }),
+      onEnd: (error) => {
+        log.debug('%s: a subscription ends with %s', this.#topic, errorName(error))
+        this.end(codeOf(error) === 'SESSION_CLOSED' ? undefined : { reason: error })
+      },
     }
+    log.debug('%s: subscribes', this.#topic)
     const clientFeed = session.hasWholeTree ? undefined : new ClientFeed(session, path, callbacks)
     this.#started = clientFeed?.started
     this.onEnd(clientFeed?.stop ?? feed(session, path, callbacks))
@@ -119,6 +127,7 @@ export class TopicSubscription<T> extends BufferedIterator<T> implements Subscri
   }
 
   #missed(cause: string): ZooKeeperError {
+    log.debug('%s: a subscriber may have missed messages, because %s', this.#topic, cause)
     const message = `a subscriber of ${this.#topic} may have missed messages, because ${cause}`
     return new ZooKeeperError('MESSAGES_MISSED', message, { path: this.#topic })
   }
@@ -139,8 +148,9 @@ export class TopicSubscription<T> extends BufferedIterator<T> implements Subscri
     }
     try {
       return { value: fromLine(line) as T }
-    } catch {
+    } catch (error) {
       // Another program has written the znode.
+      ignore(error, 'parse a message', 'SyntaxError')
       if (line.trim() === '') return undefined
       return this.#report(this.#missed('a line was neither JSON nor bytes'))
     }
@@ -167,6 +177,14 @@ function refusalOf(session: Coordinator, path: string): unknown {
       session.local.getDataSync(each, { encoding: 'utf8' })
     } catch (error) {
       if (codeOf(error) === 'NO_AUTH') return error
+      ignore(
+        error,
+        'check the ACL of a topic',
+        'NO_NODE',
+        'BAD_DATA',
+        'CONNECTION_LOSS',
+        SESSION_ENDED,
+      )
     }
   }
   return undefined
