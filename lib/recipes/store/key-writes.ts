@@ -31,7 +31,7 @@ import { batchIdOf, createBatch, numberOf, syncAhead, useReserve } from './key-z
 import type { BatchReply, KeySetRef } from './key-znodes.js'
 import { createParent } from '../common/parents.js'
 import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
-import { failureText, log } from './key-log.js'
+import { failureText, log, logQuota } from './key-log.js'
 
 const COMMANDS_MAX = 1000
 /** An upper bound for the bytes of a command without its key and value, plus the bytes of an empty batch. */
@@ -345,6 +345,7 @@ export class KeyWrites {
           calls.length,
           failureText(error),
         )
+      if (codeOf(error) === 'QUOTA_EXCEEDED') logQuota(this.#keySet.session, this.#keySet.path)
       // When the replicated state is full, deletions are retried with its reserve, so that keys can still be deleted.
       if (codeOf(error) === 'QUOTA_EXCEEDED' && !usesReserve) retries = calls.filter(isDeletion)
       if (calls[0]?.answer.request?.isAbandoned === true) await this.#awaitAbandoned(error)
