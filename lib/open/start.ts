@@ -36,8 +36,8 @@ export async function start(
   const name = nameOf(deployment)
   const service = new OpenService(session, { name, timeout, onError, token: variables.token() })
   log.debug(
-    'is open at %s, and calls time out after %d ms',
-    name || 'its session',
+    'has opened %s, and calls time out after %d ms',
+    name || 'the service',
     service.timeoutMs,
   )
   return new Shared(service)

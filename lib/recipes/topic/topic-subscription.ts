@@ -177,12 +177,14 @@ function refusalOf(session: Coordinator, path: string): unknown {
       session.local.getDataSync(each, { encoding: 'utf8' })
     } catch (error) {
       if (codeOf(error) === 'NO_AUTH') return error
+      // A client reports UNIMPLEMENTED for a znode that it has not cached.
       ignore(
         error,
         'check the ACL of a topic',
         'NO_NODE',
         'BAD_DATA',
         'CONNECTION_LOSS',
+        'UNIMPLEMENTED',
         SESSION_ENDED,
       )
     }

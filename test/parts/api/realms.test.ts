@@ -57,13 +57,13 @@ test('a recipe accepts a session of another copy of the package', async (t) => {
 
 test('without a leader, a timeout withdraws the write of a recipe of another copy', async (t) => {
   const world = await ensemble()
+  t.teardown(() => world.close())
   const store = new copy.Store(await world.join(1, { sessionTimeout: 60_000 }), '/store')
   await store.set('key', 1)
   for (const id of [2, 3]) await world.kill(id)
   await world.advance(8000)
   const error: Error = await store.set('key', 2, { timeout: 200 }).catch((thrown: Error) => thrown)
   t.is(error.name, 'TimeoutError')
-  await world.close()
 })
 
 test('a recipe refuses a session of an older version at once, and names the cause', (t) => {

@@ -17,7 +17,7 @@ import type { WatchEvent } from '../../../core/protocol/watch-event.js'
 import type { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../../../core/protocol/zxid.js'
 import type { SessionRecord } from '../../../core/tree/record.js'
-import { isWithdrawal } from '../../api/abort.js'
+import type { CallSignal } from '../../api/abort.js'
 import { Deferred, handled, rejection, settled } from '../../api/deferred.js'
 import { contextOf, isTracing, traced } from '../../api/diagnostics.js'
 import type { RequestTrace } from '../../api/diagnostics.js'
@@ -442,7 +442,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   #enqueue<T>(
     body: RequestBody,
     bytes: number,
-    signal: AbortSignal | undefined,
+    signal: CallSignal | undefined,
     convert: (result: OutcomeResult) => T,
     owner: Requester,
     trace?: RequestTrace,
@@ -453,7 +453,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     const auth = this.auth.length === 0 ? undefined : this.auth
     const entry: QueuedRequest = queue.push(
       new Submission(body, bytes, auth, answer, convert, owner, trace, this.localState),
-      isWithdrawal(signal),
+      signal?.needsLeader,
     )
     this.#host.flushLater(this)
     return answer.promise
