@@ -4,12 +4,14 @@
  */
 import { realpathSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, relative, sep } from 'node:path'
+import { ignore } from '../app/api/ignored-errors.js'
 
 /** Returns the path without symbolic links. A part that is missing or unreadable stays as it is. */
 export function realPathOf(path: string): string {
   try {
     return realpathSync.native(path)
-  } catch {
+  } catch (error) {
+    ignore(error, 'resolve a path', 'ENOENT')
     const parent = dirname(path)
     return parent === path ? path : join(realPathOf(parent), basename(path))
   }

@@ -10,6 +10,7 @@ import { DATA_BYTES_MAX, PATH_BYTES_MAX } from '../../core/base/limits.js'
 import { validatePath, validateSequentialPath } from '../../core/protocol/path.js'
 import type { WatchEvent } from '../../core/protocol/watch-event.js'
 import type { Slabs } from '../../shell/wire/slab.js'
+import { ignore } from './ignored-errors.js'
 
 const SHOWN_PATH_UNITS_MAX = 200
 const NAME_ADVICE = 'encodeName(key) makes a valid name from any string'
@@ -95,7 +96,8 @@ export function copyData(data: unknown, slabs?: Slabs): Uint8Array {
 function checkAttached(data: Uint8Array): void {
   try {
     data.at(0)
-  } catch {
+  } catch (error) {
+    ignore(error, 'read an empty array', 'TypeError')
     throw badArguments(
       'data must be a readable Uint8Array, but its buffer was detached or has shrunk',
     )

@@ -15,6 +15,7 @@ import type { Identity } from '../../core/protocol/acl.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { badArguments, describe } from './arguments.js'
 import { warnOnce } from './warning.js'
+import { ignore } from './ignored-errors.js'
 
 const COLON = 0x3a
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
@@ -112,7 +113,8 @@ function identityOf(user: string, proof: Uint8Array): Identity {
 function textOf(bytes: Uint8Array): string | undefined {
   try {
     return decoder.decode(bytes)
-  } catch {
+  } catch (error) {
+    ignore(error, 'decode a credential', 'ERR_ENCODING_INVALID_ENCODED_DATA')
     return undefined
   }
 }

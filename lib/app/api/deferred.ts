@@ -6,6 +6,7 @@
  * so it gets no unhandled rejection if it has dropped the promise. Code that awaits the promise still gets the error.
  */
 import { onAbort } from './abort.js'
+import { handledElsewhere } from './ignored-errors.js'
 
 /** Hooks for tracing, called right before a promise settles. */
 export interface Settling {
@@ -51,7 +52,7 @@ export class Deferred<T> {
   /** Rejects and marks the promise as handled. Use it for the end of the session and for the caller's abort. */
   rejectQuietly(error: unknown): void {
     if (!this.isOpen) return
-    this.promise.catch(() => undefined)
+    this.promise.catch(handledElsewhere)
     this.reject(error)
   }
 
@@ -81,7 +82,7 @@ export function rejection(error: unknown, settling?: Settling): Promise<never> {
 
 /** Marks the promise as handled, and returns it. */
 export function handled<T>(promise: Promise<T>): Promise<T> {
-  promise.catch(() => undefined)
+  promise.catch(handledElsewhere)
   return promise
 }
 

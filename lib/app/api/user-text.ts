@@ -1,5 +1,6 @@
 /** Decodes text files that people have written by hand. */
 import { TextDecoder } from 'node:util'
+import { ignore } from './ignored-errors.js'
 
 /**
  * Decodes UTF-8, and also UTF-16 with a byte order mark, which some editors and shells of Windows write. The result has
@@ -14,7 +15,8 @@ export function decodeUserText(bytes: Uint8Array): string | undefined {
   const encoding = isLittle ? 'utf-16le' : isBig ? 'utf-16be' : 'utf-8'
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(bytes)
-  } catch {
+  } catch (error) {
+    ignore(error, 'decode a text', 'ERR_ENCODING_INVALID_ENCODED_DATA')
     return undefined
   }
 }

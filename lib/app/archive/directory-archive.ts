@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { wallMs } from '../../shell/time/real-time.js'
 import { retryWhileBusyAsync } from '../../shell/platform/files.js'
+import { ignoring } from '../api/ignored-errors.js'
 import type { Archive } from './archive.js'
 import { FileCalls } from './file-calls.js'
 import type { FileCall } from './file-calls.js'
@@ -33,7 +34,9 @@ export class DirectoryArchive implements Archive {
     })
     for (const name of names.filter((each) => UNFINISHED.test(each))) {
       const path = join(this.#dir, name)
-      const found = await call<{ mtimeMs: number }>('stat', path).catch(() => undefined)
+      const found = await call<{ mtimeMs: number }>('stat', path).catch(
+        ignoring('read the age of an unfinished file', 'ENOENT', signal),
+      )
       if (found !== undefined && wallMs() - found.mtimeMs > ABANDONED_MS) await remove(call, path)
     }
     return names
@@ -54,7 +57,9 @@ export class DirectoryArchive implements Archive {
     }
     const directory = await call<number>('open', this.#dir, 'r')
     // Some network file systems cannot sync a directory, and need not.
-    await call('fsync', directory).catch(() => undefined)
+    await call('fsync', directory).catch(
+      ignoring("sync the archive's directory", 'EINVAL', 'ENOTSUP', 'EPERM', signal),
+    )
     await call('close', directory)
     return true
   }

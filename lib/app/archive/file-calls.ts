@@ -12,6 +12,7 @@ import { basename, dirname } from 'node:path'
 import { clearTimeout, setTimeout } from '../../shell/time/real-time.js'
 import type { Timer } from '../../shell/time/real-time.js'
 import { onAbort } from '../api/abort.js'
+import { ignore } from '../api/ignored-errors.js'
 
 type Name =
   | 'close'
@@ -115,8 +116,9 @@ export class FileCalls {
       const executor = this.#executor
       if (executor instanceof ChildExecutor) await executor.started
       return executor
-    } catch {
+    } catch (error) {
       // The child could not be started, because of Node's permission model or a limit on processes.
+      ignore(error, "start the archive's child process", 'ERR_ACCESS_DENIED')
       if (this.#executor instanceof InProcessExecutor) return this.#executor
       return (this.#executor = new InProcessExecutor())
     }

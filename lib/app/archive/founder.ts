@@ -12,6 +12,7 @@ import type { Epoch } from '../../core/protocol/zxid.js'
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import { objectionToStart } from '../../core/replica/start-rule.js'
 import type { ArchiveEvidence } from '../../core/replica/start-rule.js'
+import { ignoring } from '../api/ignored-errors.js'
 import { hasOtherSecret } from './fingerprint.js'
 import {
   FIRST_BACKUP,
@@ -210,7 +211,7 @@ export class Founder {
     const name = `probe-${Math.floor(clock.wall())}-${Math.floor(clock.mono() * 1000)}`
     await files.create(name, '')
     // A failed deletion is tolerated, because an archive that cannot delete still keeps all backups.
-    await files.delete(name).catch(() => undefined)
+    await files.delete(name).catch(ignoring("delete the archive's probe file"))
   }
 
   #pause(reason: string): ArchiveAnswer {

@@ -12,6 +12,7 @@
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { epochOf } from '../../core/protocol/zxid.js'
 import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
+import { ignore } from '../api/ignored-errors.js'
 
 /** The operations on an archive, except for the upload and download of a replica's backups (transfers.ts). */
 export interface ArchiveFiles {
@@ -202,7 +203,8 @@ function parseName(name: string): ArchivedFile | undefined {
 function fieldsIn(text: string): Record<string, unknown> {
   try {
     return { ...(JSON.parse(text.trim()) as object) }
-  } catch {
+  } catch (error) {
+    ignore(error, 'parse a claim', 'SyntaxError')
     return {}
   }
 }

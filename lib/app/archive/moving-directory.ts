@@ -1,5 +1,6 @@
 /** Tracks the current path of a member's directory, which may be moved while the member runs, or be deleted and recreated. */
 import { SharedDirectory } from '../../shell/directory/shared-directory.js'
+import { ignore } from '../api/ignored-errors.js'
 
 export interface DirectoryRef {
   readonly path: string
@@ -18,8 +19,9 @@ export class MovingDirectory implements DirectoryRef {
     try {
       this.#opened?.reopen(this.#path)
       if (this.#opened?.isDeleted === false) this.#path = this.#opened.path
-    } catch {
+    } catch (error) {
       // The directory was deleted, and is not back yet.
+      ignore(error, 'follow the data directory', 'ENOENT')
     }
     return this.#path
   }
@@ -27,8 +29,9 @@ export class MovingDirectory implements DirectoryRef {
   open(): void {
     try {
       this.#opened ??= new SharedDirectory(this.#path)
-    } catch {
+    } catch (error) {
       // The replica reports a directory that cannot be opened.
+      ignore(error, 'open the data directory', 'ENOENT')
     }
   }
 

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { shellQuote } from '../../core/base/shell-quote.js'
 import { retryWhileBusyAsync } from '../../shell/platform/files.js'
 import { recordedSource } from '../tools/restore-record.js'
+import { ignore, ignoring } from '../api/ignored-errors.js'
 import type { DirectoryRef } from './moving-directory.js'
 import type { OwnDirectory, ArchivingState } from './archive-env.js'
 
@@ -29,7 +30,8 @@ export function ownDirectory(dir: DirectoryRef, archive: string | undefined): Ow
 export async function readJson(path: string): Promise<object | undefined> {
   try {
     return { ...(JSON.parse(await readFile(path, 'utf8')) as object) }
-  } catch {
+  } catch (error) {
+    ignore(error, 'read a local file about the archive', 'ENOENT', 'SyntaxError')
     return undefined
   }
 }
@@ -41,8 +43,9 @@ export async function writeJson(path: string, value: object): Promise<boolean> {
     await writeFile(unfinished, `${JSON.stringify(value)}\n`, { flush: true })
     await retryWhileBusyAsync(() => rename(unfinished, path))
     return true
-  } catch {
-    await rm(unfinished, { force: true }).catch(() => undefined)
+  } catch (error) {
+    ignore(error, 'write a local file about the archive', 'ENOENT')
+    await rm(unfinished, { force: true }).catch(ignoring('delete an unfinished file'))
     return false
   }
 }
@@ -62,7 +65,8 @@ export async function overwriteJson(path: string, value: object): Promise<boolea
     } finally {
       await file.close()
     }
-  } catch {
+  } catch (error) {
+    ignore(error, 'overwrite a local file about the archive', 'ENOENT')
     return false
   }
 }

@@ -19,6 +19,7 @@ import { clearInterval, setInterval, setTimeout } from '../../shell/time/real-ti
 import { systemClock } from '../../shell/time/system-clock.js'
 import { warn } from '../api/warning.js'
 import { CallerContext } from '../api/caller-context.js'
+import { handledElsewhere, ignore } from '../api/ignored-errors.js'
 import type { Status } from '../session/handle.js'
 import type { TimerHandle } from '../session/lifecycle/port.js'
 import { recordRestore, recordedEpochNear, successorIdOf } from '../tools/restore-record.js'
@@ -111,8 +112,9 @@ export class ReplicaArchive {
     const answer = await this.#founder.answer(isFirst)
     try {
       if (answer.kind === 'restore') recordRestore(this.#dir.path, answer.clusterId, answer.epoch)
-    } catch {
+    } catch (error) {
       // The record is only needed after a rollback of the archive, so the error is ignored. The replica reports a failing disk.
+      ignore(error, 'record a restore')
     }
     return answer
   }
@@ -189,8 +191,9 @@ export class ReplicaArchive {
       if (this.#willSave !== undefined) return this.#renew(this.#willSave, hasDatabase)
       const lock = new SlotLock(join(this.#dir.path, `archiving-${status.id}.lock`))
       if (lock.tryAcquire()) this.#willSave = lock
-    } catch {
+    } catch (error) {
       // Without the lock, another process makes one save too many.
+      ignore(error, 'take the lock for the last save')
     }
   }
 
@@ -317,7 +320,7 @@ export class ReplicaArchive {
         await remove().finally(() => lock.release())
       }
     })
-    this.#folderFree = using.catch(() => undefined)
+    this.#folderFree = using.catch(handledElsewhere)
     return using
   }
 

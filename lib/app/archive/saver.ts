@@ -8,6 +8,7 @@
 import { reasonOf } from '../../core/base/kind.js'
 import { epochOf } from '../../core/protocol/zxid.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
+import { ignore, ignoring } from '../api/ignored-errors.js'
 import type { ArchiveReport } from './archive-report.js'
 import { TakeoverRefusal, saveAsNonOwner } from './non-owner-backups.js'
 import { writeFingerprint } from './fingerprint.js'
@@ -136,8 +137,10 @@ export class Saver {
     if (new Listing(await files.list()).generation !== generation)
       this.#env.warn(`other instances have claimed the archive, and may lack the last save ${name}`)
     // The data is safe, and the next save prunes again.
-    await writeFingerprint(this.#env, listing.names).catch(() => undefined)
-    if (isMissing) await this.#prune(generation, claim).catch(() => undefined)
+    await writeFingerprint(this.#env, listing.names).catch(
+      ignoring("write the archive's fingerprint"),
+    )
+    if (isMissing) await this.#prune(generation, claim).catch(ignoring('prune the archive'))
     // Delete these voters' earlier `ended` files. A script that exits before its second heartbeat would otherwise leave files with
     // each run.
     await this.#deleteEndedFiles(listing, (file) => file.zxid < (ends.get(file.voter) ?? 0))
@@ -152,7 +155,9 @@ export class Saver {
       for (const file of files.toReversed().slice(0, FILES_CHECKED_MAX))
         if (file.kind === 'ended' && file.generation === generation && isPast(file))
           await this.#env.files.delete(file.name)
-    } catch {}
+    } catch (error) {
+      ignore(error, "delete the archive's outdated files", 'AbortError')
+    }
   }
 
   /** Checks the ownership, writes a heartbeat, starts a backup if one is due, and deletes outdated heartbeats and `ended` files. */

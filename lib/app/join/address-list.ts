@@ -3,6 +3,7 @@ import type { LookupAddress } from 'node:dns'
 import { isIP } from 'node:net'
 import { lookUp } from '../../shell/dns/lookups.js'
 import { clearTimeout, setTimeout } from '../../shell/time/real-time.js'
+import { ignore } from '../api/ignored-errors.js'
 import { parseAddresses } from './discover-options.js'
 import type { CheckedDiscover, HostPort } from './discover-options.js'
 
@@ -24,9 +25,11 @@ export async function listAddresses({
   const [first] = results
   if (first?.status === 'rejected' && results.every(({ status }) => status === 'rejected'))
     throw first.reason
-  return results.flatMap((result, index) =>
-    result.status === 'fulfilled' ? result.value : (targets[index] ?? []),
-  )
+  return results.flatMap((result, index) => {
+    if (result.status === 'fulfilled') return result.value
+    ignore(result.reason, 'look up an instance', 'ENOTFOUND')
+    return targets[index] ?? []
+  })
 }
 
 async function callWithTimeout(source: () => unknown): Promise<unknown> {

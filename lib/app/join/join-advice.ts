@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs'
 import type { GivenEnsemble } from './join-options.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
 import { shellQuote } from '../../core/base/shell-quote.js'
+import { ignore } from '../api/ignored-errors.js'
 
 /** Matches the file of a database, or of a damaged database that was renamed. */
 const DATABASE = /^\d+\.db(\.damaged)?$/
@@ -43,8 +44,9 @@ export function adviceFor(reported: ReplicaStatus, ensemble: GivenEnsemble, dir:
 function databasesIn(dir: string): string[] {
   try {
     return readdirSync(dir).filter((name) => DATABASE.test(name))
-  } catch {
+  } catch (error) {
     // The directory was moved, or cannot be read.
+    ignore(error, 'list the databases', 'ENOENT')
     return []
   }
 }

@@ -11,6 +11,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { claimDirectory } from '../../shell/directory/claim.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { Deferred } from '../api/deferred.js'
+import { ignore } from '../api/ignored-errors.js'
 import type { OpenReplica } from './replica-handle.js'
 import type { Session } from '../session/session.js'
 
@@ -82,8 +83,9 @@ export class SharedReplica {
   alsoIn(dir: string): void {
     try {
       replicas().set(keyOf(dir), this)
-    } catch {
+    } catch (error) {
       // The directory was deleted again. The replica will report the next one.
+      ignore(error, 'register a recreated directory', 'ENOENT')
     }
   }
 

@@ -1,5 +1,6 @@
 /** Synchronous reads for which a missing znode is no error. On a client they need a mirror (mirror.ts). */
 import type { AnySessionId, Stat } from '../../core/protocol/stat.js'
+import { ignore, SESSION_ENDED } from '../api/ignored-errors.js'
 import type { Coordinator } from './coordinator.js'
 import type { Znode } from './calls/tree-access.js'
 
@@ -10,7 +11,8 @@ export function peekStat(
 ): Stat<AnySessionId> | null | undefined {
   try {
     return session.local.existsSync(path)
-  } catch {
+  } catch (error) {
+    ignore(error, 'read a local stat', 'CONNECTION_LOSS', 'NO_AUTH', 'UNIMPLEMENTED', SESSION_ENDED)
     return undefined
   }
 }

@@ -10,6 +10,7 @@ import {
 } from '../api/arguments.js'
 import { bindContext } from '../api/caller-context.js'
 import { warn, warningsDelivered } from '../api/warning.js'
+import { handledElsewhere } from '../api/ignored-errors.js'
 import { isCoordinator } from '../session/coordinator.js'
 import type { Coordinator } from '../session/coordinator.js'
 import { drainTimeoutMs } from '../session/lifecycle/drain.js'
@@ -150,7 +151,7 @@ export function gracefulShutdown(
     // The program gets the error of `open` where it awaits the promise.
     void Promise.resolve(shared).then(
       (opened) => shutdown.opened(registration, sessionOf(opened)),
-      () => undefined,
+      handledElsewhere,
     )
   }
   return () => shutdown.start()

@@ -8,6 +8,7 @@ import type { PostedNote } from '../../shell/thread/application-note.js'
 import type { QueryClient } from './query-client.js'
 import type { StatusAnswer } from '../../shell/directory/query-message.js'
 import { onAbort } from '../api/abort.js'
+import { ignore, ignoring } from '../api/ignored-errors.js'
 import { directoryOf } from './backup.js'
 import type { ReplicaHandle } from '../session/session.js'
 
@@ -41,14 +42,17 @@ export async function askDirectory(
     stop()
     live.close()
     return members
-  } catch {
+  } catch (error) {
     // The directory is gone, or this process has no free file descriptor.
+    ignore(error, "list a directory's members", 'ENOENT')
     return []
   }
 }
 
 async function ask(client: QueryClient): Promise<DirectoryMember> {
-  const answer = await client.ask({ ask: 'status', withNote: true }).catch(() => undefined)
+  const answer = await client
+    .ask({ ask: 'status', withNote: true })
+    .catch(ignoring('ask a member for its status', 'CONNECTION_LOSS'))
   return { id: client.id, status: answer && 'status' in answer ? answer.status : undefined }
 }
 

@@ -28,6 +28,7 @@ import {
 import type { Exchange } from '../../shell/directory/ensemble-file.js'
 import { renameSync, syncDirectory } from '../../shell/platform/files.js'
 import { RESTORE_RECORD } from '../../shell/directory/settings-files.js'
+import { ignore } from '../api/ignored-errors.js'
 
 /** Matches a database file and its lock, write-ahead log and other side files: all begin with the replica's id. */
 const DATABASE = /^\d+\./
@@ -116,8 +117,9 @@ function copyPermissions(old: string, path: string): void {
   chmodSync(path, mode)
   try {
     chownSync(path, process.getuid?.() === 0 ? uid : -1, gid)
-  } catch {
+  } catch (error) {
     // Best effort: only root and members of the group `gid` may assign a file to that group.
+    ignore(error, "copy a database's owner", 'EPERM')
   }
 }
 

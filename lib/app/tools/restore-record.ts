@@ -12,6 +12,7 @@ import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
 import { RESTORE_RECORD } from '../../shell/directory/settings-files.js'
 import { openNewFile } from '../../shell/storage/file-access.js'
 import { readText, rmSync } from '../../shell/platform/files.js'
+import { ignore } from '../api/ignored-errors.js'
 
 const RECORD_BYTES_MAX = 1000
 const ID_DIGITS = 32
@@ -44,7 +45,8 @@ export function recordedSource(dir: string, clusterId: string): Source | undefin
   try {
     const record = JSON.parse(readText(join(dir, RESTORE_RECORD))) as Record<string, unknown>
     return record['clusterId'] === clusterId ? (record['source'] as Source | undefined) : undefined
-  } catch {
+  } catch (error) {
+    ignore(error, 'read the record of a restore', 'ENOENT')
     return undefined
   }
 }
@@ -68,8 +70,9 @@ export function familyOf(clusterId: string): string {
 function entriesOf(dir: string): string[] {
   try {
     return readdirSync(dir).map((name) => join(dir, name))
-  } catch {
+  } catch (error) {
     // This user may not list the directory.
+    ignore(error, 'list a directory nearby', 'EACCES', 'EPERM', 'ENOENT')
     return []
   }
 }
@@ -81,8 +84,16 @@ function epochIn(path: string, family: string): Epoch {
     const { clusterId, epoch } = JSON.parse(readText(path)) as Record<string, unknown>
     const isRelated = typeof clusterId === 'string' && familyOf(clusterId) === family
     return isRelated && Number.isSafeInteger(epoch) ? Number(epoch) : 0
-  } catch {
+  } catch (error) {
     // The file belongs to another program or user.
+    ignore(
+      error,
+      'read the record of a restore nearby',
+      'EACCES',
+      'EPERM',
+      'ENOTDIR',
+      'SyntaxError',
+    )
     return 0
   }
 }

@@ -14,6 +14,7 @@ import { checkHasState, decidedIn, readNewest, realDirectory } from './inspect.j
 import { LiveDirectory, REPORT_AFTER_MS, TIMEOUT_MS_DEFAULT } from './query-client.js'
 import type { Patience, QueryClient } from './query-client.js'
 import type { StatusAnswer } from '../../shell/directory/query-message.js'
+import { ignore } from '../api/ignored-errors.js'
 
 const POLL_MS = 20
 
@@ -148,7 +149,8 @@ export async function statusOf(client: QueryClient): Promise<StatusAnswer | unde
   try {
     const answer = await client.ask({ ask: 'status' })
     return 'status' in answer ? answer.status : undefined
-  } catch {
+  } catch (error) {
+    ignore(error, 'ask a replica for its status', 'CONNECTION_LOSS')
     return undefined
   }
 }

@@ -34,6 +34,7 @@ import { ERRNO } from '../../core/protocol/error-code.js'
 import { parentOf } from '../../core/protocol/path.js'
 import type { Notification } from '../../shell/jute/replies.js'
 import { microtask } from '../../app/api/microtask.js'
+import { ignore } from '../../app/api/ignored-errors.js'
 import type { Extent, Firing, Mirror, MirrorListener } from '../../app/session/state/mirror.js'
 import type { Clock } from '../../app/session/lifecycle/port.js'
 import { AreaWatches } from './area-watches.js'
@@ -310,6 +311,7 @@ function sendOrRefuse(source: Source, ...[request, receiver]: Parameters<Send>):
     source.send(request, receiver)
   } catch (error) {
     if (request.kind !== 'multiRead') throw error
+    ignore(error, 'send a multiRead', 'BAD_ARGUMENTS')
     receiver({ xid: 0, zxid: 0, err: ERRNO.BAD_ARGUMENTS, body: undefined })
   }
 }

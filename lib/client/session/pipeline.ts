@@ -19,6 +19,7 @@ import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { argumentError } from '../../app/api/arguments.js'
 import { rethrowLater } from '../../app/api/listeners.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
+import { ignore } from '../../app/api/ignored-errors.js'
 import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
 import type { RequestQueue } from '../../app/session/requests/request-queue.js'
 import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
@@ -259,6 +260,7 @@ export class Pipeline {
       return true
     } catch (error) {
       if (!hasCheck) return this.#refuse(pending, reasonOf(error))
+      ignore(error, 'send a write behind another', 'BAD_ARGUMENTS')
       // The request may fit without the check, which it no longer needs once the earlier writes are answered.
       pending.state = 'unsent'
       pending.tries -= 1

@@ -8,6 +8,7 @@ import { checkEncoding, decodeData } from '../../app/api/data.js'
 import type { Encoding } from '../../app/api/data.js'
 import type { ReadOp } from '../../app/api/op.js'
 import { checkCount } from '../../app/api/request-body.js'
+import { ignore } from '../../app/api/ignored-errors.js'
 import type { Namespace } from '../../app/session/calls/namespace.js'
 import { watchContextOf } from '../../app/session/calls/read.js'
 import type { ReadOptions, ReadResult } from '../../app/session/calls/read.js'
@@ -155,7 +156,8 @@ function readResult(
   }
   try {
     return { kind: 'getData', data: decode(read.path, znode.data, read.encoding), stat }
-  } catch {
+  } catch (error) {
+    ignore(error, "decode a znode's data", 'BAD_DATA')
     return { kind: 'error', code: 'BAD_DATA', errno: ERRNO.BAD_DATA }
   }
 }

@@ -6,6 +6,7 @@ import type { AnySessionId, Stat } from '../../core/protocol/stat.js'
 import { Deferred } from '../../app/api/deferred.js'
 import { microtask } from '../../app/api/microtask.js'
 import { op } from '../../app/api/op.js'
+import { ignoring, INTERRUPTED } from '../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { PartialStat, StatReader } from '../../app/session/calls/tree-access.js'
 
@@ -50,7 +51,9 @@ export class BulkStatReader implements StatReader {
   /** A read that fails is sent again alone, which gives its own result or error. */
   async #sendTogether(reads: readonly Read[]): Promise<void> {
     const ops = reads.map(({ path }) => op.getData(path))
-    const results = await this.#session.patient.multiRead(ops).catch(() => undefined)
+    const results = await this.#session.patient
+      .multiRead(ops)
+      .catch(ignoring('read several stats at once', 'BAD_ARGUMENTS', 'DATA_TOO_LARGE', INTERRUPTED))
     for (const [at, read] of reads.entries()) {
       const result = results?.[at]
       if (result?.kind === 'getData') this.#answer(read, result.stat)

@@ -15,6 +15,7 @@ import type { Znode } from '../../../core/tree/znode.js'
 import { checkPath } from '../../api/arguments.js'
 import { Listeners } from '../../api/listeners.js'
 import { refusalError } from '../../api/refusal.js'
+import { ignore, INTERRUPTED } from '../../api/ignored-errors.js'
 import type { HeldWrites } from '../requests/held-writes.js'
 import type { StateSummary } from '../state/local-state.js'
 import type { SessionTarget } from '../lifecycle/session-chain.js'
@@ -212,8 +213,9 @@ export class Namespace implements WatchOwner, Requester {
       return znode !== undefined
     const body = { kind: 'setAcl', path, acl: znode.acl, version: 0 } as const
     // BAD_VERSION means that another request has already made the znode persistent.
-    return this.submit(body, undefined, () => true).catch(
-      (error: unknown) => codeOf(error) !== 'NO_NODE',
-    )
+    return this.submit(body, undefined, () => true).catch((error: unknown) => {
+      ignore(error, 'make an implicit parent persistent', 'BAD_VERSION', 'NO_NODE', INTERRUPTED)
+      return codeOf(error) !== 'NO_NODE'
+    })
   }
 }

@@ -4,6 +4,7 @@ import type { Jobs } from './jobs.js'
 import type { Clock } from './port.js'
 import { TIMEOUT_MS_MAX } from './session-chain.js'
 import { warn } from '../../api/warning.js'
+import { ignoring, SESSION_ENDED } from '../../api/ignored-errors.js'
 import type { SessionState } from './session-events.js'
 
 /** Together with the timeout of `close` this is less than the 10 s after which Docker kills a process. */
@@ -96,6 +97,9 @@ async function finished(
 ): Promise<void> {
   do {
     await jobs.idle()
-    if (hasUnsettled()) await session.patient.sync().catch(() => undefined)
+    if (hasUnsettled())
+      await session.patient
+        .sync()
+        .catch(ignoring('await the last requests of a drain', SESSION_ENDED, 'OUTCOME_UNKNOWN'))
   } while (jobs.size > 0)
 }
