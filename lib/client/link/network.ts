@@ -97,14 +97,3 @@ export function channelOf(socket: Socket, listener: ChannelListener): Channel {
   socket.on('close', () => listener.onClose(undefined))
   return socket
 }
-
-/**
- * Returns the network for the option `tls`: a boolean, or `ClientTlsOptions`. The code for TLS is loaded only if it is needed.
- *
- * @throws TypeError (`BAD_ARGUMENTS`) if the option is wrong.
- */
-export async function networkOf(tls: unknown): Promise<Network> {
-  if (tls === undefined || tls === false) return TCP
-  const { credentialsOf, secureNetwork } = await import('./secure-network.js')
-  return secureNetwork(credentialsOf(tls))
-}

@@ -16,7 +16,7 @@ import { measureHeap } from '../../shell/memory/live-heap.js'
 import { performance } from '../../shell/time/real-time.js'
 import { parseConnectString } from '../link/connect-string.js'
 import type { Credential } from '../link/credentials.js'
-import { LINK_CLOCK, networkOf } from '../link/network.js'
+import { LINK_CLOCK, TCP } from '../link/network.js'
 import type { ClientTlsOptions, Network } from '../link/network.js'
 import { openClient, sessionTimeoutMs } from './client.js'
 import type { Client } from './client.js'
@@ -158,6 +158,17 @@ export async function connectIn(
     requestBytesMax: maxRequestBytes,
   }
   return openClient(settings, { prefix: chroot, resumes: resume === true, signal })
+}
+
+/**
+ * Returns the network for the option `tls`: a boolean, or `ClientTlsOptions`. The code for TLS is loaded only if it is needed.
+ *
+ * @throws TypeError (`BAD_ARGUMENTS`) if the option is wrong.
+ */
+export async function networkOf(tls: unknown): Promise<Network> {
+  if (tls === undefined || tls === false) return TCP
+  const { credentialsOf, secureNetwork } = await import('../link/secure-network.js')
+  return secureNetwork(credentialsOf(tls))
 }
 
 function credentialOf(given: unknown): Credential {

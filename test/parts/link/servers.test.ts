@@ -1,7 +1,7 @@
 // How a link finds its servers: connect strings, names, pauses and the handshake.
 import test from 'ava'
 import { parseConnectString } from '../../../lib/client/link/connect-string.js'
-import { networkOf } from '../../../lib/client/link/network.js'
+import { networkOf } from '../../../lib/client/session/connect.js'
 import { Random } from '../../../lib/core/base/random.js'
 import { APACHE_ID, StandIn, TIMEOUT_MS } from './stand-in.js'
 

@@ -1,11 +1,12 @@
 // A link with TLS checks the name of its server, and shows its own certificate.
 import anyTest, { type TestFn } from 'ava'
-import { LINK_CLOCK, networkOf } from '../../../lib/client/link/network.js'
+import { LINK_CLOCK } from '../../../lib/client/link/network.js'
 import { Link } from '../../../lib/client/link/link.js'
 import type { Network } from '../../../lib/client/link/network.js'
 import { FakeSessions } from '../gateway/fake-sessions.js'
 import { gatewayOver } from '../gateway/support.js'
 import { Authority, HAS_OPENSSL } from '../tls/authority.js'
+import { networkOf } from '../../../lib/client/session/connect.js'
 
 const test = (HAS_OPENSSL ? anyTest : anyTest.skip) as TestFn
 
