@@ -8,12 +8,15 @@
  * (client/session/receipts.ts): its client would take the error as proof that the write had no effect,
  * and it retries no write whose receipt is set.
  */
+// oxlint-disable max-lines -- one class answers all kinds of requests, in their order
+import { IDENTITIES_MAX } from '../core/base/limits.js'
 import { QUOTA_EXEMPT } from '../core/protocol/acl.js'
 import type { Identity } from '../core/protocol/acl.js'
 import { ERRNO } from '../core/protocol/error-code.js'
 import type { RequestBody } from '../core/protocol/request.js'
 import type { WatchEvent } from '../core/protocol/watch-event.js'
 import type { Zxid } from '../core/protocol/zxid.js'
+import { authenticate, shownIdentity } from '../app/api/auth.js'
 import type { RemoteSession } from '../app/view/gateway-port.js'
 import { wallMs } from '../shell/time/real-time.js'
 import type { CloseReason } from './close-reason.js'
@@ -21,7 +24,6 @@ import { NO_REQUEST, shortNameOf } from './counters.js'
 import type { Counters, LastRequest } from './counters.js'
 import { DigestMd5Login } from './digest-md5.js'
 import type { LoginStep } from './digest-md5.js'
-import { proveMore, shown, withMore } from './identities.js'
 import { isReceipt, NO_STAT } from '../shell/jute/extensions.js'
 import { JuteError } from '../shell/jute/jute-error.js'
 import {
@@ -475,4 +477,43 @@ function answered(answer: () => Answer): Answer {
   } catch (error) {
     return refusal(errnoOf(error))
   }
+}
+
+function shown(identities: readonly Identity[]): { scheme: string; user: string }[] {
+  return identities
+    .filter((identity) => identity !== QUOTA_EXEMPT)
+    .map(shownIdentity)
+    .map(({ scheme, id }) => ({ scheme, user: id }))
+}
+
+/**
+ * Returns `known` plus the identities that an `auth` request proves; `undefined` if authentication fails or there would
+ * be too many identities.
+ *
+ * @param superDigest  `user:hash` of the superuser, who may do everything.
+ */
+function proveMore(
+  known: readonly Identity[],
+  scheme: string,
+  auth: Uint8Array | undefined,
+  superDigest: string | undefined,
+): readonly Identity[] | undefined {
+  // As in ZooKeeper, these schemes need no proof, because the address and the certificate of the client are known.
+  if (scheme === 'ip') return known
+  if (scheme === 'x509') return known.some((each) => each.scheme === scheme) ? known : undefined
+  const proved = auth === undefined ? undefined : authenticate(scheme, auth, superDigest)
+  return proved && withMore(known, proved)
+}
+
+/** @returns `undefined` if there would be too many identities. */
+function withMore(
+  known: readonly Identity[],
+  proved: readonly Identity[],
+): readonly Identity[] | undefined {
+  const more = [...known, ...proved.filter((identity) => !isKnown(known, identity))]
+  return more.length > IDENTITIES_MAX ? undefined : more
+}
+
+function isKnown(known: readonly Identity[], { scheme, id }: Identity): boolean {
+  return known.some((other) => other.scheme === scheme && other.id === id)
 }
