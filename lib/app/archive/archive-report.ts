@@ -4,7 +4,8 @@
  */
 import { join } from 'node:path'
 import { clearTimeout, setTimeout, wallMs } from '../../shell/time/real-time.js'
-import type { Status } from '../session/handle.js'
+import type { ReplicaHandle } from '../session/session.js'
+import { viewOf } from '../view/gateway-sessions.js'
 import { overwriteJson, readJson, writeJson } from './own-directory.js'
 
 export interface ArchiveReport {
@@ -39,7 +40,10 @@ export const RENEWAL_MS = 60_000
 /** The timeout for reading a report. If the disk or the archive hangs, the previous report is returned. */
 const ANSWER_MS_MAX = 1000
 
-const readers = new WeakMap<object, () => Promise<ArchiveReport | undefined>>()
+/** A part of the View's context. */
+class ReportSource {
+  read: (() => Promise<ArchiveReport | undefined>) | undefined
+}
 
 /**
  * Writes the report for the other processes of the leader's directory. Resolves with false if the file cannot be written.
@@ -74,7 +78,7 @@ export async function readArchiveReport(
 
 /** @param reporter `undefined` without the option `archive`, and in an attached thread. */
 export function bindArchiveReport(
-  replica: { status(): Status },
+  replica: ReplicaHandle,
   dir: string,
   reporter: Reporter | undefined,
 ): void {
@@ -84,7 +88,7 @@ export function bindArchiveReport(
     last = (await readArchiveReport(dir, replica.status())) ?? (await reporter?.fetchReport())
     reading = undefined
   }
-  readers.set(replica, async () => {
+  viewOf(replica)!.context.of(ReportSource).read = async () => {
     const own = reporter?.ownReport()
     if (own !== undefined) return own
     // Requests share one read, so that a hanging disk cannot use up libuv's threads.
@@ -94,10 +98,10 @@ export function bindArchiveReport(
       void shared.then(resolve).finally(() => clearTimeout(timer))
     })
     return last
-  })
+  }
 }
 
 /** Resolves with `undefined` for a replica without an archive. */
-export async function archiveReportOf(replica: object): Promise<ArchiveReport | undefined> {
-  return readers.get(replica)?.()
+export async function archiveReportOf(replica: ReplicaHandle): Promise<ArchiveReport | undefined> {
+  return viewOf(replica)?.context.of(ReportSource).read?.()
 }

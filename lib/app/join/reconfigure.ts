@@ -19,8 +19,8 @@ import type { ReplicaHandle } from '../session/session.js'
 import { requestError } from '../api/outcome.js'
 import type { Clock } from '../session/lifecycle/port.js'
 import type { RemoteEnd, RemoteSession } from '../view/gateway-port.js'
-import { remoteSessions } from '../view/gateway-sessions.js'
-import { wantSize } from '../view/wanted-size.js'
+import { remoteSessions, viewOf } from '../view/gateway-sessions.js'
+import { Resizes } from '../view/wanted-size.js'
 
 /**
  * The identity with which `replica.reconfigure` sends its requests: the superuser, because every process that runs a
@@ -93,7 +93,7 @@ async function resize(
       "reconfigure: 'size' is for a shared directory: add and remove members by their ids"
     throw new ZooKeeperError('RECONFIG_DISABLED', message)
   }
-  const endResize = wantSize(replica, size)
+  const endResize = viewOf(replica)?.context.of(Resizes).begin(size)
   try {
     let voters = await change()
     // `/zookeeper/config` lists no voters before the first reconfiguration. In that case the voters have never changed,
@@ -107,7 +107,7 @@ async function resize(
     }
     return voters
   } finally {
-    endResize()
+    endResize?.()
   }
 }
 

@@ -7,10 +7,14 @@ import { warn } from '../api/warning.js'
 import type { Session } from '../session/session.js'
 import type { OpenReplica } from './replica-handle.js'
 
-/** The sessions that have failed since the last `join`. A program that joins again has handled the earlier failures. */
-let failed: Session[] = []
-/** The sessions whose failure was delivered to a listener from `once`. The library adds no such listeners, so the program has seen it. */
-const heardOnce = new WeakSet<Session>()
+interface Failure {
+  readonly session: Session
+  /** True if it was delivered to a listener from `once`. The library adds no such listeners, so the program has seen it. */
+  readonly wasHeardOnce: boolean
+}
+
+/** The failures since this thread's last `join`, which decide its exit code. A program that joins again has handled the earlier ones. */
+let failed: Failure[] = []
 
 export function watchForFailure(session: Session): void {
   failed = []
@@ -18,26 +22,25 @@ export function watchForFailure(session: Session): void {
     if (session.state !== 'failed') return
     session.off('state', onState)
     // This listener is the first, so the others are still registered.
-    if (session.scope.target.listeners.hasOnce('state')) heardOnce.add(session)
-    failed.push(session)
+    failed.push({ session, wasHeardOnce: session.scope.target.listeners.hasOnce('state') })
     process.off('beforeExit', onIdle).once('beforeExit', onIdle)
   }
   session.on('state', onState)
 }
 
 function onIdle(): void {
-  const [first] = failed
+  const first = failed[0]?.session
   if (first === undefined || process.exitCode !== undefined || failed.some(isHandled)) return
   // A program without background work may have caught the failure as a rejected call, so its exit code is left unchanged.
-  if (!failed.some(({ jobs }) => jobs.all.unawaitedWork > 0))
+  if (!failed.some(({ session }) => session.jobs.all.unawaitedWork > 0))
     return warn(`this process ends after a failure: ${explain(first.endReason)}`)
   process.exitCode = 1
   warn(`this process ends with code 1: ${explain(first.endReason)}`)
 }
 
 /** Recipes remove their listeners when a session ends. So a remaining listener belongs to the program. */
-function isHandled(session: Session): boolean {
+function isHandled({ session, wasHeardOnce }: Failure): boolean {
   const [{ replica }, { target }] = [session, session.scope]
   const isClosed = target.closing !== undefined || (replica as OpenReplica).isClosed
-  return isClosed || heardOnce.has(session) || target.listeners.has('state')
+  return isClosed || wasHeardOnce || target.listeners.has('state')
 }

@@ -56,9 +56,6 @@ export type Data = string | Uint8Array
  */
 const MARK = Symbol.for('vivarium.Coordinator')
 
-/** The object without a namespace and without backpressure of each session, so that all callers get the same object. */
-const rootObjects = new WeakMap<SessionTarget, Coordinator>()
-
 export function isCoordinator(value: unknown): value is Coordinator {
   return isMarked(value, MARK)
 }
@@ -93,7 +90,7 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
     const { target, prefix, isPatient } = namespace
     this.#target = target
     this.#namespace = namespace
-    if (prefix === '' && !isPatient && !rootObjects.has(target)) rootObjects.set(target, this)
+    if (prefix === '' && !isPatient) target.rootObject ??= this
   }
 
   /** The session id, which is never reused; 0 until the session is open. For a client it can be a `bigint`. */
@@ -732,7 +729,8 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
     prefix = this.#namespace.prefix,
     isPatient = this.#namespace.isPatient,
   ): this {
-    const known = prefix === '' && !isPatient ? rootObjects.get(target) : this.#lastObject
+    const known =
+      prefix === '' && !isPatient ? (target.rootObject as this | undefined) : this.#lastObject
     // All objects of a chain have the same class.
     if (known !== undefined && known.#target === target) return known as this
     const made = this.objectFor(new Namespace(target, prefix, isPatient))

@@ -1,14 +1,10 @@
 /** The sessions that `open` and `join` have returned in this thread, so that a shutdown of the process can drain them all. */
 import type { Coordinator } from './coordinator.js'
-import type { Jobs } from './lifecycle/jobs.js'
 
 /** `Symbol.for` returns the same symbol in each copy of the package. */
 const SESSIONS: unique symbol = Symbol.for('vivarium.openSessions')
 
-/** Keeps the object of a session for as long as the session itself exists, even if the program has dropped it. */
-const kept = new WeakMap<Jobs, Coordinator>()
-
-/** Ended sessions are removed whenever the set has doubled, so that the amortized cost of a `join` is constant. */
+/** Ended sessions are removed whenever the thread's set has doubled, so that the amortized cost of a `join` is constant. */
 let pruneAtSize = 0
 
 function references(): Set<WeakRef<Coordinator>> {
@@ -22,7 +18,7 @@ export function addOpenSession(session: Coordinator): void {
     for (const reference of all) if (!isOpen(reference.deref())) all.delete(reference)
     pruneAtSize = 2 * all.size
   }
-  kept.set(session.jobs, session)
+  session.jobs.owner = session
   all.add(new WeakRef(session))
 }
 

@@ -19,7 +19,10 @@ interface ReplicaDirectory {
   readonly current: () => string
 }
 
-/** The directory of each replica's files. The code that makes a handle calls `bindDirectory`. */
+/**
+ * The directory of each replica's files. The code that makes a handle calls `bindDirectory`. It is no
+ * field, because a program may pass any object as a handle, and this layer is below the View.
+ */
 const directories = new WeakMap<ReplicaHandle, ReplicaDirectory>()
 
 export function bindDirectory(replica: ReplicaHandle, dir: ReplicaDirectory): void {

@@ -12,12 +12,15 @@ import { EXPIRED, UNKNOWN_SESSION, refusalError } from '../api/refusal.js'
 import { RemoteCore } from './gateway-session.js'
 import type { RemoteClient, RemoteSession, RemoteSessions, SessionSummary } from './gateway-port.js'
 import type { View } from './view.js'
-import { wantSize } from './wanted-size.js'
+import { Resizes } from './wanted-size.js'
 
 /** A client that ignores all events. */
 const NOBODY: RemoteClient = { auth: NO_AUTH, onEvent: () => undefined, onEnd: () => undefined }
 
-/** The View of each replica handle. The code that makes a handle registers its View. */
+/**
+ * The View of each replica handle. The code that makes a handle registers its View. It is no field,
+ * because a program may pass a test double, a proxy or the handle of another copy of the package.
+ */
 const views = new WeakMap<ReplicaHandle, View>()
 
 export function bindView(replica: ReplicaHandle, view: View): void {
@@ -81,7 +84,7 @@ class ViewRemoteSessions implements RemoteSessions {
   }
 
   prepareRemoval(): () => void {
-    return wantSize(this.#replica, 1)
+    return this.#view.context.of(Resizes).begin(1)
   }
 
   open(timeoutMs: number, client: RemoteClient): Promise<RemoteSession> {

@@ -3,31 +3,26 @@
  * that the change needs.
  */
 import type { ViewChannel } from '../../shell/thread/view-channel.js'
-import type { ReplicaHandle } from '../session/session.js'
 
-interface Resizes {
-  readonly thread: ViewChannel
+/** A part of the View's context. */
+export class Resizes {
+  /** `undefined` for a replica in memory. */
+  thread: ViewChannel | undefined
   /** The target size of each resize in progress. The thread gets the largest one. */
-  readonly sizes: number[]
-}
+  readonly #sizes: number[] = []
 
-const resizes = new WeakMap<ReplicaHandle, Resizes>()
-
-export function bindThread(replica: ReplicaHandle, thread: ViewChannel): void {
-  resizes.set(replica, { thread, sizes: [] })
-}
-
-/**
- * Has no effect on a replica without a shared directory.
- *
- * @returns A function to call once when the resize has ended.
- */
-export function wantSize(replica: ReplicaHandle, size: number): () => void {
-  const { thread, sizes = [] } = resizes.get(replica) ?? {}
-  sizes.push(size)
-  thread?.wantSize(Math.max(...sizes))
-  return () => {
-    sizes.splice(sizes.indexOf(size), 1)
-    thread?.wantSize(Math.max(0, ...sizes))
+  /**
+   * Has no effect on a replica without a shared directory.
+   *
+   * @returns A function to call once when the resize has ended.
+   */
+  begin(size: number): () => void {
+    const sizes = this.#sizes
+    sizes.push(size)
+    this.thread?.wantSize(Math.max(...sizes))
+    return () => {
+      sizes.splice(sizes.indexOf(size), 1)
+      this.thread?.wantSize(Math.max(0, ...sizes))
+    }
   }
 }

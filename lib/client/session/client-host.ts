@@ -8,6 +8,7 @@ import { Context } from '../../app/session/state/context.js'
 import { LocalState } from '../../app/session/state/local-state.js'
 import type { Clock } from '../../app/session/lifecycle/port.js'
 import type { Caller, SessionHost, ViewSession } from '../../app/session/lifecycle/session-host.js'
+import type { SessionChain } from '../../app/session/lifecycle/session-chain.js'
 import { Copy } from '../copy/copy.js'
 import type { Credential, LinkOptions } from '../link/link.js'
 import { ClientWatches } from './client-watches.js'
@@ -29,7 +30,7 @@ export interface HostedSession extends ViewSession {
   flushLater(): void
 }
 
-/** A logical clock that orders the openings of sessions and other events in this thread. */
+/** A logical clock that orders the openings of sessions and other events. It belongs to the thread, because recipes compare different clients. */
 let position = 1
 
 export function nextPosition(): number {
@@ -38,7 +39,7 @@ export function nextPosition(): number {
 }
 
 /**
- * Clients with the same list of servers share a context. The outer key is the clock, which tells the processes of a simulation apart.
+ * Clients with the same list of servers share a context, so the thread owns the table. The outer key is the clock, which tells the processes of a simulation apart.
  */
 const contexts = new WeakMap<Clock, Map<string, Context>>()
 
@@ -61,6 +62,9 @@ export class ClientHost implements SessionHost {
   readonly jobs: Jobs
   readonly context: Context
   readonly seen: SeenState
+  readonly postponedWrites: Set<() => void> = new Set()
+  /** The clients that recipes have opened through this one. They end with it, as the sessions of a replica do. */
+  readonly dependants: Set<SessionChain> = new Set()
   readonly isDiverged = false
   readonly isReadOnly = false
   readonly isGone = false

@@ -54,9 +54,6 @@ import { serverError } from './wire.js'
  */
 const NO_HINTS: TreeHints = { has: () => false, keep: () => true }
 
-/** The clients that recipes have opened through a client. They end with it, as the sessions of a replica do. */
-const dependants = new WeakMap<ClientHost, Set<SessionChain>>()
-
 /**
  * A session at a gateway or at Apache ZooKeeper, as {@link connect} returns it. It has the asynchronous znode methods of a
  * replica's session, and recipes accept it in the same way. Each read is a round trip to a server, so there are no synchronous
@@ -383,8 +380,6 @@ export function openClient(
 ): Promise<Client> {
   signal?.throwIfAborted()
   const host = new ClientHost(settings, parent)
-  const own = new Set<SessionChain>()
-  const siblings = parent && dependants.get(parent)
   const chain: SessionChain = new SessionChain(host, {
     timeoutMs: settings.sessionTimeoutMs,
     resumes,
@@ -392,12 +387,11 @@ export function openClient(
     onResume: () => chain.first.listeners.emit('resume', client.current),
     onLeave: () => parent === undefined,
     onClose: async (timeoutMs) => {
-      siblings?.delete(chain)
-      await Promise.all([...own].map((other) => other.close(other.first, timeoutMs)))
+      parent?.dependants.delete(chain)
+      await Promise.all([...host.dependants].map((other) => other.close(other.first, timeoutMs)))
     },
   })
-  dependants.set(host, own)
-  siblings?.add(chain)
+  parent?.dependants.add(chain)
   const client: Client = new Client(new Namespace(chain.first, prefix), host)
   const core = chain.first.core as ClientCore
   core.auth = settings.credentials.reduce(withCredential, core.auth)

@@ -19,6 +19,8 @@ export class Jobs {
   unawaitedWork = 0
   /** Set from the first phase of a shutdown on (app/shutdown/phases.ts), which precedes the drain. */
   shutdown: { needsListeners(): boolean } | undefined
+  /** Keeps the session object for a shutdown (open-sessions.ts), even if the program has dropped it. */
+  owner: object | undefined
   readonly #parent: Jobs | undefined
   readonly #running = new Set<Job>()
   readonly #onIdle: (() => void)[] = []

@@ -58,6 +58,8 @@ export interface SessionTarget {
   readonly listeners: Listeners<EventsOf>
   /** The result of the first `close`. */
   closing: Promise<void> | undefined
+  /** The session object without a namespace and without backpressure, so that all callers get the same one. */
+  rootObject?: object
 }
 
 export interface ChainOptions {

@@ -8,9 +8,6 @@
  */
 import { microtask } from '../../api/microtask.js'
 
-/** The postponed writes of all sessions of one replica or client. */
-const postponedByHost = new WeakMap<object, Set<() => void>>()
-
 export class HeldWrites {
   /** The batch that collects calls until the next microtask. Its calls came after those of all writes in `#held`. */
   #collecting: (() => void) | undefined
@@ -19,10 +16,9 @@ export class HeldWrites {
 
   readonly #postponed: Set<() => void>
 
-  /** @param host The replica or client of the session. */
-  constructor(host: object) {
-    this.#postponed = postponedByHost.get(host) ?? new Set()
-    postponedByHost.set(host, this.#postponed)
+  /** @param postponed Shared by all sessions of one replica or client. */
+  constructor(postponed: Set<() => void>) {
+    this.#postponed = postponed
   }
 
   /** True if a write must be submitted before the next read. */
