@@ -1,4 +1,4 @@
-// A program does not load the parts of the library that it does not use.
+// A program does not load the parts of the library that it does not use, and may load some parts twice.
 import test from 'ava'
 import { readFileSync, statSync } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'
@@ -52,4 +52,46 @@ test('importing vivarium loads neither the replica nor its storage before somebo
     ),
     [],
   )
+})
+
+/** Finds the names of what differs between two copies of a module. */
+const IDENTITIES = [
+  /\binstanceof (?!ZooKeeperError\b)(\w+)/g,
+  /\b(Symbol)\(/g,
+  /(#\w+) in /g,
+  /^(?:export )?let (\w+)/gm,
+  /^(?:export )?const ([a-z]\w*) = (?:new (?!Log\b|TextDecoder\b)|\[|\{\})/gm,
+  /^ +static (#?\w+)(?: =|;)/gm,
+  /\.(?:of|tableOf)\(([A-Z]\w+)/g,
+]
+
+/** Each entry works with any number of copies. */
+const HARMLESS = [
+  // Each copy adds its own listener to a signal.
+  'app/api/abort.js callbacksBySignal',
+  // A warning about a credential may come once from each copy.
+  'app/api/warning.js remembered',
+  // Buffers.
+  'app/api/request-body.js slabs',
+  'core/tree/digest.js block',
+  'core/tree/digest.js blockWords',
+  'shell/wire/slab.js treeSlabs',
+  // Each copy limits its own lookups, as each thread does.
+  'shell/dns/lookups.js pending',
+  'shell/dns/lookups.js slowNames',
+  'shell/dns/lookups.js slowQueue',
+  // They only call the callbacks that their own copy has got.
+  'shell/memory/live-heap.js collected',
+  'shell/time/fallback-timers.js shared',
+]
+
+test('the modules that the published client repeats have no unlisted state or checks of identity', (t) => {
+  const found = loadedWith(resolve(lib, 'client/index.js'), false)
+    .filter((file) => !file.startsWith('client/'))
+    .flatMap((file) => {
+      const code = readFileSync(resolve(lib, file), 'utf8').replaceAll(/^ *(\/\/|\/?\*).*/gm, '')
+      const matches = IDENTITIES.flatMap((pattern) => [...code.matchAll(pattern)])
+      return matches.map(([, name]) => `${file} ${name}`)
+    })
+  t.deepEqual(found.sort(), HARMLESS.toSorted())
 })

@@ -4,9 +4,13 @@ import { setImmediate } from '../../shell/time/real-time.js'
 
 /** Limits the keys that `warnOnce` remembers, because a key may contain application data, so there can be any number of them. */
 const REMEMBERED_MAX = 1000
+/** It belongs to the thread, because many warnings have no session. */
 const remembered = new Set<string>()
-/** Resolves when the process's `warning` listeners have received the last warning; `undefined` from then on. */
-let undelivered: Promise<void> | undefined
+
+/** All copies of this module share it, because a client's `close` must also await the warnings of recipes. */
+const UNDELIVERED = Symbol.for('vivarium.undeliveredWarning')
+/** The promise resolves when the process's `warning` listeners have received the last warning, and is then removed. */
+const thread = globalThis as { [UNDELIVERED]?: Promise<void> }
 
 export function warn(message: string): void {
   process.emitWarning(escaped(message), { type: 'VivariumWarning' })
@@ -15,9 +19,9 @@ export function warn(message: string): void {
     setImmediate(resolve)
     process.nextTick(resolve)
   }).then(() => {
-    if (undelivered === delivery) undelivered = undefined
+    if (thread[UNDELIVERED] === delivery) delete thread[UNDELIVERED]
   })
-  undelivered = delivery
+  thread[UNDELIVERED] = delivery
 }
 
 /**
@@ -26,7 +30,7 @@ export function warn(message: string): void {
  * @returns `undefined` if all warnings have been delivered.
  */
 export function warningsDelivered(): Promise<void> | undefined {
-  return undelivered
+  return thread[UNDELIVERED]
 }
 
 /** Emits a warning only once in this thread for each value of `mistake`, the key for deduplication. */
