@@ -13,6 +13,7 @@ import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import { objectionToStart } from '../../core/replica/start-rule.js'
 import type { ArchiveEvidence } from '../../core/replica/start-rule.js'
 import { ignoring } from '../api/ignored-errors.js'
+import { errorName, Log } from '../api/log.js'
 import { hasOtherSecret } from './fingerprint.js'
 import {
   FIRST_BACKUP,
@@ -25,6 +26,8 @@ import {
 import type { ArchivedFile, Claim } from './listing.js'
 import { SILENCE_MS } from './archive-env.js'
 import type { ArchiveEnv } from './archive-env.js'
+
+const log = new Log('archive')
 
 /** A start fails when the archive has been unreachable for this long. */
 const UNREACHABLE_MS_MAX = 10_000
@@ -75,6 +78,7 @@ export class Founder {
    */
   #isRestoring = false
   #hasWarned = false
+  #loggedDecision = ''
   readonly #rights: Rights
   #paused: { readonly answer: ArchiveAnswer; readonly until: number } | undefined
 
@@ -95,9 +99,12 @@ export class Founder {
     if (this.#paused !== undefined && begunAt < this.#paused.until) return this.#paused.answer
     try {
       const answer = await this.#decide(isFirst)
+      if (answer.kind === 'wait') this.#logDecision(`waits for ${answer.waitingFor}`)
+      else this.#logDecision(answer.kind === 'empty' ? 'starts without data' : 'restores a backup')
       if (!this.#isRestoring) this.#failingSince = undefined
       return answer
     } catch (error) {
+      this.#logDecision(`cannot use its archive: ${errorName(error)}`)
       // While the archive fails, a running ensemble cannot write heartbeats either. So the wait for silence must start again.
       this.#lastListing = undefined
       if (!this.#rights.mayFound)
@@ -212,6 +219,11 @@ export class Founder {
     await files.create(name, '')
     // A failed deletion is tolerated, because an archive that cannot delete still keeps all backups.
     await files.delete(name).catch(ignoring("delete the archive's probe file"))
+  }
+
+  #logDecision(decision: string): void {
+    if (decision !== this.#loggedDecision) log.debug('this empty member %s', decision)
+    this.#loggedDecision = decision
   }
 
   #pause(reason: string): ArchiveAnswer {

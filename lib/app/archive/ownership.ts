@@ -10,6 +10,7 @@ import { COUNTER_MAX, epochOf, makeZxid } from '../../core/protocol/zxid.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import { revivalOf } from '../../core/replica/instance/lineage.js'
 import { familyOf } from '../tools/restore-record.js'
+import { Log } from '../api/log.js'
 import { isBeyond, lacks } from './ancestry.js'
 import type { Ancestry } from './ancestry.js'
 import { TakeoverRefusal } from './non-owner-backups.js'
@@ -17,6 +18,8 @@ import { FIRST_BACKUP, Listing, createClaim, keepBackup, readClaim } from './lis
 import type { ArchivedFile, Claim } from './listing.js'
 import { SILENCE_MS } from './archive-env.js'
 import type { LeadershipStart, OwnDirectory, ArchivingState, ArchiveEnv } from './archive-env.js'
+
+const log = new Log('archive')
 
 /** The number of attempts to claim a generation. Voters that shut down together may all try to claim the same one. */
 const CLAIMS_MAX = 3
@@ -250,6 +253,11 @@ export class Ownership {
     }
     if (listing.hasEndedInOrder || clock.wall() - activity.time >= SILENCE_MS) return
     const waiting = `it waits until the ensemble ${owner.clusterId} no longer writes there`
+    log.debug(
+      'does not take over yet: the ensemble %s has just written %s',
+      owner.clusterId,
+      activity.name,
+    )
     throw isLeading && !mayBeDeposed ? new Error(waiting) : new TakeoverRefusal(waiting, history)
   }
 
@@ -271,6 +279,8 @@ export class Ownership {
   }
 
   async #recordOwned(clusterId: string, owned: number, at: Leadership | undefined): Promise<void> {
+    if (owned !== this.#generation)
+      log.debug('the ensemble %s owns generation %d', clusterId, owned)
     this.#generation = owned
     if (isSameTerm(at, this.#leadership)) this.#isChecked = true
     const generation = this.#leadership?.hasAllVoters === true ? owned : undefined

@@ -20,6 +20,7 @@ import { systemClock } from '../../shell/time/system-clock.js'
 import { warn } from '../api/warning.js'
 import { CallerContext } from '../api/caller-context.js'
 import { handledElsewhere, ignore } from '../api/ignored-errors.js'
+import { errorName, Log } from '../api/log.js'
 import type { Status } from '../session/handle.js'
 import type { TimerHandle } from '../session/lifecycle/port.js'
 import { recordRestore, recordedEpochNear, successorIdOf } from '../tools/restore-record.js'
@@ -40,6 +41,8 @@ import { Saver } from './saver.js'
 import type { LocalBackup } from './saver.js'
 import type { ArchiveEnv } from './archive-env.js'
 import { Transfers } from './transfers.js'
+
+const log = new Log('archive')
 
 const TICK_MS = 1000
 /** The timeout of the last save. Giving up loses writes, so this is longer than the usual grace periods. */
@@ -232,11 +235,14 @@ export class ReplicaArchive {
         this.#served?.voters.filter((id) => existsSync(join(this.#dir.path, `${id}.db`))) ?? []
       this.#willSave?.release()
       const others = readdirSync(this.#dir.path).filter((name) => WILL_SAVE.test(name))
-      if (localVoters.length === 0 || others.some((name) => isLocked(join(this.#dir.path, name))))
-        return
+      if (localVoters.length === 0) return log.debug('no last save: this directory has no voter')
+      if (others.some((name) => isLocked(join(this.#dir.path, name))))
+        return log.debug('leaves the last save to another process of this directory')
+      log.debug('begins the last save')
       const env = this.#envUntil(controller.signal)
       await this.#inFolder((file) => this.#saveFiles(env, file, localVoters))
     } catch (error) {
+      log.debug('no last save: %s', errorName(error))
       // `SLOT_TAKEN` means that another process still runs or has started meanwhile. That process will save later.
       if (codeOf(error) !== 'SLOT_TAKEN')
         warn(`this voter ends without a last save to its archive: ${reasonOf(error)}`)
@@ -279,6 +285,7 @@ export class ReplicaArchive {
           .finally(() => clearInterval(heartbeatTimer))
       } catch (error) {
         if (codeOf(error) === 'FOREIGN_CLUSTER' || systemClock.mono() >= endAt) throw error
+        log.debug('retries the last save in %d ms: %s', RETRY_MS, errorName(error))
         await new Promise<void>((resolve) => setTimeout(resolve, RETRY_MS))
       }
     }

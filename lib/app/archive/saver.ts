@@ -9,6 +9,7 @@ import { reasonOf } from '../../core/base/kind.js'
 import { epochOf } from '../../core/protocol/zxid.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import { ignore, ignoring } from '../api/ignored-errors.js'
+import { errorName, Log } from '../api/log.js'
 import type { ArchiveReport } from './archive-report.js'
 import { TakeoverRefusal, saveAsNonOwner } from './non-owner-backups.js'
 import { writeFingerprint } from './fingerprint.js'
@@ -18,6 +19,8 @@ import type { Owned, Ownership, Position } from './ownership.js'
 import { lateBackups, prunableFiles } from './pruning.js'
 import { HEARTBEAT_MS } from './archive-env.js'
 import type { ArchiveEnv } from './archive-env.js'
+
+const log = new Log('archive')
 
 const SAVE_MS = 60_000
 /** The delay until the next save is at least this many times the duration of the previous save. */
@@ -131,6 +134,7 @@ export class Saver {
     const isMissing = last?.generation !== generation || last.zxid < backup.zxid
     const name = isMissing ? nameOf(generation, backup.zxid, clock.wall(), 'backup') : last.name
     if (isMissing) await backup.upload(name)
+    log.debug('the last save of voter %d is in %s', voter, name)
     const ends = new Map([...others, [voter, backup.zxid]])
     for (const [id, zxid] of ends)
       await files.create(nameOf(generation, zxid, clock.wall(), `ended-${id}-of-${voters}`), '')
@@ -246,6 +250,7 @@ export class Saver {
       const name = nameOf(generation, backup.zxid, time, 'backup')
       await backup.upload(name)
       this.#recordSave(name, time, time)
+      log.debug('has saved %s', name)
     }).finally(() => (this.#isSaving = false))
     this.#nextSaveAt = clock.mono() + PAUSE_FACTOR * (clock.mono() - begunAt)
     this.#failing.save = undefined
@@ -264,7 +269,10 @@ export class Saver {
     const listing = new Listing(await files.list())
     if (listing.generation !== generation) return
     await this.#keepLateBackups(listing, claim)
-    for (const { name } of prunableFiles(listing, generation)) await files.delete(name)
+    for (const { name } of prunableFiles(listing, generation)) {
+      log.debug('prunes %s', name)
+      await files.delete(name)
+    }
   }
 
   /**
@@ -285,6 +293,11 @@ export class Saver {
 
   #onFailure(task: 'beat' | 'save', error: unknown): void {
     const { clock, warn } = this.#env
+    if (log.isEnabled && this.#failing[task] !== reasonOf(error)) {
+      // A refusal names only ensembles and files.
+      const reason = error instanceof TakeoverRefusal ? error.message : errorName(error)
+      log.debug('cannot write a %s: %s', task === 'beat' ? 'heartbeat' : 'backup', reason)
+    }
     // Losing the leadership interrupts a save. That is no failure, because the next leader repeats the save.
     if (this.#times === undefined || this.#hasStopped) return
     this.#failures += 1

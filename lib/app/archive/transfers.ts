@@ -8,10 +8,13 @@ import { clearTimeout, setTimeout, wallMs } from '../../shell/time/real-time.js'
 import { onAbort } from '../api/abort.js'
 import { CallerContext } from '../api/caller-context.js'
 import { describe } from '../api/arguments.js'
+import { errorName, Log } from '../api/log.js'
 import type { Archive } from './archive.js'
 import { textBlob, withFileBlob } from './blobs.js'
 import type { ArchiveFiles } from './listing.js'
 import type { DirectoryRef } from './moving-directory.js'
+
+const log = new Log('archive')
 
 const CALL_MS = 10_000
 const TRANSFER_MS = 600_000
@@ -73,6 +76,7 @@ export class Transfers implements ArchiveFiles {
 
   /** Uploads the file, and reads it back. Deletes an upload that differs, because a damaged backup would block the next restore. */
   async upload(name: string, file: string): Promise<void> {
+    log.debug('uploads %s', name)
     await withFileBlob(file, async (data) => {
       // If the name exists, another voter has saved the same state at the same time.
       if (await this.#create(name, data, TRANSFER_MS)) await this.#verify(name, data)
@@ -80,6 +84,7 @@ export class Transfers implements ArchiveFiles {
   }
 
   async copy(from: string, to: string): Promise<void> {
+    log.debug('copies %s to %s', from, to)
     await removeAbandonedCopies(this.#dir.path)
     const file = join(this.#dir.path, `${COPY}${wallMs()}-${randomUUID()}`)
     try {
@@ -104,6 +109,7 @@ export class Transfers implements ArchiveFiles {
   }
 
   download(name: string, file: string): Promise<void> {
+    log.debug('downloads %s', name)
     return this.#call(`get ${name}`, TRANSFER_MS, (signal) =>
       writeFile(file, this.#chunksOf(name, signal), { signal, mode: 0o600 }),
     )
@@ -140,6 +146,12 @@ export class Transfers implements ArchiveFiles {
         this.#context.run(run, signal).then(resolve, reject)
       })
     } catch (cause) {
+      if (log.isEnabled)
+        log.debug(
+          '%s has failed: %s',
+          what,
+          signal.aborted && !this.#stop.aborted ? 'no answer in time' : errorName(cause),
+        )
       throw new Error(`${what}: ${explain(cause)}`, { cause })
     } finally {
       clearTimeout(timer)

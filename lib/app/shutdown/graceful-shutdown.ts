@@ -11,6 +11,7 @@ import {
 import { bindContext } from '../api/caller-context.js'
 import { warn, warningsDelivered } from '../api/warning.js'
 import { handledElsewhere } from '../api/ignored-errors.js'
+import { Log } from '../api/log.js'
 import { isCoordinator } from '../session/coordinator.js'
 import type { Coordinator } from '../session/coordinator.js'
 import { drainTimeoutMs } from '../session/lifecycle/drain.js'
@@ -30,6 +31,8 @@ import {
 } from './process-guards.js'
 import { Requests } from './requests.js'
 import type { Closable } from './requests.js'
+
+const log = new Log('shutdown')
 
 /** The options of {@link gracefulShutdown}. */
 export interface ShutdownOptions {
@@ -170,6 +173,7 @@ const NEVER = new Promise<never>(() => undefined)
 
 /** `process.exit` discards output that is still queued, as it is for a pipe with a slow reader. */
 async function exitAfterOutput(code: typeof process.exitCode): Promise<void> {
+  log.debug('exits with code %s', code ?? 0)
   const writes = [process.stdout, process.stderr]
     .filter((stream) => stream.writable && stream.writableLength > 0)
     .map((stream) => new Promise((resolve) => stream.write('', resolve)))
@@ -187,8 +191,12 @@ class Shutdown implements InstalledShutdown {
   #errors = 0
 
   constructor() {
-    process.on('SIGTERM', () => this.start())
+    process.on('SIGTERM', () => {
+      log.debug('process %d has received SIGTERM', process.pid)
+      this.start()
+    })
     process.on('SIGINT', () => {
+      log.debug('process %d has received SIGINT', process.pid)
       const runningMs = performance.now() - (this.#startedAt ?? Infinity)
       if (runningMs >= REPEATED_SIGINT_MS) process.exit(SIGINT_EXIT_CODE)
       this.start()
@@ -254,10 +262,15 @@ class Shutdown implements InstalledShutdown {
       onStopAccepting: () => (this.#isAccepting = false),
       onError: this.#fail,
     })
-    if (this.#mayClose !== undefined) await settlesWithin(restMs(), this.#mayClose)
+    if (this.#mayClose !== undefined) {
+      log.debug('waits until the shared state may be closed')
+      await settlesWithin(restMs(), this.#mayClose)
+    }
+    log.debug('drains and closes the sessions')
     const drains = this.#sessions().map((session) => session.drain({ timeout: restMs() }))
     if ((await Promise.all(drains)).includes(false)) this.#hasFailed = true
     const cleanupMs = Math.max(restMs(), CLEANUP_MS_MIN)
+    log.debug('runs the cleanup for up to %d ms', cleanupMs)
     if (await settlesWithin(cleanupMs, this.#cleanUp())) return
     this.#hasFailed = true
     warn(`the cleanup of gracefulShutdown has not finished within ${cleanupMs} ms`)

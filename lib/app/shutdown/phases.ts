@@ -12,10 +12,13 @@
  * the sessions and the process.
  */
 import { warn } from '../api/warning.js'
+import { Log } from '../api/log.js'
 import type { Jobs } from '../session/lifecycle/jobs.js'
 import { clearTimeout, performance, setTimeout } from '../../shell/time/real-time.js'
 import type { Timer } from '../../shell/time/real-time.js'
 import type { Requests } from './requests.js'
+
+const log = new Log('shutdown')
 
 /** The part of the timeout that requests get. A stream may never end, and the drain needs the rest to hand over the vote. */
 const REQUESTS_SHARE = 0.8
@@ -58,9 +61,11 @@ export async function finishWork(work: Work): Promise<Progress> {
   let hasEarlierJobs = true
   const shutdown = { needsListeners: () => isAwaited() || isServing() }
   for (const each of work.jobs()) each.shutdown = shutdown
+  log.debug('reports not ready, and keeps serving for %d ms', delayMs)
 
   if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs))
 
+  log.debug('stops accepting connections and jobs')
   work.onStopAccepting?.()
   const [restMs, restOfLimitMs] = [countdown(timeoutMs), countdown(limitMs)]
   const [servers, jobs] = [work.servers(), work.jobs()]
@@ -72,6 +77,7 @@ export async function finishWork(work: Work): Promise<Progress> {
     each.drain(work.drained)
   }
 
+  if (log.isEnabled) log.debug('waits up to %d ms for %s', limitMs, describeWork(servers, jobs))
   await settlesWithin(requestsMs, closed)
   // Later jobs do not keep the listeners going. Listeners start jobs themselves, so a steady
   // stream of events would never let the shutdown end.
@@ -81,6 +87,8 @@ export async function finishWork(work: Work): Promise<Progress> {
     if (!isServing()) await allIdle([...servers, ...jobs])
   })
   const isFinished = await settlesWithin(restOfLimitMs(), finishing)
+  if (isFinished) log.debug('all requests and jobs have finished')
+  else if (log.isEnabled) log.debug('the time is up for %s', describeWork(servers, jobs))
   if (servers.some(isBusy))
     warn(`the shutdown cuts off requests that are still running after ${limitMs} ms`)
   await settlesWithin(restMs(), Promise.all(servers.map((each) => each.destroy())))
@@ -88,6 +96,14 @@ export async function finishWork(work: Work): Promise<Progress> {
 }
 
 const isBusy = ({ size }: Servers | Jobs): boolean => size > 0
+
+function describeWork(servers: readonly Servers[], jobs: readonly Jobs[]): string {
+  const requests = servers.reduce((sum, { size }) => sum + size, 0)
+  return [
+    `${requests} requests or connections`,
+    ...new Set(jobs.flatMap(({ names }) => names)),
+  ].join(', ')
+}
 
 /** The session may come from an older version of this package, which lacks the method. */
 function currentJobsEnded(jobs: Jobs): Promise<void> {

@@ -5,6 +5,8 @@
  */
 import { assert } from '../../core/base/assert.js'
 import type { Moment } from '../../app/api/lease.js'
+import { Log } from '../../app/api/log.js'
+import { sessionName } from '../../app/api/session-name.js'
 import type { TimerHandle } from '../../app/session/lifecycle/port.js'
 import type { ConnectResponse } from '../../shell/jute/connect.js'
 import { FRAME_BYTES_MAX_DEFAULT } from '../../shell/jute/frames.js'
@@ -25,6 +27,8 @@ import { ServerRotation } from './server-rotation.js'
 import type { RotationOptions } from './server-rotation.js'
 import { ServerWatches } from './server-watches.js'
 import type { Watches } from './server-watches.js'
+
+const log = new Log('client')
 
 export type { Credential, Receiver }
 
@@ -254,6 +258,13 @@ export class Link {
   }
 
   #dial(target: Target): void {
+    if (log.isEnabled)
+      log.debug(
+        '%s connects to %s at %s',
+        sessionName(this.#sessionId),
+        target.name,
+        target.address,
+      )
     const { clock, network } = this.#options
     const { silence = 'half' } = this.#options
     const handshakeAt = { mono: clock.mono(), wall: clock.wall() }
@@ -318,6 +329,8 @@ export class Link {
 
   #onReady(): void {
     this.#phase = 'connected'
+    if (log.isEnabled)
+      log.debug('%s is connected to %s', sessionName(this.#sessionId), this.#target?.name)
     this.#watchedZxid = this.#lastZxid
     this.#connectedMono = this.#options.clock.mono()
     this.#listener?.onConnected()
@@ -367,6 +380,7 @@ export class Link {
     failAll()
     if (reason.code === 'SESSION_EXPIRED') return this.#end('expired', reason)
     if (was !== 'connected') return this.#onFailedAttempt(server, reason)
+    this.#logFailure('has lost its connection to', server, reason)
     // A server that accepts the session and then drops it at once must not cause a busy loop.
     if (this.#options.clock.mono() - this.#connectedMono >= STEADY_MS) this.#rotation.reset()
     this.#listener?.onDisconnected(reason)
@@ -374,9 +388,15 @@ export class Link {
   }
 
   #onFailedAttempt(server: Server, error: ClientError): void {
+    this.#logFailure('cannot connect to', server, error)
     this.#lastError = error
     if (!this.#rotation.hasMoreAddresses) this.#listener?.onUnreachable?.(server, error)
     this.#seek()
+  }
+
+  /** The message of a `ClientError` quotes no data or credentials. */
+  #logFailure(what: string, { name }: Server, { message }: ClientError): void {
+    if (log.isEnabled) log.debug('%s %s %s (%s)', sessionName(this.#sessionId), what, name, message)
   }
 
   #expireAfter(heardMono: number): void {
@@ -395,6 +415,7 @@ export class Link {
   }
 
   #end(why: 'expired' | 'refused', error: ClientError): void {
+    if (log.isEnabled) log.debug('%s is %s (%s)', sessionName(this.#sessionId), why, error.message)
     const listener = this.#listener
     this.#listener = undefined
     this.#stop(error)

@@ -2,8 +2,11 @@
  * Finds out how large the servers' jute.maxbuffer is. Apache ZooKeeper does not report it, but closes the connection at a larger
  * request. So each probe has a session of its own. One server is enough, because ZooKeeper requires the same setting on all.
  */
+import { Log } from '../../app/api/log.js'
 import { Link } from './link.js'
 import type { LinkOptions } from './link.js'
+
+const log = new Log('client')
 
 type Outcome = 'taken' | 'refused' | 'unreachable'
 
@@ -37,6 +40,7 @@ export class ServerBuffer {
 
   async #try(options: LinkOptions, bytes: number): Promise<void> {
     const outcome = await sendRequest(options, bytes)
+    log.debug("a probe of the server's jute.maxbuffer with %d bytes: %s", bytes, outcome)
     if (outcome === 'taken') this.bytes = bytes
     else {
       const untilMono = options.clock.mono() + CACHED_MS[outcome]

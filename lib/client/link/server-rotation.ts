@@ -5,10 +5,13 @@
 import type { Random } from '../../core/base/random.js'
 import { assert } from '../../core/base/assert.js'
 import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
+import { Log } from '../../app/api/log.js'
 import { connectionLoss } from './client-error.js'
 import type { ClientError } from './client-error.js'
 import type { Server } from './connect-string.js'
 import type { Network, Target } from './network.js'
+
+const log = new Log('client')
 
 export interface RotationOptions {
   readonly servers: readonly Server[]
@@ -65,7 +68,9 @@ export class ServerRotation {
 
   /** Calls the listener once, and never during this call. A name is resolved anew in each round. */
   next(sessionTimeoutMs: number, lookupMs: number): void {
-    this.#timer = this.#options.clock.setTimer(this.#pauseMs(sessionTimeoutMs), () => {
+    const pauseMs = this.#pauseMs(sessionTimeoutMs)
+    if (pauseMs > 0) log.debug('all servers have failed: the next attempt is in %d ms', pauseMs)
+    this.#timer = this.#options.clock.setTimer(pauseMs, () => {
       const target = this.#targets.shift()
       if (target === undefined) this.#resolveNext(lookupMs)
       else this.#listener.onTarget(target)

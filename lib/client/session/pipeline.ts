@@ -20,6 +20,8 @@ import { argumentError } from '../../app/api/arguments.js'
 import { rethrowLater } from '../../app/api/listeners.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
 import { ignore } from '../../app/api/ignored-errors.js'
+import { Log } from '../../app/api/log.js'
+import { sessionName } from '../../app/api/session-name.js'
 import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
 import type { RequestQueue } from '../../app/session/requests/request-queue.js'
 import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
@@ -49,6 +51,8 @@ import {
   wireOperation,
 } from './wire.js'
 import type { Stamp } from './wire.js'
+
+const log = new Log('client')
 
 /** Every server accepts a request of this size. */
 const SMALL_BYTES = 4096
@@ -143,6 +147,7 @@ export class Pipeline {
       if (pending.receipt !== undefined) continue
       if (isWrite(pending)) {
         isOrderBroken = true
+        this.#logLostAnswer(pending, 'its outcome is unknown')
         request.fail(outcomeUnknown(`its connection broke: ${reason.message}`, reason))
       } else if (index < lastWrite && !request.isPatient && 'read' in request.body) {
         request.fail(connectionLoss('the read has got no answer', reason))
@@ -176,6 +181,18 @@ export class Pipeline {
     )
     this.inFlight.end()
     for (const { request } of doubtful) request.fail(outcomeUnknown(why))
+  }
+
+  #logLostAnswer({ request: { body } }: InFlightRequest, result: string): void {
+    if (!log.isEnabled) return
+    const path = 'path' in body ? body.path : operationsOf(body)?.[0]?.path
+    log.debug(
+      '%s has lost the answer to %s %s: %s',
+      sessionName(this.#link.sessionId),
+      body.kind,
+      path,
+      result,
+    )
   }
 
   #proceed(): void {
@@ -270,6 +287,12 @@ export class Pipeline {
   }
 
   #pauseSending(): void {
+    if (log.isEnabled && this.#pause === undefined)
+      log.debug(
+        '%s is throttled by its server, and pauses for %d ms',
+        sessionName(this.#link.sessionId),
+        THROTTLED_MS,
+      )
     this.#pause ??= this.#parts.clock.setTimer(THROTTLED_MS, () => {
       this.#pause = undefined
       this.send()
@@ -408,6 +431,7 @@ export class Pipeline {
       pending.receipt = undefined
       pending.state = 'unsent'
       if (verdict === 'unknown') {
+        this.#logLostAnswer(pending, 'its receipt does not show the outcome')
         this.#receipts.discard(receipt)
         pending.request.fail(
           outcomeUnknown(
@@ -415,6 +439,7 @@ export class Pipeline {
           ),
         )
       } else {
+        this.#logLostAnswer(pending, verdict === 'void' ? 'it is sent again' : 'it took effect')
         this.#receipts.giveBack(receipt, receipt.version + (verdict === 'void' ? 2 : 1))
         if (verdict !== 'void') this.#finishApplied(pending, results.shift()!, verdict)
       }

@@ -3,7 +3,10 @@
  * wraps a clock and measures how late that clock's timers fire, so it needs no timer of its own. A *block* is such a period.
  */
 import { warn } from '../../api/warning.js'
+import { Log } from '../../api/log.js'
 import type { Clock, TimerHandle } from './port.js'
+
+const log = new Log('session')
 
 /** No session expires because of a shorter block. */
 const BLOCK_MS_MIN = 50
@@ -100,7 +103,9 @@ export class BlockMeter implements Clock {
     // A short block must not hide the long block before it, because the expiry that the long block causes may be reported later.
     const last = this.#block
     const isOver = last === undefined || now - last.endMono > last.longestMs
-    if (lateMs >= BLOCK_MS_MIN && (isOver || lateMs > last.lateMs))
+    if (lateMs >= BLOCK_MS_MIN && (isOver || lateMs > last.lateMs)) {
       this.#block = { lateMs, longestMs, endMono: now }
+      log.debug('this thread was blocked or paused for at least %d ms', Math.floor(lateMs))
+    }
   }
 }

@@ -1,11 +1,16 @@
 /** The graceful shutdown of a session: it accepts no new work, waits for its running jobs (jobs.ts), and closes. */
+import type { AnySessionId } from '../../../core/protocol/stat.js'
 import { checkDuration, checkOptions } from '../../api/arguments.js'
 import type { Jobs } from './jobs.js'
 import type { Clock } from './port.js'
 import { TIMEOUT_MS_MAX } from './session-chain.js'
 import { warn } from '../../api/warning.js'
 import { ignoring, SESSION_ENDED } from '../../api/ignored-errors.js'
+import { Log } from '../../api/log.js'
+import { sessionName } from '../../api/session-name.js'
 import type { SessionState } from './session-events.js'
+
+const log = new Log('session')
 
 /** Together with the timeout of `close` this is less than the 10 s after which Docker kills a process. */
 const DRAIN_TIMEOUT_MS = 7000
@@ -25,6 +30,7 @@ export interface DrainOptions {
 
 /** What a drain needs of its session. */
 interface Drainable {
+  readonly id: AnySessionId
   readonly clock: Clock
   readonly state: SessionState
   readonly patient: { sync(): Promise<void> }
@@ -51,6 +57,7 @@ export function drain(
   jobs: Jobs,
   hasUnsettled: () => boolean,
 ): Promise<boolean> {
+  if (log.isEnabled) log.debug('%s drains for up to %d ms', sessionName(session.id), timeoutMs)
   const drained = closeAfterJobs(session, timeoutMs, jobs, hasUnsettled)
   jobs.drain(drained)
   return drained
@@ -80,6 +87,8 @@ async function closeAfterJobs(
   stop()
   const { names } = jobs
   if (names.length > 0) {
+    if (log.isEnabled)
+      log.debug('%s no longer waits for %s', sessionName(session.id), names.join(', '))
     const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : ''
     warn(
       `drain() ends the session while these still run: ${names.slice(0, NAMES_MAX).join(', ')}${more}`,
@@ -96,7 +105,11 @@ async function finished(
   hasUnsettled: () => boolean,
 ): Promise<void> {
   do {
+    if (log.isEnabled && jobs.size > 0)
+      log.debug('%s waits for %s', sessionName(session.id), jobs.names.join(', '))
     await jobs.idle()
+    if (log.isEnabled && hasUnsettled())
+      log.debug('%s waits for its unsettled requests', sessionName(session.id))
     if (hasUnsettled())
       await session.patient
         .sync()

@@ -2,6 +2,7 @@
  * One session inside its View: its identity, lease, unsettled requests and waiting reads. session.ts wraps it for the
  * application, checks arguments and converts results. A client's session extends it (lib/client/session/client-core.ts).
  */
+// oxlint-disable max-lines -- lease, state and requests change together, in an order that must be visible
 import { assert } from '../../../core/base/assert.js'
 import { REQUEST_BYTES_IN_FLIGHT_MAX, REQUESTS_PER_SESSION_MAX } from '../../../core/base/limits.js'
 import { NO_AUTH } from '../../../core/protocol/acl.js'
@@ -37,6 +38,8 @@ import {
   refusalError,
 } from '../../api/refusal.js'
 import type { Refusal } from '../../api/refusal.js'
+import { errorName, Log } from '../../api/log.js'
+import { sessionName } from '../../api/session-name.js'
 import { RequestQueue } from '../requests/request-queue.js'
 import type { QueuedRequest, Rounds } from '../requests/request-queue.js'
 import { SessionWatches } from '../watches/session-watches.js'
@@ -46,6 +49,8 @@ import type { EventsOf, SessionState } from './session-events.js'
 import { abort, Submission } from '../requests/submission.js'
 import type { Requester } from '../requests/submission.js'
 import type { SessionEnd, SessionHost, ViewSession } from './session-host.js'
+
+const log = new Log('session')
 
 /** The callbacks through which a session with the option `resume` reports to its chain (session-chain.ts). No method may throw. */
 export interface ResumeHooks {
@@ -143,6 +148,10 @@ export class SessionCore implements ViewSession, WatchOwner {
     return this.#id
   }
 
+  get #name(): string {
+    return sessionName(this.tracedId)
+  }
+
   protected get queue(): RequestQueue {
     return this.#queue
   }
@@ -196,6 +205,15 @@ export class SessionCore implements ViewSession, WatchOwner {
     assert(attached === id, 'a session of the application must not move between Views')
     assert(this.#ended === undefined, 'a session that has ended must not be opened')
     this.#id = id
+    this.#queue.sessionId = this.tracedId
+    if (log.isEnabled)
+      log.debug(
+        '%s (%s) is open in process %d, with a timeout of %d ms',
+        this.#name,
+        String(this.tracedId),
+        process.pid,
+        this.timeoutMs,
+      )
     // The leader counts the timeout from the moment when it applies the txn. That is later than `sent`, so a lease that
     // starts at `sent` ends before the session can expire.
     this.lease.confirm(sent)
@@ -409,6 +427,8 @@ export class SessionCore implements ViewSession, WatchOwner {
         this.#endClosed()
         return
       }
+      if (log.isEnabled)
+        log.debug('%s closes, after %d unsettled requests', this.#name, this.pending)
       void this.#enqueue({ kind: 'closeSession' }, 0, undefined, () => undefined, OWN)
       this.#closeTimer = this.#host.clock.setTimer(timeoutMs, () => this.#endClosed())
     })
@@ -427,6 +447,13 @@ export class SessionCore implements ViewSession, WatchOwner {
     const queue = this.#queue
     this.#queue = new RequestQueue(this.#host)
     const { requests, reads } = queue.restart(pendingError.code !== 'OUTCOME_UNKNOWN')
+    if (log.isEnabled)
+      log.debug(
+        '%s resumes in a new session: %d requests move there, and %d fail',
+        this.#name,
+        queue.length,
+        requests.length,
+      )
     hooks.onExpiry(queue)
     for (const request of requests) request.fail(pendingError)
     for (const read of reads) {
@@ -498,10 +525,21 @@ export class SessionCore implements ViewSession, WatchOwner {
     return this.#host.isEstablished || this.#host.isReadOnly ? undefined : LEADERLESS
   }
 
+  #describeState(error: ZooKeeperError | undefined): string {
+    const state = this.#reportedState
+    if (state === 'failed') return `ended by a failure: ${errorName(error?.cause ?? error)}`
+    if (state !== 'suspended') return state
+    if (this.#host.isDiverged) return 'suspended until the local state is repaired'
+    if (this.#host.isEstablished) return 'suspended until its lease is renewed'
+    return 'suspended until it reaches a leader'
+  }
+
   #reportLapse(): void {
     const was = this.#wasAlive
     this.#wasAlive = this.alive
     if (!was || this.#wasAlive) return
+    if (log.isEnabled && this.#refusal === undefined)
+      log.debug('%s may lose its locks: its lease was not renewed in time', this.#name)
     this.listeners.emit('lapse')
     this.#hooks?.onLapse()
   }
@@ -509,6 +547,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   #reportState(state: SessionState, error?: ZooKeeperError): void {
     if (state === this.#reportedState) return
     this.#reportedState = state
+    if (log.isEnabled) log.debug('%s is %s', this.#name, this.#describeState(error))
     if (error === undefined) this.listeners.emit('state', state)
     else this.listeners.emit('state', state, error)
     // A listener may have closed the session, which has then reported its newer state.

@@ -24,6 +24,10 @@ import type {
 } from '../../../core/protocol/request.js'
 import type { Zxid } from '../../../core/protocol/zxid.js'
 import type { SessionRecord } from '../../../core/tree/record.js'
+import { Log } from '../../api/log.js'
+import { sessionName } from '../../api/session-name.js'
+
+const log = new Log('session')
 
 /** Requests with backpressure use only half of the limit. The rest is left to the other requests, which are rejected at the limit. */
 const BACKPRESSURE_BYTES_MAX = REQUEST_BYTES_IN_FLIGHT_MAX / 2
@@ -83,6 +87,8 @@ export interface QueuedRequest {
 export class RequestQueue {
   /** The number of waiting reads that count toward their limit. */
   readsWaiting = 0
+  /** Only for the log. */
+  sessionId: SessionId = 0
   readonly #budget: Budget
   readonly #sent = new Fifo<QueuedRequest>()
   #firstUnsent: QueuedRequest | undefined
@@ -95,6 +101,8 @@ export class RequestQueue {
   #syncs = 0
   /** The round of the first sync since the last request with a cxid. */
   #firstRound = Infinity
+  /** True from the moment when the log has reported a limit until no request is unsent. */
+  #hasLoggedLimit = false
 
   constructor(budget: Budget) {
     this.#budget = budget
@@ -191,17 +199,29 @@ export class RequestQueue {
   /** Marks the first unsent request as sent, and returns it. Returns `undefined` if there is none, or if it exceeds a limit. */
   takeNext(sentMax: number): PendingRequest | undefined {
     const entry = this.#firstUnsent
-    if (entry === undefined || this.#sent.length >= sentMax) return undefined
+    if (entry === undefined) return undefined
+    if (this.#sent.length >= sentMax) return this.#logLimit(sentMax, 'requests')
     const { bytes, isPatient } = entry.request
     if (isPatient === true) {
       // With nothing in flight, no outcome would start another attempt. So the first request is always sent.
       const isFull = this.#budget.bytesInFlight + bytes > BACKPRESSURE_BYTES_MAX
-      if (this.#sent.length > 0 && isFull) return undefined
+      if (this.#sent.length > 0 && isFull) return this.#logLimit(BACKPRESSURE_BYTES_MAX, 'bytes')
       this.#budget.bytesInFlight += bytes
     }
     this.#unlink(entry)
     this.#sent.push(entry)
     return entry.request
+  }
+
+  #logLimit(limit: number, unit: string): undefined {
+    if (this.#hasLoggedLimit || !log.isEnabled) return
+    this.#hasLoggedLimit = true
+    log.debug(
+      '%s delays further requests: at most %d %s may be in flight',
+      sessionName(this.sessionId),
+      limit,
+      unit,
+    )
   }
 
   /** Removes the oldest sent request. The caller settles it. */
@@ -336,6 +356,7 @@ export class RequestQueue {
     else previous.next = next
     if (next === undefined) this.#lastUnsent = previous
     else next.previous = previous
+    if (this.#firstUnsent === undefined) this.#hasLoggedLimit = false
     entry.isUnsent = false
     entry.previous = undefined
     entry.next = undefined
