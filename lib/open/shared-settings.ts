@@ -79,8 +79,19 @@ export class SharedSettings<T = unknown, Input = T> {
     this.#parts = parts
   }
 
-  /** @internal Called only by `Shared`. The config's watch does not refer to the object, so that it can be collected. */
+  /** @internal Called only by `Shared`. Only a `validate` needs the caller's async context. */
   static make<T>(
+    service: OpenService,
+    name: string,
+    options: Partial<SettingsOptions<unknown>>,
+    check: Check<T>,
+  ): Created<SharedSettings<T>> {
+    const make = (): Created<SharedSettings<T>> => this.#make(service, name, options, check)
+    return options.validate === undefined ? service.opener.run(make) : make()
+  }
+
+  /** The config's watch does not refer to the object, so that it can be collected. */
+  static #make<T>(
     service: OpenService,
     name: string,
     { initial: initialValue, preserve }: Partial<SettingsOptions<unknown>>,

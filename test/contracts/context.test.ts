@@ -8,11 +8,12 @@ import { runInNewContext } from 'node:vm'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import type * as Recipes from '../../lib/recipes/index.js'
 import { serialSample } from '../sample.js'
 import { pause } from '../support.js'
 import { EXEMPT, REAL_ROWS, TENANTS, VIRTUAL_ROWS } from './context-rows.js'
 import type { Row } from './context-rows.js'
-import { realScene, tenant, virtualScene } from './context-scene.js'
+import { load, realScene, tenant, virtualScene } from './context-scene.js'
 import type { Kind, Scene } from './context-scene.js'
 import { declarations } from './declared.js'
 
@@ -110,6 +111,26 @@ define(VIRTUAL_ROWS, virtualScene, 'replica')
 define(REAL_ROWS, realScene)
 
 for (const kind of KINDS) {
+  test.serial(`a signal reports a loss in the context of its owner (${kind})`, async (t) => {
+    const recipes: typeof Recipes = await load('lib/recipes/index')
+    const { zk, expire } = await virtualScene(t, kind)
+    const queue = new recipes.Queue(zk, '/queue')
+    const signals = {
+      lock: async () => (await new recipes.Lock(zk, '/lock').acquire()).lost,
+      writer: async () => (await new recipes.ReadWriteLock(zk, '/rw').write.acquire()).lost,
+      leader: async () => (await new recipes.LeaderElection(zk, '/leader').campaign()).signal,
+      member: async () => (await new recipes.GroupMembership(zk, '/group').join(1)).lost,
+      item: async () => (await queue.put('x').then(() => queue.takeLocked())).signal,
+    }
+    const found: unknown[] = []
+    for (const [index, [name, signalOf]] of Object.entries(signals).entries()) {
+      const signal = await tenant.run(name, signalOf)
+      signal.addEventListener('abort', () => (found[index] = tenant.getStore()))
+    }
+    await tenant.run('stranger', expire)
+    t.deepEqual(found, Object.keys(signals))
+  })
+
   test.serial(`a store that a job enters does not reach the next job (${kind})`, async (t) => {
     const { shared, world } = await virtualScene(t, kind)
     const found: unknown[] = []

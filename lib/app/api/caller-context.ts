@@ -3,6 +3,9 @@
  *
  * Code that reaches a callback only through its own `await` and `then` keeps that context by itself. Code needs this file if
  * it stores a callback that another call, a shared timer or a message will start. Nothing here turns on Node's async hooks.
+ *
+ * Listeners, watches, timers and promises keep the context in which they were created in memory, and with it a program's request. So
+ * whatever outlives a call, and leads to no callback of that call, is created in `withoutContext`.
  */
 import { AsyncResource } from 'node:async_hooks'
 
@@ -30,4 +33,12 @@ export function bindContext<Args extends unknown[], R>(
 ): (...args: Args) => R {
   const context = new CallerContext()
   return (...args) => context.run(callback, ...args)
+}
+
+/** The context in which this thread has loaded the library. Without `emitDestroy`, tools would report it as an open handle. */
+const OUTSIDE_CALLS = new CallerContext().emitDestroy()
+
+/** Calls `run` outside the caller's context. A program's callback that `run` leads to needs a `CallerContext` of its own. */
+export function withoutContext<R>(run: () => R): R {
+  return OUTSIDE_CALLS.run(run)
 }

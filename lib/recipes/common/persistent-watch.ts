@@ -7,6 +7,7 @@
  */
 import type { AnySessionId, Stat as StatOf } from '../../core/protocol/stat.js'
 import type { WatchListener } from '../../app/api/arguments.js'
+import { withoutContext } from '../../app/api/caller-context.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Extent } from '../../app/session/state/mirror.js'
 
@@ -31,7 +32,7 @@ export interface WatchCallbacks {
 }
 
 /**
- * Registers the watch before it returns. If the session had already ended, no callback is called.
+ * Registers the watch before it returns. If the session had already ended, no callback is called. The callbacks do not run in the caller's async context.
  *
  * @returns A function that removes the watch. Idempotent.
  * @throws ZooKeeperError `OVERLOADED` if the thread has too many watches.
@@ -56,6 +57,6 @@ export function persistentWatch(
     session.off('state', stateListener)
     stopWatching()
   }
-  session.on('state', stateListener)
+  withoutContext(() => session.on('state', stateListener))
   return stop
 }

@@ -13,6 +13,7 @@
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
 import { badArguments, checkBoolean, checkOptions, describe } from '../../app/api/arguments.js'
+import { withoutContext } from '../../app/api/caller-context.js'
 import { INTERRUPTED, handledElsewhere, ignore, ignoring } from '../../app/api/ignored-errors.js'
 import { Log } from '../../app/api/log.js'
 import { op } from '../../app/api/op.js'
@@ -100,7 +101,7 @@ export class DoubleBarrier {
   readonly #isTemporary: boolean
   #contender: OwnContender | undefined
   /** Settles when the request that creates the znode of the latest `enter` was answered. */
-  #lastCreate: Promise<unknown> = Promise.resolve()
+  #lastCreate: Promise<unknown> = withoutContext(() => Promise.resolve())
   #isEnteringOrInside = false
   /** Keeps a client's cache of the barrier's znodes while this member is inside. */
   #mirror: Mirror | undefined
@@ -210,7 +211,7 @@ export class DoubleBarrier {
     })
     // Keep this line after the `abortable` call: promise callbacks run in the order of registration. An aborted `enter`
     // then sends its delete before the next `enter`, which awaits `#lastCreate`, sends its create.
-    this.#lastCreate = creating.catch(handledElsewhere)
+    this.#lastCreate = withoutContext(() => creating.catch(handledElsewhere))
     return created
   }
 

@@ -9,6 +9,7 @@ import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { ZOOKEEPER_SEQUENCE_LAST, nextNumberOf } from '../../core/protocol/sequence.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { onAbort } from '../../app/api/abort.js'
+import { withoutContext } from '../../app/api/caller-context.js'
 import { ignoring } from '../../app/api/ignored-errors.js'
 import { Log } from '../../app/api/log.js'
 import { badArguments, checkBoolean, checkName, checkOptions } from '../../app/api/arguments.js'
@@ -158,10 +159,12 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
     this.#identity = identityOf(session, `member of ${kind}`, path)
     this.#session = session
     this.#cache = new Cache(session, path, { encoding: 'json' }, kind)
-    this.#cache.on('change', (change) => this.#onChange(change))
-    this.#cache.on('resume', (next) => {
-      if (!session.resumes) this.#session = next
-      this.#listeners.emit('resume', next)
+    withoutContext(() => {
+      this.#cache.on('change', (change) => this.#onChange(change))
+      this.#cache.on('resume', (next) => {
+        if (!session.resumes) this.#session = next
+        this.#listeners.emit('resume', next)
+      })
     })
   }
 

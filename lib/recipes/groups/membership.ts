@@ -170,7 +170,7 @@ export class PersistentMembership {
     const ownership = new Ownership(session, own)
     this.#ownership = ownership
     const membership = new Membership<Coordinator>(ownership, this)
-    ownership.lost.addEventListener('abort', () => this.#onLost(session, own), { once: true })
+    ownership.onLost(() => this.#onLost(session, own))
     ownership.check()
     return membership
   }

@@ -4,6 +4,7 @@
  * @see org.apache.curator.framework.recipes.nodes.PersistentNode
  */
 import { Deferred } from '../../app/api/deferred.js'
+import { withoutContext } from '../../app/api/caller-context.js'
 import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import { Log, errorName } from '../../app/api/log.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
@@ -112,7 +113,8 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
     this.#opener = (isCoordinator(source) ? source.origin : source) as SessionOpener<S>
     this.#timeout = options?.sessionTimeout
     this.#data = copyData(data)
-    this.#running = this.#run()
+    // Any other source may be the program's own, whose `openSession` is a callback.
+    this.#running = isCoordinator(source) ? withoutContext(() => this.#run()) : this.#run()
   }
 
   /** The latest session of this object, which may have ended; `undefined` until the first one is open. */

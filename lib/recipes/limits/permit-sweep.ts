@@ -6,6 +6,7 @@
  * those of dead processes. Each deletion checks that no other client has claimed the sweep since.
  */
 import { op } from '../../app/api/op.js'
+import { withoutContext } from '../../app/api/caller-context.js'
 import { INTERRUPTED, SESSION_ENDED, ignore, ignoring } from '../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Stat } from '../common/persistent-watch.js'
@@ -27,7 +28,7 @@ export function sweepFor(session: Coordinator, ttlMs: number): void {
   const sweeps = session.context.of(PermitSweeps)
   const known = sweeps.until
   sweeps.until = Math.max(known ?? 0, session.clock.mono() + ttlMs + 2 * PERIOD_MS)
-  if (known === undefined) void sweepPeriodically(session.whole, sweeps)
+  if (known === undefined) void withoutContext(() => sweepPeriodically(session.whole, sweeps))
 }
 
 /** Never rejects. */

@@ -4,6 +4,7 @@
  * leads.
  */
 import { onAbort } from '../../app/api/abort.js'
+import { withoutContext } from '../../app/api/caller-context.js'
 import {
   checkBoolean,
   checkOptions,
@@ -224,7 +225,7 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
     }
     const refresh = (): void => {
       try {
-        if (!iterator.isOver) iterator.push(subscription.read())
+        if (!iterator.isOver) iterator.push(withoutContext(() => subscription.read()))
       } catch (error) {
         // CONNECTION_LOSS: a diverged replica is being repaired, or a client has not read the leader yet. A call follows.
         if (codeOf(error) !== 'CONNECTION_LOSS') iterator.end({ reason: error })
@@ -232,7 +233,7 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
     }
     const subscription = this.#view.subscribe(refresh)
     iterator.onEnd(subscription.stop)
-    iterator.onEnd(onAliveChange(this.#session, refresh))
+    iterator.onEnd(withoutContext(() => onAliveChange(this.#session, refresh)))
     iterator.onEnd(signal && onAbort(signal, () => iterator.end({ reason: signal.reason })))
     refresh()
     return iterator
@@ -265,7 +266,10 @@ function leadership<S extends Coordinator>(
       return ownership.held
     },
     session,
-    signal: ending.signal,
+    get signal() {
+      ownership.keepContext()
+      return ending.signal
+    },
     resign,
     [Symbol.asyncDispose]: resign,
   }

@@ -7,6 +7,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
+import { withoutContext } from '../../app/api/caller-context.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { joinPath } from '../../core/protocol/path.js'
 import { SESSION_ENDED, ignoring } from '../../app/api/ignored-errors.js'
@@ -178,7 +179,9 @@ class ClientLeaderView implements LeaderView {
 
   #openCache(): LeaderCache {
     if (this.#cache?.isOver === false) return this.#cache
-    return (this.#cache = new LeaderCache(this.#session, this.#path, this.#rule.labels))
+    return (this.#cache = withoutContext(
+      () => new LeaderCache(this.#session, this.#path, this.#rule.labels),
+    ))
   }
 }
 

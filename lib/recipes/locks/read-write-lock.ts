@@ -115,7 +115,9 @@ function writeHandle<S extends Coordinator>(
     },
     token: ownership.token,
     session: ownership.session,
-    lost: ownership.lost,
+    get lost() {
+      return ownership.lost
+    },
     release: () => ownership.release(),
     [Symbol.asyncDispose]: () => ownership[Symbol.asyncDispose](),
     downgrade: onDowngrade,

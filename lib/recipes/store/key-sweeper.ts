@@ -14,6 +14,7 @@ import { sleep } from '../common/wait-for.js'
 import { parseZnodeName } from './key-znodes.js'
 import type { KeySetRef } from './key-znodes.js'
 import { INTERRUPTED, SESSION_ENDED, ignore } from '../../app/api/ignored-errors.js'
+import { withoutContext } from '../../app/api/caller-context.js'
 import { log } from './key-log.js'
 
 const TICK_MS = 2000
@@ -78,7 +79,7 @@ export class KeySweeper<Saved> {
     this.#entries.set(entryIdOf(entry), entry)
     StateBudget.of(session).count(path, 0, bytes)
     this.#schedule(entry)
-    if (!this.#isRunning) void this.#run()
+    if (!this.#isRunning) void withoutContext(() => this.#run())
   }
 
   /** Stops tracking a set, and returns the state that it has saved. */

@@ -3,7 +3,7 @@
  * on a replica, and topic-client-feed.ts on a client. The writes are buffered as text, so each subscriber decodes its own values.
  */
 import { BufferedIterator } from '../../app/api/buffered-iterator.js'
-import { bindContext } from '../../app/api/caller-context.js'
+import { bindContext, withoutContext } from '../../app/api/caller-context.js'
 import { Fifo } from '../../core/base/fifo.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -94,7 +94,9 @@ export class TopicSubscription<T> extends BufferedIterator<T> implements Subscri
       },
     }
     log.debug('%s: subscribes', this.#topic)
-    const clientFeed = session.hasWholeTree ? undefined : new ClientFeed(session, path, callbacks)
+    const clientFeed = session.hasWholeTree
+      ? undefined
+      : withoutContext(() => new ClientFeed(session, path, callbacks))
     this.#started = clientFeed?.started
     this.onEnd(clientFeed?.stop ?? feed(session, path, callbacks))
     this.onEnd(signal && onAbort(signal, () => this.drop({ reason: signal.reason })))

@@ -112,6 +112,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
       claim.release()
       this.#endJob()
     })
+    this.#ownership.keepContext()
     this.#ownership.check()
   }
 

@@ -10,6 +10,7 @@ import { codeOf } from '../../../core/base/kind.js'
 import { SlotHeap } from '../../../core/base/slot-heap.js'
 import type { Slotted } from '../../../core/base/slot-heap.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
+import { withoutContext } from '../../../app/api/caller-context.js'
 import type { Op } from '../../../app/api/op.js'
 import { INTERRUPTED, SESSION_ENDED, ignoring } from '../../../app/api/ignored-errors.js'
 import { errorName } from '../../../app/api/log.js'
@@ -60,7 +61,7 @@ export function awaitDelay(
   const add = (stat: ItemStat | undefined): void => {
     if (stat === undefined || session.endReason !== undefined) return
     perPath(session, DelayScheduler, 'namespace')
-      .ensure(queue, (forget) => new DelayScheduler(session, queue, forget))
+      .ensure(queue, (forget) => withoutContext(() => new DelayScheduler(session, queue, forget)))
       .add(item, stat, known === undefined)
   }
   if (known !== undefined) add(known)

@@ -4,6 +4,7 @@
  * early, the leader's response corrects it.
  */
 import type { Clock, TimerHandle } from '../../../app/session/lifecycle/port.js'
+import { withoutContext } from '../../../app/api/caller-context.js'
 
 /** The timer fires at least this often, and so notices a step of the clock. */
 export const TICK_MS = 30_000
@@ -47,10 +48,12 @@ export class DueTimer {
     if (firesAt >= this.#firesAt - 1) return
     this.cancel()
     this.#firesAt = firesAt
-    this.#timer = this.#clock.setTimer(restMs, () => {
-      this.cancel()
-      this.#onFire()
-    })
+    this.#timer = withoutContext(() =>
+      this.#clock.setTimer(restMs, () => {
+        this.cancel()
+        this.#onFire()
+      }),
+    )
   }
 
   cancel(): void {

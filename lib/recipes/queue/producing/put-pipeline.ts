@@ -15,6 +15,7 @@ import { codeOf } from '../../../core/base/kind.js'
 import { joinPath, nameOf } from '../../../core/protocol/path.js'
 import { nextNumberOf } from '../../../core/protocol/sequence.js'
 import { onAbort } from '../../../app/api/abort.js'
+import { withoutContext } from '../../../app/api/caller-context.js'
 import { op } from '../../../app/api/op.js'
 import { INTERRUPTED, ignoring } from '../../../app/api/ignored-errors.js'
 import { errorName } from '../../../app/api/log.js'
@@ -141,7 +142,7 @@ class PutPipeline {
       session.off('state', this.#onState)
       this.#dropKeepAlive()
     })
-    session.on('state', this.#onState)
+    withoutContext(() => session.on('state', this.#onState))
   }
 
   add(item: NewItem, order: KeyOrder | undefined): Promise<string | undefined> {
