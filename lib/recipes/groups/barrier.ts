@@ -6,6 +6,7 @@
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { checkOptions } from '../../app/api/arguments.js'
+import { sessionName } from '../../app/api/session-name.js'
 import { Log } from '../../app/api/log.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
@@ -184,6 +185,7 @@ function wasOpenBetween(before: Stat | undefined, after: Stat): boolean {
 }
 
 function logWaiting(path: string, { ephemeralOwner }: Stat): void {
-  const orEnd = ephemeralOwner === 0 ? '' : `, or for the end of session ${ephemeralOwner}`
+  const orEnd =
+    ephemeralOwner === 0 ? '' : `, or for the end of session ${sessionName(ephemeralOwner)}`
   log.debug('%s: the barrier is closed, so a call waits for open()%s', path, orEnd)
 }

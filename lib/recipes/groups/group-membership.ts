@@ -9,6 +9,7 @@ import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { ZOOKEEPER_SEQUENCE_LAST, nextNumberOf } from '../../core/protocol/sequence.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { onAbort } from '../../app/api/abort.js'
+import { sessionName } from '../../app/api/session-name.js'
 import { withoutContext } from '../../app/api/caller-context.js'
 import { ignoring } from '../../app/api/ignored-errors.js'
 import { Log } from '../../app/api/log.js'
@@ -426,6 +427,6 @@ function nameTaken(path: string, refusal: unknown): Error {
 function logNameTaken(session: Coordinator, path: string): void {
   if (!log.isEnabled) return
   const owner = peekStat(session, path)?.ephemeralOwner
-  const holder = owner ? `session ${owner}` : 'another znode'
+  const holder = owner ? `session ${sessionName(owner)}` : 'another znode'
   log.debug('%s: a join waits, because %s has this name', path, holder)
 }

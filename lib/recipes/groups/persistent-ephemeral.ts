@@ -4,6 +4,7 @@
  * @see org.apache.curator.framework.recipes.nodes.PersistentNode
  */
 import { Deferred } from '../../app/api/deferred.js'
+import { sessionName } from '../../app/api/session-name.js'
 import { withoutContext } from '../../app/api/caller-context.js'
 import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import { Log, errorName } from '../../app/api/log.js'
@@ -272,7 +273,7 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
   }
 
   #notify(token: number, session: S): void {
-    if (log.isEnabled) log.debug('%s was created by session %s', this.path, session.id)
+    if (log.isEnabled) log.debug('%s was created by session %s', this.path, sessionName(session.id))
     this.#resolveWaiters()
     this.#listeners.emit('created', token, session)
     if ((this.#creator ?? session) !== session) this.#listeners.emit('resume', session)
@@ -293,7 +294,8 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
       } catch (error) {
         if (codeOf(error) !== 'NODE_EXISTS') throw error
         const owner = log.isEnabled && peekStat(session, this.path)?.ephemeralOwner
-        if (owner) log.debug('%s cannot be created while session %s owns it', this.path, owner)
+        if (owner)
+          log.debug('%s cannot be created while session %s owns it', this.path, sessionName(owner))
         await awaitVacancy(session, this.path, error, signal)
       }
     }

@@ -20,6 +20,7 @@ import {
   checkPath,
   checkRequestOptions,
 } from '../../app/api/arguments.js'
+import { sessionName } from '../../app/api/session-name.js'
 import { INTERRUPTED, SESSION_ENDED, ignore, ignoring } from '../../app/api/ignored-errors.js'
 import { Log, errorName } from '../../app/api/log.js'
 import { Deferred, handled } from '../../app/api/deferred.js'
@@ -428,7 +429,7 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   #logWriter(session: Coordinator): void {
     const writer = peekStat(session, this.#at(WRITING))?.ephemeralOwner
     if (writer !== undefined)
-      log.debug('%s: a write waits for the replace of session %s', this.path, writer)
+      log.debug('%s: a write waits for the replace of session %s', this.path, sessionName(writer))
   }
 
   /**

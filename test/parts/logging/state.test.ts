@@ -2,6 +2,7 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Coordinator } from '../../../lib/index.js'
+import { sessionName } from '../../../lib/app/api/session-name.js'
 import { Barrier, Config, GroupMembership, Lock } from '../../../lib/recipes/index.js'
 import { connectFrom, simulated } from '../client/simulated.js'
 import { logged } from './support.js'
@@ -45,8 +46,8 @@ for (const kind of ['replica', 'client'] as const) {
     await world.advance(500)
     t.deepEqual(lines, [
       'vivarium:group /group/a has joined the group',
-      `vivarium:group /gate: the barrier is closed, so a call waits for open(), or for the end of session ${other.id}`,
-      `vivarium:group /group/a: a join waits, because session ${other.id} has this name`,
+      `vivarium:group /gate: the barrier is closed, so a call waits for open(), or for the end of session ${sessionName(other.id)}`,
+      `vivarium:group /group/a: a join waits, because session ${sessionName(other.id)} has this name`,
     ])
   })
 
