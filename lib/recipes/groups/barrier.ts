@@ -185,7 +185,6 @@ function wasOpenBetween(before: Stat | undefined, after: Stat): boolean {
 }
 
 function logWaiting(path: string, { ephemeralOwner }: Stat): void {
-  const orEnd =
-    ephemeralOwner === 0 ? '' : `, or for the end of session ${sessionName(ephemeralOwner)}`
+  const orEnd = ephemeralOwner === 0 ? '' : `, or for the end of ${sessionName(ephemeralOwner)}`
   log.debug('%s: the barrier is closed, so a call waits for open()%s', path, orEnd)
 }

@@ -427,6 +427,6 @@ function nameTaken(path: string, refusal: unknown): Error {
 function logNameTaken(session: Coordinator, path: string): void {
   if (!log.isEnabled) return
   const owner = peekStat(session, path)?.ephemeralOwner
-  const holder = owner ? `session ${sessionName(owner)}` : 'another znode'
+  const holder = owner ? sessionName(owner) : 'another znode'
   log.debug('%s: a join waits, because %s has this name', path, holder)
 }

@@ -273,7 +273,7 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
   }
 
   #notify(token: number, session: S): void {
-    if (log.isEnabled) log.debug('%s was created by session %s', this.path, sessionName(session.id))
+    if (log.isEnabled) log.debug('%s was created by %s', this.path, sessionName(session.id))
     this.#resolveWaiters()
     this.#listeners.emit('created', token, session)
     if ((this.#creator ?? session) !== session) this.#listeners.emit('resume', session)
@@ -294,8 +294,7 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
       } catch (error) {
         if (codeOf(error) !== 'NODE_EXISTS') throw error
         const owner = log.isEnabled && peekStat(session, this.path)?.ephemeralOwner
-        if (owner)
-          log.debug('%s cannot be created while session %s owns it', this.path, sessionName(owner))
+        if (owner) log.debug('%s cannot be created while %s owns it', this.path, sessionName(owner))
         await awaitVacancy(session, this.path, error, signal)
       }
     }

@@ -429,7 +429,7 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   #logWriter(session: Coordinator): void {
     const writer = peekStat(session, this.#at(WRITING))?.ephemeralOwner
     if (writer !== undefined)
-      log.debug('%s: a write waits for the replace of session %s', this.path, sessionName(writer))
+      log.debug('%s: a write waits for the replace of %s', this.path, sessionName(writer))
   }
 
   /**

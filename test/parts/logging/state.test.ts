@@ -46,8 +46,8 @@ for (const kind of ['replica', 'client'] as const) {
     await world.advance(500)
     t.deepEqual(lines, [
       'vivarium:group /group/a has joined the group',
-      `vivarium:group /gate: the barrier is closed, so a call waits for open(), or for the end of session ${sessionName(other.id)}`,
-      `vivarium:group /group/a: a join waits, because session ${sessionName(other.id)} has this name`,
+      `vivarium:group /gate: the barrier is closed, so a call waits for open(), or for the end of ${sessionName(other.id)}`,
+      `vivarium:group /group/a: a join waits, because ${sessionName(other.id)} has this name`,
     ])
   })
 
