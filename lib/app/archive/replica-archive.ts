@@ -3,7 +3,7 @@
  * status, makes local backups from its files, and makes the *last save*: a final backup after the replica has stopped.
  */
 import { existsSync, readdirSync } from 'node:fs'
-import { mkdir, rm } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -30,6 +30,7 @@ import type { Archive } from './archive.js'
 import type { ArchiveReport } from './archive-report.js'
 import { DirectoryArchive } from './directory-archive.js'
 import { fingerprintsOf } from './fingerprint.js'
+import { inWorkFolder } from './work-folder.js'
 import { Founder } from './founder.js'
 import type { Download } from './founder.js'
 import { writeLastBackup } from './last-backup.js'
@@ -316,16 +317,8 @@ export class ReplicaArchive {
    */
   #inFolder(use: (file: string) => Promise<void>): Promise<void> {
     const using = this.#folderFree.then(async () => {
-      const { folder, lock } = lockFreeFolder(join(this.#dir.path, `archiving-${this.#served?.id}`))
-      const remove = (): Promise<void> =>
-        retryWhileBusyAsync(() => rm(folder, { recursive: true, force: true }))
-      try {
-        await remove()
-        await mkdir(folder, { mode: 0o700 })
-        await use(join(folder, 'backup'))
-      } finally {
-        await remove().finally(() => lock.release())
-      }
+      const name = `archiving-${this.#served?.id}`
+      await inWorkFolder(this.#dir.path, name, (folder) => use(join(folder, 'backup')))
     })
     this.#folderFree = using.catch(handledElsewhere)
     return using
@@ -335,18 +328,6 @@ export class ReplicaArchive {
     const files = new Transfers(this.#archive, stop, this.#dir, this.#context)
     const fingerprints = this.#fingerprints
     return { files, service: this.#service ?? '', fingerprints, clock: systemClock, warn }
-  }
-}
-
-/**
- * A last save goes on after its slot is free. The slot's next replica then takes another folder,
- * because its newer backup must not wait for an older upload.
- */
-function lockFreeFolder(usual: string): { readonly folder: string; readonly lock: SlotLock } {
-  for (let number = 1; ; number += 1) {
-    const folder = number === 1 ? usual : `${usual}-${number}`
-    const lock = new SlotLock(`${folder}-folder.lock`)
-    if (lock.tryAcquire()) return { folder, lock }
   }
 }
 

@@ -33,6 +33,9 @@ export async function start(
   const signal = stopSignal()
   // Ctrl-C also ends the reader of a pipe, such as `tee`. The workers must still be stopped.
   process.stderr.on('error', () => undefined)
+  // Node's own listener prints plain text. It is missing under `--no-warnings`.
+  if (flags['json'] === true && process.listenerCount('warning') > 0)
+    process.removeAllListeners('warning').on('warning', ({ message }) => output.note(message))
   const cwd = namedWorkingDirectory(file)
   const exec = programPathOf(cwd, file)
   let workers: Workers

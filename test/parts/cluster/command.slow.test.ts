@@ -58,7 +58,7 @@ async function site(t: ExecutionContext) {
     const command = join(current, 'node_modules/vivarium/dist/module/cli.js')
     const primary = Child.start(t, command, args, { cwd: current, env })
     t.teardown(() => void (t.passed || t.log(primary.stderr)))
-    const isOver = () => primary.isEnded || primary.stderr.includes('vivarium: started')
+    const isOver = () => primary.isEnded || primary.stderr.includes('started /')
     await eventually('the start', isOver, HANG_MS)
     if (!primary.isEnded) await answers()
     return primary
@@ -263,4 +263,12 @@ test.serial('a reload that a rollback has overtaken does not report success', as
   release('c')
   t.is((await run('reload')).code, 0)
   t.regex((await first).stderr, /FAILED: .* was switched from \S+b\/service/)
+})
+
+test.serial("with --json, the primary's warnings are JSON lines too", async (t) => {
+  const { data, release, start } = await site(t)
+  release('a')
+  const primary = await start('--dir', data, '--json', '--max-memory', '20M')
+  await eventually('the warning', () => /is replaced: .*\n/.test(primary.stderr), HANG_MS)
+  t.regex(primary.stderr, /^\{.*is replaced: .*\}$/m)
 })
