@@ -2,6 +2,7 @@
  * `SharedSettings`, the value behind `shared.settings`: the recipe `Config`, loaded before the program gets it. Reading never
  * writes the initial value, so a name that was never set has no znode.
  */
+import { withoutContext } from '../app/api/caller-context.js'
 import { codeOf } from '../core/base/kind.js'
 import { parentOf } from '../core/protocol/path.js'
 import { badArguments, checkBoolean, checkFunction, describe } from '../app/api/arguments.js'
@@ -79,7 +80,7 @@ export class SharedSettings<T = unknown, Input = T> {
     this.#parts = parts
   }
 
-  /** @internal Called only by `Shared`. Only a `validate` needs the caller's async context. */
+  /** @internal Called only by `Shared`. Only `validate` and `onError` need the caller's async context. */
   static make<T>(
     service: OpenService,
     name: string,
@@ -87,7 +88,7 @@ export class SharedSettings<T = unknown, Input = T> {
     check: Check<T>,
   ): Created<SharedSettings<T>> {
     const make = (): Created<SharedSettings<T>> => this.#make(service, name, options, check)
-    return options.validate === undefined ? service.opener.run(make) : make()
+    return options.validate !== undefined || service.isOnErrorGiven ? make() : withoutContext(make)
   }
 
   /** The config's watch does not refer to the object, so that it can be collected. */

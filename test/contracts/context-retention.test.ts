@@ -3,6 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import test from 'ava'
+import { open } from '../../lib/index.js'
 import * as recipes from '../../lib/recipes/index.js'
 import { pause } from '../support.js'
 import { virtualScene } from './context-scene.js'
@@ -92,7 +93,8 @@ const ROWS: Record<string, (scene: VirtualScene, path: string) => Promise<unknow
 
 for (const kind of ['replica', 'client'] as const)
   test.serial(`only an object with a callback keeps its first request (${kind})`, async (t) => {
-    const scene = await virtualScene(t, kind)
+    const withOnError = await virtualScene(t, kind)
+    const scene = { ...withOnError, shared: await open({ session: withOnError.zk }) }
     const storage = new AsyncLocalStorage<Request>()
     const objects: unknown[] = []
     const requests: WeakRef<Request>[] = []

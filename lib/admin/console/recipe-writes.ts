@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http'
 import { badArguments } from '../../app/api/arguments.js'
 import type { Session } from '../../app/session/session.js'
 import { nameOf, parentOf } from '../../core/protocol/path.js'
-import { PerPath } from '../../recipes/common/per-path.js'
+import { perPath } from '../../recipes/common/per-path.js'
 import { requestRun } from '../../recipes/jobs/schedule-state.js'
 import type { BulkOptions } from '../../recipes/queue/management/bulk-changes.js'
 import { cancelItem, endDelay } from '../../recipes/queue/management/item-changes.js'
@@ -17,16 +17,14 @@ import { limitKeyOf, limiterAt } from './key-report.js'
 import { Query } from './query.js'
 import { WAIT_MS, withWriteTimeout } from './znode-writes.js'
 
-interface Progress {
+class Progress {
   done?: number
   total?: number
 }
 
-const progresses = new PerPath<Progress>()
-
 /** Returns the progress of the latest `retryAll` or `clear` of the queue; an empty object if none is running. */
 export function progressOf(session: Session, query: Query): Progress {
-  return progresses.get(session, query.required('path')) ?? {}
+  return perPath(session, Progress).get(query.required('path')) ?? {}
 }
 
 /**
@@ -50,7 +48,7 @@ export async function writeQueue(session: Session, request: IncomingMessage): Pr
   const until = query.integer('until', Infinity, 0, Number.MAX_SAFE_INTEGER)
   const isShown = query.integer('shown', 0, 0, 1) === 1 ? await shownErrorsOf(request) : () => true
   const isInGroup = await groupPredicate(session, path, group, until)
-  const progress: Progress = {}
+  const progress = new Progress()
   const options: BulkOptions = {
     timeout: WAIT_MS,
     filter: (item) =>
@@ -59,7 +57,7 @@ export async function writeQueue(session: Session, request: IncomingMessage): Pr
       isShown(item.error),
     onProgress: (done, total) => void Object.assign(progress, { done, total }),
   }
-  const forget = progresses.set(session, path, progress)
+  const forget = perPath(session, Progress).set(path, progress)
   const changing = action === 'clear' ? queue.clear(state, options) : queue.retryAll(options)
   return json({ path, count: await changing.finally(forget) })
 }

@@ -8,7 +8,7 @@ import { escaped } from '../../core/base/brief.js'
 import { codeOf, isError } from '../../core/base/kind.js'
 
 /** Objects are excluded, because they may contain a program's values. */
-type LogArgument = string | number | bigint | boolean | undefined
+type LogArgument = string | number | boolean | undefined
 
 const ARGUMENT_UNITS_MAX = 1000
 

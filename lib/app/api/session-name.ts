@@ -1,6 +1,6 @@
-/** How the debug log names a session. */
+/** How the debug log names a session: in decimal, like the console and the names of znodes. */
 import type { AnySessionId } from '../../core/protocol/stat.js'
 
 export function sessionName(id: AnySessionId): string {
-  return id === 0 ? 'a new session' : `session 0x${BigInt.asUintN(64, BigInt(id)).toString(16)}`
+  return id === 0 ? 'a new session' : `session ${id}`
 }

@@ -146,7 +146,6 @@ export class Client extends Coordinator {
   get origin(): Origin<Coordinator> {
     const { requestBytesMax = FRAME_BYTES_MAX_DEFAULT } = this.#host.settings
     return {
-      identity: this.#host.context,
       context: this.#host.context,
       openSession: (options) => this.#openSession(options),
       stateLimitBytes: () => this.#host.stateLimitBytes,

@@ -34,9 +34,9 @@ export function checkSession(session: unknown): void {
   throw badArguments(`the first argument of a recipe must be a session, not ${found}`)
 }
 
-/** Recipes use internal members of a session. Those of 0.4.0 and older lack `access`, and would fail later, in a callback. */
+/** Recipes use internal members of a session. Those of 0.5.0 and older lack `context`, and would fail later, in a callback. */
 function checkSameVersion(session: object): void {
-  if ('access' in session) return
+  if ('context' in session) return
   throw new ZooKeeperError(
     'INSTALLATION',
     'the session comes from an older version of Vivarium than this recipe. `npm ls vivarium` shows the installed versions',

@@ -6,52 +6,6 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
 import type { ClassOf } from '../../app/session/state/context.js'
 
-/** A Map whose keys are a session and a path. */
-export class PerPath<T> {
-  readonly #sessions = new WeakMap<object, Map<string, T>>()
-  readonly #isByNamespace: boolean
-
-  /** @param sharedBy Pass `namespace` for values that contain paths. Then only namespaces (chroots) with the same root share them. */
-  constructor(sharedBy: 'session' | 'namespace' = 'session') {
-    this.#isByNamespace = sharedBy === 'namespace'
-  }
-
-  /** @param kind Distinguishes several values of one path. */
-  get(session: Coordinator, path: string, kind = ''): T | undefined {
-    return this.#sessions.get(session.scope.target)?.get(this.#keyOf(session, path, kind))
-  }
-
-  /** @returns The function that removes the value, unless it was replaced. */
-  set(session: Coordinator, path: string, value: T, kind = ''): () => void {
-    const { target } = session.scope
-    const values = this.#sessions.get(target) ?? new Map<string, T>()
-    const key = this.#keyOf(session, path, kind)
-    this.#sessions.set(target, values.set(key, value))
-    return () => {
-      if (values.get(key) === value) values.delete(key)
-    }
-  }
-
-  /**
-   * Returns the value, and first creates it if necessary.
-   *
-   * @param make Creates the value. The value must call `forget` later, when it is no longer in use.
-   */
-  ensure(session: Coordinator, path: string, make: (forget: () => void) => T, kind = ''): T {
-    const known = this.get(session, path, kind)
-    if (known !== undefined) return known
-    const made = make(() => forget())
-    const forget = this.set(session, path, made, kind)
-    return made
-  }
-
-  /** NUL is a safe separator, because no path contains it. */
-  #keyOf({ scope }: Coordinator, path: string, kind: string): string {
-    const key = kind + scope.toTreePath(path)
-    return this.#isByNamespace ? `${key}\0${path}` : key
-  }
-}
-
 type SharedBy = 'session' | 'namespace'
 
 /**

@@ -28,7 +28,3 @@ export function jobLabel(item: ItemName): string {
   const { id } = idAndKeyOf(item)
   return id === undefined ? `job ${item.name}` : `job '${id}'`
 }
-
-export function sessionName(id: Coordinator['id']): string {
-  return `0x${BigInt.asUintN(64, BigInt(id)).toString(16)}`
-}

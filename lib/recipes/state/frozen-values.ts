@@ -12,14 +12,6 @@ type Fields = Record<string, unknown>
 const FROZEN_MESSAGE =
   /read.?only property|not extensible|(cannot|unable to) (delete|redefine|remove) prop/i
 
-const repeating = new WeakSet<object>()
-
-/** Marks a function that already calls a result of `allowingChanges`, so that `allowingChanges` does not wrap it again. */
-export function repeatsItself<F extends object>(change: F): F {
-  repeating.add(change)
-  return change
-}
-
 /**
  * Wraps the function of an `update`, so that it may modify its argument. The function first gets the frozen value, because programs
  * compare its parts by identity with those of earlier reads. If the function may have tried to modify that value, it runs again with a
@@ -34,7 +26,7 @@ export function allowingChanges<T, Result, Name extends string>(
   prototype: Record<Name, (...args: never[]) => unknown>,
   method: Name,
 ): (value: T) => Result {
-  if (typeof change !== 'function' || repeating.has(change)) return change
+  if (typeof change !== 'function') return change
   const isSloppy = isCallerSloppy(prototype[method])
   return (value) => {
     if (!isPlain(value)) return change(value)

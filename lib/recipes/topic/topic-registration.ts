@@ -5,6 +5,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import { op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Stat } from '../common/persistent-watch.js'
@@ -64,8 +65,14 @@ export class TopicRegistration {
 
   /** Unregisters. The last subscriber also deletes all kept writes. The client's cache is read only before the first `await`. */
   async remove(): Promise<void> {
-    const isLast = this.#registrations().every(({ path }) => path === this.#ownPath)
-    const kept = isLast ? this.#kept().map(({ path }) => path) : []
+    let kept: string[] = []
+    try {
+      const isLast = this.#registrations().every(({ path }) => path === this.#ownPath)
+      if (isLast) kept = this.#kept().map(({ path }) => path)
+    } catch (error) {
+      // A subscriber that may no longer read must still unregister, or publishers would keep their writes for it.
+      ignore(error, 'list the subscribers', 'NO_AUTH', INTERRUPTED)
+    }
     await Promise.all([this.#delete(), this.#deleteAll(kept)])
   }
 

@@ -12,7 +12,7 @@ test.serial(
     const lines = logged(t, 'vivarium:session')
     const { world, sessions } = await scene(t)
     const session = await sessions[0].replica.openSession({ resume: true, timeout: 4000 })
-    const name = `session 0x${session.id.toString(16)}`
+    const name = `session ${session.id}`
     await world.partition([1], [2, 3])
     await world.advance(10_000)
     await world.heal()

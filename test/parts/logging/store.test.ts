@@ -32,7 +32,7 @@ inBoth(
     await one.store('s').set('key', 1)
     await zk.create('/stores/s/store-compacting', '', { ephemeral: true })
     await world.advance(9000)
-    t.is(lines.filter((line) => line.endsWith(`held by session 0x${zk.id.toString(16)}`)).length, 1)
+    t.is(lines.filter((line) => line.endsWith(`held by session ${zk.id}`)).length, 1)
   },
 )
 

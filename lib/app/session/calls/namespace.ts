@@ -36,6 +36,8 @@ export class Namespace implements WatchOwner, Requester {
   readonly resumes: boolean
   /** True if calls have backpressure: they wait for capacity instead of rejecting with `OVERLOADED`. */
   readonly isPatient: boolean
+  /** True if the timeouts of recipes leave time to read answers after the thread was blocked. */
+  toleratesBlockedThreads = false
   readonly watches: SessionWatches
   /**
    * Listeners of the 'watch' event, which each namespace has for itself. Listeners of the other events belong to the

@@ -45,8 +45,6 @@ export interface SessionOpener<S> {
 
 /** The replica or the servers behind a session. Further sessions get its namespace and its identities. */
 export interface Origin<S = unknown> extends SessionOpener<S> {
-  /** The same object for all sessions of this thread with this origin. */
-  readonly identity: object
   /** The state that all sessions of this thread with this origin share. */
   readonly context: Context
   /** The limit on the size of the state; `Infinity` if it is unknown. */

@@ -208,9 +208,9 @@ export class SessionCore implements ViewSession, WatchOwner {
     this.#queue.sessionId = this.tracedId
     if (log.isEnabled)
       log.debug(
-        '%s (%s) is open in process %d, with a timeout of %d ms',
+        '%s (0x%s) is open in process %d, with a timeout of %d ms',
         this.#name,
-        String(this.tracedId),
+        BigInt.asUintN(64, BigInt(this.tracedId)).toString(16),
         process.pid,
         this.timeoutMs,
       )

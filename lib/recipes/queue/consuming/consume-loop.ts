@@ -37,7 +37,7 @@ import type { QueueItem } from '../dequeuing/queue-item.js'
 import { lockItems } from '../dequeuing/dequeue.js'
 import { fetchDeadLetterReason, isFinalAttempt, mustRunAlone, storeFailure } from './retries.js'
 import type { RetryRules } from './retries.js'
-import { log, logJob, logQueue, sessionName } from '../queue-log.js'
+import { log, logJob, logQueue } from '../queue-log.js'
 
 /** The most locks that one batch asks for. With more, one process would take all items of a short queue. */
 const WANTED_MAX = 50
@@ -134,7 +134,7 @@ export class ConsumeLoop {
         session,
         queue,
         'a consumer starts in session %s, with concurrency %d',
-        sessionName(session.id),
+        String(session.id),
         this.#plan.concurrency,
       )
     if (rules) void index.lookUpQuota()

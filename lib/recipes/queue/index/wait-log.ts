@@ -3,7 +3,7 @@ import { microtask } from '../../../app/api/microtask.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { dateOf } from '../../common/date.js'
 import { peekStat } from '../../common/reads.js'
-import { jobLabel, logJob, sessionName } from '../queue-log.js'
+import { jobLabel, logJob } from '../queue-log.js'
 import {
   LOCKS,
   decodeMarker,
@@ -91,6 +91,6 @@ export class WaitLog {
     const lock = peekStat(session, pathIn(queue, LOCKS, name))
     if (!lock) return `is locked by a consumer (the owner of ${LOCKS}/${name})`
     if (isParkingLock(lock)) return `is set aside by the lock ${LOCKS}/${name}`
-    return `is locked by session ${sessionName(lock.ephemeralOwner)} since ${dateOf(lock.ctime).toJSON()}`
+    return `is locked by session ${lock.ephemeralOwner} since ${dateOf(lock.ctime).toJSON()}`
   }
 }

@@ -307,7 +307,7 @@ interface Watched {
 
 /** The objects last as long as their replica, or as the client that they were made with. */
 function ownerOf({ isClient, session }: User<Coordinator>): object {
-  return isClient ? session : session.origin.identity
+  return isClient ? session : session.origin.context
 }
 
 const PATIENCE_FOR_ZNODE_MS = 2500
