@@ -156,6 +156,23 @@ const OTHERS: readonly (Fault & { readonly file: string })[] = [
     source: 'export const isSignal = (value: unknown): boolean => value instanceof AbortSignal',
     rule: INSTANCEOF,
   },
+  ...[
+    'try { JSON.parse("") } catch {}',
+    'Promise.resolve().catch(() => 1)',
+    'Promise.resolve().then(String, (_) => 1)',
+    'await Promise.allSettled([])',
+  ].map((source, at) => ({
+    name: `an unnamed error in ${source}`,
+    file: `lib/recipes/unnamed-${at}.ts`,
+    source,
+    rule: 'errors(named-catch)',
+  })),
+  {
+    name: 'a wide comment',
+    file: 'lib/recipes/wide.ts',
+    source: `//${' word'.repeat(20)}\nexport {}`,
+    rule: 'comments(width)',
+  },
   {
     name: 'the end of the host',
     file: 'lib/shell/host/exit.ts',
@@ -280,7 +297,8 @@ let report: Report = new Map()
 test.before(async () => {
   project = mkdtempSync(join(tmpdir(), 'vivarium-lint-'))
   symlinkSync(join(root, 'node_modules'), join(project, 'node_modules'), 'junction')
-  for (const name of ['.oxlintrc.json', '.build/layers.js', 'tsconfig.json', 'package.json']) {
+  const rules = ['layers', 'errors', 'comments'].map((name) => `.build/${name}.js`)
+  for (const name of ['.oxlintrc.json', ...rules, 'tsconfig.json', 'package.json']) {
     mkdirSync(dirname(join(project, name)), { recursive: true })
     copyFileSync(join(root, name), join(project, name))
   }
