@@ -1,6 +1,7 @@
 /** AVA's configuration. `npm test` and `npm run quick` choose their files in .build/test.js. */
 
-// Node parses these certificates at each start, which can double the cost of a small process. Only npm needs them (test/npm.ts).
+// Node parses these certificates at each start, which can double the cost of a small process. Only
+// npm needs them (test/npm.ts).
 if (process.env.NODE_EXTRA_CA_CERTS)
   process.env.VIVARIUM_TEST_CA_CERTS = process.env.NODE_EXTRA_CA_CERTS
 delete process.env.NODE_EXTRA_CA_CERTS

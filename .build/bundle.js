@@ -2,11 +2,12 @@
  * Writes the published files after `tsc`, which has written each module to `dist/lib`, for tests:
  *
  * - `dist/module`: the library as ES modules (modules.js).
- * - `dist/commonjs`: the library for tools that cannot load ES modules, such as Jest. Jest loads its modules anew for each test file, so
- *   this is one file.
- * - `shell/thread/replica-thread.bundle.cjs`: the replica's thread. It is in `dist/module`, also for `dist/commonjs`, and in `dist/lib`. Node
- *   starts a thread faster if its file is CommonJS.
- * - `cluster/worker.bundle.cjs`, in the same places: the file that `startWorkers` loads into its workers.
+ * - `dist/commonjs`: the library for tools that cannot load ES modules, such as Jest. Jest loads
+ *   its modules anew for each test file, so this is one file.
+ * - `shell/thread/replica-thread.bundle.cjs`: the replica's thread. It is in `dist/module`, also
+ *   for `dist/commonjs`, and in `dist/lib`. Node starts a thread faster if its file is CommonJS.
+ * - `cluster/worker.bundle.cjs`, in the same places: the file that `startWorkers` loads into its
+ *   workers.
  * - `cli/lock/lock-guard.bundle.cjs`, in the same places: the program that `vivarium lock` starts.
  * - `app/archive/last-backup-thread.bundle.cjs`, in the same places: the thread of the last backup.
  * - `dist/module/examples/s3-archive.mjs`: that example, for projects without TypeScript.
@@ -21,7 +22,8 @@ import { common, escapeToAscii, publicEntries, from, places, root, slashed } fro
 const commonjs = {
   ...common,
   format: 'cjs',
-  // As CommonJS, only this file of msgpackr does not load its native addon (lib/shell/wire/pack.ts).
+  // As CommonJS, only this file of msgpackr does not load its native addon
+  // (lib/shell/wire/pack.ts).
   alias: { 'msgpackr/pack': 'msgpackr/index-no-eval' },
 }
 

@@ -1,6 +1,7 @@
 /**
  * The lint rule that wraps comments to the width of the code, which the formatter does not do.
- * `npm run fix` applies it. It changes only white space, and leaves code, tables and directives alone.
+ * `npm run fix` applies it. It changes only white space, and leaves code, tables and directives
+ * alone.
  */
 import { readFileSync } from 'node:fs'
 
@@ -11,7 +12,10 @@ const { printWidth } = JSON.parse(
 const VERBATIM = /^\s*($|\||```|oxlint-|@ts-|prints:)|\S {3}/
 const ITEM = /^\s*([-*]|\d+\.) /
 const TAG = /^@/
-/** Code spans and links stay on one line. A word that would start a list or a tag stays with the one before. */
+/**
+ * Code spans and links stay on one line. A word that would start a list or a tag stays with the one
+ * before.
+ */
 const WORD = /(?:`[^`]{1,80}`|\{@[^}]*\}| (?=(?:[-+*>|#=]+|\d+[.)]) |@(?!internal))|\S)+/g
 /** The author has ended a shorter line on purpose. */
 const FULL_LINE_MIN = 60
@@ -69,7 +73,9 @@ function wrapComment(lines) {
   return [`${indent}/**`, ...wrap(text, `${indent} * `), `${indent} */`]
 }
 
-/** Returns the comments that have their lines to themselves. Consecutive line comments count as one. */
+/**
+ * Returns the comments that have their lines to themselves. Consecutive line comments count as one.
+ */
 function commentsOf(sourceCode) {
   const { text } = sourceCode
   const found = []

@@ -1,8 +1,9 @@
 /**
- * `npm run coverage -- [arguments of AVA]`: runs the tests under c8, and writes a report into `dist/coverage`.
+ * `npm run coverage -- [arguments of AVA]`: runs the tests under c8, and writes a report into
+ * `dist/coverage`.
  *
- * c8 cannot merge the counts of bundles. So for this run the published files only point to a copy of the single modules.
- * A process that is killed reports nothing.
+ * c8 cannot merge the counts of bundles. So for this run the published files only point to a copy
+ * of the single modules. A process that is killed reports nothing.
  */
 import { spawnSync } from 'node:child_process'
 import { cpSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,7 @@
-/** `npm run docs [-- api|build|check]`. The tools have their own package.json in .build/site/, and only this command installs them. */
+/**
+ * `npm run docs [-- api|build|check]`. The tools have their own package.json in .build/site/, and
+ * only this command installs them.
+ */
 import { spawnSync } from 'node:child_process'
 import { copyFileSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

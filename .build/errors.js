@@ -1,4 +1,7 @@
-/** The lint rule against handlers that drop an error without looking at it (docs/internals/logging.md). */
+/**
+ * The lint rule against handlers that drop an error without looking at it
+ * (docs/internals/logging.md).
+ */
 
 const message =
   'Name the expected errors with `ignore` or `ignoring` (lib/app/api/ignored-errors.ts).'

@@ -1,9 +1,10 @@
 /**
- * The lint rule that lets imports go only downwards. docs/internals/architecture.md says what each folder does.
+ * The lint rule that lets imports go only downwards. docs/internals/architecture.md says what each
+ * folder does.
  *
- * A folder may import the folders below it in `LAYERS`, and the packages that it names. Its subfolders belong to it.
- * `only` narrows the folders further, and `onlyTypes` names folders of which it must not load any code. `never` names
- * files that it must not import.
+ * A folder may import the folders below it in `LAYERS`, and the packages that it names. Its
+ * subfolders belong to it. `only` narrows the folders further, and `onlyTypes` names folders of
+ * which it must not load any code. `never` names files that it must not import.
  */
 import { dirname, posix, relative, resolve, sep } from 'node:path'
 

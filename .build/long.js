@@ -1,4 +1,7 @@
-/** `npm run long -- NAME [arguments]`: builds, and starts one of the long runs. Without a name it lists them. docs/internals/long-runs.md has their arguments. */
+/**
+ * `npm run long -- NAME [arguments]`: builds, and starts one of the long runs. Without a name it
+ * lists them. docs/internals/long-runs.md has their arguments.
+ */
 import { spawnSync } from 'node:child_process'
 import { BUILD, root } from './shared.js'
 

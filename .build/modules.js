@@ -1,8 +1,10 @@
 /**
- * Writes `dist/module`: the library as ES modules, in few files. Node needs about a millisecond for each file that it loads.
+ * Writes `dist/module`: the library as ES modules, in few files. Node needs about a millisecond for
+ * each file that it loads.
  *
- * esbuild divides modules by the entries that use them, which makes many small files. So what every program needs is written first, as
- * whole files: an entry with all that it imports. Later files import these modules from there.
+ * esbuild divides modules by the entries that use them, which makes many small files. So what every
+ * program needs is written first, as whole files: an entry with all that it imports. Later files
+ * import these modules from there.
  */
 import { build } from 'esbuild'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -12,19 +14,25 @@ import { common, escapeToAscii, publicEntries, from, places, root, slashed } fro
 
 const to = join(root, 'dist/module')
 
-/** In the order in which a program loads them: at import, and for `join` before and after it has started the replica's thread. */
+/**
+ * In the order in which a program loads them: at import, and for `join` before and after it has
+ * started the replica's thread.
+ */
 const WHOLE = [
   ['index.js', 'session.js'],
   ['app/join/start-replica.js', 'thread.js'],
   ['app/join/replica-handle.js', 'replica.js'],
 ]
 
-/** Short jobs load only this entry. So it is one file, with its own copy of the few modules that it shares with a replica. */
+/**
+ * Short jobs load only this entry. So it is one file, with its own copy of the few modules that it
+ * shares with a replica.
+ */
 const CLIENT = 'client/index.js'
 
 /**
- * Stands for the package `debug`, which throws while it loads in an ES module that esbuild has bundled. That error would
- * come before the advice of lib/shell/thread/own-file.ts.
+ * Stands for the package `debug`, which throws while it loads in an ES module that esbuild has
+ * bundled. That error would come before the advice of lib/shell/thread/own-file.ts.
  */
 const DEBUG = `try {
   module.exports = require('debug')
@@ -111,7 +119,8 @@ function links(files, written) {
         const module = slashed(relative(from, resolve(resolveDir, path)))
         if (kind === 'dynamic-import') return { path: `./${files.get(module)}`, external: true }
         if (!written.has(module)) return undefined
-        // Each importer gets its own copy. Otherwise esbuild would write another file for the shared one.
+        // Each importer gets its own copy. Otherwise esbuild would write another file for the
+        // shared one.
         const suffix = importer === '' ? '' : `?${slashed(relative(from, importer))}`
         return { path: module, suffix, namespace: 'written', sideEffects: false }
       })
@@ -151,7 +160,10 @@ function closureOf(entry, graph) {
   return [...found]
 }
 
-/** Returns the exported names of each module, each with an alias that is unique among all these modules. */
+/**
+ * Returns the exported names of each module, each with an alias that is unique among all these
+ * modules.
+ */
 function exportsOf(paths) {
   return Promise.all(
     paths.map(async (path, number) => {

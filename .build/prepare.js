@@ -1,6 +1,6 @@
 /**
- * Builds the published files. npm runs this after `npm ci` in a checkout, before it packs, and when it installs the
- * library from its git repository.
+ * Builds the published files. npm runs this after `npm ci` in a checkout, before it packs, and when
+ * it installs the library from its git repository.
  */
 import { execSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
@@ -20,7 +20,8 @@ function isInstalled(name) {
 
 buildAddon()
 if (['typescript', 'esbuild'].every(isInstalled)) {
-  // Deletes old output, so that renamed files are not published. The next `npm run build` compiles everything again.
+  // Deletes old output, so that renamed files are not published. The next `npm run build` compiles
+  // everything again.
   for (const old of ['lib', 'types', '.tsbuildinfo'])
     rmSync(join(root, 'dist', old), { recursive: true, force: true })
   execSync('tsc -p .build && node .build/bundle.js', { cwd: root, stdio: 'inherit' })

@@ -1,6 +1,7 @@
 /**
- * `npm run quick -- [PATH …] [flags of AVA]`: builds, and runs the tests of these files or folders. Without a path it runs the
- * tests that need no real process. With `--watch` it runs them again after each change of a source file.
+ * `npm run quick -- [PATH …] [flags of AVA]`: builds, and runs the tests of these files or folders.
+ * Without a path it runs the tests that need no real process. With `--watch` it runs them again
+ * after each change of a source file.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -31,9 +31,11 @@ export function slashed(path) {
 }
 
 /**
- * A module knows its own place by `import.meta.url`. In a bundle it gets the place that it would have in `dist/module`.
+ * A module knows its own place by `import.meta.url`. In a bundle it gets the place that it would
+ * have in `dist/module`.
  *
- * @param urlOf  Returns an expression for the URL of that place, which is given relative to `dist/module`.
+ * @param urlOf Returns an expression for the URL of that place, which is given relative to
+ *   `dist/module`.
  */
 export function places(urlOf) {
   return {
@@ -50,7 +52,9 @@ export function places(urlOf) {
   }
 }
 
-/** V8 keeps the source in memory. One character above U+00FF, even in a comment, doubles its size. */
+/**
+ * V8 keeps the source in memory. One character above U+00FF, even in a comment, doubles its size.
+ */
 export function escapeToAscii(file) {
   const escape = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
   writeFileSync(file, readFileSync(file, 'utf8').replaceAll(/[\u0080-\uffff]/g, escape))

@@ -1,7 +1,9 @@
 /**
- * Runs built tests: `node .build/test.js [--pure] [PATH …] [flags of AVA]`. A path is a source file or a folder.
+ * Runs built tests: `node .build/test.js [--pure] [PATH …] [flags of AVA]`. A path is a source file
+ * or a folder.
  *
- * The short set leaves out the files `*.slow.test.ts`. Paths, `--match` and VIVARIUM_THOROUGH=1 include them.
+ * The short set leaves out the files `*.slow.test.ts`. Paths, `--match` and VIVARIUM_THOROUGH=1
+ * include them.
  */
 import { spawnSync } from 'node:child_process'
 import { readdirSync, writeFileSync } from 'node:fs'
@@ -9,8 +11,9 @@ import { relative, resolve } from 'node:path'
 import { AVA, root, slashed } from './shared.js'
 
 /**
- * These folders start no process, and `--pure` runs only them. The files of each share one process, because its start takes
- * longer than their tests. So they have no hooks, no samples and no top-level `await`, and their titles are unique in the folder.
+ * These folders start no process, and `--pure` runs only them. The files of each share one process,
+ * because its start takes longer than their tests. So they have no hooks, no samples and no
+ * top-level `await`, and their titles are unique in the folder.
  */
 const PURE =
   /^test\/(parts\/(api|base|copy|link|logging|open|protocol|recipes|replica|session|tree|view|wire|zab)|simulation\/(golden|model|sim\/checkers))\//

@@ -1,9 +1,10 @@
 /**
- * Writes the published declaration files: only those that an entry point reaches, and without the members that have the
- * tag `@internal`.
+ * Writes the published declaration files: only those that an entry point reaches, and without the
+ * members that have the tag `@internal`.
  *
- * This is a separate run of the compiler. The main build keeps internal members in its declarations, because it
- * compares a file's declarations with those of the last build to decide whether to check its importers again.
+ * This is a separate run of the compiler. The main build keeps internal members in its
+ * declarations, because it compares a file's declarations with those of the last build to decide
+ * whether to check its importers again.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -11,7 +12,10 @@ import { dirname, join } from 'node:path'
 import { publicEntries, root } from './shared.js'
 
 const emitted = join(root, 'dist/types')
-/** TypeScript does not accept the declarations of an ES module for a CommonJS file, so each format has a copy. */
+/**
+ * TypeScript does not accept the declarations of an ES module for a CommonJS file, so each format
+ * has a copy.
+ */
 const PUBLISHED = ['dist/module', 'dist/commonjs']
 const COMMENT = /^ *\/\*[^]*?\*\//gm
 const RELATIVE_IMPORT = /(?:from |import[ (])['"](\.[^'"]*)\.js['"]/g

@@ -1,6 +1,6 @@
 /**
- * Traces some requests and a job with OpenTelemetry's SDK, and prints the spans. An application copies
- * `opentelemetry/spans.ts`.
+ * Traces some requests and a job with OpenTelemetry's SDK, and prints the spans. An application
+ * copies `opentelemetry/spans.ts`.
  *
  *     node dist/examples/opentelemetry.js
  */

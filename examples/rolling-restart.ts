@@ -1,6 +1,6 @@
 /**
- * A deployment under load: eight processes, three of which vote, write all the time; each is replaced by a new one, and no
- * write fails.
+ * A deployment under load: eight processes, three of which vote, write all the time; each is
+ * replaced by a new one, and no write fails.
  *
  *     node dist/examples/rolling-restart.js [processes]
  */

@@ -1,6 +1,7 @@
 /**
- * An archive in a bucket of S3, or of a compatible server that obeys `If-None-Match`. Copy this file, and give it a `fetch`
- * that signs its requests, such as that of the package aws4fetch. docs/running/archive.md shows its use.
+ * An archive in a bucket of S3, or of a compatible server that obeys `If-None-Match`. Copy this
+ * file, and give it a `fetch` that signs its requests, such as that of the package aws4fetch.
+ * docs/running/archive.md shows its use.
  */
 import type { Archive } from 'vivarium'
 

@@ -1,14 +1,15 @@
 /**
- * A service of three processes, as an application would write it: one of them at a time does a job, and all of them
- * follow one configuration. Start each in a terminal of its own:
+ * A service of three processes, as an application would write it: one of them at a time does a job,
+ * and all of them follow one configuration. Start each in a terminal of its own:
  *
  *     node dist/examples/service.js 1
  *     node dist/examples/service.js 2
  *     node dist/examples/service.js 3
  *
  * Type a number of milliseconds into any of them to change how often the job runs. Stop the one
- * that does the job (Ctrl-C, or kill -9) and see another take over. Start the stopped one again: it catches up. Suspend one
- * for longer than its session lives (kill -STOP, and later kill -CONT): it goes on with the next session.
+ * that does the job (Ctrl-C, or kill -9) and see another take over. Start the stopped one again: it
+ * catches up. Suspend one for longer than its session lives (kill -STOP, and later kill -CONT): it
+ * goes on with the next session.
  */
 import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -71,8 +72,9 @@ async function tellOf(config: Config<Settings>): Promise<void> {
 }
 
 /**
- * Does the job while this process leads. `held` turns false by the local clock before another can lead. A job that writes
- * elsewhere sends the token along, so that an old leader's late write is refused.
+ * Does the job while this process leads. `held` turns false by the local clock before another can
+ * lead. A job that writes elsewhere sends the token along, so that an old leader's late write is
+ * refused.
  */
 async function lead(
   config: Config<Settings>,

@@ -1,4 +1,7 @@
-/** Fills the disk for one process only, by a limit on the size of its files. That needs Linux and `prlimit`. */
+/**
+ * Fills the disk for one process only, by a limit on the size of its files. That needs Linux and
+ * `prlimit`.
+ */
 import { execFileSync, spawnSync } from 'node:child_process'
 
 /** The shell sets the limit on itself, from another process. */

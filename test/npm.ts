@@ -5,7 +5,10 @@ import { promisify } from 'node:util'
 const PATIENCE = ['--prefer-offline', '--fetch-retries=1', '--fetch-retry-mintimeout=1000']
 const TIMEOUT_MS = 180_000
 
-/** The environment in which npm can reach its registry: with the extra certificates that ava.config.js has set aside. */
+/**
+ * The environment in which npm can reach its registry: with the extra certificates that
+ * ava.config.js has set aside.
+ */
 export const NPM_ENV: NodeJS.ProcessEnv = {
   ...process.env,
   NODE_EXTRA_CA_CERTS: process.env['VIVARIUM_TEST_CA_CERTS'],

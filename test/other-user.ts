@@ -3,7 +3,9 @@ import { spawnSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 
-/** It reads what such programs read: the checkout, its packages, and the folder of temporary files. */
+/**
+ * It reads what such programs read: the checkout, its packages, and the folder of temporary files.
+ */
 const PROBE = `
 const [program, temporary] = process.argv.slice(1)
 require('node:module').createRequire(program)('debug')
@@ -11,8 +13,8 @@ require('node:fs').accessSync(program, require('node:fs').constants.R_OK)
 require('node:fs').accessSync(temporary, require('node:fs').constants.X_OK)`
 
 /**
- * Being root is not enough. The root of a user namespace may have no other ids. And Node or the checkout may be in a
- * folder that other users cannot enter, such as root's home.
+ * Being root is not enough. The root of a user namespace may have no other ids. And Node or the
+ * checkout may be in a folder that other users cannot enter, such as root's home.
  */
 export function canRunAs(uid: number, gid: number): boolean {
   if (process.getuid?.() !== 0) return false

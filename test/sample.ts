@@ -1,4 +1,7 @@
-/** Of a file that has samples, the short set runs only those. In all other runs they are ordinary tests. */
+/**
+ * Of a file that has samples, the short set runs only those. In all other runs they are ordinary
+ * tests.
+ */
 import test from 'ava'
 import type { OnlyFn } from 'ava'
 import { IS_SHORT } from './thorough.js'

@@ -1,4 +1,6 @@
-/** Directories, waiting and child processes for the tests with real processes, sockets and files. */
+/**
+ * Directories, waiting and child processes for the tests with real processes, sockets and files.
+ */
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,7 +18,10 @@ const GUARD_MS: number = 45_000
 /** Registers teardown functions: a test, or a program that runs the same code without AVA. */
 export type Scope = Pick<ExecutionContext, 'teardown'>
 
-/** A directory of the test's own, removed when it ends. Its path has no links, like the paths in messages. */
+/**
+ * A directory of the test's own, removed when it ends. Its path has no links, like the paths in
+ * messages.
+ */
 export function temporaryDirectory(scope: Scope, parent: string = tmpdir()): string {
   const directory = mkdtempSync(join(realpathSync.native(parent), 'vivarium-system-'))
   scope.teardown(() => rmSync(directory, { recursive: true, force: true }))
@@ -29,7 +34,10 @@ export function pause(ms: number): Promise<void> {
   })
 }
 
-/** Calls `isTrue` until it returns true. Fails after `timeoutMs` with the description of the condition. */
+/**
+ * Calls `isTrue` until it returns true. Fails after `timeoutMs` with the description of the
+ * condition.
+ */
 export async function eventually(
   what: string,
   isTrue: () => boolean | Promise<boolean>,
@@ -43,8 +51,9 @@ export async function eventually(
 }
 
 /**
- * Below the ports that systems give to outgoing connections and to listeners on port 0: another process might get one
- * of those before it is used. Also, repeated connection attempts to such a port may at last connect to themselves.
+ * Below the ports that systems give to outgoing connections and to listeners on port 0: another
+ * process might get one of those before it is used. Also, repeated connection attempts to such a
+ * port may at last connect to themselves.
  */
 const PORT_MIN = 20_000
 const BLOCKS = 96
@@ -54,7 +63,10 @@ let nextBlock = process.pid
 let claiming: Promise<void> | undefined
 let [nextPort, endPort] = [0, 0]
 
-/** The first of several consecutive ports that are free now, and that no running test process has got before. */
+/**
+ * The first of several consecutive ports that are free now, and that no running test process has
+ * got before.
+ */
 export async function freePorts(count: number): Promise<number> {
   for (;;) {
     while (nextPort + count > endPort)
@@ -67,7 +79,10 @@ export async function freePorts(count: number): Promise<number> {
   }
 }
 
-/** A port stays free until a child listens on it. So a process owns a block of ports by listening on its first one. */
+/**
+ * A port stays free until a child listens on it. So a process owns a block of ports by listening on
+ * its first one.
+ */
 async function claimBlock(): Promise<void> {
   for (let tries = 0; tries < BLOCKS; tries += 1) {
     const port = PORT_MIN + (nextBlock++ % BLOCKS) * PORTS_PER_BLOCK
@@ -222,7 +237,10 @@ export function withoutSlowWarnings(stderr: string): string {
   )
 }
 
-/** Collects the warnings of this process that match. The returned function waits for those that are on their way. */
+/**
+ * Collects the warnings of this process that match. The returned function waits for those that are
+ * on their way.
+ */
 export function warningsLike(scope: Scope, pattern: RegExp): () => Promise<string[]> {
   const messages: string[] = []
   const note = ({ message }: Error): void => void (pattern.test(message) && messages.push(message))

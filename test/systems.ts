@@ -14,7 +14,10 @@ export function where(canRun: boolean): Declare {
   return Object.assign(skip.bind(test), { serial: skip, sample: skip })
 }
 
-/** True in the imitation of macOS. Unlike on a Mac, `ps` and `lsof` fail there, and the library trusts no pid. */
+/**
+ * True in the imitation of macOS. Unlike on a Mac, `ps` and `lsof` fail there, and the library
+ * trusts no pid.
+ */
 export const IS_PROC_HIDDEN: boolean = HAS_PROC && !existsSync('/proc/self/fd')
 export const IS_LINUX: boolean = HAS_PROC && !IS_PROC_HIDDEN
 

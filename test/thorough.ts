@@ -1,5 +1,11 @@
-/** `VIVARIUM_THOROUGH=1 npm test` and CI run more seeds and rounds than `npm test`, and the few tests that take long. */
+/**
+ * `VIVARIUM_THOROUGH=1 npm test` and CI run more seeds and rounds than `npm test`, and the few
+ * tests that take long.
+ */
 export const IS_THOROUGH: boolean = process.env['VIVARIUM_THOROUGH'] === '1'
 
-/** True in the short set of `npm test` and `npm run quick`, but not if the command line names files or titles (.build/test.js). */
+/**
+ * True in the short set of `npm test` and `npm run quick`, but not if the command line names files
+ * or titles (.build/test.js).
+ */
 export const IS_SHORT: boolean = process.env['VIVARIUM_SHORT'] === '1'

@@ -1,4 +1,7 @@
-/** Shortens a page of TypeDoc, so that only members have headings and nothing repeats what the signature shows. */
+/**
+ * Shortens a page of TypeDoc, so that only members have headings and nothing repeats what the
+ * signature shows.
+ */
 
 const OMITTED = /^(Inherited from|Overrides|Implementation of|Extends|Extended by|Implements)$/
 /** Headings that only wrap their content. */
@@ -49,7 +52,10 @@ function labelled(title, body) {
   }
 }
 
-/** A name in a code block cannot be a link, so a line after the description links to the types that nothing else does. */
+/**
+ * A name in a code block cannot be a link, so a line after the description links to the types that
+ * nothing else does.
+ */
 function withTypeLinks(body, linkOf) {
   const code = /^```ts\n([^]*?)```/.exec(body)?.[1]
   if (code === undefined || /^(function |new |(static )?[\w.[\]]+\??[<(])/.test(code)) return body
@@ -75,7 +81,8 @@ export function shorten(text, linkOf) {
     if (OMITTED.test(title)) return ''
     if (LABELS.test(title)) return labelled(title, body)
     if (WRAPPERS.test(title)) return withTypeLinks(body, linkOf)
-    // The field of an object type that a member takes or returns. The signature shows it, so only a description is news.
+    // The field of an object type that a member takes or returns. The signature shows it, so only a
+    // description is news.
     if (level > 3) return fieldOf(body)
     if (title === 'Constructors') return ''
     if (title === 'Constructor')

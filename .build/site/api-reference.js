@@ -1,4 +1,7 @@
-/** Generates docs/api/: a page for each name that an entry point exports or reaches, the indexes, and the command line reference. */
+/**
+ * Generates docs/api/: a page for each name that an entry point exports or reaches, the indexes,
+ * and the command line reference.
+ */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { root } from '../shared.js'
@@ -63,7 +66,10 @@ See also the [error codes](vivarium/type-aliases/ErrorCode.md) and the [command 
 `
 }
 
-/** `op` has the type `OpBuilders`, and `ErrorCode` is a key of `ERRNO`. The members of such a type belong on the exported name's page. */
+/**
+ * `op` has the type `OpBuilders`, and `ErrorCode` is a key of `ERRNO`. The members of such a type
+ * belong on the exported name's page.
+ */
 function inlineMembers(pages, exported) {
   for (const page of exported) {
     const text = pages.get(page)
@@ -114,7 +120,8 @@ function arrange({ pages: raw, entries }) {
   )
   inlineMembers(all, exported)
 
-  // A type that is not exported keeps its page if a reader can get there. The loop also visits the pages that it adds.
+  // A type that is not exported keeps its page if a reader can get there. The loop also visits the
+  // pages that it adds.
   const reached = new Set(exported)
   for (const page of reached)
     for (const file of linkedFiles(page, all.get(page))) if (all.has(file)) reached.add(file)

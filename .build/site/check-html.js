@@ -1,4 +1,7 @@
-/** Finds broken links and anchors in the built site, and anything that it would load from another host. */
+/**
+ * Finds broken links and anchors in the built site, and anything that it would load from another
+ * host.
+ */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { filesIn } from './markdown.js'

@@ -29,7 +29,10 @@ export function headingsOf(text) {
   )
 }
 
-/** Replaces the target of each link into the repository by `replace(file, anchor)`. `file` is relative to the same folder as `page`. */
+/**
+ * Replaces the target of each link into the repository by `replace(file, anchor)`. `file` is
+ * relative to the same folder as `page`.
+ */
 export function replaceLinks(page, text, replace) {
   return text.replaceAll(CODE_OR_TARGET, (match, opening, target) => {
     if (target === undefined || /^[a-z]+:/.test(target)) return match

@@ -1,4 +1,7 @@
-/** The options of MiniSearch. The build makes the index with them, and the browser searches with them. */
+/**
+ * The options of MiniSearch. The build makes the index with them, and the browser searches with
+ * them.
+ */
 import { stemmer } from 'stemmer'
 import { SPELLINGS, SYNONYMS, WEAK_WORDS } from './thesaurus.js'
 
@@ -39,12 +42,15 @@ const WEIGHTS = [
 ]
 
 /**
- * Marks a term that is a whole name of the API. Such a term matches only in the field `name`. The mark has two characters, because
- * a fuzzy search for the plain word would bridge one.
+ * Marks a term that is a whole name of the API. Such a term matches only in the field `name`. The
+ * mark has two characters, because a fuzzy search for the plain word would bridge one.
  */
 const EXACT = '=='
 
-/** Returns the words of a text. A name in camelCase counts as itself and as its parts, and a compound such as "time out" counts as one word. */
+/**
+ * Returns the words of a text. A name in camelCase counts as itself and as its parts, and a
+ * compound such as "time out" counts as one word.
+ */
 function wordsOf(text) {
   const words = (text.match(/[\p{L}\p{N}]+/gu) ?? []).flatMap((word) => {
     const parts = word.split(/(?<=\p{Ll})(?=\p{Lu})/u)
@@ -62,7 +68,10 @@ function wordsOf(text) {
   return joined
 }
 
-/** Returns the names that lead straight to a section of the API reference. A member such as `timeout` needs its class: it is also a word. */
+/**
+ * Returns the names that lead straight to a section of the API reference. A member such as
+ * `timeout` needs its class: it is also a word.
+ */
 function namesOf({ id, title, titles }) {
   if (!/^\/docs\/api\/.*\/(classes|functions|interfaces|type-aliases|variables)\//.test(id))
     return ''
@@ -89,8 +98,9 @@ function stemOf(word) {
 }
 
 /**
- * Returns the terms of a word: its stem, and for a synonym also the stem of the manual's word. So the words of a group find each other, and a
- * section with the reader's own word comes first, because MiniSearch multiplies a score by the number of matched terms.
+ * Returns the terms of a word: its stem, and for a synonym also the stem of the manual's word. So
+ * the words of a group find each other, and a section with the reader's own word comes first,
+ * because MiniSearch multiplies a score by the number of matched terms.
  */
 function processTerm(term) {
   if (term.startsWith(EXACT)) return term
@@ -98,7 +108,10 @@ function processTerm(term) {
   return isSynonym(stem) ? [stem, MEANING_OF.get(stem)] : stem
 }
 
-/** Returns the weight of a term of the query. A synonym counts little, because the manual's word is searched for as well. */
+/**
+ * Returns the weight of a term of the query. A synonym counts little, because the manual's word is
+ * searched for as well.
+ */
 const boostTerm = (term) => (WEAK.has(term) || isSynonym(term) ? 0.3 : 1)
 
 /** Tells whether a term may also match as a prefix, or with a typing error. */

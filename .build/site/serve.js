@@ -1,4 +1,7 @@
-/** Serves the built site to this machine only. The server of `vitepress preview` would listen on all interfaces. */
+/**
+ * Serves the built site to this machine only. The server of `vitepress preview` would listen on all
+ * interfaces.
+ */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'

@@ -1,4 +1,7 @@
-/** Derives the sidebars from the headings and links of the manual's index pages, and from the folders. */
+/**
+ * Derives the sidebars from the headings and links of the manual's index pages, and from the
+ * folders.
+ */
 import { dirname } from 'node:path/posix'
 import { headingsOf, linkedFiles } from './markdown.js'
 import { pages, placeOf, read } from './sources.js'
@@ -19,7 +22,10 @@ function itemOf(page) {
   }
 }
 
-/** Each page stands in the first section of the index that links to it. Any other page follows the pages of its folder. */
+/**
+ * Each page stands in the first section of the index that links to it. Any other page follows the
+ * pages of its folder.
+ */
 function manual() {
   const left = new Set(pages().filter((page) => page === API || !(isApi(page) || isInternal(page))))
   const take = (files) => files.filter((file) => left.delete(file))

@@ -1,6 +1,7 @@
 /**
- * Copies the Markdown of the repository into the folder that VitePress reads. A README becomes the index of its folder.
- * A source file or a folder that a page links to gets a page of its own, because the repository has no public address.
+ * Copies the Markdown of the repository into the folder that VitePress reads. A README becomes the
+ * index of its folder. A source file or a folder that a page links to gets a page of its own,
+ * because the repository has no public address.
  */
 import {
   cpSync,
@@ -43,7 +44,8 @@ export function pages() {
 export function placeOf(file) {
   if (IMAGE.test(file)) return file
   if (file.endsWith('.md')) return file.replace(/(^|\/)README\.md$/, '$1index.md')
-  // The suffix keeps `service.ts` from looking like a download, and a hidden folder would be skipped.
+  // The suffix keeps `service.ts` from looking like a download, and a hidden folder would be
+  // skipped.
   return `source/${file.replaceAll('.', '_')}.md`
 }
 
@@ -79,7 +81,8 @@ export function writeSources() {
     else if (isFolder(file)) text = replaceLinks(`${file}/README.md`, text, relink)
     writeFileSync(copy, text)
   }
-  // Mermaid's own bundle is copied as it is, because bundling it again would double the time of a build.
+  // Mermaid's own bundle is copied as it is, because bundling it again would double the time of a
+  // build.
   cpSync(
     join(root, '.build/site/node_modules/mermaid/dist/mermaid.min.js'),
     join(SOURCES, 'public/mermaid.min.js'),

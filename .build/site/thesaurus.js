@@ -1,6 +1,6 @@
 /**
- * The vocabulary of the search. Each line of a list is a group of words with one meaning, and the manual's own word comes first. Inflections need
- * no entry, because all words are stemmed.
+ * The vocabulary of the search. Each line of a list is a group of words with one meaning, and the
+ * manual's own word comes first. Inflections need no entry, because all words are stemmed.
  */
 
 const groups = (text) =>
@@ -10,7 +10,10 @@ const groups = (text) =>
     .filter((line) => line.trim() !== '')
     .map((line) => line.trim().split(', '))
 
-/** Spellings, abbreviations and compounds. The search does not tell them from the first word of their line. */
+/**
+ * Spellings, abbreviations and compounds. The search does not tell them from the first word of
+ * their line.
+ */
 export const SPELLINGS = groups(`
   maximum, max
   minimum, min
@@ -65,7 +68,10 @@ export const SPELLINGS = groups(`
   nodejs, node js
 `)
 
-/** Words that the search tells apart, although each also finds the others: synonyms, and the names that products have for a concept. */
+/**
+ * Words that the search tells apart, although each also finds the others: synonyms, and the names
+ * that products have for a concept.
+ */
 export const SYNONYMS = groups(`
   serverless, lambda, vercel, netlify, faas, cloudflare
   datacenter, region, dc, wan, geo, az, geographic
@@ -161,7 +167,9 @@ export const SYNONYMS = groups(`
   mock, stub, fake
 `)
 
-/** Words that say little about the topic of a question, although they are not always meaningless. */
+/**
+ * Words that say little about the topic of a question, although they are not always meaningless.
+ */
 export const WEAK_WORDS = `
   work use get open run make set take give go put keep see find know let try happen handle support create call check show tell mean look
   all each every other another same new only just still also not no out up after before between across without per vs versus like

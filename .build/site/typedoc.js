@@ -47,7 +47,10 @@ const OPTIONS = {
   pageTitleTemplates: { member: '{rawName}' },
 }
 
-/** Returns the text of each page by its path, and the entry points, each with the names that it exports. */
+/**
+ * Returns the text of each page by its path, and the entry points, each with the names that it
+ * exports.
+ */
 export async function runTypeDoc() {
   const app = await Application.bootstrapWithPlugins(OPTIONS, [new TSConfigReader()])
   const exported = new Map()

@@ -1,4 +1,7 @@
-/** The names of the benchmarks, and how one is started. Each has its own process, and so its own heap. */
+/**
+ * The names of the benchmarks, and how one is started. Each has its own process, and so its own
+ * heap.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'

@@ -140,7 +140,10 @@ const TASKS: Readonly<Record<Task, (zk: Library.Session, znodes: number) => Prom
   },
 }
 
-/** The processor time of this thread. On systems other than Linux it includes the time that the thread waited for a core. */
+/**
+ * The processor time of this thread. On systems other than Linux it includes the time that the
+ * thread waited for a core.
+ */
 function threadMs(): number {
   const path = '/proc/thread-self/schedstat'
   if (!existsSync(path)) return performance.eventLoopUtilization().active

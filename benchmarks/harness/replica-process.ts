@@ -1,4 +1,7 @@
-/** One replica of a benchmark, in a process of its own: writes when it is told to, and says how it went. */
+/**
+ * One replica of a benchmark, in a process of its own: writes when it is told to, and says how it
+ * went.
+ */
 import { pathToFileURL } from 'node:url'
 import type * as Library from '../../lib/index.js'
 import { ZNODES, drive } from './run.js'

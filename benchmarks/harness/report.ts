@@ -1,4 +1,7 @@
-/** Reports the results of benchmarks: the machine, medians and tables, and the figures for the headline run. */
+/**
+ * Reports the results of benchmarks: the machine, medians and tables, and the figures for the
+ * headline run.
+ */
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { cpus, loadavg, totalmem } from 'node:os'

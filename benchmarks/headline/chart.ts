@@ -1,4 +1,7 @@
-/** Draws headline rows as an SVG bar chart. It has its own background, so it is legible on light and dark pages. */
+/**
+ * Draws headline rows as an SVG bar chart. It has its own background, so it is legible on light and
+ * dark pages.
+ */
 import { rounded } from './results.js'
 import type { HeadlineRow } from './results.js'
 

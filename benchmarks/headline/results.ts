@@ -17,7 +17,9 @@ export interface HeadlineRow extends Labels {
   /** Absent if the rival is not installed. */
   readonly beside?: {
     readonly perSecond: number
-    /** The median, the lowest and the highest of the rounds' ratios. Above 1, Vivarium is faster. */
+    /**
+     * The median, the lowest and the highest of the rounds' ratios. Above 1, Vivarium is faster.
+     */
     readonly ratio: number
     readonly lowest: number
     readonly highest: number

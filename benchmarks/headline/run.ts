@@ -1,4 +1,7 @@
-/** The headline run: the read path, and then a few rows of other benchmarks, with options that keep it within three minutes. */
+/**
+ * The headline run: the read path, and then a few rows of other benchmarks, with options that keep
+ * it within three minutes.
+ */
 import { writeFileSync } from 'node:fs'
 import { runBenchmark } from '../harness/benchmarks.js'
 import { machineLine, median, printRow, printTable } from '../harness/report.js'

@@ -20,7 +20,10 @@ const VALUE = 'x'.repeat(100)
 const TTL_MS = 600_000
 /** No key reaches this limit, so each call must be counted. */
 const LIMIT = 1_000_000
-/** Awaiting a call and reading the clock take longer than a synchronous read, so one call makes this many. */
+/**
+ * Awaiting a call and reading the clock take longer than a synchronous read, so one call makes this
+ * many.
+ */
 const LOCAL_READS = 100
 
 const shared = await library.open(joinOptions)

@@ -1,6 +1,6 @@
 /**
- * The store, the rate limit and the lock of `open` beside Redis. The first row is the synchronous read of `vivarium/recipes`,
- * which `open` does not offer. beside-redis.ts has the arguments.
+ * The store, the rate limit and the lock of `open` beside Redis. The first row is the synchronous
+ * read of `vivarium/recipes`, which `open` does not offer. beside-redis.ts has the arguments.
  */
 import { compareWithRedis } from '../rivals/beside-redis.js'
 import type { Row } from '../rivals/beside-redis.js'

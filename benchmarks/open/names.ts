@@ -95,7 +95,10 @@ async function measure(dir: string, kind: string, count: number): Promise<void> 
   await zk.close()
 }
 
-/** Before the restart, a process exits right after its last use. The next one uses only one of the names. */
+/**
+ * Before the restart, a process exits right after its last use. The next one uses only one of the
+ * names.
+ */
 async function rowOf(kind: string, count: string): Promise<string[]> {
   const dir = await mkdtemp(`${tmpdir()}/vivarium-bench-`)
   const run = async (folder: string, names: string, ...flags: string[]): Promise<string[]> => {

@@ -1,4 +1,7 @@
-/** A queue of `open` beside BullMQ: three processes put many jobs, and drain them. beside-redis.ts has the arguments. */
+/**
+ * A queue of `open` beside BullMQ: three processes put many jobs, and drain them. beside-redis.ts
+ * has the arguments.
+ */
 import { setTimeout as delay } from 'node:timers/promises'
 import { compareWithRedis } from '../rivals/beside-redis.js'
 import type { Row, Step } from '../rivals/beside-redis.js'

@@ -1,4 +1,6 @@
-/** One process of web-requests.ts: a web service for each contender, and the browsers that visit it. */
+/**
+ * One process of web-requests.ts: a web service for each contender, and the browsers that visit it.
+ */
 import assert from 'node:assert'
 import { once } from 'node:events'
 import { Agent, get } from 'node:http'

@@ -1,7 +1,9 @@
 /**
- * The resident memory of one process that writes until its state is refused, and that of its next start.
+ * The resident memory of one process that writes until its state is refused, and that of its next
+ * start.
  *
- * The process runs in no container. It gets the heap that Node 20 chooses in 512 MiB, and the limit that is the default there.
+ * The process runs in no container. It gets the heap that Node 20 chooses in 512 MiB, and the limit
+ * that is the default there.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'

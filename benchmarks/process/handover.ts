@@ -1,7 +1,8 @@
 /**
- * How long writes pause when the leader's process ends, and how much its successor grows. Three processes share a
- * directory, with one voter and with three. Options: `--rounds 5`, `--znodes 0,200000`, `--sizes 1,3`, and `--checkout DIR`
- * to measure another built checkout as well.
+ * How long writes pause when the leader's process ends, and how much its successor grows. Three
+ * processes share a directory, with one voter and with three. Options: `--rounds 5`,
+ * `--znodes 0,200000`, `--sizes 1,3`, and `--checkout DIR` to measure another built checkout as
+ * well.
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'

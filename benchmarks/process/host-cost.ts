@@ -1,6 +1,7 @@
 /**
- * What a process pays for being a replica: loading, joining, idling, following writes of others, memory, and how long it waits after
- * the leader was killed. Every measured process is a new one; medians are shown.
+ * What a process pays for being a replica: loading, joining, idling, following writes of others,
+ * memory, and how long it waits after the leader was killed. Every measured process is a new one;
+ * medians are shown.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,7 @@
-/** A process that joins with the library of a checkout, writes when it is told to, and reports its resident memory. */
+/**
+ * A process that joins with the library of a checkout, writes when it is told to, and reports its
+ * resident memory.
+ */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'

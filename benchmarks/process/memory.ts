@@ -3,7 +3,8 @@
  *
  *   node dist/benchmarks/process/memory.js [--checkout <a built checkout>]
  *
- * One process leads and writes, and another one only follows. With `checkout`, that checkout is measured too.
+ * One process leads and writes, and another one only follows. With `checkout`, that checkout is
+ * measured too.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,7 @@
-/** Kills one of three members and starts it again, while the others are idle or write as much as they can. Arguments: numbers of znodes. */
+/**
+ * Kills one of three members and starts it again, while the others are idle or write as much as
+ * they can. Arguments: numbers of znodes.
+ */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -69,7 +72,10 @@ async function measure(dir: string, znodes: number): Promise<string[][]> {
   }
 }
 
-/** The seconds of the same three restarts for ZooKeeper. It runs afterwards, because each load takes the whole machine. */
+/**
+ * The seconds of the same three restarts for ZooKeeper. It runs afterwards, because each load takes
+ * the whole machine.
+ */
 async function measureZooKeeper(dir: string, znodes: number): Promise<string[]> {
   const members = await startZooKeepers(dir)
   const follower = members.find(({ isLeader }) => !isLeader)!

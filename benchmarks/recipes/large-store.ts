@@ -1,6 +1,6 @@
 /**
- * A `Store` with many keys: how long its first reading and its checkpoints block the event loop, and the bytes that a write
- * costs the disk.
+ * A `Store` with many keys: how long its first reading and its checkpoints block the event loop,
+ * and the bytes that a write costs the disk.
  *
  *   node dist/benchmarks/recipes/large-store.js [--checkout <a built checkout>] [numbers of keys]
  */
@@ -43,7 +43,10 @@ const { Store } = (await import(urlOf('recipes.js'))) as typeof Recipes
 const collections: PerformanceEntry[] = []
 new PerformanceObserver((list) => collections.push(...list.getEntries())).observe({ type: 'gc' })
 
-/** Returns the 99th percentile and the longest of the event loop's pauses, and the longest without garbage collection. */
+/**
+ * Returns the 99th percentile and the longest of the event loop's pauses, and the longest without
+ * garbage collection.
+ */
 async function pausesOf(work: () => Promise<unknown>): Promise<string> {
   const times = [performance.now()]
   const timer = setInterval(() => times.push(performance.now()), 1)

@@ -1,4 +1,7 @@
-/** The work of each row of recipes.ts. It uses only the public API, so that it also runs with another release. */
+/**
+ * The work of each row of recipes.ts. It uses only the public API, so that it also runs with
+ * another release.
+ */
 import { once } from 'node:events'
 import type { Session } from 'vivarium'
 import type * as Recipes from 'vivarium/recipes'
@@ -56,7 +59,10 @@ function atOnce(call: (stage: Stage, index: number) => unknown, size = 300): Cas
   return { size, prepare: (stage) => () => all(stage.size, (index) => call(stage, index)) }
 }
 
-/** Calls wait for a lock that stays held. Returns the promise that settles when all of them have ended. */
+/**
+ * Calls wait for a lock that stays held. Returns the promise that settles when all of them have
+ * ended.
+ */
 async function blocked(
   { recipes, zk, path, size }: Stage,
   session: Session,

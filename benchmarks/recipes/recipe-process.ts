@@ -1,4 +1,7 @@
-/** Measures one case of recipe-cases.ts, and sends the result for each size. Arguments: checkout, directory, case. */
+/**
+ * Measures one case of recipe-cases.ts, and sends the result for each size. Arguments: checkout,
+ * directory, case.
+ */
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
@@ -41,7 +44,8 @@ async function costOf(size: number): Promise<Cost> {
   const startCpuMs = cpuMsNow()
   let last = { wallMs: performance.now(), cpuMs: startCpuMs }
   let blockedMs = 0
-  // A gap between two ticks counts only as far as the process has run in it. So other programs add nothing.
+  // A gap between two ticks counts only as far as the process has run in it. So other programs add
+  // nothing.
   const tick = (): void => {
     const now = { wallMs: performance.now(), cpuMs: cpuMsNow() }
     blockedMs = Math.max(blockedMs, Math.min(now.wallMs - last.wallMs, now.cpuMs - last.cpuMs))

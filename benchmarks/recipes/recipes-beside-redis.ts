@@ -3,7 +3,10 @@ import { compareWithRedis } from '../rivals/beside-redis.js'
 import type { Row } from '../rivals/beside-redis.js'
 import type { Work } from './recipes-beside-redis-process.js'
 
-/** The leader deletes the znodes of unused locks within this time. A run must last until it deletes as many as are created. */
+/**
+ * The leader deletes the znodes of unused locks within this time. A run must last until it deletes
+ * as many as are created.
+ */
 const CLEANING_MS = 3200
 const ROWS: readonly Row<Work>[] = [
   { title: 'Counter.add, 100 callers in each', work: 'add', callers: 100, wanted: 1 },

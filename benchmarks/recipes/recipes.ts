@@ -1,7 +1,8 @@
 /**
  * The cost of every recipe at its usual size and at ten times that.
  *
- *   node dist/benchmarks/recipes/recipes.js [--checkout <a built checkout>] [--seconds 60] [beginnings of rows]
+ *   node dist/benchmarks/recipes/recipes.js [--checkout <a built checkout>] [--seconds 60]
+ *   [beginnings of rows]
  *
  * `seconds` limits the processor time of each row.
  */

@@ -1,4 +1,7 @@
-/** One process of redis.ts: a replica and a client of Redis. Arguments: directory, size, the port of Redis. */
+/**
+ * One process of redis.ts: a replica and a client of Redis. Arguments: directory, size, the port of
+ * Redis.
+ */
 import { Redis } from 'ioredis'
 import { join } from 'vivarium'
 import { RateLimiter, Store, Topic } from 'vivarium/recipes'
@@ -69,7 +72,9 @@ const CALLS: Record<Contender, Record<Operation, (key: string) => unknown>> = {
 let position = process.pid * 3331
 const nextKey = (): string => KEYS[(position = (position + 7919) % KEYS.length)]!
 
-/** Returns the calls a second. Each caller waits for its call to end before it makes the next one. */
+/**
+ * Returns the calls a second. Each caller waits for its call to end before it makes the next one.
+ */
 async function rateOf({ contender, operation, durationMs }: Order): Promise<number> {
   const call = CALLS[contender][operation]
   const isSynchronous = contender === 'vivarium' && operation === 'get'

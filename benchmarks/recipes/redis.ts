@@ -1,6 +1,6 @@
 /**
- * `Store`, `consume` and `Topic` beside Redis: three processes with 100 callers each. The contenders take turns, so a change in the
- * machine's load affects both.
+ * `Store`, `consume` and `Topic` beside Redis: three processes with 100 callers each. The
+ * contenders take turns, so a change in the machine's load affects both.
  *
  *   node dist/benchmarks/recipes/redis.js [--seconds 1.5] [--rounds 3] [--size 1] [names of rows]
  */

@@ -1,6 +1,7 @@
 /**
- * What all processes of beside-redis.ts have in common: the options of a replica, and the answers to orders. Arguments: checkout, directory,
- * the socket of Redis, and the id of a listed member or 0.
+ * What all processes of beside-redis.ts have in common: the options of a replica, and the answers
+ * to orders. Arguments: checkout, directory, the socket of Redis, and the id of a listed member or
+ * 0.
  */
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -21,7 +22,10 @@ export interface Order<Work = string> {
 export interface Report {
   readonly calls: number
   readonly tookMs: number
-  /** The processor time that this process has used since its start, and the last zxid that it has applied. */
+  /**
+   * The processor time that this process has used since its start, and the last zxid that it has
+   * applied.
+   */
   readonly cpuMs: number
   readonly zxid: number
   readonly isLeader: boolean

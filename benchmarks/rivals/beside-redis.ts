@@ -1,8 +1,9 @@
 /**
- * Compares calls of three processes with the same calls to Redis. The contenders take turns, so a change in the machine's
- * load affects all. Reads these arguments:
+ * Compares calls of three processes with the same calls to Redis. The contenders take turns, so a
+ * change in the machine's load affects all. Reads these arguments:
  *
- *   [--checkout <a built checkout>] [--warm-up 8] [--seconds 1] [--jobs 20000] [--rounds 3] [beginnings of rows]
+ *   [--checkout <a built checkout>] [--warm-up 8] [--seconds 1] [--jobs 20000] [--rounds 3]
+ *   [beginnings of rows]
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -25,7 +26,9 @@ export interface Row<Work extends string = string> {
   readonly isAlone?: boolean
   /** The least ratio to Redis that the row should reach. */
   readonly wanted?: number
-  /** The ensemble still works for a run during this time after it. A run lasts that much longer too. */
+  /**
+   * The ensemble still works for a run during this time after it. A run lasts that much longer too.
+   */
   readonly cleaningMs?: number
   /** For a row that does a number of jobs instead of calling for a time. Only `measured` counts. */
   readonly steps?: {
@@ -71,7 +74,8 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     checkout: { type: 'string' },
-    // Six threads compile their code on the same cores. On two cores the rates rise for about this many seconds.
+    // Six threads compile their code on the same cores. On two cores the rates rise for about this
+    // many seconds.
     'warm-up': { type: 'string', default: '8' },
     seconds: { type: 'string', default: '1' },
     jobs: { type: 'string', default: '20000' },
@@ -143,7 +147,10 @@ async function resultOf(side: Side, row: Row): Promise<Result> {
   }
 }
 
-/** The sides warm up in turns. Otherwise the first one would rest for long before its first round, and the last one not at all. */
+/**
+ * The sides warm up in turns. Otherwise the first one would rest for long before its first round,
+ * and the last one not at all.
+ */
 async function warmUp(sides: readonly Side[], row: Row): Promise<void> {
   const endMs = performance.now() + sides.length * warmUpMs
   while (performance.now() < endMs) for (const side of sides) await resultOf(side, row)
@@ -192,7 +199,8 @@ async function compare(
     if (hasRedis)
       running.push(await startRedis({ dir, port: 0, unixsocket, appendfsync: 'always' }))
     const sides: Side[] = []
-    // The clients of Redis have their own processes, because their work would slow the replicas of one checkout afterwards.
+    // The clients of Redis have their own processes, because their work would slow the replicas of
+    // one checkout afterwards.
     for (const [index, checkout] of [own, ...checkouts].entries()) {
       if (index === 0 && !hasRedis) continue
       const home = join(dir, String(index))

@@ -1,6 +1,7 @@
 /**
- * etcd as a contender: three servers with default settings. The client speaks gRPC over Node's HTTP/2, as a Node service
- * would. With many outstanding requests that client is the limit, so only single requests are compared.
+ * etcd as a contender: three servers with default settings. The client speaks gRPC over Node's
+ * HTTP/2, as a Node service would. With many outstanding requests that client is the limit, so only
+ * single requests are compared.
  */
 import { spawn, spawnSync } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'

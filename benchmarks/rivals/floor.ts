@@ -1,8 +1,10 @@
 /**
- * The least that any implementation needs with a second thread and SQLite. No code of the library runs here.
+ * The least that any implementation needs with a second thread and SQLite. No code of the library
+ * runs here.
  *
- * A write has the shortest possible path. A main thread passes 1 KiB to its second thread, and a follower forwards it. The
- * leader sends it to one follower, and both commit one row. After the follower's ack, only the writer is told.
+ * A write has the shortest possible path. A main thread passes 1 KiB to its second thread, and a
+ * follower forwards it. The leader sends it to one follower, and both commit one row. After the
+ * follower's ack, only the writer is told.
  */
 import { execFileSync, fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -36,8 +38,8 @@ export function startFloorMs(): number {
 }
 
 /**
- * The time in which two threads of a new process each build the simplest tree: a Map of znodes with 100 B, and a Set of
- * their names. They read no disk, check nothing and apply no txns.
+ * The time in which two threads of a new process each build the simplest tree: a Map of znodes with
+ * 100 B, and a Set of their names. They read no disk, check nothing and apply no txns.
  */
 export function treesFloorMs(znodes: number): number {
   const build = `

@@ -1,6 +1,6 @@
 /**
- * Apache ZooKeeper as a contender: three servers with the settings of production, on the same disk, and for each server a
- * process with ZooKeeper's own Java client.
+ * Apache ZooKeeper as a contender: three servers with the settings of production, on the same disk,
+ * and for each server a process with ZooKeeper's own Java client.
  */
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -89,7 +89,9 @@ export class ZooKeeperMember {
     this.#client.stdin?.write(`load ${znodes}\n`)
   }
 
-  /** Kills server and client, and starts the server again. Returns the ms until it accepts clients. */
+  /**
+   * Kills server and client, and starts the server again. Returns the ms until it accepts clients.
+   */
   async restart(isDataLost: boolean): Promise<number> {
     await this.close()
     if (isDataLost) rmSync(join(this.#place.dir, 'data'), { recursive: true })

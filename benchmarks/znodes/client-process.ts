@@ -1,4 +1,6 @@
-/** One process of the benchmark `client`. It runs each task that it gets, and answers with figures. */
+/**
+ * One process of the benchmark `client`. It runs each task that it gets, and answers with figures.
+ */
 import { setTimeout as delay } from 'node:timers/promises'
 import type * as Gateway from '../../lib/gateway/index.js'
 import type * as Vivarium from '../../lib/index.js'
@@ -22,11 +24,15 @@ export interface Figures {
   readonly cpuMs: number
   /** The growth of the resident memory. */
   readonly bytes: number
-  /** The port of `serve`; requests of `run`; sessions of `idle` that were not alive all the time. */
+  /**
+   * The port of `serve`; requests of `run`; sessions of `idle` that were not alive all the time.
+   */
   readonly count: number
 }
 
-/** Sends one request, and calls `done` when it is answered. Each client is used in its own style. */
+/**
+ * Sends one request, and calls `done` when it is answered. Each client is used in its own style.
+ */
 type Call = (isRead: boolean, done: () => void) => void
 
 const PATH = '/bench'

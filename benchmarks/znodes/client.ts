@@ -1,6 +1,6 @@
 /**
- * `vivarium/client` beside node-zookeeper-client: reads and writes, the cost of import and connect, and 5,000 idle
- * sessions. `--checkout <folder>` adds the client of another built checkout.
+ * `vivarium/client` beside node-zookeeper-client: reads and writes, the cost of import and connect,
+ * and 5,000 idle sessions. `--checkout <folder>` adds the client of another built checkout.
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'

@@ -1,4 +1,7 @@
-/** Writes of three members that are linked over TCP, with TLS beside without. The two ensembles take turns. */
+/**
+ * Writes of three members that are linked over TCP, with TLS beside without. The two ensembles take
+ * turns.
+ */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

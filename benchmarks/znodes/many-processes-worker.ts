@@ -1,4 +1,7 @@
-/** One process of many-processes.ts. It answers each command of its parent. Arguments: checkout, directory, size. */
+/**
+ * One process of many-processes.ts. It answers each command of its parent. Arguments: checkout,
+ * directory, size.
+ */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'

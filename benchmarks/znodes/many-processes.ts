@@ -3,8 +3,9 @@
  *
  *   npm run bench -- many-processes [--checkout <another built checkout>] [--size 1] [--rounds 6]
  *
- * One process that does not lead writes 100 B, one write at a time, at most 500 a second. Every process watches a
- * setting that does not change. All ensembles are warmed up and then take turns. The table shows the medians of the rounds.
+ * One process that does not lead writes 100 B, one write at a time, at most 500 a second. Every
+ * process watches a setting that does not change. All ensembles are warmed up and then take turns.
+ * The table shows the medians of the rounds.
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -23,7 +24,10 @@ const MANY = 16
 /** The compiler needs some thousand writes in each process. */
 const WARM_UP_MS = 10_000
 const RUN_MS = 2000
-/** Observers store their last batch within this time. It counts for the run, and must not slow the next one. */
+/**
+ * Observers store their last batch within this time. It counts for the run, and must not slow the
+ * next one.
+ */
 const PAUSE_MS = 250
 
 const { values } = parseArgs({

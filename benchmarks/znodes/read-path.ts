@@ -1,10 +1,11 @@
 /**
- * Reads of the local replica, each beside its floor: `Map.get` of the same keys, and a new result object. The floor of an
- * asynchronous read also awaits a resolved promise.
+ * Reads of the local replica, each beside its floor: `Map.get` of the same keys, and a new result
+ * object. The floor of an asynchronous read also awaits a resolved promise.
  *
- * A read and its floor take turns over the same keys in the same random order, and the table shows the median of their
- * ratios. The Map holds the very strings that are looked up, which is its best case. Decoded values ('utf8', 'json') are
- * those of 10,000 keys, and are decoded before the rounds, as in a cache of configuration.
+ * A read and its floor take turns over the same keys in the same random order, and the table shows
+ * the median of their ratios. The Map holds the very strings that are looked up, which is its best
+ * case. Decoded values ('utf8', 'json') are those of 10,000 keys, and are decoded before the
+ * rounds, as in a cache of configuration.
  *
  * `--short` measures only the two smallest sizes.
  */
@@ -140,7 +141,8 @@ function contenders(zk: Session, { map, leaves, parents }: Forest): Contender[] 
     read,
     floor: (path) => Promise.resolve(floor(path)),
   })
-  // A tree's keys were decoded from txns, so `Map.get` must compare their characters. No read can be faster than this.
+  // A tree's keys were decoded from txns, so `Map.get` must compare their characters. No read can
+  // be faster than this.
   const decoded = new Map(Array.from(map, ([path, entry]) => [Buffer.from(path).toString(), entry]))
   return [
     sync('Map.get, decoded keys', leaves, (path) => decoded.get(path)?.version),

@@ -1,10 +1,12 @@
 /**
- * The measure of ZooKeeper's paper: operations a second at 2, 10 and 100 reads per write, with 1 KiB.
+ * The measure of ZooKeeper's paper: operations a second at 2, 10 and 100 reads per write, with 1
+ * KiB.
  *
  *   npm run bench -- read-write-mix [--checkout <another built checkout>]
  *
- * Each contender has three replicas, and at each of them a client that keeps many requests outstanding. The contenders
- * take turns. Ratios are taken within a round, and the table shows their median and range.
+ * Each contender has three replicas, and at each of them a client that keeps many requests
+ * outstanding. The contenders take turns. Ratios are taken within a round, and the table shows
+ * their median and range.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -26,7 +28,10 @@ const ROUNDS = 6
 const RUN_MS = 1000
 /** Checkpoints and snapshots follow a run. They must not slow the next contender. */
 const PAUSE_MS = 300
-/** A rate is steady if the median of this many rounds is at most `STEADY_GROWTH` times that of the rounds before. */
+/**
+ * A rate is steady if the median of this many rounds is at most `STEADY_GROWTH` times that of the
+ * rounds before.
+ */
 const STEADY_ROUNDS = 3
 const STEADY_GROWTH = 1.05
 const WARM_UP_MS_MAX = 60_000

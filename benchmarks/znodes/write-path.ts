@@ -1,10 +1,12 @@
 /**
- * Requests beside three rivals: Apache ZooKeeper and etcd, where they are installed, and the floor (floor.ts).
+ * Requests beside three rivals: Apache ZooKeeper and etcd, where they are installed, and the floor
+ * (floor.ts).
  *
- * Each replica has its own process. All contenders take turns, round after round. Ratios are taken within a round, and
- * the table shows their median and range.
+ * Each replica has its own process. All contenders take turns, round after round. Ratios are taken
+ * within a round, and the table shows their median and range.
  *
- * `--short` measures only the lines of the headline run, in fewer rounds, and only beside ZooKeeper.
+ * `--short` measures only the lines of the headline run, in fewer rounds, and only beside
+ * ZooKeeper.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -127,7 +129,9 @@ async function compare(lines: readonly Line[]): Promise<void> {
   )
 }
 
-/** Shows pauses. The first run writes enough for several snapshots. The second one ends the leader. */
+/**
+ * Shows pauses. The first run writes enough for several snapshots. The second one ends the leader.
+ */
 async function printLongestWrites(name: string, ensemble: Ensemble): Promise<void> {
   const [follower] = PLACES['a follower'](ensemble)
   if (follower === undefined) return

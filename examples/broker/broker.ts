@@ -1,4 +1,7 @@
-/** One broker: a member of the group, a replica of each partition, and a candidate for controller. demo.ts starts it. */
+/**
+ * One broker: a member of the group, a replica of each partition, and a candidate for controller.
+ * demo.ts starts it.
+ */
 import { join } from 'vivarium'
 import { GroupMembership } from 'vivarium/recipes'
 import { listen } from './calls.js'
@@ -10,7 +13,8 @@ import { Partition } from './partition.js'
 const [folder = '', name = ''] = process.argv.slice(2)
 process.once('disconnect', () => process.exit())
 
-// The demo's process has the vote, so that it may stop any broker. In production the brokers of three machines would vote.
+// The demo's process has the vote, so that it may stop any broker. In production the brokers of
+// three machines would vote.
 const zk = await join({ dir: `${folder}/data`, observer: true, resume: true, sessionTimeout: 4000 })
 const group = new GroupMembership(zk, MEMBERS)
 
@@ -28,10 +32,12 @@ const port = await listen(async (call) => {
   const length = await copy.leader.commit([])
   return copy.log.messages.slice(0, length)
 })
-// A killed predecessor on another machine or in a container would keep the name until its session's timeout.
+// A killed predecessor on another machine or in a container would keep the name until its session's
+// timeout.
 await group.join({ port }, { name, waitForName: true })
 
-// The demo asks for a pause at the worst moment, as a frozen container or a long garbage collection could cause it.
+// The demo asks for a pause at the worst moment, as a frozen container or a long garbage collection
+// could cause it.
 let shallPause = false
 process.on('message', () => {
   shallPause = true

@@ -30,7 +30,8 @@ export async function runController(candidate: Candidate): Promise<never> {
 }
 
 async function control(candidate: Candidate, { session, signal }: Leadership): Promise<void> {
-  // This write fences off all former controllers. `session` refuses it if the election is long past.
+  // This write fences off all former controllers. `session` refuses it if the election is long
+  // past.
   const { version: epoch } = await session.setData(EPOCH, candidate.name)
   const changes = candidate.zk.watch(ROOT, { recursive: true, signal })
   try {
@@ -55,7 +56,8 @@ async function repair(
   if (next === JSON.stringify(state)) return 'done'
   beforeWrite()
   try {
-    // No check of a clock can exclude a pause right here. The check of the epoch is part of the txn, so it needs none.
+    // No check of a clock can exclude a pause right here. The check of the epoch is part of the
+    // txn, so it needs none.
     await zk.multi([op.check(EPOCH, epoch), op.setData(pathOf(partition), next, version)])
   } catch (error) {
     if (!(error instanceof ZooKeeperError) || error.code !== 'BAD_VERSION') throw error
@@ -65,7 +67,10 @@ async function repair(
   return 'done'
 }
 
-/** Only an in-sync replica may lead. If none lives, the list stays, and the partition waits for one of them. */
+/**
+ * Only an in-sync replica may lead. If none lives, the list stays, and the partition waits for one
+ * of them.
+ */
 function decide(state: PartitionState, living: ReadonlySet<string>): PartitionState {
   const able = state.replicas.filter((name) => state.inSync.includes(name) && living.has(name))
   const leader = able[0] ?? null

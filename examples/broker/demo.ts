@@ -1,8 +1,9 @@
 /**
  * A partitioned message broker in the way of Kafka's controller: node dist/examples/broker/demo.js
  *
- * A producer writes all the time, while brokers are killed and the controller is paused. The exit code is 0 only if the
- * paused controller was fenced off, and the last living broker has every acknowledged message. docs/reference/broker.md explains it.
+ * A producer writes all the time, while brokers are killed and the controller is paused. The exit
+ * code is 0 only if the paused controller was fenced off, and the last living broker has every
+ * acknowledged message. docs/reference/broker.md explains it.
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -59,7 +60,10 @@ async function until(what: string, isTrue: () => boolean): Promise<void> {
   }
 }
 
-/** Waits until exactly these brokers serve each partition and messages flow again, and prints the state. */
+/**
+ * Waits until exactly these brokers serve each partition and messages flow again, and prints the
+ * state.
+ */
 async function settle(living: readonly string[]): Promise<void> {
   const isSettled = (partition: number): boolean => {
     const [{ replicas, inSync, leader }] = stateOf(zk, partition)
@@ -79,7 +83,10 @@ async function settle(living: readonly string[]): Promise<void> {
   console.log(`  controller ${name}, epoch ${epoch}   ${shown.join('   ')}`)
 }
 
-/** Asks the partition's leader, and after a failure the leader of that time. So a message may be stored twice. */
+/**
+ * Asks the partition's leader, and after a failure the leader of that time. So a message may be
+ * stored twice.
+ */
 async function askLeader(body: Call): Promise<unknown> {
   for (;;) {
     try {

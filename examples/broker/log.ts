@@ -1,4 +1,7 @@
-/** One broker's copy of a partition, in a file. It survives a kill; against a power loss it would need fsync. */
+/**
+ * One broker's copy of a partition, in a file. It survives a kill; against a power loss it would
+ * need fsync.
+ */
 import { appendFileSync, readFileSync } from 'node:fs'
 
 /** The messages of a leader's log from the offset `from` on. */
@@ -19,7 +22,10 @@ export class Log {
     for (const line of lines.slice(0, -1)) this.#apply(JSON.parse(line) as Batch)
   }
 
-  /** A newer leader replaces what the log has from `from` on. A former leader is refused, and so cannot acknowledge anything. */
+  /**
+   * A newer leader replaces what the log has from `from` on. A former leader is refused, and so
+   * cannot acknowledge anything.
+   */
   write(batch: Batch): void {
     const { leaderEpoch, from, messages } = batch
     if (leaderEpoch < this.#leaderEpoch) throw new Error(`leader epoch ${leaderEpoch} is over`)

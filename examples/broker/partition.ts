@@ -1,4 +1,7 @@
-/** The work of a partition's leader: it copies its log to the other replicas, and keeps the list of those in sync. */
+/**
+ * The work of a partition's leader: it copies its log to the other replicas, and keeps the list of
+ * those in sync.
+ */
 import type { Session } from 'vivarium'
 import type { GroupMembership } from 'vivarium/recipes'
 import { call } from './calls.js'
@@ -15,7 +18,10 @@ export interface Place {
 
 export class Partition {
   readonly #place: Place
-  /** How many messages a replica has confirmed, by leader epoch and name. A new leader sends its whole log. */
+  /**
+   * How many messages a replica has confirmed, by leader epoch and name. A new leader sends its
+   * whole log.
+   */
   readonly #copied = new Map<string, number>()
   #last: Promise<unknown> = Promise.resolve()
   /** True while a change of the list may have taken effect without this process knowing it. */
@@ -25,7 +31,10 @@ export class Partition {
     this.#place = place
   }
 
-  /** Appends the messages, and resolves with the length of the log once every in-sync replica has all of it. */
+  /**
+   * Appends the messages, and resolves with the length of the log once every in-sync replica has
+   * all of it.
+   */
   commit(messages: readonly string[]): Promise<number> {
     // One at a time, so that no message is acknowledged while a replica enters the list.
     const result = this.#last.then(() => this.#commit(messages))
@@ -45,7 +54,8 @@ export class Partition {
     const hasAll = await Promise.all(replicas.map((replica) => this.#copy(replica, leaderEpoch)))
     const inSync = replicas.filter((_, index) => hasAll[index])
     if (inSync.join() !== state.inSync.join()) {
-      // A leader that was replaced fails here with BAD_VERSION, so it cannot drop the replicas that refuse it.
+      // A leader that was replaced fails here with BAD_VERSION, so it cannot drop the replicas that
+      // refuse it.
       this.#isUnsure = true
       await zk.setData(pathOf(partition), JSON.stringify({ ...state, inSync }), version)
       this.#isUnsure = false

@@ -1,4 +1,7 @@
-/** The primary's commands and the workers' answers. They are plain data on the channel of node:cluster. */
+/**
+ * The primary's commands and the workers' answers. They are plain data on the channel of
+ * node:cluster.
+ */
 
 export type Command =
   | { readonly kind: 'status' }
@@ -9,7 +12,9 @@ export type Command =
   /** Sets a watch; `fired` waits for its event. */
   | { readonly kind: 'watch'; readonly path: string }
   | { readonly kind: 'fired'; readonly path: string }
-  /** Creates under `path` with `window` creates in flight, and kills the victim in the middle of it. */
+  /**
+   * Creates under `path` with `window` creates in flight, and kills the victim in the middle of it.
+   */
   | {
       readonly kind: 'flood'
       readonly path: string

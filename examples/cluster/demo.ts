@@ -1,6 +1,7 @@
 /**
- * The steps of the demo, run by the primary. It prints only observed facts, and stops at the first claim that does not
- * hold. It waits for events, not for fixed times. One timeout ends a demo that is stuck.
+ * The steps of the demo, run by the primary. It prints only observed facts, and stops at the first
+ * claim that does not hold. It waits for events, not for fixed times. One timeout ends a demo that
+ * is stuck.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,7 @@
-/** The primary's handle of a worker. It starts the process, sends it commands, kills it, and reports its exit. */
+/**
+ * The primary's handle of a worker. It starts the process, sends it commands, kills it, and reports
+ * its exit.
+ */
 import cluster from 'node:cluster'
 import type { Worker } from 'node:cluster'
 import { monotonicMs } from './command.js'
@@ -34,7 +37,9 @@ export class WorkerHandle {
     })
   }
 
-  /** Resolves when the worker's replica has joined. `begun` is called as soon as the process exists. */
+  /**
+   * Resolves when the worker's replica has joined. `begun` is called as soon as the process exists.
+   */
   static async start(dir: string, begun: (worker: WorkerHandle) => void): Promise<WorkerHandle> {
     const worker = new WorkerHandle(cluster.fork({ DEMO_DIR: dir }))
     begun(worker)

@@ -1,4 +1,7 @@
-/** A worker of the demo: a replica that executes the primary's commands. It uses vivarium like any application. */
+/**
+ * A worker of the demo: a replica that executes the primary's commands. It uses vivarium like any
+ * application.
+ */
 import { setImmediate as tick } from 'node:timers/promises'
 import { join } from 'vivarium'
 import type { Session, WatchEvent } from 'vivarium'
@@ -18,7 +21,10 @@ import type {
 const JOINED = 0
 /** The time of a read is the mean of this many reads. */
 const READS = 10_000
-/** Writes are issued in groups, so that at the kill some are in flight, some logged and some committed. */
+/**
+ * Writes are issued in groups, so that at the kill some are in flight, some logged and some
+ * committed.
+ */
 const GROUP = 100
 /** This many windows settle before the kill, so that the writes run at full speed. */
 const WINDOWS_BEFORE_KILL = 4
@@ -143,7 +149,10 @@ class Worker {
   }
 }
 
-/** Keeps a window of creates in flight, kills the victim meanwhile, and then waits for the remaining creates. */
+/**
+ * Keeps a window of creates in flight, kills the victim meanwhile, and then waits for the remaining
+ * creates.
+ */
 class Flood {
   readonly #zk: Session
   readonly #path: string
@@ -173,7 +182,8 @@ class Flood {
       await tick()
     }
     await Promise.all(writes)
-    // If the old leader has decided all writes in flight, this write is the first commit of the new one.
+    // If the old leader has decided all writes in flight, this write is the first commit of the new
+    // one.
     if (this.#nextCommitAt === undefined) await this.#createOne()
     const { length } = this.#zk.getChildrenSync(this.#path).children
     if (this.#killedAt === undefined || this.#nextCommitAt === undefined) {

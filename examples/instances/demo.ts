@@ -1,8 +1,9 @@
 /**
  * Identical instances on loopback: node dist/examples/instances/demo.js
  *
- * This program is their platform. It starts three, scales to five, replaces all of them, and scales down to one. Each
- * instance has a new port and an empty directory. All of them count visits under one lock.
+ * This program is their platform. It starts three, scales to five, replaces all of them, and scales
+ * down to one. Each instance has a new port and an empty directory. All of them count visits under
+ * one lock.
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'

@@ -1,4 +1,7 @@
-/** One of several identical instances. demo.ts starts them, and stands in for the platform and its DNS. */
+/**
+ * One of several identical instances. demo.ts starts them, and stands in for the platform and its
+ * DNS.
+ */
 import { readFile } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import { gracefulShutdown, open } from 'vivarium'

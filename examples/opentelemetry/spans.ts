@@ -1,6 +1,7 @@
 /**
- * Makes OpenTelemetry spans of jobs, requests, elections, snapshots and transactions on the disk, from the channels of
- * `node:diagnostics_channel`. An application copies this file, and gives its context manager to the SDK:
+ * Makes OpenTelemetry spans of jobs, requests, elections, snapshots and transactions on the disk,
+ * from the channels of `node:diagnostics_channel`. An application copies this file, and gives its
+ * context manager to the SDK:
  *
  *     provider.register({ contextManager }) // or: new NodeSDK({ contextManager })
  *     spansOf(tracer)
@@ -27,8 +28,8 @@ const EVENTS = ['election', 'snapshot', 'fsync']
 const storage = new AsyncLocalStorage<Context>()
 
 /**
- * The SDK's context manager, on the storage of this file. A channel can make a span active in a job only through an
- * `AsyncLocalStorage`, and the SDK keeps its own one private.
+ * The SDK's context manager, on the storage of this file. A channel can make a span active in a job
+ * only through an `AsyncLocalStorage`, and the SDK keeps its own one private.
  */
 class ChannelContextManager extends AsyncLocalStorageContextManager {
   override active(): Context {
@@ -68,8 +69,9 @@ export function spansOf(tracer: Tracer): () => void {
 }
 
 /**
- * Makes each attempt of a queue's job a child of its `put`, also in another process. The attempt's span is active in
- * the job, so the spans that the job starts are its children. Returns a function that stops the tracing.
+ * Makes each attempt of a queue's job a child of its `put`, also in another process. The attempt's
+ * span is active in the job, so the spans that the job starts are its children. Returns a function
+ * that stops the tracing.
  *
  * @throws Error if the SDK has not been started with `contextManager`.
  */
@@ -97,7 +99,10 @@ export function jobSpansOf(tracer: Tracer): () => void {
   }
 }
 
-/** Wraps the job of a schedule, which has no channel. Each run begins a trace, and its span is active in the job. */
+/**
+ * Wraps the job of a schedule, which has no channel. Each run begins a trace, and its span is
+ * active in the job.
+ */
 export function withRunSpans<Args extends unknown[]>(
   tracer: Tracer,
   schedule: string,
@@ -117,7 +122,10 @@ export function withRunSpans<Args extends unknown[]>(
     })
 }
 
-/** Ends the span of each call on a tracing channel when the call ends. Returns a function that stops this. */
+/**
+ * Ends the span of each call on a tracing channel when the call ends. Returns a function that stops
+ * this.
+ */
 function traceCalls<Call extends { error?: unknown; zxid?: unknown }>(
   name: string,
   spanOf: (call: Call) => Span | undefined,

@@ -1,4 +1,7 @@
-/** A scheduled job that runs in one of several processes, and fails over when that one dies: node dist/examples/recipes/cron.js */
+/**
+ * A scheduled job that runs in one of several processes, and fails over when that one dies: node
+ * dist/examples/recipes/cron.js
+ */
 import { join } from 'vivarium'
 import { schedule } from 'vivarium/recipes'
 import { Workers, dir, isWorker, say } from './workers.js'

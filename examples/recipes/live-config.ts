@@ -1,4 +1,7 @@
-/** HTTP services that follow one configuration without being restarted: node dist/examples/recipes/live-config.js */
+/**
+ * HTTP services that follow one configuration without being restarted: node
+ * dist/examples/recipes/live-config.js
+ */
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'

@@ -1,4 +1,7 @@
-/** Shards that are spread over the living processes, and taken over when one dies: node dist/examples/recipes/shards.js */
+/**
+ * Shards that are spread over the living processes, and taken over when one dies: node
+ * dist/examples/recipes/shards.js
+ */
 import { once } from 'node:events'
 import { join } from 'vivarium'
 import { shards } from 'vivarium/recipes'
@@ -14,7 +17,10 @@ if (isWorker) {
   })
 } else {
   await Workers.run(import.meta.url, async (workers) => {
-    /** Reports of two workers about a shard may arrive in any order. The later owner has the greater token. */
+    /**
+     * Reports of two workers about a shard may arrive in any order. The later owner has the greater
+     * token.
+     */
     const sizes = (): number[] => {
       const taken = workers.facts.filter(({ owns }) => owns !== undefined)
       const inOrder = taken.toSorted((one, next) => Number(one['token']) - Number(next['token']))

@@ -1,4 +1,6 @@
-/** Jobs that are done at least once, also when workers die: node dist/examples/recipes/work-queue.js */
+/**
+ * Jobs that are done at least once, also when workers die: node dist/examples/recipes/work-queue.js
+ */
 import { setTimeout as delay } from 'node:timers/promises'
 import { join } from 'vivarium'
 import { Queue } from 'vivarium/recipes'

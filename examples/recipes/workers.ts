@@ -30,7 +30,10 @@ export class Workers {
   readonly #processes: ChildProcess[] = []
   readonly #listeners = new Set<() => void>()
 
-  /** Runs `primary` with three workers of that file in a new directory. Rejects if `primary` rejects. */
+  /**
+   * Runs `primary` with three workers of that file in a new directory. Rejects if `primary`
+   * rejects.
+   */
   static async run(url: string, primary: (workers: Workers) => Promise<void>): Promise<void> {
     const workers = new Workers()
     const shared = await mkdtemp(join(tmpdir(), 'vivarium-example-'))

@@ -1,6 +1,7 @@
 /**
- * One worker of an Express service with logins, a limit per user, a cache, orders and a chat. The workers share all of them.
- * The variables of `open` decide where they keep them: in a directory, on listed members, or at other servers.
+ * One worker of an Express service with logins, a limit per user, a cache, orders and a chat. The
+ * workers share all of them. The variables of `open` decide where they keep them: in a directory,
+ * on listed members, or at other servers.
  *
  *     node dist/examples/shop/start.js
  *     curl -c cookies -d name=ada 127.0.0.1:8080/login

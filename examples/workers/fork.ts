@@ -1,4 +1,6 @@
-/** Starts the service as child processes, each with its own port: node dist/examples/workers/fork.js */
+/**
+ * Starts the service as child processes, each with its own port: node dist/examples/workers/fork.js
+ */
 import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 

@@ -1,6 +1,7 @@
 /**
- * One process of a web service: a replica that counts visits together with the others. It does not know who starts it, and
- * runs unchanged under each of them (docs/running/cluster.md): `startWorkers`, node:cluster, child_process, pm2, systemd.
+ * One process of a web service: a replica that counts visits together with the others. It does not
+ * know who starts it, and runs unchanged under each of them (docs/running/cluster.md):
+ * `startWorkers`, node:cluster, child_process, pm2, systemd.
  *
  *     node dist/examples/workers/service.js
  */

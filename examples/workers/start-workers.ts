@@ -1,4 +1,6 @@
-/** The service as five processes that are kept running: node dist/examples/workers/start-workers.js */
+/**
+ * The service as five processes that are kept running: node dist/examples/workers/start-workers.js
+ */
 import { startWorkers } from 'vivarium/cluster'
 
 const { VIVARIUM_DIR: dir = './data' } = process.env

@@ -1,6 +1,7 @@
 /**
- * The `Store` behind the adapters for logins, rate limits and Keyv. It is created as soon as the session is available, which may be a
- * promise, and its calls have a timeout. With the result of `open`, calls also fail fast during an outage.
+ * The `Store` behind the adapters for logins, rate limits and Keyv. It is created as soon as the
+ * session is available, which may be a promise, and its calls have a timeout. With the result of
+ * `open`, calls also fail fast during an outage.
  */
 import { codeOf, isError, reasonOf } from '../core/base/kind.js'
 import { TTL_MS_MAX } from '../core/protocol/retention.js'
@@ -17,14 +18,16 @@ import type { SessionSource, Source } from './target.js'
 /** The options that all store adapters have. */
 export interface BackendOptions {
   /**
-   * The maximum number of keys. A further key is refused with ZooKeeperError `QUOTA_EXCEEDED`, unless the adapter evicts old keys.
+   * The maximum number of keys. A further key is refused with ZooKeeperError `QUOTA_EXCEEDED`,
+   * unless the adapter evicts old keys.
    *
    * @default As many as fit into memory.
    */
   readonly maxKeys?: number | undefined
   /**
-   * The time in ms after which a read or write fails with a `TimeoutError`, for example during an outage. A write that has not been
-   * sent by then is never sent, but one that has may still take effect.
+   * The time in ms after which a read or write fails with a `TimeoutError`, for example during an
+   * outage. A write that has not been sent by then is never sent, but one that has may still take
+   * effect.
    *
    * @default The `timeout` of `open` if the adapter was given its result, and otherwise 10000.
    */
@@ -40,7 +43,10 @@ export interface Opened<T> {
   readonly watch: <R>(result: R | Promise<R>) => R | Promise<R>
 }
 
-/** The service of `open` extends its timeout during a burst of calls. A service from an earlier release of the package lacks that method. */
+/**
+ * The service of `open` extends its timeout during a burst of calls. A service from an earlier
+ * release of the package lacks that method.
+ */
 type Extending = { readonly extension?: () => number }
 
 const TIMEOUT_MS = 10_000
@@ -48,12 +54,17 @@ const TIMER_MS_MAX = 2 ** 31 - 1
 
 export class Backend<T> {
   readonly opening: Promise<Opened<T>>
-  /** True once a client has loaded the store. A replica has the data from the start, and does not use this flag. */
+  /**
+   * True once a client has loaded the store. A replica has the data from the start, and does not
+   * use this flag.
+   */
   #isLoaded = false
   /** The calls that wait for that first load, in order. */
   readonly #waitingForLoad = new Set<() => void>()
 
-  /** @param evict `'inServices'` means: evict only if the adapter was given the result of `open`. */
+  /**
+   * @param evict `'inServices'` means: evict only if the adapter was given the result of `open`.
+   */
   constructor(
     source: SessionSource,
     pathOrName: string,
@@ -95,7 +106,8 @@ export class Backend<T> {
       if (!mayBeLocal || !isReadable) opened.checkEnsemble()
       return await opened.watch(isReadable ? work(opened) : this.#whenLoaded(opened, work))
     } catch (error) {
-      // The libraries cannot distinguish between a write that was sent and one that was not, so both get the `TimeoutError`.
+      // The libraries cannot distinguish between a write that was sent and one that was not, so
+      // both get the `TimeoutError`.
       const cause = isError(error) && codeOf(error) === 'OUTCOME_UNKNOWN' ? error.cause : undefined
       throw isTimeout(cause) ? cause : error
     }
@@ -136,7 +148,10 @@ export function storeTtlOf(ms: number): number {
   return Math.min(Math.max(Math.ceil(ms), 1), TTL_MS_MAX)
 }
 
-/** Passes the outcome to a callback in Node's style. If the callback throws, that is an uncaught exception. */
+/**
+ * Passes the outcome to a callback in Node's style. If the callback throws, that is an uncaught
+ * exception.
+ */
 export function callBack<R>(
   promise: Promise<R>,
   callback: ((error: Error | null, result?: R) => void) | undefined,

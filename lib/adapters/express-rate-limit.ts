@@ -1,5 +1,7 @@
 /// <reference types="node" preserve="true" />
-/** The entry point of `vivarium/adapters/express-rate-limit`: one count of hits for all processes. */
+/**
+ * The entry point of `vivarium/adapters/express-rate-limit`: one count of hits for all processes.
+ */
 import { dateOf } from '../recipes/common/date.js'
 import { Hits } from './hits.js'
 import type { HitsOptions, Window } from './hits.js'
@@ -21,7 +23,10 @@ export interface ClientHits {
 interface Settings {
   /** The length of a window in ms. */
   readonly windowMs: number
-  /** The hits that are allowed in a window. If it is a number, further hits can be refused from memory, without a write. */
+  /**
+   * The hits that are allowed in a window. If it is a number, further hits can be refused from
+   * memory, without a write.
+   */
   readonly limit?: unknown
   /** If `true`, the library takes back the hits of failed requests, so every hit is written. */
   readonly skipFailedRequests?: boolean
@@ -30,12 +35,14 @@ interface Settings {
 }
 
 /**
- * A store for express-rate-limit that counts the hits of all processes together, in place of rate-limit-redis. Pass it as the option
- * `store`. Each call of `rateLimit` needs its own object, with its own path.
+ * A store for express-rate-limit that counts the hits of all processes together, in place of
+ * rate-limit-redis. Pass it as the option `store`. Each call of `rateLimit` needs its own object,
+ * with its own path.
  *
- * A key's fixed window starts with its first hit, and keys may have any length. A key that has reached its limit is refused from memory,
- * so a flood costs no writes, and `used` stops growing: at `limit + 1`, or higher after concurrent hits. That does not apply if `limit`
- * is a function, or with `skipFailedRequests` or `skipSuccessfulRequests`.
+ * A key's fixed window starts with its first hit, and keys may have any length. A key that has
+ * reached its limit is refused from memory, so a flood costs no writes, and `used` stops growing:
+ * at `limit + 1`, or higher after concurrent hits. That does not apply if `limit` is a function, or
+ * with `skipFailedRequests` or `skipSuccessfulRequests`.
  *
  * @example
  * ```ts
@@ -62,9 +69,11 @@ export class RateLimitStore {
   /**
    * Creates the store. It can be used at once.
    *
-   * @param session The result of `open`, a session that was opened with `resume: true`, or a promise of either.
-   * @param path The znode that holds the data. With the result of `open`, it may be a name instead, which is stored at
-   *   `/adapters/<name>`. Processes with the same path share their data, so give each use its own.
+   * @param session The result of `open`, a session that was opened with `resume: true`, or a
+   *   promise of either.
+   * @param path The znode that holds the data. With the result of `open`, it may be a name instead,
+   *   which is stored at `/adapters/<name>`. Processes with the same path share their data, so give
+   *   each use its own.
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
    */
   constructor(session: SessionSource, path: string, options?: RateLimitStoreOptions) {
@@ -72,15 +81,22 @@ export class RateLimitStore {
     this.prefix = `${path}/`
   }
 
-  /** Receives the options of `rateLimit`. express-rate-limit calls it once, when the middleware is created. */
+  /**
+   * Receives the options of `rateLimit`. express-rate-limit calls it once, when the middleware is
+   * created.
+   */
   init({ windowMs, limit, skipFailedRequests, skipSuccessfulRequests }: Settings): void {
     this.#windowMs = windowMs
-    // With these options the library may take back a refused hit, so that hit must have been counted.
+    // With these options the library may take back a refused hit, so that hit must have been
+    // counted.
     const takesBack = skipFailedRequests === true || skipSuccessfulRequests === true
     this.#ceiling = typeof limit === 'number' && !takesBack ? limit : Infinity
   }
 
-  /** Counts a hit for a key, and resolves with the count and the end of its window. The first hit starts the window. */
+  /**
+   * Counts a hit for a key, and resolves with the count and the end of its window. The first hit
+   * starts the window.
+   */
   async increment(key: string): Promise<ClientHits> {
     return hitsOf(await this.#hits.add(key, this.#windowMs, this.#ceiling))
   }
@@ -90,13 +106,19 @@ export class RateLimitStore {
     await this.#hits.subtract(key)
   }
 
-  /** Resolves with a key's count and the end of its window, or with `undefined` if it has no window. It counts no hit. */
+  /**
+   * Resolves with a key's count and the end of its window, or with `undefined` if it has no window.
+   * It counts no hit.
+   */
   async get(key: string): Promise<ClientHits | undefined> {
     const window = await this.#hits.read(key)
     return window && hitsOf(window)
   }
 
-  /** Deletes a key's count. That holds for the next hit in this process, but other processes may refuse the key for a few ms longer. */
+  /**
+   * Deletes a key's count. That holds for the next hit in this process, but other processes may
+   * refuse the key for a few ms longer.
+   */
   resetKey(key: string): Promise<void> {
     return this.#hits.reset(key)
   }

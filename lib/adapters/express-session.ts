@@ -1,7 +1,8 @@
 /// <reference types="node" preserve="true" />
 /**
- * The entry point of `vivarium/adapters/express-session`. An HTTP session is called a *login* here, because "session" means the
- * process's session with the ensemble. Each login is one key of a `Store`, and expires with its cookie.
+ * The entry point of `vivarium/adapters/express-session`. An HTTP session is called a *login* here,
+ * because "session" means the process's session with the ensemble. Each login is one key of a
+ * `Store`, and expires with its cookie.
  */
 import type { EventEmitter } from 'node:events'
 import { TTL_MS_MAX } from '../core/protocol/retention.js'
@@ -16,10 +17,14 @@ import { libraryNow, loadPeer } from './peer.js'
 import type { Foreign } from './peer.js'
 import type { SessionSource } from './target.js'
 
-/** The options of {@link SessionStore}. A full store refuses new logins, and never evicts existing ones. */
+/**
+ * The options of {@link SessionStore}. A full store refuses new logins, and never evicts existing
+ * ones.
+ */
 export interface SessionStoreOptions extends BackendOptions {
   /**
-   * The time in ms for which a login is kept after its last request, if its cookie has no `maxAge` or no valid date.
+   * The time in ms for which a login is kept after its last request, if its cookie has no `maxAge`
+   * or no valid date.
    *
    * @default 86400000 (one day)
    */
@@ -30,7 +35,10 @@ export interface SessionStoreOptions extends BackendOptions {
 interface Login {
   /** The settings of the session cookie. */
   readonly cookie?: {
-    /** When the cookie expires, and the stored login with it. Without a date, the store's option `ttl` applies. */
+    /**
+     * When the cookie expires, and the stored login with it. Without a date, the store's option
+     * `ttl` applies.
+     */
     expires?: Date | string | null | undefined
   }
 }
@@ -48,29 +56,46 @@ type Callback<R = void> = (error: Error | null, result?: R) => void
 
 /** The methods that {@link SessionStore} inherits from the class `Store` of express-session. */
 interface Inherited extends EventEmitter {
-  /** Destroys the request's login, and gives the request a new one with a new id. `req.session.regenerate` calls it. */
+  /**
+   * Destroys the request's login, and gives the request a new one with a new id.
+   * `req.session.regenerate` calls it.
+   */
   regenerate(request: Foreign, callback: Callback): void
-  /** Calls back with the login of this id as a `Session` object of express-session, or with `undefined` if there is none. */
+  /**
+   * Calls back with the login of this id as a `Session` object of express-session, or with
+   * `undefined` if there is none.
+   */
   load(id: string, callback: Callback<Foreign>): void
-  /** Converts stored data to a `Session` object of express-session, and assigns it to `request.session`. */
+  /**
+   * Converts stored data to a `Session` object of express-session, and assigns it to
+   * `request.session`.
+   */
   createSession(request: Foreign, login: Foreign): Foreign
 }
 
 const Base: new () => Inherited = (loadPeer('express-session') as Foreign).Store
 
 const DAY_MS = 86_400_000
-/** A touch is written only if it moves the expiry by at least this share of the lifetime, or by `TOUCH_MS`. */
+/**
+ * A touch is written only if it moves the expiry by at least this share of the lifetime, or by
+ * `TOUCH_MS`.
+ */
 const TOUCH_SHARE = 0.01
 const TOUCH_MS = 60_000
-/** At most this many failed logouts are retried after an outage. Anybody can request a logout, so the number must be bounded. */
+/**
+ * At most this many failed logouts are retried after an outage. Anybody can request a logout, so
+ * the number must be bounded.
+ */
 const PENDING_LOGOUTS_MAX = 10_000
 
 /**
- * A session store for express-session that all processes share, in place of connect-redis. Pass it as the option `store`. A login (an
- * HTTP session) that one process has saved is there for the next request at any process, and expires with its cookie.
+ * A session store for express-session that all processes share, in place of connect-redis. Pass it
+ * as the option `store`. A login (an HTTP session) that one process has saved is there for the next
+ * request at any process, and expires with its cookie.
  *
- * A logout is final: after `destroy`, `regenerate`, `clear` or an expiry, a slower request that still has the login saves nothing, and
- * gets no error. As with any store, call `req.session.save` before a redirect.
+ * A logout is final: after `destroy`, `regenerate`, `clear` or an expiry, a slower request that
+ * still has the login saves nothing, and gets no error. As with any store, call `req.session.save`
+ * before a redirect.
  *
  * Importing this module throws ZooKeeperError `INSTALLATION` if express-session is not installed.
  *
@@ -98,9 +123,11 @@ export class SessionStore extends Base {
   /**
    * Creates the store. It can be used at once.
    *
-   * @param session The result of `open`, a session that was opened with `resume: true`, or a promise of either.
-   * @param path The znode that holds the data. With the result of `open`, it may be a name instead, which is stored at
-   *   `/adapters/<name>`. Processes with the same path share their data, so give each use its own.
+   * @param session The result of `open`, a session that was opened with `resume: true`, or a
+   *   promise of either.
+   * @param path The znode that holds the data. With the result of `open`, it may be a name instead,
+   *   which is stored at `/adapters/<name>`. Processes with the same path share their data, so give
+   *   each use its own.
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
    */
   constructor(session: SessionSource, path: string, options?: SessionStoreOptions) {
@@ -111,7 +138,10 @@ export class SessionStore extends Base {
     this.#backend = new Backend(session, path, options)
   }
 
-  /** Calls back with a copy of the login, or with `null` if the id is unknown or has expired. It sees all earlier writes of all processes. */
+  /**
+   * Calls back with a copy of the login, or with `null` if the id is unknown or has expired. It
+   * sees all earlier writes of all processes.
+   */
   get(id: string, callback: Callback<Foreign>): void {
     const reading = this.#backend.runFresh(({ store }) => {
       const read = (): Login | null => this.#read(store, id)
@@ -122,9 +152,11 @@ export class SessionStore extends Base {
   }
 
   /**
-   * Saves a login until its cookie expires, or for the option `ttl`. A login whose cookie has already expired is deleted.
+   * Saves a login until its cookie expires, or for the option `ttl`. A login whose cookie has
+   * already expired is deleted.
    *
-   * An object that came from `get` or `load` is saved only while its login still exists. To create the login again, pass a copy.
+   * An object that came from `get` or `load` is saved only while its login still exists. To create
+   * the login again, pass a copy.
    */
   set(id: string, login: Login, callback?: Callback): void {
     // The copy is taken now, because the request goes on changing its object.
@@ -136,7 +168,10 @@ export class SessionStore extends Base {
     callBack(saving, callback)
   }
 
-  /** Converts the result of `get` to a `Session` object, and assigns it to `request.session`. express-session calls it for each request. */
+  /**
+   * Converts the result of `get` to a `Session` object, and assigns it to `request.session`.
+   * express-session calls it for each request.
+   */
   override createSession(request: Foreign, login: Foreign): Foreign {
     const made = super.createSession(request, login) as Login
     const id = this.#storedIds.get(login as Login)
@@ -145,8 +180,9 @@ export class SessionStore extends Base {
   }
 
   /**
-   * Extends a login's expiry without writing its data, so it cannot undo a logout or the change of a concurrent request. It writes only
-   * if the expiry moves by 1 % of the lifetime, or by a minute. So an idle login may expire that much earlier than its cookie.
+   * Extends a login's expiry without writing its data, so it cannot undo a logout or the change of
+   * a concurrent request. It writes only if the expiry moves by 1 % of the lifetime, or by a
+   * minute. So an idle login may expire that much earlier than its cookie.
    */
   touch(id: string, login: Login, callback?: Callback): void {
     const touching = this.#backend.run(async ({ store }) => {
@@ -158,8 +194,9 @@ export class SessionStore extends Base {
   }
 
   /**
-   * Deletes a login, for all processes. During an outage the callback gets the error, and the deletion is retried when the outage ends.
-   * That also deletes a login with the same id that another process has created meanwhile.
+   * Deletes a login, for all processes. During an outage the callback gets the error, and the
+   * deletion is retried when the outage ends. That also deletes a login with the same id that
+   * another process has created meanwhile.
    */
   destroy(id: string, callback?: Callback): void {
     const deleting = this.#backend.run(async ({ store }) => void (await store.delete(id)))
@@ -193,7 +230,8 @@ export class SessionStore extends Base {
   }
 
   /**
-   * Deletes the login when the outage has ended, unless this process has created it again since the logout. Never rejects.
+   * Deletes the login when the outage has ended, unless this process has created it again since the
+   * logout. Never rejects.
    *
    * @param earlier The creation that was running at the logout.
    */
@@ -221,14 +259,16 @@ export class SessionStore extends Base {
 
   async #save(id: string, login: Login, copy: JsonText, ttl: number): Promise<void> {
     const isStored = this.#storedIds.get(login) === id
-    // `#storedIds` gets only the object of a request. A program may use one object of its own for several logins.
+    // `#storedIds` gets only the object of a request. A program may use one object of its own for
+    // several logins.
     const isFirst = !isStored && 'req' in login && 'id' in login && login.id === id
     if (isFirst) this.#storedIds.set(login, id)
     const save: Save = Object.assign(this.#saves.get(id) ?? {}, { copy, ttl })
     const earlier = save.done
     const done = this.#backend.run(async ({ store }) => {
       await (isStored ? replace(store, id, save) : store.set(id, copy as Login, { ttl }))
-      // If the first save has failed, this save has found nothing to replace. It then throws the error of the first.
+      // If the first save has failed, this save has found nothing to replace. It then throws the
+      // error of the first.
       if (isStored && earlier !== undefined && !store.has(id)) await earlier
     })
     save.done = done
@@ -244,7 +284,10 @@ export class SessionStore extends Base {
     }
   }
 
-  /** Returns the ms until the cookie expires, or the option `ttl`. An invalid date counts as absent, as it would after serialization. */
+  /**
+   * Returns the ms until the cookie expires, or the option `ttl`. An invalid date counts as absent,
+   * as it would after serialization.
+   */
   #ttlOf({ cookie }: Login): number {
     const expiresAt = cookie?.expires ? dateOf(cookie.expires as string).getTime() : NaN
     return Number.isNaN(expiresAt) ? this.#ttlMs : expiresAt - libraryNow()
@@ -252,9 +295,10 @@ export class SessionStore extends Base {
 }
 
 /**
- * Writes the login only if it exists, by compare-and-set. The first attempt can fail because this process lags. The second fails only
- * if another write came during this call, which then counts as the later write. Each attempt writes this process's newest copy, so
- * that its saves keep their order.
+ * Writes the login only if it exists, by compare-and-set. The first attempt can fail because this
+ * process lags. The second fails only if another write came during this call, which then counts as
+ * the later write. Each attempt writes this process's newest copy, so that its saves keep their
+ * order.
  */
 async function replace(store: Store<Login>, id: string, save: Save): Promise<void> {
   const tryOnce = async (): Promise<boolean> => {
@@ -286,7 +330,8 @@ function copyOf<T>(value: T): T {
     for (let at = 0; at < value.length; at++) items.push(copyOf(value[at]))
     return items as T
   }
-  // The spread keeps a key `__proto__` as a property, which an assignment then changes like any other.
+  // The spread keeps a key `__proto__` as a property, which an assignment then changes like any
+  // other.
   const copy = { ...value } as Record<string, unknown>
   for (const key in copy) {
     const part = copy[key]

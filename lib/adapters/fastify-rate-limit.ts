@@ -1,5 +1,7 @@
 /// <reference types="node" preserve="true" />
-/** The entry point of `vivarium/adapters/fastify-rate-limit`: one count of hits for all processes. */
+/**
+ * The entry point of `vivarium/adapters/fastify-rate-limit`: one count of hits for all processes.
+ */
 import { callBack, storeTtlOf } from './backend.js'
 import { Hits } from './hits.js'
 import type { HitsOptions, Window } from './hits.js'
@@ -18,15 +20,30 @@ export interface Count {
 
 type Callback = (error: Error | null, result?: Count) => void
 
-/** An instance of the class that {@link createStore} returns. The plugin creates it and calls its methods. */
+/**
+ * An instance of the class that {@link createStore} returns. The plugin creates it and calls its
+ * methods.
+ */
 export interface FastifyStore {
-  /** Counts a hit for a key, and calls back with the count. The first hit starts a window of `timeWindow` ms, which allows `max` hits. */
+  /**
+   * Counts a hit for a key, and calls back with the count. The first hit starts a window of
+   * `timeWindow` ms, which allows `max` hits.
+   */
   incr(key: string, callback: Callback, timeWindow: number, max: number): void
-  /** Calls back with a key's count, without counting a hit. The plugin uses it for `increment: false`. */
+  /**
+   * Calls back with a key's count, without counting a hit. The plugin uses it for
+   * `increment: false`.
+   */
   read(key: string, callback: Callback): void
-  /** Takes back one hit of a key, and calls back with the new count. The plugin uses it for `refund: true`. */
+  /**
+   * Takes back one hit of a key, and calls back with the new count. The plugin uses it for
+   * `refund: true`.
+   */
   decr(key: string, callback: Callback): void
-  /** Returns the store for a route that has its own `config.rateLimit`, and therefore its own counts. */
+  /**
+   * Returns the store for a route that has its own `config.rateLimit`, and therefore its own
+   * counts.
+   */
   child(settings: object): FastifyStore
 }
 
@@ -48,7 +65,10 @@ class RouteStore implements FastifyStore {
   readonly #hits: Hits
   readonly #settings: Settings
   readonly #prefix: string
-  /** True if a refused hit can matter later: a refund may take it back, or the next request may have a greater maximum. */
+  /**
+   * True if a refused hit can matter later: a refund may take it back, or the next request may have
+   * a greater maximum.
+   */
   #countsAll: boolean
 
   constructor(hits: Hits, settings: Settings) {
@@ -91,16 +111,21 @@ class RouteStore implements FastifyStore {
 }
 
 /**
- * Returns a store class for `@fastify/rate-limit` that counts the hits of all processes together, in place of Redis. Pass it as the
- * plugin's option `store`. Each registration of the plugin needs its own path.
+ * Returns a store class for `@fastify/rate-limit` that counts the hits of all processes together,
+ * in place of Redis. Pass it as the plugin's option `store`. Each registration of the plugin needs
+ * its own path.
  *
- * A key's fixed window starts with its first hit. `ban`, `continueExceeding` and `exponentialBackoff` work, and `cache` has no effect.
- * A route with its own `config.rateLimit` has its own counts. Limits from `app.rateLimit(options)` or `app.createRateLimit(options)`
- * have no route, so they share their counts if `max` and `timeWindow` are equal. A `keyGenerator` can separate them.
+ * A key's fixed window starts with its first hit. `ban`, `continueExceeding` and
+ * `exponentialBackoff` work, and `cache` has no effect. A route with its own `config.rateLimit` has
+ * its own counts. Limits from `app.rateLimit(options)` or `app.createRateLimit(options)` have no
+ * route, so they share their counts if `max` and `timeWindow` are equal. A `keyGenerator` can
+ * separate them.
  *
- * @param session The result of `open`, a session that was opened with `resume: true`, or a promise of either.
- * @param path The znode that holds the data. With the result of `open`, it may be a name instead, which is stored at
- *   `/adapters/<name>`. Processes with the same path share their data, so give each use its own.
+ * @param session The result of `open`, a session that was opened with `resume: true`, or a promise
+ *   of either.
+ * @param path The znode that holds the data. With the result of `open`, it may be a name instead,
+ *   which is stored at `/adapters/<name>`. Processes with the same path share their data, so give
+ *   each use its own.
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
  * @example
  * ```ts
@@ -133,7 +158,10 @@ export function createStore(
   }
 }
 
-/** Returns a name for a limit that is the same in all processes. A limit from `fastify.rateLimit(options)` has no route to name it by. */
+/**
+ * Returns a name for a limit that is the same in all processes. A limit from
+ * `fastify.rateLimit(options)` has no route to name it by.
+ */
 function nameOf({ routeInfo, max, timeWindow }: Settings): unknown[] {
   if (routeInfo === undefined) return []
   const { method, url, constraints } = routeInfo

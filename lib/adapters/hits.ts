@@ -1,6 +1,7 @@
 /**
- * Counts the hits of each key in a window that begins with its first hit. That is what the rate limiters of Express,
- * Fastify and NestJS expect of a store: they compare the count with a limit of their own, which may differ for each request.
+ * Counts the hits of each key in a window that begins with its first hit. That is what the rate
+ * limiters of Express, Fastify and NestJS expect of a store: they compare the count with a limit of
+ * their own, which may differ for each request.
  */
 import { createHash } from 'node:crypto'
 import type { Store } from '../recipes/store/store.js'
@@ -13,8 +14,9 @@ import { SharedKeys } from '../recipes/store/shared-keys.js'
 /** The options of the adapters for rate limiters. */
 export interface HitsOptions extends BackendOptions {
   /**
-   * Whether a full store, at `maxKeys` or at its memory limit, forgets its oldest keys, which then start a new window. Otherwise a new
-   * key fails with ZooKeeperError `QUOTA_EXCEEDED`. Enable it if untrusted users choose the keys, as with IP addresses.
+   * Whether a full store, at `maxKeys` or at its memory limit, forgets its oldest keys, which then
+   * start a new window. Otherwise a new key fails with ZooKeeperError `QUOTA_EXCEEDED`. Enable it
+   * if untrusted users choose the keys, as with IP addresses.
    *
    * @default true if the adapter was given the result of `open`, and otherwise false
    */
@@ -28,34 +30,37 @@ export interface Window {
 }
 
 /**
- * A key with more UTF-16 code units is shortened with a hash. HTTP clients often choose their keys, so an error for a
- * long key could let them bypass the rate limit.
+ * A key with more UTF-16 code units is shortened with a hash. HTTP clients often choose their keys,
+ * so an error for a long key could let them bypass the rate limit.
  */
 const PLAIN_UNITS_MAX = 200
 
 export class Hits {
   readonly #backend: Backend<number>
   /**
-   * The number of running subtractions and resets, by key; `undefined` stands for all keys. The counts in this
-   * process's memory may not include them yet.
+   * The number of running subtractions and resets, by key; `undefined` stands for all keys. The
+   * counts in this process's memory may not include them yet.
    */
   readonly #lowering = new Map<string | undefined, number>()
   /**
-   * The number of hits, by key, that have waited for a promise in `#barriers` and are now being written. A sync that
-   * began before they were sent does not show them.
+   * The number of hits, by key, that have waited for a promise in `#barriers` and are now being
+   * written. A sync that began before they were sent does not show them.
    */
   readonly #delayed = new Map<string, number>()
   /**
-   * The `windowMs` of the latest hit that had to wait for a promise in `#barriers`. `subtract` uses it as the time to
-   * live of a key that is not in this process's memory yet.
+   * The `windowMs` of the latest hit that had to wait for a promise in `#barriers`. `subtract` uses
+   * it as the time to live of a key that is not in this process's memory yet.
    */
   #delayedWindowMs = 0
   /**
-   * The running subtractions that were sent since their key's last reset. Only these are undone if the count falls
-   * below 0.
+   * The running subtractions that were sent since their key's last reset. Only these are undone if
+   * the count falls below 0.
    */
   readonly #subtractions = new Set<{ readonly key: string }>()
-  /** The sync that the latest `subtract` of a key waits for. Later calls for that key wait too, and so keep their order. */
+  /**
+   * The sync that the latest `subtract` of a key waits for. Later calls for that key wait too, and
+   * so keep their order.
+   */
   readonly #barriers = new Map<string | undefined, Promise<unknown>>()
 
   constructor(session: SessionSource, path: string, options: HitsOptions | undefined) {
@@ -67,7 +72,8 @@ export class Hits {
   /**
    * Counts a hit, and resolves with the key's window.
    *
-   * @param ceiling From this count on, further hits make no difference to the caller. So they are answered from memory, and not written.
+   * @param ceiling From this count on, further hits make no difference to the caller. So they are
+   *   answered from memory, and not written.
    */
   add(key: string, windowMs: number, ceiling: number): Promise<Window> {
     return this.#backend.run((opened) => {
@@ -88,7 +94,8 @@ export class Hits {
   ): Promise<Window> {
     const { copy } = SharedKeys.of(session, store.path, 'store')
     copy.capacity.isLimit = true
-    // A large store loads its keys in slices. A read meanwhile would load all at once, but a write waits for the load.
+    // A large store loads its keys in slices. A read meanwhile would load all at once, but a write
+    // waits for the load.
     const isLoading = copy.loadInSlices() !== undefined
     const known = isLoading ? undefined : windowOf(store, key)
     const isLowered = this.#lowering.has(key) || this.#lowering.has(undefined)
@@ -99,12 +106,16 @@ export class Hits {
     return { count: Math.max(count, 1), leftMs: windowOf(store, key)?.leftMs ?? 0 }
   }
 
-  /** Takes back one hit, if the key has any. The libraries do not await this call, so the key's next hit must not overtake it. */
+  /**
+   * Takes back one hit, if the key has any. The libraries do not await this call, so the key's next
+   * hit must not overtake it.
+   */
   subtract(key: string): Promise<Window | undefined> {
     const storedKey = storedKeyOf(key)
     return this.#lower(storedKey, async (store) => {
       const barrier = this.#barrierOf(storedKey)
-      // The key has no hit in memory, but another process may have counted one. So this call syncs first.
+      // The key has no hit in memory, but another process may have counted one. So this call syncs
+      // first.
       if (!windowOf(store, storedKey)?.count)
         await this.#setBarrier(storedKey, Promise.all([barrier, store.ready()]))
       else if (barrier !== undefined) await barrier
@@ -200,7 +211,10 @@ function windowOf(store: Store<number>, key: string): Window | undefined {
   return entry && { count: Math.max(entry.value, 0), leftMs: Math.ceil(entry.ttl) }
 }
 
-/** The libraries pass on any result of a `keyGenerator`, also a number. A hashed key is longer than all plain ones. */
+/**
+ * The libraries pass on any result of a `keyGenerator`, also a number. A hashed key is longer than
+ * all plain ones.
+ */
 function storedKeyOf(key: unknown): string {
   const text = String(key)
   if (text.length <= PLAIN_UNITS_MAX) return text

@@ -1,7 +1,8 @@
 /**
- * The reads and writes behind `KeyvStore`. If a write fails, the key's old value is deleted, because the program has a newer one and the
- * cache must not serve the old. During an outage that deletion has to wait. The key is then *stale*: this object treats it as absent,
- * and retries the deletion until it succeeds.
+ * The reads and writes behind `KeyvStore`. If a write fails, the key's old value is deleted,
+ * because the program has a newer one and the cache must not serve the old. During an outage that
+ * deletion has to wait. The key is then *stale*: this object treats it as absent, and retries the
+ * deletion until it succeeds.
  */
 import { handled } from '../app/api/deferred.js'
 import { codeOf, reasonOf } from '../core/base/kind.js'
@@ -14,7 +15,10 @@ import { originalKeyOf, originalValueOf, storedKeyOf, storedValueOf } from './ke
 import { libraryNow } from './peer.js'
 import type { SessionSource } from './target.js'
 
-/** Beyond this many stale keys, only those in this process's copy of the store are recorded. So an outage cannot fill the memory. */
+/**
+ * Beyond this many stale keys, only those in this process's copy of the store are recorded. So an
+ * outage cannot fill the memory.
+ */
 const STALE_MAX = 1000
 const RETRY_MS = 100
 const WARNING_PAUSE_MS = 60_000
@@ -23,7 +27,10 @@ export class KeyvCache {
   readonly #path: string
   readonly #backend: Backend<unknown>
   readonly #isFresh: boolean
-  /** The latest pending write of each key. Like `#stale`, it uses the stored form of the keys (keyv-keys.ts). */
+  /**
+   * The latest pending write of each key. Like `#stale`, it uses the stored form of the keys
+   * (keyv-keys.ts).
+   */
   readonly #writing = new Map<string, Promise<boolean>>()
   /** Keys whose old value must still be deleted. They count as absent for this object. */
   readonly #stale = new Set<string>()
@@ -76,7 +83,8 @@ export class KeyvCache {
       )
     } catch (error) {
       this.#warn(error)
-      // After a timeout, the caller must not wait for a second one. A later write replaces the old value itself.
+      // After a timeout, the caller must not wait for a second one. A later write replaces the old
+      // value itself.
       if (!isLostInOutage(error))
         await (this.#writing.get(key)?.catch(() => false) ?? this.#deleteOld(key))
       throw error
@@ -137,7 +145,10 @@ export class KeyvCache {
     }
   }
 
-  /** Never rejects. The key stays stale only during an outage, because after any other error a retry would fail too. */
+  /**
+   * Never rejects. The key stays stale only during an outage, because after any other error a retry
+   * would fail too.
+   */
   async #deleteOld(key: string): Promise<void> {
     try {
       await this.#write(key, (store) => store.delete(key))
@@ -165,7 +176,10 @@ export class KeyvCache {
     this.#isDeleting = false
   }
 
-  /** Emits a rate-limited warning, because Keyv 5 reports a failed write only to a listener for `error`. */
+  /**
+   * Emits a rate-limited warning, because Keyv 5 reports a failed write only to a listener for
+   * `error`.
+   */
   #warn(error: unknown, call = 'a write to'): void {
     if (libraryNow() < this.#quietUntil) return
     this.#quietUntil = libraryNow() + WARNING_PAUSE_MS

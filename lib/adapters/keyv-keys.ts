@@ -1,8 +1,9 @@
 /**
  * How a key of any length and its value are kept in a store. This is a stored format.
  *
- * A key that a store accepts is stored as it is, and begins with the quotation mark of its namespace. A longer one becomes `#`
- * and its hash, and the whole key is stored beside the value. So releases up to 0.4.0 see such a key in no namespace.
+ * A key that a store accepts is stored as it is, and begins with the quotation mark of its
+ * namespace. A longer one becomes `#` and its hash, and the whole key is stored beside the value.
+ * So releases up to 0.4.0 see such a key in no namespace.
  */
 import { createHash } from 'node:crypto'
 import { isBytes } from '../core/base/kind.js'

@@ -13,15 +13,17 @@ import type { SessionSource } from './target.js'
 /** The options of {@link KeyvStore}. */
 export interface KeyvStoreOptions extends BackendOptions {
   /**
-   * Whether each read first waits for a `sync`, so that it sees all earlier writes of all processes. With `false`, reads come from memory
-   * at once. They may then lack the newest writes of other processes: usually those of a few ms, and all while this process is cut off.
+   * Whether each read first waits for a `sync`, so that it sees all earlier writes of all
+   * processes. With `false`, reads come from memory at once. They may then lack the newest writes
+   * of other processes: usually those of a few ms, and all while this process is cut off.
    *
    * @default true
    */
   readonly sync?: boolean | undefined
   /**
-   * Whether a new key replaces the least recently written one when the store is full, at `maxKeys` or at its memory limit. Reads do not
-   * count as use. Without eviction, the write of a new key fails with ZooKeeperError `QUOTA_EXCEEDED`.
+   * Whether a new key replaces the least recently written one when the store is full, at `maxKeys`
+   * or at its memory limit. Reads do not count as use. Without eviction, the write of a new key
+   * fails with ZooKeeperError `QUOTA_EXCEEDED`.
    *
    * @default true if `maxKeys` is given, and otherwise false
    */
@@ -39,14 +41,16 @@ interface KeyvEntry {
 }
 
 /**
- * A storage adapter for Keyv 5 and 6: a cache that all processes share, in place of Redis. Pass it as Keyv's option `store`. It also
- * serves libraries that take a Keyv, such as cache-manager. Every process keeps all keys in memory, so set `maxKeys`.
+ * A storage adapter for Keyv 5 and 6: a cache that all processes share, in place of Redis. Pass it
+ * as Keyv's option `store`. It also serves libraries that take a Keyv, such as cache-manager. Every
+ * process keeps all keys in memory, so set `maxKeys`.
  *
- * A failed write leaves no stale value behind: the key is deleted. If an outage is the cause, the key counts as absent for this object,
- * and is deleted when the outage ends. Failures also cause a `VivariumWarning`, at most one a minute.
+ * A failed write leaves no stale value behind: the key is deleted. If an outage is the cause, the
+ * key counts as absent for this object, and is deleted when the outage ends. Failures also cause a
+ * `VivariumWarning`, at most one a minute.
  *
- * Each Keyv 5 needs its own `KeyvStore`, because it writes its namespace into this object. Give a Keyv 6 a namespace if its keys can
- * contain `::`, because its `clear` leaves such keys otherwise.
+ * Each Keyv 5 needs its own `KeyvStore`, because it writes its namespace into this object. Give a
+ * Keyv 6 a namespace if its keys can contain `::`, because its `clear` leaves such keys otherwise.
  *
  * @example
  * ```ts
@@ -62,27 +66,39 @@ interface KeyvEntry {
  * ```
  */
 export class KeyvStore extends EventEmitter {
-  // Do not add a method `deleteMany`: Keyv 6 would then stop putting `namespace::` before each key, which changes the stored keys.
+  // Do not add a method `deleteMany`: Keyv 6 would then stop putting `namespace::` before each key,
+  // which changes the stored keys.
 
   /** The adapter's settings, which Keyv 5 inspects. */
   readonly opts: {
-    /** Always `'sqlite'`, because Keyv 5 offers `iterator` only for the dialects of its own adapters. */
+    /**
+     * Always `'sqlite'`, because Keyv 5 offers `iterator` only for the dialects of its own
+     * adapters.
+     */
     readonly dialect: string
   } = { dialect: 'sqlite' }
-  /** The namespace that separates this object's keys from others at the same path. It is absent until Keyv 5 or the program sets it. */
+  /**
+   * The namespace that separates this object's keys from others at the same path. It is absent
+   * until Keyv 5 or the program sets it.
+   */
   declare namespace: string | undefined
   readonly #path: string
   readonly #cache: KeyvCache
-  /** The prefixes that this object had before another `Keyv` was given it. They reveal that several namespaces share this object. */
+  /**
+   * The prefixes that this object had before another `Keyv` was given it. They reveal that several
+   * namespaces share this object.
+   */
   readonly #earlierPrefixes = new Set<string>()
   #isWarned = false
 
   /**
    * Creates the store. It can be used at once.
    *
-   * @param session The result of `open`, a session that was opened with `resume: true`, or a promise of either.
-   * @param path The znode that holds the data. With the result of `open`, it may be a name instead, which is stored at
-   *   `/adapters/<name>`. Processes with the same path share their data, so give each use its own.
+   * @param session The result of `open`, a session that was opened with `resume: true`, or a
+   *   promise of either.
+   * @param path The znode that holds the data. With the result of `open`, it may be a name instead,
+   *   which is stored at `/adapters/<name>`. Processes with the same path share their data, so give
+   *   each use its own.
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
    */
   constructor(session: SessionSource, path: string, options?: KeyvStoreOptions) {
@@ -103,12 +119,18 @@ export class KeyvStore extends EventEmitter {
     })
   }
 
-  /** Resolves with the value of a key, or with `undefined` if it is absent or has expired. An object is read-only (deeply frozen). */
+  /**
+   * Resolves with the value of a key, or with `undefined` if it is absent or has expired. An object
+   * is read-only (deeply frozen).
+   */
   async get(key: string): Promise<Foreign> {
     return (await this.getMany([key]))[0]
   }
 
-  /** Resolves with the values of these keys, in the same order, with `undefined` for each that is absent or has expired. */
+  /**
+   * Resolves with the values of these keys, in the same order, with `undefined` for each that is
+   * absent or has expired.
+   */
   async getMany(keys: readonly string[]): Promise<Foreign[]> {
     const prefix = this.#prefix
     return this.#cache.get(keys.map((key) => prefix + key))
@@ -119,19 +141,26 @@ export class KeyvStore extends EventEmitter {
     return (await this.hasMany([key]))[0] === true
   }
 
-  /** Resolves with a boolean for each of these keys, in the same order: whether it exists and has not expired. */
+  /**
+   * Resolves with a boolean for each of these keys, in the same order: whether it exists and has
+   * not expired.
+   */
   async hasMany(keys: readonly string[]): Promise<boolean[]> {
     return (await this.getMany(keys)).map((value) => value !== undefined)
   }
 
   /**
-   * Stores a value, and resolves with `true` when the write is durable. If the write fails, the key's old value is deleted.
+   * Stores a value, and resolves with `true` when the write is durable. If the write fails, the
+   * key's old value is deleted.
    *
-   * @param key A string of any length. Beyond 1,024 characters with its namespace, it counts towards the size of the value.
+   * @param key A string of any length. Beyond 1,024 characters with its namespace, it counts
+   *   towards the size of the value.
    * @param value JSON or bytes, up to 500,000 bytes.
-   * @param ttl The time to live in ms. `undefined`, 0, `Infinity` and `NaN` mean no expiry, and a negative number deletes the key.
+   * @param ttl The time to live in ms. `undefined`, 0, `Infinity` and `NaN` mean no expiry, and a
+   *   negative number deletes the key.
    * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value is invalid.
-   * @throws ZooKeeperError `QUOTA_EXCEEDED` if the store is full, or a `TimeoutError` during an outage.
+   * @throws ZooKeeperError `QUOTA_EXCEEDED` if the store is full, or a `TimeoutError` during an
+   *   outage.
    */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
     const prefixedKey = this.#prefix + key
@@ -142,8 +171,9 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * Stores several entries, and resolves with an array that has `true` for each. It is not atomic: if one write fails, the call rejects,
-   * but the others still take effect. The result is untyped, because Keyv 5 and 6 declare different types for it.
+   * Stores several entries, and resolves with an array that has `true` for each. It is not atomic:
+   * if one write fails, the call rejects, but the others still take effect. The result is untyped,
+   * because Keyv 5 and 6 declare different types for it.
    */
   async setMany(entries: readonly KeyvEntry[]): Promise<Foreign> {
     const writes = entries.map(({ key, value, ttl }) => this.set(key, value, ttl))
@@ -158,8 +188,8 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * Deletes the keys of this namespace. Keyv 6 calls it only if it has no namespace. Keys that contain `::` then stay, with a warning,
-   * unless you set this object's `namespace` to `''`.
+   * Deletes the keys of this namespace. Keyv 6 calls it only if it has no namespace. Keys that
+   * contain `::` then stay, with a warning, unless you set this object's `namespace` to `''`.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if Keyvs with different namespaces share this object.
    */
@@ -191,7 +221,10 @@ export class KeyvStore extends EventEmitter {
     return Object.hasOwn(this, 'namespace')
   }
 
-  /** Separates the namespaces, also if Keyv is told not to put them into its keys. This is a stored format. */
+  /**
+   * Separates the namespaces, also if Keyv is told not to put them into its keys. This is a stored
+   * format.
+   */
   get #prefix(): string {
     return `${JSON.stringify(this.namespace ?? '')} `
   }

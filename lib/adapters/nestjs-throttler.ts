@@ -7,7 +7,9 @@ import type { SessionSource } from './target.js'
 /** The options of {@link ThrottlerStore}: `maxKeys`, `evict` and `timeout`. */
 export type ThrottlerStoreOptions = HitsOptions
 
-/** The state of one key after a hit. The times are in seconds, as `@nestjs/throttler` expects them. */
+/**
+ * The state of one key after a hit. The times are in seconds, as `@nestjs/throttler` expects them.
+ */
 export interface ThrottlerRecord {
   /** The number of hits in the window. It stays at `limit + 1` while the key is blocked. */
   totalHits: number
@@ -19,15 +21,19 @@ export interface ThrottlerRecord {
   timeToBlockExpire: number
 }
 
-/** The count that a key has while it is blocked. It is above every real limit, so a block also holds if the limit changes. */
+/**
+ * The count that a key has while it is blocked. It is above every real limit, so a block also holds
+ * if the limit changes.
+ */
 const BLOCKED = 2 ** 50
 
 /**
- * A storage for `@nestjs/throttler` 6 that counts the hits of all processes together, in place of Redis. Pass it as the option `storage`
- * of `ThrottlerModule`. One object serves all named throttlers, and each of them has its own counts.
+ * A storage for `@nestjs/throttler` 6 that counts the hits of all processes together, in place of
+ * Redis. Pass it as the option `storage` of `ThrottlerModule`. One object serves all named
+ * throttlers, and each of them has its own counts.
  *
- * Unlike the library's own storage, it uses fixed windows: a key's hits expire together, `ttl` ms after the first one. So up to twice
- * the limit can pass around the end of a window.
+ * Unlike the library's own storage, it uses fixed windows: a key's hits expire together, `ttl` ms
+ * after the first one. So up to twice the limit can pass around the end of a window.
  *
  * @example
  * ```ts
@@ -48,9 +54,11 @@ export class ThrottlerStore {
   /**
    * Creates the storage. It can be used at once.
    *
-   * @param session The result of `open`, a session that was opened with `resume: true`, or a promise of either.
-   * @param path The znode that holds the data. With the result of `open`, it may be a name instead, which is stored at
-   *   `/adapters/<name>`. Processes with the same path share their data, so give each use its own.
+   * @param session The result of `open`, a session that was opened with `resume: true`, or a
+   *   promise of either.
+   * @param path The znode that holds the data. With the result of `open`, it may be a name instead,
+   *   which is stored at `/adapters/<name>`. Processes with the same path share their data, so give
+   *   each use its own.
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
    */
   constructor(session: SessionSource, path: string, options?: ThrottlerStoreOptions) {
@@ -58,8 +66,9 @@ export class ThrottlerStore {
   }
 
   /**
-   * Counts a hit in a window of `ttl` ms. The first hit beyond `limit` blocks the key for `blockDuration` ms, after which its count
-   * restarts. A blocked key is refused from memory, without a write. The throttler's guard calls this method for each request.
+   * Counts a hit in a window of `ttl` ms. The first hit beyond `limit` blocks the key for
+   * `blockDuration` ms, after which its count restarts. A blocked key is refused from memory,
+   * without a write. The throttler's guard calls this method for each request.
    */
   async increment(
     key: string,

@@ -1,11 +1,13 @@
 /**
- * The messages between socket.io servers, and their JSON text. They may contain bytes at any depth. Workers of two
- * releases exchange this text during a deployment.
+ * The messages between socket.io servers, and their JSON text. They may contain bytes at any depth.
+ * Workers of two releases exchange this text during a deployment.
  */
 import { types } from 'node:util'
 import type { Foreign } from './peer.js'
 
-/** The numbers are those of socket.io's cluster adapters. Servers of 0.2.0 ignore the other types. */
+/**
+ * The numbers are those of socket.io's cluster adapters. Servers of 0.2.0 ignore the other types.
+ */
 export const TYPE = {
   broadcast: 3,
   join: 4,
@@ -19,7 +21,10 @@ export const TYPE = {
   clientAck: 12,
   /** A part of a large message (socket-parts.ts). */
   part: 'part',
-  /** Stands in for the final answer of a server that has left. The requesting server sends it on that server's behalf. */
+  /**
+   * Stands in for the final answer of a server that has left. The requesting server sends it on
+   * that server's behalf.
+   */
   gone: 'gone',
 } as const
 
@@ -32,7 +37,10 @@ export interface Message {
   readonly data: Foreign
 }
 
-/** The prefix of a string that stands for bytes in Base64. A real string that starts with this character is escaped by doubling it. */
+/**
+ * The prefix of a string that stands for bytes in Base64. A real string that starts with this
+ * character is escaped by doubling it.
+ */
 const BYTES_PREFIX = '\0'
 
 export function toText(message: Message): string {
@@ -58,7 +66,10 @@ function bytesOf(value: object): Buffer | undefined {
   return types.isAnyArrayBuffer(value) ? Buffer.from(value) : undefined
 }
 
-/** Replaces each Buffer in the object by a plain view. The `toJSON` of a Buffer would make an array of all its bytes. */
+/**
+ * Replaces each Buffer in the object by a plain view. The `toJSON` of a Buffer would make an array
+ * of all its bytes.
+ */
 function withoutBuffers(object: object): object {
   if (!Object.values(object).some((value) => Buffer.isBuffer(value))) return object
   const plain = (value: unknown): unknown =>

@@ -1,13 +1,16 @@
 /**
- * Loads the libraries that adapters extend, which are optional peer dependencies. A static `import` would make every bundler look for
- * them, because the CommonJS build is one file.
+ * Loads the libraries that adapters extend, which are optional peer dependencies. A static `import`
+ * would make every bundler look for them, because the CommonJS build is one file.
  */
 import { createRequire } from 'node:module'
 import { pathToFileURL } from 'node:url'
 import { codeOf } from '../core/base/kind.js'
 import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
 
-/** An alias of `any` that stands for a type of another library, so that Vivarium's declarations compile without that library installed. */
+/**
+ * An alias of `any` that stands for a type of another library, so that Vivarium's declarations
+ * compile without that library installed.
+ */
 // oxlint-disable-next-line typescript/no-explicit-any -- it must fit each type of the other library
 export type Foreign = any
 
@@ -21,8 +24,8 @@ export function loadPeer(name: string, dependency?: string): unknown {
 }
 
 /**
- * Loads a peer that may be an ES module, and passes it to `use`. The result is a promise where `require` cannot load
- * such a module, as in Jest.
+ * Loads a peer that may be an ES module, and passes it to `use`. The result is a promise where
+ * `require` cannot load such a module, as in Jest.
  *
  * @param entry The entry point that needs the peer, for the error message.
  * @throws ZooKeeperError INSTALLATION if the peer is not installed.
@@ -53,8 +56,8 @@ function resolvePeer(name: string, entry: string): string {
 }
 
 /**
- * The time as the adapted libraries see it, also under fake timers. Their dates are converted to durations with this clock, because
- * the session's clock may differ from it.
+ * The time as the adapted libraries see it, also under fake timers. Their dates are converted to
+ * durations with this clock, because the session's clock may differ from it.
  */
 export function libraryNow(): number {
   return Date.now()

@@ -1,6 +1,6 @@
 /**
- * The cluster side of one socket.io namespace: sends the calls of its adapter to the other servers, and applies their calls to the local
- * clients. socket-servers.ts carries the messages.
+ * The cluster side of one socket.io namespace: sends the calls of its adapter to the other servers,
+ * and applies their calls to the local clients. socket-servers.ts carries the messages.
  */
 import type { Namespace } from 'socket.io'
 import type { Adapter, BroadcastOptions } from 'socket.io-adapter'
@@ -132,10 +132,14 @@ export class SharedNamespace implements Receiver {
     }
   }
 
-  /** Closes all connections after messages were missed. Each client then reconnects, and can load what it has missed. */
+  /**
+   * Closes all connections after messages were missed. Each client then reconnects, and can load
+   * what it has missed.
+   */
   onMissed(): void {
     for (const socket of this.#namespace.sockets.values()) socket.conn.close()
-    // socket.io recovers a connection if it finds the client's last packet in this list, which has a gap now.
+    // socket.io recovers a connection if it finds the client's last packet in this list, which has
+    // a gap now.
     if ('packets' in this.#adapter) this.#adapter.packets = []
   }
 

@@ -1,6 +1,7 @@
 /**
- * Flow control for the socket.io adapter: publishes texts in order, with only a few megabytes in flight. Otherwise the session's other
- * requests would wait behind a large message, and a Vivarium client would read its own messages only after they have been deleted.
+ * Flow control for the socket.io adapter: publishes texts in order, with only a few megabytes in
+ * flight. Otherwise the session's other requests would wait behind a large message, and a Vivarium
+ * client would read its own messages only after they have been deleted.
  */
 import { Fifo } from '../core/base/fifo.js'
 import type { Coordinator } from '../app/session/coordinator.js'
@@ -39,7 +40,10 @@ export class Outbox {
     }
   }
 
-  /** Publishes waiting texts while fewer than `unitsMax` code units are in flight. While any still wait, a job makes a drain wait too. */
+  /**
+   * Publishes waiting texts while fewer than `unitsMax` code units are in flight. While any still
+   * wait, a job makes a drain wait too.
+   */
   #release(unitsMax: number): void {
     while (this.#waiting.length > 0 && this.#units < unitsMax) this.#waiting.shift()?.()
     if (this.#waiting.length > 0) {

@@ -1,4 +1,7 @@
-/** Splits a socket.io message that is too large for a `Topic` into compressed parts, and reassembles them at the receiver. */
+/**
+ * Splits a socket.io message that is too large for a `Topic` into compressed parts, and reassembles
+ * them at the receiver.
+ */
 import { randomUUID } from 'node:crypto'
 import { constants, deflateSync, inflateSync } from 'node:zlib'
 import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
@@ -18,17 +21,24 @@ export interface Part {
   readonly base64: string
 }
 
-/** A receiver frees the parts of a message if no further one comes for this long. Their sender has probably died. */
+/**
+ * A receiver frees the parts of a message if no further one comes for this long. Their sender has
+ * probably died.
+ */
 const KEEP_MS = 5 * 60_000
 
-/** Returns the texts of the parts. The slice in each takes half of `bytesMax`, which leaves space for the other fields. */
+/**
+ * Returns the texts of the parts. The slice in each takes half of `bytesMax`, which leaves space
+ * for the other fields.
+ */
 export function splitMessage(
   { uid, nsp }: Message,
   text: string,
   to: string | undefined,
   bytesMax: number,
 ): string[] {
-  // Compression pays off, because the answer to `fetchSockets` repeats the same headers for each socket.
+  // Compression pays off, because the answer to `fetchSockets` repeats the same headers for each
+  // socket.
   const bytes = deflateSync(text, { level: constants.Z_BEST_SPEED })
   const sliceBytes = Math.floor(bytesMax / 8) * 3
   const [id, count] = [randomUUID(), Math.ceil(bytes.length / sliceBytes)]
@@ -59,7 +69,8 @@ export class PartJoiner {
   /** Returns the text of the message if this part completes it. */
   add({ id, index, count, base64 }: Part): string | undefined {
     const partial = index === 0 ? { slices: [], timer: undefined } : this.#partials.get(id)
-    // Either the first part came before the subscription, or a part was lost, which the sender or this subscriber has reported.
+    // Either the first part came before the subscription, or a part was lost, which the sender or
+    // this subscriber has reported.
     if (partial === undefined) return undefined
     this.#partials.delete(id)
     this.#clock.clearTimer(partial.timer)

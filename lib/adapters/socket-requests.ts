@@ -1,11 +1,15 @@
 /** The requests of one socket.io server that wait for the answers of other servers. */
-// The timeouts belong to socket.io, so they use Node's timers. The session's clock may be a virtual one.
+// The timeouts belong to socket.io, so they use Node's timers. The session's clock may be a virtual
+// one.
 import timers from 'node:timers'
 import { Deferred } from '../app/api/deferred.js'
 import { TYPE } from './packet-text.js'
 import type { Message } from './packet-text.js'
 
-/** The longest time that a shutdown waits for answers. Acknowledgements of clients may have a timeout of minutes. */
+/**
+ * The longest time that a shutdown waits for answers. Acknowledgements of clients may have a
+ * timeout of minutes.
+ */
 const WAIT_MS_MAX = 2000
 
 interface Request {
@@ -20,8 +24,9 @@ export class Requests {
   readonly #open = new Map<string, Request>()
 
   /**
-   * Passes the answers of the servers `uids` to `onAnswer`. Other answers are ignored: a starting server subscribes to the topic before
-   * it joins the group, so it may answer without having been counted.
+   * Passes the answers of the servers `uids` to `onAnswer`. Other answers are ignored: a starting
+   * server subscribes to the topic before it joins the group, so it may answer without having been
+   * counted.
    *
    * @returns The number of servers that have not answered in time.
    */
@@ -65,7 +70,8 @@ export class Requests {
     const request = this.#open.get(data.requestId)
     const before = request?.owed.get(uid)
     if (request === undefined || before === undefined) return
-    // A server counts the clients that got a broadcast, and then passes on the acknowledgement of each.
+    // A server counts the clients that got a broadcast, and then passes on the acknowledgement of
+    // each.
     const rest = type === TYPE.gone ? 0 : before - 1 + (data.clientCount ?? 0)
     if (rest > 0) request.owed.set(uid, rest)
     else request.owed.delete(uid)

@@ -1,7 +1,8 @@
 /**
- * Connects the namespaces of one socket.io server with those of the other servers. A `Topic` carries their messages. Each namespace of
- * each server is a member of one `GroupMembership`, so all servers learn at once that a server has died. A server is *ready* when it
- * knows the other members and receives their messages. Until then, its messages and requests are queued.
+ * Connects the namespaces of one socket.io server with those of the other servers. A `Topic`
+ * carries their messages. Each namespace of each server is a member of one `GroupMembership`, so
+ * all servers learn at once that a server has died. A server is *ready* when it knows the other
+ * members and receives their messages. Until then, its messages and requests are queued.
  */
 import { randomBytes } from 'node:crypto'
 import { joinPath } from '../core/protocol/path.js'
@@ -52,7 +53,10 @@ const ANSWERS: readonly Message['type'][] = [
   TYPE.gone,
 ]
 
-/** The id of an adapter of 0.2.0 has no hyphen. Such an adapter cannot reassemble a message from parts. */
+/**
+ * The id of an adapter of 0.2.0 has no hyphen. Such an adapter cannot reassemble a message from
+ * parts.
+ */
 const isOld = (uid: string): boolean => !uid.includes('-')
 
 export class SocketServers {
@@ -98,7 +102,10 @@ export class SocketServers {
     return this.#prefix + (this.#ids += 1)
   }
 
-  /** Announces the namespace to the other servers. Returns a function that withdraws it, after the messages so far have been sent. */
+  /**
+   * Announces the namespace to the other servers. Returns a function that withdraws it, after the
+   * messages so far have been sent.
+   */
   add(receiver: Receiver): () => Promise<void> {
     const { uid, nsp } = receiver
     this.#users += 1
@@ -113,7 +120,8 @@ export class SocketServers {
       await membership?.leave().catch(this.#report)
       this.#users -= 1
       if (this.#users > 0) return
-      // A listener for `disconnect` may have made a request. Its answers come through the subscription.
+      // A listener for `disconnect` may have made a request. Its answers come through the
+      // subscription.
       await this.#requests.whenIdle()
       if (this.#users > 0) return
       this.#closing.abort()
@@ -121,7 +129,10 @@ export class SocketServers {
     }
   }
 
-  /** Counts the other servers that have the namespace. A request in the same tick goes to exactly these servers. */
+  /**
+   * Counts the other servers that have the namespace. A request in the same tick goes to exactly
+   * these servers.
+   */
   countOthers(nsp: string): Promise<number> {
     return this.#whenReady(() => this.#others(nsp).length)
   }
@@ -162,7 +173,8 @@ export class SocketServers {
   async #start(source: SessionSource): Promise<void> {
     const startedAt = libraryNow()
     try {
-      // A session that is no promise is used synchronously, because `close` or `drain` may follow in the same tick.
+      // A session that is no promise is used synchronously, because `close` or `drain` may follow
+      // in the same tick.
       const { session, path, service } = targetOf(
         isPending(source) ? await source : source,
         this.#path,
@@ -177,7 +189,8 @@ export class SocketServers {
       const messages = topic.subscribe({
         signal: this.#closing.signal,
         onMissed: this.#onMissed,
-        // The loop never waits. So the buffer holds only what has arrived at once, and that may be a very large message.
+        // The loop never waits. So the buffer holds only what has arrived at once, and that may be
+        // a very large message.
         maxBufferBytes: Number.MAX_SAFE_INTEGER,
       })
       this.#link = { session, outbox: new Outbox(session, topic), group }
@@ -200,7 +213,10 @@ export class SocketServers {
     for (const step of steps) step()
   }
 
-  /** For clients that connected before the subscription started: disconnects them, unless the topic has had no message since `startedAt`. */
+  /**
+   * For clients that connected before the subscription started: disconnects them, unless the topic
+   * has had no message since `startedAt`.
+   */
   async #checkStart(session: Coordinator, topic: string, startedAt: number): Promise<void> {
     const silentMs = await fetchIdleMs(session, topic).catch(() => 0)
     if (libraryNow() - startedAt < silentMs) return
@@ -209,7 +225,8 @@ export class SocketServers {
   }
 
   /**
-   * Runs the step at once if this server is ready. Otherwise the steps run later, in one tick and in order.
+   * Runs the step at once if this server is ready. Otherwise the steps run later, in one tick and
+   * in order.
    *
    * @param step Must not throw.
    */
@@ -221,7 +238,10 @@ export class SocketServers {
     })
   }
 
-  /** Lets `drain` wait for the messages that are not in the outbox yet. The outbox and the topic have their own jobs. */
+  /**
+   * Lets `drain` wait for the messages that are not in the outbox yet. The outbox and the topic
+   * have their own jobs.
+   */
   #delayDrain(): void {
     if (this.#link === undefined) return
     const endJob = this.#link.session.jobs.begin({ name: `a message to ${this.#path}` })
@@ -243,7 +263,8 @@ export class SocketServers {
     const capacityBytes = Math.min(MESSAGE_BYTES_MAX, payloadBytesOf(session))
     if (fits(text, capacityBytes)) return outbox.publish(text)
     const hasOld = (to === undefined ? this.#others(message.nsp) : [to]).some(isOld)
-    // A server of 0.2.0 cannot reassemble parts. So the message is sent whole if it fits into a request at all.
+    // A server of 0.2.0 cannot reassemble parts. So the message is sent whole if it fits into a
+    // request at all.
     const requestBytes = session.origin.requestBytesMax
     if (hasOld && fits(text, Math.min(MESSAGE_BYTES_MAX, requestBytes))) return outbox.publish(text)
     await Promise.all(
@@ -267,7 +288,8 @@ export class SocketServers {
     const uids = this.#present.get(nsp) ?? new Set()
     if (isPresent) return void this.#present.set(nsp, uids.add(uid))
     if (uids.delete(uid) && uids.size === 0) this.#present.delete(nsp)
-    // The last answers of that server may still be in flight. Sending `gone` through the topic orders it after them.
+    // The last answers of that server may still be in flight. Sending `gone` through the topic
+    // orders it after them.
     for (const requestId of this.#requests.waitingFor(uid)) {
       const gone = { uid, nsp: nsp as string, type: TYPE.gone, data: { requestId } }
       this.#link?.outbox.publish(toText(gone)).catch(this.#report)
@@ -285,8 +307,9 @@ export class SocketServers {
   }
 
   /**
-   * Calls `onError` where receiving must continue. If `onError` throws, it is called again with the thrown error. If it throws again,
-   * the result is an unhandled rejection, because an application may throw in order to end its process.
+   * Calls `onError` where receiving must continue. If `onError` throws, it is called again with the
+   * thrown error. If it throws again, the result is an unhandled rejection, because an application
+   * may throw in order to end its process.
    */
   #reportWithoutThrowing(error: unknown): void {
     try {

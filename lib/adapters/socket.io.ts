@@ -1,5 +1,8 @@
 /// <reference types="node" preserve="true" />
-/** The entry point of `vivarium/adapters/socket.io`: broadcasts, rooms and requests across all servers. */
+/**
+ * The entry point of `vivarium/adapters/socket.io`: broadcasts, rooms and requests across all
+ * servers.
+ */
 import type { Namespace, Server } from 'socket.io'
 import type * as Peer from 'socket.io-adapter'
 import { codeOf, reasonOf } from '../core/base/kind.js'
@@ -18,10 +21,11 @@ import type { Service } from '../app/session/service.js'
 /** The options of {@link createAdapter}. */
 export interface AdapterOptions {
   /**
-   * Called if a message could not be sent, if this server has missed messages (ZooKeeperError `MESSAGES_MISSED`), or if a listener for
-   * `serverSideEmit` has thrown.
+   * Called if a message could not be sent, if this server has missed messages (ZooKeeperError
+   * `MESSAGES_MISSED`), or if a listener for `serverSideEmit` has thrown.
    *
-   * @default The `onError` of `open` if the adapter was given its result, and otherwise a `VivariumWarning`.
+   * @default The `onError` of `open` if the adapter was given its result, and otherwise a
+   *   `VivariumWarning`.
    */
   readonly onError?: ((error: unknown) => void) | undefined
 }
@@ -29,9 +33,10 @@ export interface AdapterOptions {
 type AdapterClass = new (namespace: Namespace, servers: SocketServers) => Peer.Adapter
 
 /**
- * Subclasses a built-in adapter of socket.io. Each call is first sent to the other servers, and then the built-in adapter applies it to
- * the local clients at once. A listener may make further calls during that second step, and this order makes them reach the other
- * servers after the first call.
+ * Subclasses a built-in adapter of socket.io. Each call is first sent to the other servers, and
+ * then the built-in adapter applies it to the local clients at once. A listener may make further
+ * calls during that second step, and this order makes them reach the other servers after the first
+ * call.
  */
 function extend(BuiltIn: typeof Peer.Adapter): AdapterClass {
   return class VivariumAdapter extends BuiltIn {
@@ -89,7 +94,10 @@ const { Adapter, SessionAwareAdapter } = loadPeer('socket.io', 'socket.io-adapte
 const PlainAdapter = extend(Adapter)
 const RecoveringAdapter = extend(SessionAwareAdapter)
 
-/** Returns the default error handler. It skips repeated errors, because after the end of the session every message fails in the same way. */
+/**
+ * Returns the default error handler. It skips repeated errors, because after the end of the session
+ * every message fails in the same way.
+ */
 function reporter(path: string): (error: unknown, service: Service | undefined) => void {
   let last: unknown
   return (error, service) => {
@@ -103,19 +111,23 @@ function reporter(path: string): (error: unknown, service: Service | undefined) 
 }
 
 /**
- * Returns a socket.io adapter that connects the servers of all processes, in place of the Redis adapter. Pass it as the option `adapter`
- * of one socket.io 4.8 `Server`. Broadcasts, rooms, namespaces, acknowledgements, `fetchSockets` and `serverSideEmit` then work across
- * all servers with the same path.
+ * Returns a socket.io adapter that connects the servers of all processes, in place of the Redis
+ * adapter. Pass it as the option `adapter` of one socket.io 4.8 `Server`. Broadcasts, rooms,
+ * namespaces, acknowledgements, `fetchSockets` and `serverSideEmit` then work across all servers
+ * with the same path.
  *
- * A call acts on the server's own clients at once, and on those of other servers when it is committed. If a server has missed messages,
- * it closes its connections, so that its clients reconnect. Connection state recovery works only at the same server.
+ * A call acts on the server's own clients at once, and on those of other servers when it is
+ * committed. If a server has missed messages, it closes its connections, so that its clients
+ * reconnect. Connection state recovery works only at the same server.
  *
- * HTTP long polling needs sticky sessions, as with any adapter; `transports: ['websocket']` does not. Importing this module throws
- * ZooKeeperError `INSTALLATION` if socket.io is not installed.
+ * HTTP long polling needs sticky sessions, as with any adapter; `transports: ['websocket']` does
+ * not. Importing this module throws ZooKeeperError `INSTALLATION` if socket.io is not installed.
  *
- * @param session The result of `open`, a session that was opened with `resume: true`, or a promise of either.
- * @param path The znode that holds the data. With the result of `open`, it may be a name instead, which is stored at
- *   `/adapters/<name>`. Processes with the same path share their data, so give each use its own.
+ * @param session The result of `open`, a session that was opened with `resume: true`, or a promise
+ *   of either.
+ * @param path The znode that holds the data. With the result of `open`, it may be a name instead,
+ *   which is stored at `/adapters/<name>`. Processes with the same path share their data, so give
+ *   each use its own.
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
  * @example
  * ```ts

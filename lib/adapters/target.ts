@@ -1,6 +1,6 @@
 /**
- * Resolves the first two arguments of every adapter to a session and a znode path. They are a session and a path, or the result of
- * `open` and a name or a path.
+ * Resolves the first two arguments of every adapter to a session and a znode path. They are a
+ * session and a path, or the result of `open` and a name or a path.
  */
 import { checkSession } from '../recipes/common/call-lifecycle.js'
 import { namedPath } from '../recipes/common/named-paths.js'
@@ -12,8 +12,9 @@ import type { Service, SharedSource } from '../app/session/service.js'
 export type Source = Coordinator | SharedSource
 
 /**
- * The first argument of an adapter: the result of `open`, or a session that was opened with `resume: true`. A program that cannot
- * await it first may pass the promise, and calls then wait for it.
+ * The first argument of an adapter: the result of `open`, or a session that was opened with
+ * `resume: true`. A program that cannot await it first may pass the promise, and calls then wait
+ * for it.
  */
 export type SessionSource = Source | PromiseLike<Source>
 

@@ -1,11 +1,11 @@
 /**
- * `admin`: an HTTP request handler for `node:http`, Express and Fastify. It serves the health checks, metrics and status of
- * this process, and the web console. This file checks the options and routes requests; replica-pages.ts and client-pages.ts
- * have the routes.
+ * `admin`: an HTTP request handler for `node:http`, Express and Fastify. It serves the health
+ * checks, metrics and status of this process, and the web console. This file checks the options and
+ * routes requests; replica-pages.ts and client-pages.ts have the routes.
  *
- * Every HTTP client that can reach the server gets health and metrics. The other responses contain names of znodes and
- * members, so they need the token or, if no token is set, a client on this machine (guard.ts). The metrics name individual
- * queues only to such authorized clients.
+ * Every HTTP client that can reach the server gets health and metrics. The other responses contain
+ * names of znodes and members, so they need the token or, if no token is set, a client on this
+ * machine (guard.ts). The metrics name individual queues only to such authorized clients.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { badArguments, checkBoolean, checkOptions, describe } from '../app/api/arguments.js'
@@ -22,8 +22,9 @@ import { replicaPages } from './replica-pages.js'
 /** The options of {@link admin}. */
 export interface AdminOptions {
   /**
-   * The URL path at which the handler is mounted, such as `'/vivarium'`. Set it only if the server leaves this prefix in
-   * `request.url`, as Fastify and `node:http` do. Express's `app.use('/vivarium', handler)` removes the prefix.
+   * The URL path at which the handler is mounted, such as `'/vivarium'`. Set it only if the server
+   * leaves this prefix in `request.url`, as Fastify and `node:http` do. Express's
+   * `app.use('/vivarium', handler)` removes the prefix.
    *
    * The slashes at its start and end are optional, and white space around it is ignored.
    *
@@ -31,22 +32,25 @@ export interface AdminOptions {
    */
   readonly path?: string | undefined
   /**
-   * The secret that authenticates requests for `/status` and for the console's data. HTTP clients send it as
-   * `Authorization: Bearer …` or `X-Vivarium-Token: …`. A missing or wrong token gets 401, or 403 (`BAD_TOKEN`) if the request
-   * has the second header. Health checks, metrics and the console's static files need no token, but only requests with the
-   * token get metrics with the label `queue`. The token must not be empty. White space around it is ignored.
+   * The secret that authenticates requests for `/status` and for the console's data. HTTP clients
+   * send it as `Authorization: Bearer …` or `X-Vivarium-Token: …`. A missing or wrong token gets
+   * 401, or 403 (`BAD_TOKEN`) if the request has the second header. Health checks, metrics and the
+   * console's static files need no token, but only requests with the token get metrics with the
+   * label `queue`. The token must not be empty. White space around it is ignored.
    *
-   * Without a token, only requests from this machine, with `localhost` or a loopback address as their `Host`, are authorized.
-   * Always set a token behind a reverse proxy, which can make every request look local. The handler encrypts nothing, so use
-   * TLS too.
+   * Without a token, only requests from this machine, with `localhost` or a loopback address as
+   * their `Host`, are authorized. Always set a token behind a reverse proxy, which can make every
+   * request look local. The handler encrypts nothing, so use TLS too.
    *
-   * @default The environment variable `VIVARIUM_TOKEN` if `admin` gets the result of `open`; otherwise none.
+   * @default The environment variable `VIVARIUM_TOKEN` if `admin` gets the result of `open`;
+   *   otherwise none.
    */
   readonly token?: string | undefined
   /**
-   * Lets the console create, change and delete znodes, pause and resume queues, retry and delete jobs and dead letters, run
-   * schedules, and reset rate limits. The console has the permissions of the session that was passed to {@link admin}. Without
-   * `token`, every user of this machine can then write.
+   * Lets the console create, change and delete znodes, pause and resume queues, retry and delete
+   * jobs and dead letters, run schedules, and reset rate limits. The console has the permissions of
+   * the session that was passed to {@link admin}. Without `token`, every user of this machine can
+   * then write.
    *
    * @default false
    */
@@ -54,19 +58,21 @@ export interface AdminOptions {
 }
 
 /**
- * The request handler that {@link admin} returns. Pass it to `createServer` of `node:http`, or use it as Express middleware.
- * With Fastify, call `reply.hijack()` and then `handler(request.raw, reply.raw)`.
+ * The request handler that {@link admin} returns. Pass it to `createServer` of `node:http`, or use
+ * it as Express middleware. With Fastify, call `reply.hijack()` and then
+ * `handler(request.raw, reply.raw)`.
  */
 export interface AdminHandler {
   /**
-   * Handles one HTTP request. For a path that the handler does not serve, it calls `next`, or responds with 404 if there is no
-   * `next`. Middleware that is mounted at the root of an application serves no console, because `/` belongs to the
-   * application.
+   * Handles one HTTP request. For a path that the handler does not serve, it calls `next`, or
+   * responds with 404 if there is no `next`. Middleware that is mounted at the root of an
+   * application serves no console, because `/` belongs to the application.
    */
   (request: IncomingMessage, response: ServerResponse, next?: () => void): void
   /**
-   * Stops collecting durations and job counts for the metrics, and samples for the console. It closes neither the HTTP server
-   * nor the session that was passed to {@link admin}, and the replica keeps running.
+   * Stops collecting durations and job counts for the metrics, and samples for the console. It
+   * closes neither the HTTP server nor the session that was passed to {@link admin}, and the
+   * replica keeps running.
    */
   close(): void
 }
@@ -80,26 +86,31 @@ interface WithReplica {
 const READS = ['GET', 'HEAD']
 
 /**
- * Creates an HTTP request handler with health checks (liveness and readiness probes), Prometheus metrics and a web console
- * (dashboard) for the result of `open`. The handler works with `node:http`, Express and Fastify, and opens no port itself.
+ * Creates an HTTP request handler with health checks (liveness and readiness probes), Prometheus
+ * metrics and a web console (dashboard) for the result of `open`. The handler works with
+ * `node:http`, Express and Fastify, and opens no port itself.
  *
- * - `/livez`: 200, or 503 once the replica or client has failed permanently and the process should be replaced.
- * - `/readyz`: 200 while this process can do its work; otherwise 503 with the reason, such as no leader or a graceful
- *   shutdown.
- * - `/servingz`: like `/readyz`, but also 200 without a leader. It exists only with the option `discover`, and for clients.
- * - `/metrics`: metrics in the text format of Prometheus. Jobs are counted in this thread, from this call on, so each worker
- *   process needs a handler.
+ * - `/livez`: 200, or 503 once the replica or client has failed permanently and the process should
+ *   be replaced.
+ * - `/readyz`: 200 while this process can do its work; otherwise 503 with the reason, such as no
+ *   leader or a graceful shutdown.
+ * - `/servingz`: like `/readyz`, but also 200 without a leader. It exists only with the option
+ *   `discover`, and for clients.
+ * - `/metrics`: metrics in the text format of Prometheus. Jobs are counted in this thread, from
+ *   this call on, so each worker process needs a handler.
  * - `/status`: the status of the replica, as JSON.
- * - `/`: the console, which shows queues, dead letters, schedules, locks, members, sessions and znodes.
+ * - `/`: the console, which shows queues, dead letters, schedules, locks, members, sessions and
+ *   znodes.
  *
- * Health checks and metrics are open to everybody who can reach the server. `/status` and the console are served only to this
- * machine, unless {@link AdminOptions.token} is set.
+ * Health checks and metrics are open to everybody who can reach the server. `/status` and the
+ * console are served only to this machine, unless {@link AdminOptions.token} is set.
  *
- * If `open` has connected as a client, the process has no replica. There is then no console, `/status` is short, and the
- * metrics are only `vivarium_established` and those of jobs and queues.
+ * If `open` has connected as a client, the process has no replica. There is then no console,
+ * `/status` is short, and the metrics are only `vivarium_established` and those of jobs and queues.
  *
  * @param from The result of `open`.
- * @throws TypeError (`BAD_ARGUMENTS`) if an option is unknown or has the wrong type, or if `token` is empty.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an option is unknown or has the wrong type, or if `token`
+ *   is empty.
  * @example
  * ```ts
  * import { once } from 'node:events'
@@ -124,16 +135,18 @@ const READS = ['GET', 'HEAD']
  */
 export function admin(from: SharedSource, options?: AdminOptions): AdminHandler
 /**
- * Creates an HTTP request handler with health checks (`/livez`, `/readyz`, and with `discover` also `/servingz`), Prometheus
- * metrics (`/metrics`), the replica's status (`/status`) and a web console (`/`) for a session from `join`. The handler works
- * with `node:http`, Express and Fastify, and opens no port itself. One handler is enough for all sessions of a process.
+ * Creates an HTTP request handler with health checks (`/livez`, `/readyz`, and with `discover` also
+ * `/servingz`), Prometheus metrics (`/metrics`), the replica's status (`/status`) and a web console
+ * (`/`) for a session from `join`. The handler works with `node:http`, Express and Fastify, and
+ * opens no port itself. One handler is enough for all sessions of a process.
  *
- * Health checks and metrics are open to everybody who can reach the server. `/status` and the console are served only to this
- * machine, unless {@link AdminOptions.token} is set.
+ * Health checks and metrics are open to everybody who can reach the server. `/status` and the
+ * console are served only to this machine, unless {@link AdminOptions.token} is set.
  *
- * @param from The session whose permissions the console has. Pass the session itself, not a namespace of it. If the session
- *   expires, the console opens another with the same identities.
- * @throws TypeError (`BAD_ARGUMENTS`) if an option is unknown or has the wrong type, or if `token` is empty.
+ * @param from The session whose permissions the console has. Pass the session itself, not a
+ *   namespace of it. If the session expires, the console opens another with the same identities.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an option is unknown or has the wrong type, or if `token`
+ *   is empty.
  */
 export function admin(from: WithReplica, options?: AdminOptions): AdminHandler
 export function admin(from: SharedSource | WithReplica, options: AdminOptions = {}): AdminHandler {
@@ -168,7 +181,8 @@ export function admin(from: SharedSource | WithReplica, options: AdminOptions = 
     const [url = ''] = (request.url ?? '').split('?')
     const name = url.startsWith(`${prefix}/`) ? url.slice(prefix.length) : ''
     const full = fullPath(request)
-    // Middleware that is mounted at the root does not serve the console, because `/` belongs to the application.
+    // Middleware that is mounted at the root does not serve the console, because `/` belongs to the
+    // application.
     const servesConsole = next === undefined || prefix !== '' || full !== url
     const answer = answerTo(name, request, servesConsole)
     if (answer === undefined && next !== undefined) return next()
@@ -181,15 +195,18 @@ export function admin(from: SharedSource | WithReplica, options: AdminOptions = 
   return Object.assign(handler, { close: pages.close })
 }
 
-/** Returns the option `path` with a slash at its start and none at its end; an empty string for the root. */
+/**
+ * Returns the option `path` with a slash at its start and none at its end; an empty string for the
+ * root.
+ */
 function prefixOf(path: string): string {
   const trimmed = path.trim()
   return (trimmed.startsWith('/') ? trimmed : `/${trimmed}`).replace(/\/+$/, '')
 }
 
 /**
- * Returns the whole path of the request. Express removes the mount path from `url`, and has the whole path in
- * `originalUrl`.
+ * Returns the whole path of the request. Express removes the mount path from `url`, and has the
+ * whole path in `originalUrl`.
  */
 function fullPath(request: IncomingMessage): string {
   const { originalUrl = request.url ?? '' } = request as { readonly originalUrl?: string }
@@ -197,8 +214,8 @@ function fullPath(request: IncomingMessage): string {
 }
 
 /**
- * Redirects to the same path with a slash at the end. The console's page needs the slash, because it loads its files by
- * relative paths.
+ * Redirects to the same path with a slash at the end. The console's page needs the slash, because
+ * it loads its files by relative paths.
  */
 function withSlash(path: string): Answer {
   const location = `./${path.slice(path.lastIndexOf('/') + 1)}/`

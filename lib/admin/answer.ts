@@ -1,4 +1,7 @@
-/** An HTTP response of the admin handler as a plain value (`Answer`), and the functions that send it. */
+/**
+ * An HTTP response of the admin handler as a plain value (`Answer`), and the functions that send
+ * it.
+ */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { explain } from '../core/base/explanation.js'
 import { warnOnce } from '../app/api/warning.js'
@@ -34,7 +37,10 @@ export function send(
   response.end(request.method === 'HEAD' ? undefined : body)
 }
 
-/** Sends the answer of an asynchronous route. Never rejects, because an unhandled rejection would end the application's process. */
+/**
+ * Sends the answer of an asynchronous route. Never rejects, because an unhandled rejection would
+ * end the application's process.
+ */
 export async function sendWhenSettled(
   request: IncomingMessage,
   response: ServerResponse,

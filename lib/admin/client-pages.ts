@@ -1,6 +1,7 @@
 /**
- * The HTTP routes of a process that `open` has connected as a client. A client has no local copy of the znodes, so it has no
- * console, and each metrics scrape asks the server about the queues below `/queues`, where `open` keeps them.
+ * The HTTP routes of a process that `open` has connected as a client. A client has no local copy of
+ * the znodes, so it has no console, and each metrics scrape asks the server about the queues below
+ * `/queues`, where `open` keeps them.
  */
 import { joinPath } from '../core/protocol/path.js'
 import type { Coordinator } from '../app/session/coordinator.js'
@@ -19,9 +20,15 @@ import type { QueueSummary } from './queue-metrics.js'
 import type { QueueFigures } from './queue-tally.js'
 
 const QUEUES = '/queues'
-/** A scrape omits the queue metrics if reading them takes longer than this. Prometheus's default scrape timeout is 10 s. */
+/**
+ * A scrape omits the queue metrics if reading them takes longer than this. Prometheus's default
+ * scrape timeout is 10 s.
+ */
 const QUEUES_TIMEOUT_MS = 5000
-/** The number of queues that are read concurrently. It is small, so that a scrape does not delay the application's requests. */
+/**
+ * The number of queues that are read concurrently. It is small, so that a scrape does not delay the
+ * application's requests.
+ */
 const READ_CONCURRENCY = 8
 const NO_CONSOLE = 'this process is a client, and only a replica has the console\n'
 

@@ -1,6 +1,7 @@
 /**
- * Measures how long writes, fsyncs and elections take, using the diagnostics channels. Also measures the delay of this
- * thread's event loop. The measurements begin when the object is created, and end with `close`.
+ * Measures how long writes, fsyncs and elections take, using the diagnostics channels. Also
+ * measures the delay of this thread's event loop. The measurements begin when the object is
+ * created, and end with `close`.
  */
 import { subscribe, tracingChannel, unsubscribe } from 'node:diagnostics_channel'
 import type { RequestContext } from '../app/api/diagnostics.js'
@@ -78,20 +79,32 @@ function isWrite(context: unknown): context is RequestContext {
   return WRITES.has((context as RequestContext).operation)
 }
 
-/** Returns the duration, in seconds, that a message of `vivarium:fsync` or `vivarium:election` reports. */
+/**
+ * Returns the duration, in seconds, that a message of `vivarium:fsync` or `vivarium:election`
+ * reports.
+ */
 function secondsOf(message: unknown): number {
   return (message as { readonly durationMs: number }).durationMs / 1000
 }
 
-/** The upper bounds of the histogram's buckets in seconds. They range from a fast fsync to a long election. */
+/**
+ * The upper bounds of the histogram's buckets in seconds. They range from a fast fsync to a long
+ * election.
+ */
 const BOUNDS = [
   0.0001, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ]
 
-/** A histogram as in Prometheus: for each bucket, it reports the number of durations up to the bucket's bound. */
+/**
+ * A histogram as in Prometheus: for each bucket, it reports the number of durations up to the
+ * bucket's bound.
+ */
 export class Histogram {
   readonly #bounds: readonly number[]
-  /** The number of durations in each bucket; the last bucket is `+Inf`. `counts` makes them cumulative. */
+  /**
+   * The number of durations in each bucket; the last bucket is `+Inf`. `counts` makes them
+   * cumulative.
+   */
   readonly #counts: number[]
   #sum = 0
 

@@ -1,7 +1,7 @@
 /**
- * Tracks the addresses on which this process listens, if it is a worker of `node:cluster`. Workers of one primary that listen
- * on the same port share it, and a scrape may reach any of them. metrics.ts compares the workers' endpoints to detect that
- * case.
+ * Tracks the addresses on which this process listens, if it is a worker of `node:cluster`. Workers
+ * of one primary that listen on the same port share it, and a scrape may reach any of them.
+ * metrics.ts compares the workers' endpoints to detect that case.
  *
  * An endpoint is a string of the host name, the primary's pid and the listen address.
  */
@@ -29,8 +29,9 @@ export class Endpoints {
   }
 
   /**
-   * Returns the endpoint at which a request arrived; `undefined` unless this process is a worker. Also records the endpoint,
-   * because its server may have started listening before this object existed.
+   * Returns the endpoint at which a request arrived; `undefined` unless this process is a worker.
+   * Also records the endpoint, because its server may have started listening before this object
+   * existed.
    */
   of(request: IncomingMessage): string | undefined {
     return this.#add((request.socket as { readonly server?: Server } | undefined)?.server)
@@ -41,7 +42,8 @@ export class Endpoints {
   }
 
   readonly #onListened = (message: unknown): void => {
-    // In a worker, the server's address is set only after this diagnostics message has been published.
+    // In a worker, the server's address is set only after this diagnostics message has been
+    // published.
     setImmediate(() => this.#add((message as { readonly server?: Server }).server))
   }
 

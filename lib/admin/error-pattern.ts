@@ -1,9 +1,11 @@
 /**
- * Groups the error messages of failed queue items by their likely cause: messages that differ only in numbers, ids and mail
- * addresses belong together. The console and the command `vivarium queue` both use this file.
+ * Groups the error messages of failed queue items by their likely cause: messages that differ only
+ * in numbers, ids and mail addresses belong together. The console and the command `vivarium queue`
+ * both use this file.
  *
- * A *variable word* is a word that contains a digit or `@`, or is `*`. A *pattern* is a whole message with `*` in place of
- * variable words, such as `order * not found`. A word's *position* is its index among the variable words of its message.
+ * A *variable word* is a word that contains a digit or `@`, or is `*`. A *pattern* is a whole
+ * message with `*` in place of variable words, such as `order * not found`. A word's *position* is
+ * its index among the variable words of its message.
  */
 
 const WORD = /\*|[\w@-]+(?:\.[\w@-]+)*/g
@@ -13,17 +15,29 @@ const STATUS = /^[3-5]\d\d$/
 const CODE = /^[\w.-]{1,10}$/
 const BEFORE_CODE = /(?:code|status|errno|error)["':= ]{1,4}$/i
 const BEFORE_CODE_LENGTH = 10
-/** If similar errors have more different codes than this at one position, the words are ids that happen to look like codes. */
+/**
+ * If similar errors have more different codes than this at one position, the words are ids that
+ * happen to look like codes.
+ */
 const CODES_MAX = 50
-/** `errorLinesOf` lists similar errors separately if they have at most this many different words at a position. */
+/**
+ * `errorLinesOf` lists similar errors separately if they have at most this many different words at
+ * a position.
+ */
 const LISTED_WORDS_MAX = 20
 
-/** Matches a word as release 0.4.0 did. The first capture group matches a status code, which that release kept in its patterns. */
+/**
+ * Matches a word as release 0.4.0 did. The first capture group matches a status code, which that
+ * release kept in its patterns.
+ */
 const OLD_WORD =
   /((?:^|(?:HTTP|[Ss]tatus|[Cc]ode|answer(?:s|ed)|return(?:s|ed)|with|got):? |: )[3-5]\d\d\b|[3-5]\d\d(?= [A-Z]))|[\w@-]+(?:\.[\w@-]+)*/g
 const OLD_LENGTH_MAX = 400
 
-/** A text, split at its variable words. `fixed` has the parts before, between and after the `words`; a part may be empty. */
+/**
+ * A text, split at its variable words. `fixed` has the parts before, between and after the `words`;
+ * a part may be empty.
+ */
 interface Parts {
   readonly fixed: readonly string[]
   readonly words: readonly string[]
@@ -35,12 +49,18 @@ export type ErrorLine = {
   readonly count: number
   /** The exact error. If `distinct` is above 1, `*` stands for the words that differ. */
   readonly error: string
-  /** The number of different errors that the line stands for. If there are several, `example` is one of them. */
+  /**
+   * The number of different errors that the line stands for. If there are several, `example` is one
+   * of them.
+   */
   readonly distinct: number
   readonly example: string | undefined
 }
 
-/** Returns the error with `*` for each variable word, except for words that look like a status code or an error code. */
+/**
+ * Returns the error with `*` for each variable word, except for words that look like a status code
+ * or an error code.
+ */
 export function patternOf(error: string): string {
   const parts = partsOf(error)
   return textOf(parts, (word, at) => {
@@ -50,8 +70,8 @@ export function patternOf(error: string): string {
 }
 
 /**
- * Returns the pattern as release 0.4.0 computed it, because scripts may still pass such patterns. It hides some status codes,
- * and omits the end of a long error.
+ * Returns the pattern as release 0.4.0 computed it, because scripts may still pass such patterns.
+ * It hides some status codes, and omits the end of a long error.
  */
 export function oldPatternOf(error: string): string {
   const starred = (word: string, status?: string): string =>
@@ -59,12 +79,15 @@ export function oldPatternOf(error: string): string {
   return error.slice(0, OLD_LENGTH_MAX).replace(OLD_WORD, starred)
 }
 
-/** Finds the positions at which similar texts have many different words. Call `add` for all texts before the first `merged`. */
+/**
+ * Finds the positions at which similar texts have many different words. Call `add` for all texts
+ * before the first `merged`.
+ */
 class WordPositions {
   readonly #wordsMax: number
   /**
-   * The words seen at each position, keyed by the text without its variable words. Status codes are counted separately, so
-   * that many other words at a position cannot hide a status code.
+   * The words seen at each position, keyed by the text without its variable words. Status codes are
+   * counted separately, so that many other words at a position cannot hide a status code.
    */
   readonly #positions = new Map<string, (readonly [others: Set<string>, statuses: Set<string>])[]>()
 
@@ -85,7 +108,10 @@ class WordPositions {
     }
   }
 
-  /** Returns the text with `*` at the positions that have too many different words. A status code that 0.4.0 kept is always kept. */
+  /**
+   * Returns the text with `*` at the positions that have too many different words. A status code
+   * that 0.4.0 kept is always kept.
+   */
   merged(text: string): string {
     const parts = partsOf(text)
     const positions = this.#positions.get(parts.fixed.join('*'))
@@ -100,8 +126,9 @@ class WordPositions {
 }
 
 /**
- * Turns the results of `patternOf` into the patterns of error groups. `patternOf` keeps the number in `order 404`, because it
- * looks like a status code. If many such numbers occur at that position, `merged` gives `order *`, as for all other orders.
+ * Turns the results of `patternOf` into the patterns of error groups. `patternOf` keeps the number
+ * in `order 404`, because it looks like a status code. If many such numbers occur at that position,
+ * `merged` gives `order *`, as for all other orders.
  */
 export class GroupPatterns extends WordPositions {
   constructor() {
@@ -110,8 +137,9 @@ export class GroupPatterns extends WordPositions {
 }
 
 /**
- * Lists all errors for an operator who is about to delete their items, the most frequent first. A line stands for several
- * errors only if they differ in nothing but ids, so one rare code among thousands of errors has its own line.
+ * Lists all errors for an operator who is about to delete their items, the most frequent first. A
+ * line stands for several errors only if they differ in nothing but ids, so one rare code among
+ * thousands of errors has its own line.
  *
  * @param counts The number of items with each error.
  * @param each Visits all entries. The console passes a function that lets the event loop run.
@@ -153,9 +181,10 @@ export async function errorLinesOf(
 /**
  * True if `text` equals the whole error, except that it may have `*` in place of variable words.
  *
- * @param group The pattern of the error's group. A `*` does not match a word that this pattern keeps. If `undefined`, a `*`
- *   matches any variable word.
- * @param shown Formats a fixed part of the error in the way that `text` was formatted, for example by escaping it.
+ * @param group The pattern of the error's group. A `*` does not match a word that this pattern
+ *   keeps. If `undefined`, a `*` matches any variable word.
+ * @param shown Formats a fixed part of the error in the way that `text` was formatted, for example
+ *   by escaping it.
  */
 export function fitsPattern(
   error: string,

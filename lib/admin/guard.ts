@@ -1,9 +1,9 @@
 /**
  * Decides which requests are allowed.
  *
- * If a token is set, a request must contain it. If no token is set, the request must come from this machine, and its
- * `Host` header must name this machine. The second check is needed because another site can make its own name resolve
- * to this machine (DNS rebinding).
+ * If a token is set, a request must contain it. If no token is set, the request must come from this
+ * machine, and its `Host` header must name this machine. The second check is needed because another
+ * site can make its own name resolve to this machine (DNS rebinding).
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
@@ -17,14 +17,14 @@ const LOOPBACK_HOST = /^(?:localhost|127(?:\.\d+){3}|\[::1\])(?::\d+)?$/i
 const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip', 'via']
 
 /**
- * The header that every write must have. Before a page of another site can send this header, the browser sends a CORS
- * preflight request, which this server refuses.
+ * The header that every write must have. Before a page of another site can send this header, the
+ * browser sends a CORS preflight request, which this server refuses.
  */
 const WRITE_HEADER = 'x-vivarium-write'
 
 /**
- * The header in which the console's page sends the token. It leaves `Authorization` to the browser, because a proxy may
- * want a password there. The header is empty while the page has no token.
+ * The header in which the console's page sends the token. It leaves `Authorization` to the browser,
+ * because a proxy may want a password there. The header is empty while the page has no token.
  */
 const TOKEN_HEADER = 'x-vivarium-token'
 
@@ -59,7 +59,9 @@ export function refusedClient(
   }
 }
 
-/** @returns The refusal of a write that may come from a page of another site; otherwise `undefined`. */
+/**
+ * @returns The refusal of a write that may come from a page of another site; otherwise `undefined`.
+ */
 export function refusedWrite(
   { headers }: IncomingMessage,
   token: string | undefined,
@@ -72,9 +74,10 @@ export function refusedWrite(
   if (site !== undefined) {
     return site === 'same-origin' ? undefined : { status: 403, body: `${refusal}\n` }
   }
-  // Over plain HTTP, browsers send `Origin` but not `Sec-Fetch-Site`. A proxy may have rewritten `Host`, so `Origin` and `Host` can
-  // differ even for the console's own page. The token header then identifies that page, because no other site knows the token.
-  // `Authorization` cannot do so, because a proxy may add it to every request.
+  // Over plain HTTP, browsers send `Origin` but not `Sec-Fetch-Site`. A proxy may have rewritten
+  // `Host`, so `Origin` and `Host` can differ even for the console's own page. The token header
+  // then identifies that page, because no other site knows the token. `Authorization` cannot do so,
+  // because a proxy may add it to every request.
   if (token !== undefined && hasTokenHeader(headers, token)) return undefined
   const { origin, host = '' } = headers
   if (origin === undefined || origin.replace(/^https?:\/\//i, '') === host) return undefined
@@ -84,8 +87,8 @@ export function refusedWrite(
 }
 
 /**
- * True if the request comes from this machine. False if the request has a proxy header, because a local proxy may pass
- * on requests of other machines.
+ * True if the request comes from this machine. False if the request has a proxy header, because a
+ * local proxy may pass on requests of other machines.
  */
 function isLocal({ socket, headers }: IncomingMessage): boolean {
   if (PROXY_HEADERS.some((name) => headers[name] !== undefined)) return false
@@ -101,11 +104,15 @@ function hasTokenHeader(headers: IncomingHttpHeaders, token: string): boolean {
 }
 
 function isToken(given: string, token: string): boolean {
-  // Hashes are compared because they have equal lengths, so the time of the comparison reveals nothing about the token.
+  // Hashes are compared because they have equal lengths, so the time of the comparison reveals
+  // nothing about the token.
   return timingSafeEqual(hash(given), hash(token))
 }
 
-/** White space around a token is ignored: a token file often ends with a line break, which an HTTP header cannot carry. */
+/**
+ * White space around a token is ignored: a token file often ends with a line break, which an HTTP
+ * header cannot carry.
+ */
 function hash(token: string): Buffer {
   return createHash('sha256').update(token.trim()).digest()
 }

@@ -1,4 +1,7 @@
-/** Counts and times the attempts of the queue jobs that run in this thread, using the tracing channel `vivarium:job`. */
+/**
+ * Counts and times the attempts of the queue jobs that run in this thread, using the tracing
+ * channel `vivarium:job`.
+ */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { JobContext } from '../app/api/job-channels.js'
 import { performance } from '../shell/time/real-time.js'
@@ -8,8 +11,8 @@ import type { HistogramCounts } from './durations.js'
 const START = 'tracing:vivarium:job:start'
 const END = 'tracing:vivarium:job:asyncStart'
 /**
- * The number of queues that get their own time series. The first queues that run a job get one and keep it, because moving a
- * count to another series would look like a jump of both counters.
+ * The number of queues that get their own time series. The first queues that run a job get one and
+ * keep it, because moving a count to another series would look like a jump of both counters.
  */
 const NAMED_MAX = 100
 /** The upper bounds of the buckets in seconds. */
@@ -25,7 +28,10 @@ export interface JobSeries {
 
 export interface JobFigures {
   readonly all: JobSeries
-  /** One series for each queue. The first element sums up the queues that have no series of their own. */
+  /**
+   * One series for each queue. The first element sums up the queues that have no series of their
+   * own.
+   */
   readonly byQueue: readonly JobSeries[]
 }
 
@@ -36,7 +42,9 @@ export class JobMetrics {
   readonly #startedAt = new WeakMap<object, number>()
   readonly #prefix: string
 
-  /** @param prefix The session's namespace, which is removed from the paths in the label `queue`. */
+  /**
+   * @param prefix The session's namespace, which is removed from the paths in the label `queue`.
+   */
   constructor(prefix = '') {
     this.#prefix = prefix
     subscribe(START, this.#onStart)

@@ -1,4 +1,7 @@
-/** Formats the metrics of members, including their histograms and job counts, in the text format of Prometheus. */
+/**
+ * Formats the metrics of members, including their histograms and job counts, in the text format of
+ * Prometheus.
+ */
 import type { HistogramCounts } from './durations.js'
 import type { JobFigures, JobSeries } from './job-metrics.js'
 import type { Answer } from './answer.js'
@@ -7,7 +10,10 @@ const PROMETHEUS = 'text/plain; version=0.0.4; charset=utf-8'
 
 type Kind = 'counter' | 'gauge'
 
-/** For each metric: its name without `vivarium_`, its kind, and its description. docs/running/metrics.md says more. */
+/**
+ * For each metric: its name without `vivarium_`, its kind, and its description.
+ * docs/running/metrics.md says more.
+ */
 const METRICS: Readonly<Record<string, readonly [name: string, kind: Kind, help: string]>> = {
   requests: ['requests_total', 'counter', 'Requests of the sessions of this process.'],
   requestsPending: ['requests_pending', 'gauge', 'Requests that are not settled yet.'],
@@ -131,7 +137,8 @@ export function metricsAnswer(lines: readonly string[]): Answer {
 }
 
 /**
- * Returns one line for each metric of each member. Help and type come once before the lines of a metric.
+ * Returns one line for each metric of each member. Help and type come once before the lines of a
+ * metric.
  *
  * @param withPaths If false, no queue has its own series.
  */

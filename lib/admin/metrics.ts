@@ -1,10 +1,12 @@
 /**
- * Serves `/metrics` for a replica, and decides which members a response covers. By default it covers the processes that listen
- * on the scraped port: this process, or all `node:cluster` workers that share the port. So a monitor that scrapes every port
- * counts each member once. With `scope=directory` it covers all members that run in this data directory.
+ * Serves `/metrics` for a replica, and decides which members a response covers. By default it
+ * covers the processes that listen on the scraped port: this process, or all `node:cluster` workers
+ * that share the port. So a monitor that scrapes every port counts each member once. With
+ * `scope=directory` it covers all members that run in this data directory.
  *
- * Some metrics, such as job counts, exist only on a process's application thread. Each process publishes them every second as
- * a *note*: a JSON value that its replica includes in its replies to the status queries of the other processes.
+ * Some metrics, such as job counts, exist only on a process's application thread. Each process
+ * publishes them every second as a *note*: a JSON value that its replica includes in its replies to
+ * the status queries of the other processes.
  */
 import type { IncomingMessage } from 'node:http'
 import type { StatusAnswer } from '../shell/directory/query-message.js'
@@ -28,8 +30,9 @@ import { countQueues } from './queue-tally.js'
 const NOTE_INTERVAL_MS = 1000
 
 /**
- * The metrics that only a leader has. For an adopted replica (a voter that a process runs in place of an exited process), the
- * default response has only these. Its other metrics would distort sums that count processes.
+ * The metrics that only a leader has. For an adopted replica (a voter that a process runs in place
+ * of an exited process), the default response has only these. Its other metrics would distort sums
+ * that count processes.
  */
 const LEADER_METRICS: ReadonlySet<string> = new Set([
   'leading',
@@ -48,7 +51,10 @@ const LEADER_METRICS: ReadonlySet<string> = new Set([
   'learnerDivergences',
 ])
 
-/** What a process publishes to the other processes of its directory. They may run another release, so any field may be missing. */
+/**
+ * What a process publishes to the other processes of its directory. They may run another release,
+ * so any field may be missing.
+ */
 interface Note extends Partial<Pick<Figures, 'metrics' | 'histograms' | 'jobs'>> {
   readonly endpoints?: readonly string[]
   /** The worker's `NODE_APP_INSTANCE`. A worker and its replacement have the same value. */
@@ -64,8 +70,8 @@ export class Metrics {
   readonly #notes: NoteWriter | undefined
   readonly #timer: Timer
   /**
-   * The endpoints that were ever seen shared with another worker. None is removed, or the labels would change whenever a
-   * worker restarts.
+   * The endpoints that were ever seen shared with another worker. None is removed, or the labels
+   * would change whenever a worker restarts.
    */
   readonly #shared = new Set<string>()
   #counting: Promise<QueueSummary> | undefined
@@ -125,7 +131,10 @@ export class Metrics {
     return [{ ...this.#own(), member: this.#replica.status().id }]
   }
 
-  /** Returns the metrics of the processes that listen at the endpoint, and of the replicas that those processes have adopted. */
+  /**
+   * Returns the metrics of the processes that listen at the endpoint, and of the replicas that
+   * those processes have adopted.
+   */
   #figuresAt(
     endpoint: string | undefined,
     members: readonly DirectoryMember[],
@@ -141,8 +150,9 @@ export class Metrics {
     const isShared = endpoint !== undefined && this.#shared.has(endpoint)
     const hosts = isShared ? listeners.map(({ id }) => id) : [ownId]
     const hosted = members.filter(({ status }) => hosts.some((id) => id === status?.adopter))
-    // On a shared port, even this process's metrics come from its status reply. Its live values are newer than those that other workers
-    // report for it, so a counter would seem to decrease when the next scrape reaches another worker.
+    // On a shared port, even this process's metrics come from its status reply. Its live values are
+    // newer than those that other workers report for it, so a counter would seem to decrease when
+    // the next scrape reaches another worker.
     return [...(isShared ? this.#all(listeners) : [this.#own()]), ...hosted.map(leadersFiguresOf)]
   }
 

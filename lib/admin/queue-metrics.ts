@@ -1,11 +1,17 @@
-/** Formats the item counts and ages of queues in the text format of Prometheus, for replicas and for clients. */
+/**
+ * Formats the item counts and ages of queues in the text format of Prometheus, for replicas and for
+ * clients.
+ */
 import type { QueueCounts } from '../recipes/queue/index/item-scan.js'
 import { Smallest } from './console/smallest.js'
 import { compareText } from './console/znode-report.js'
 import type { QueueFigures } from './queue-tally.js'
 import { inSlices } from './slices.js'
 
-/** The number of queues that get their own time series. It limits the label's cardinality: a program may have a queue for each user. */
+/**
+ * The number of queues that get their own time series. It limits the label's cardinality: a program
+ * may have a queue for each user.
+ */
 const NAMED_MAX = 100
 const STATES = ['waiting', 'running', 'delayed', 'dead'] as const
 const ITEMS = 'vivarium_queue_items'
@@ -39,7 +45,8 @@ export async function summarize(queues: Iterable<QueueFigures>): Promise<QueueSu
 }
 
 /**
- * The series without the label `queue` covers all queues that have no series of their own. So a sum is always right.
+ * The series without the label `queue` covers all queues that have no series of their own. So a sum
+ * is always right.
  *
  * @param withPaths If false, no queue has its own series.
  */

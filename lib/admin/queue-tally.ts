@@ -1,6 +1,7 @@
 /**
- * Counts the items (jobs) of queues by their state, for the console and the metrics. It reads the replica's local tree
- * directly, and checks no ACLs. recipes/queue/znodes/queue-format.ts describes the znodes of a queue.
+ * Counts the items (jobs) of queues by their state, for the console and the metrics. It reads the
+ * replica's local tree directly, and checks no ACLs. recipes/queue/znodes/queue-format.ts describes
+ * the znodes of a queue.
  */
 import type { ReplicaHandle } from '../app/session/session.js'
 import { viewOf } from '../app/view/gateway-sessions.js'
@@ -24,7 +25,10 @@ import { inSlices } from './slices.js'
 export interface QueueFigures {
   readonly path: string
   readonly counts: QueueCounts
-  /** The time since the oldest item became due, among the items that wait, run or await a retry. Missing if there is no such item. */
+  /**
+   * The time since the oldest item became due, among the items that wait, run or await a retry.
+   * Missing if there is no such item.
+   */
   readonly oldestAgeMs?: number | undefined
 }
 
@@ -42,7 +46,10 @@ interface Tally extends QueueFigures {
   oldestAgeMs: number | undefined
 }
 
-/** Returns the figures of each queue that has an item or a dead letter. It needs no session and no leader. */
+/**
+ * Returns the figures of each queue that has an item or a dead letter. It needs no session and no
+ * leader.
+ */
 export async function countQueues(replica: ReplicaHandle): Promise<Iterable<QueueFigures>> {
   const view = viewOf(replica)
   if (view === undefined) return []
@@ -52,7 +59,10 @@ export async function countQueues(replica: ReplicaHandle): Promise<Iterable<Queu
   return tally.all()
 }
 
-/** Accumulates the counts of queues during a scan of the tree. The caller passes each znode to `add`. */
+/**
+ * Accumulates the counts of queues during a scan of the tree. The caller passes each znode to
+ * `add`.
+ */
 export class QueueTally {
   readonly #znodes: WholeState['znodes']
   readonly #now: number
@@ -74,7 +84,9 @@ export class QueueTally {
     return this.#tallyOf(queue)
   }
 
-  /** Counts the znode for its queue if it is an item or a dead letter, and ignores any other znode. */
+  /**
+   * Counts the znode for its queue if it is an item or a dead letter, and ignores any other znode.
+   */
   add(path: string, znode: ZnodeEntry): void {
     const slash = path.lastIndexOf('/')
     if (!path.startsWith(ITEM_PREFIX, slash + 1) || znode.owner !== 0) return
@@ -107,8 +119,8 @@ export class QueueTally {
   }
 
   /**
-   * Returns the backoff settings that the queue's consumers have stored, which determine when failed items are due. Cached per
-   * queue.
+   * Returns the backoff settings that the queue's consumers have stored, which determine when
+   * failed items are due. Cached per queue.
    */
   retryTimesOf(queue: string): RetryTimes {
     let times = this.#retryTimes.get(queue)

@@ -17,8 +17,8 @@ export function notReadyReason(replica: ReplicaHandle): string | undefined {
 }
 
 /**
- * Returns the reason why the process should get no traffic; `undefined` if there is none. A missing leader or session is no
- * such reason.
+ * Returns the reason why the process should get no traffic; `undefined` if there is none. A missing
+ * leader or session is no such reason.
  */
 export function notServingReason(replica: ReplicaHandle): string | undefined {
   const { error, settled, waitingFor } = replica.status()
@@ -30,7 +30,9 @@ export function notServingReason(replica: ReplicaHandle): string | undefined {
     : undefined
 }
 
-/** A NestJS application shuts down only its own session, while others may keep using the replica. */
+/**
+ * A NestJS application shuts down only its own session, while others may keep using the replica.
+ */
 function isShuttingDown(all: Jobs): boolean {
   if ((all.shutdown ?? all.drained) !== undefined) return true
   const sessions = openSessions().filter(({ jobs }) => jobs.all === all)

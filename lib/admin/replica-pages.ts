@@ -1,4 +1,6 @@
-/** The HTTP routes of a process that runs a replica: health checks, metrics, status and the console. */
+/**
+ * The HTTP routes of a process that runs a replica: health checks, metrics, status and the console.
+ */
 import { archiveReportOf } from '../app/archive/archive-report.js'
 import type { ArchiveReport } from '../app/archive/archive-report.js'
 import type { Status } from '../app/session/handle.js'
@@ -27,7 +29,8 @@ export function replicaPages(
     open: {
       '/livez': () => health(replica.status().error?.message),
       '/readyz': () => health(notReadyReason(replica)),
-      // Only a process that has joined with `discover` serves this path. In other processes it is left to the application.
+      // Only a process that has joined with `discover` serves this path. In other processes it is
+      // left to the application.
       ...(isInstance && { '/servingz': () => health(notServingReason(replica)) }),
       '/metrics': (request) =>
         metrics.answerTo(request, refusedClient(request, options.token) === undefined),

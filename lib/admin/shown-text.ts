@@ -1,10 +1,14 @@
 /**
- * Lets an operator paste a name, id or key exactly as the console or the `vivarium` command displays it. Both escape or quote
- * some texts, so a pasted text is ambiguous. This file lists the stored texts that it may stand for, the *candidates*.
+ * Lets an operator paste a name, id or key exactly as the console or the `vivarium` command
+ * displays it. Both escape or quote some texts, so a pasted text is ambiguous. This file lists the
+ * stored texts that it may stand for, the *candidates*.
  */
 import { escaped } from '../core/base/brief.js'
 
-/** Reverses the escape sequences that the `vivarium` command prints in tables. Other backslashes are kept. */
+/**
+ * Reverses the escape sequences that the `vivarium` command prints in tables. Other backslashes are
+ * kept.
+ */
 export function unescaped(text: string): string {
   return text.replaceAll(/\\n|\\u([\da-f]{4})/g, (escape, digits?: string) => {
     const character = digits === undefined ? '\n' : String.fromCharCode(Number.parseInt(digits, 16))
@@ -13,17 +17,23 @@ export function unescaped(text: string): string {
 }
 
 /**
- * Matches the texts that the console shows in JSON quotes (page/queue-items.js): empty, with outer white space, or with
- * control characters.
+ * Matches the texts that the console shows in JSON quotes (page/queue-items.js): empty, with outer
+ * white space, or with control characters.
  */
 const QUOTED = /^$|^\s|\s$|\p{Cc}/u
 
-/** Returns the candidates for a pasted text: the text itself, and then the other texts that would be displayed like it. */
+/**
+ * Returns the candidates for a pasted text: the text itself, and then the other texts that would be
+ * displayed like it.
+ */
 export function candidatesOf(text: string): string[] {
   return [...new Set([text, unescaped(text), unquoted(text)])]
 }
 
-/** Returns the first candidate for a pasted name, id or key that passes `exists`, or the text itself if none does. */
+/**
+ * Returns the first candidate for a pasted name, id or key that passes `exists`, or the text itself
+ * if none does.
+ */
 export async function storedTextOf(
   text: string,
   exists: (candidate: string) => Promise<boolean> | boolean,

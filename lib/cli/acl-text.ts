@@ -1,6 +1,6 @@
 /**
- * Parses and formats ACLs in the notation of ZooKeeper's shell: `scheme:id:perms,…`. The permissions are letters of `cdrwa`:
- * create, delete, read, write, admin.
+ * Parses and formats ACLs in the notation of ZooKeeper's shell: `scheme:id:perms,…`. The
+ * permissions are letters of `cdrwa`: create, delete, read, write, admin.
  */
 import type { WireAcl } from '../shell/jute/records.js'
 import { usageFailure } from './failure.js'
@@ -11,10 +11,12 @@ const PERMS: Readonly<Record<string, number>> = { r: 1, w: 2, c: 4, d: 8, a: 16 
 export const OPEN_ACL_TEXT = 'world:anyone:cdrwa'
 
 export function parseAcl(text: string): WireAcl[] {
-  // Only a comma after permissions ends an entry, because the subject of a certificate contains commas too.
+  // Only a comma after permissions ends an entry, because the subject of a certificate contains
+  // commas too.
   return text.split(/(?<=:[a-z]*\s*),/i).map((entry) => {
     const parsed = parseAclEntry(entry)
-    // `parseAclEntry` accepts an entry without permissions, but on the command line that is a mistake.
+    // `parseAclEntry` accepts an entry without permissions, but on the command line that is a
+    // mistake.
     if (parsed !== undefined && parsed.perms !== 0) return parsed
     throw usageFailure(
       `--acl ${entry}: expected SCHEME:ID:PERMS, where PERMS consists of letters from cdrwa`,
@@ -23,8 +25,8 @@ export function parseAcl(text: string): WireAcl[] {
 }
 
 /**
- * Parses one entry. The id may contain colons (`digest:user:hash:rw`) or be empty (`auth::rw`). An entry
- * may have no permission (`ip:10.0.0.1:`).
+ * Parses one entry. The id may contain colons (`digest:user:hash:rw`) or be empty (`auth::rw`). An
+ * entry may have no permission (`ip:10.0.0.1:`).
  *
  * @returns `undefined` if the text is not an entry.
  */

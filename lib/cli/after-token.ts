@@ -1,6 +1,6 @@
 /**
- * Parses `--after-token` of `restore` and `recover`: the greatest fencing token that the user has seen. The new ensemble issues
- * only greater ones.
+ * Parses `--after-token` of `restore` and `recover`: the greatest fencing token that the user has
+ * seen. The new ensemble issues only greater ones.
  */
 import { TOKEN_MAX, isToken } from '../core/protocol/zxid.js'
 import { flagValue } from './command.js'

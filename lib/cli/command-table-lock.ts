@@ -1,4 +1,7 @@
-/** The entry of `vivarium lock` in the table of commands (command-table.ts): its help and its flags. The code is in lock/lock.ts. */
+/**
+ * The entry of `vivarium lock` in the table of commands (command-table.ts): its help and its flags.
+ * The code is in lock/lock.ts.
+ */
 import type { Command, OptionTable } from './command.js'
 
 /** @param common The flags that `lock` shares with other commands. */

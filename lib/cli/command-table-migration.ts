@@ -1,6 +1,6 @@
 /**
- * The entries of `vivarium export`, `import` and `convert` in the table of commands (command-table.ts). Their code is in
- * migration/.
+ * The entries of `vivarium export`, `import` and `convert` in the table of commands
+ * (command-table.ts). Their code is in migration/.
  */
 import { JSON_OPTION, SECRET_OPTION } from './command.js'
 import type { Command, OptionTable } from './command.js'

@@ -1,7 +1,7 @@
 /**
- * The entries of `vivarium queue`, `schedule`, `store`, `limit` and `settings` in the table of commands (command-table.ts). These
- * commands manage *resources*: the named objects that a program gets from `open`, as in `shared.queue(NAME)`. Their code is in
- * resources/.
+ * The entries of `vivarium queue`, `schedule`, `store`, `limit` and `settings` in the table of
+ * commands (command-table.ts). These commands manage *resources*: the named objects that a program
+ * gets from `open`, as in `shared.queue(NAME)`. Their code is in resources/.
  */
 import type { Command, OptionTable } from './command.js'
 import type { ResourceType } from './resources/dispatch.js'

@@ -1,4 +1,6 @@
-/** The entries of `start`, `reload` and `scale` in the table of commands. The code is in workers/. */
+/**
+ * The entries of `start`, `reload` and `scale` in the table of commands. The code is in workers/.
+ */
 import { JSON_OPTION } from './command.js'
 import type { Command, OptionTable } from './command.js'
 

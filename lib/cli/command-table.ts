@@ -1,6 +1,6 @@
 /**
- * The table of all commands: their help texts, their flags, and a `run` function that imports the command's module only when it
- * is needed. Some entries are in the files `command-table-*.ts`.
+ * The table of all commands: their help texts, their flags, and a `run` function that imports the
+ * command's module only when it is needed. Some entries are in the files `command-table-*.ts`.
  */
 import { CONNECT_DEFAULT } from './connect-string.js'
 import { JSON_OPTION, SECRET_OPTION } from './command.js'

@@ -1,6 +1,6 @@
 /**
- * Defines how a command of `vivarium` is declared, parses its arguments, and formats its help. The help and the parser
- * (`node:util`) use the same table, so they always have the same options.
+ * Defines how a command of `vivarium` is declared, parses its arguments, and formats its help. The
+ * help and the parser (`node:util`) use the same table, so they always have the same options.
  */
 import { parseArgs } from 'node:util'
 import type { ParseArgsConfig } from 'node:util'
@@ -19,7 +19,10 @@ interface OptionSpec {
 
 export type OptionTable = Readonly<Record<string, OptionSpec>>
 
-/** The parsed command-line flags by name: `true` for a boolean flag, and one or several strings for a flag with a value. */
+/**
+ * The parsed command-line flags by name: `true` for a boolean flag, and one or several strings for
+ * a flag with a value.
+ */
 export type Flags = Readonly<Record<string, string | boolean | readonly string[] | undefined>>
 
 export interface Command {
@@ -34,8 +37,8 @@ export interface Command {
   /** The minimum and maximum number of positional arguments. */
   readonly positionals: readonly [number, number]
   /**
-   * True if the positional arguments after the first are a program to run, or its arguments. `--` must precede them, so that the program's own
-   * flags are not parsed.
+   * True if the positional arguments after the first are a program to run, or its arguments. `--`
+   * must precede them, so that the program's own flags are not parsed.
    */
   readonly runsProgram?: boolean
   /** Loads the command's module and runs the command. Resolves with the exit code, or throws. */
@@ -103,7 +106,10 @@ function checkPositionalCount(
   throw usageFailure(`${what} arguments, expected ${usage}`)
 }
 
-/** Returns the arguments that may name a file or a directory. They are recognized by their placeholders in the help. */
+/**
+ * Returns the arguments that may name a file or a directory. They are recognized by their
+ * placeholders in the help.
+ */
 export function filePathsOf(
   { options, usage }: Command,
   { flags, positionals }: ParsedArgs,
@@ -188,7 +194,10 @@ export async function readStdin(bytesMax: number = Infinity): Promise<Uint8Array
   return Buffer.concat(chunks)
 }
 
-/** Parses the value of the flag `name` as a non-negative integer. `--id` allows the larger range of replica ids. */
+/**
+ * Parses the value of the flag `name` as a non-negative integer. `--id` allows the larger range of
+ * replica ids.
+ */
 export function parseInteger(name: string, text: string): number {
   if (name === '--id' ? isId(text) : /^\d{1,9}$/.test(text)) return Number(text)
   throw usageFailure(`${name} ${text}: expected a number`)

@@ -1,6 +1,6 @@
 /**
- * Parses `--connect HOST:PORT,…[/PATH]`, and translates paths for its chroot: the optional `/PATH`, to which the user's paths are
- * relative.
+ * Parses `--connect HOST:PORT,…[/PATH]`, and translates paths for its chroot: the optional `/PATH`,
+ * to which the user's paths are relative.
  */
 import { parseConnectString } from '../client/link/connect-string.js'
 import type { ConnectString } from '../client/link/connect-string.js'
@@ -20,7 +20,10 @@ export function connectStringOf(flags: Flags): ConnectString {
   }
 }
 
-/** Returns the flags with the chroot removed from `--connect`, for a command that needs znodes outside the chroot. */
+/**
+ * Returns the flags with the chroot removed from `--connect`, for a command that needs znodes
+ * outside the chroot.
+ */
 export function flagsWithoutChroot(flags: Flags): Flags {
   if (flags['connect'] === undefined) return flags
   const names = connectStringOf(flags).servers.map(({ name }) => name)

@@ -1,10 +1,11 @@
 /**
- * Computes the options of `join` with which a command (`--dir`) joins the ensemble of a running service. The topology comes from
- * the status of the service's replicas. The user must supply the secret and the certificates, because those give access to more
- * than this directory.
+ * Computes the options of `join` with which a command (`--dir`) joins the ensemble of a running
+ * service. The topology comes from the status of the service's replicas. The user must supply the
+ * secret and the certificates, because those give access to more than this directory.
  *
- * There are three kinds of ensemble: processes that share one directory (`shared`), members that are configured with `id` and
- * `peers` (`listed`), and identical instances that discover each other (`instance`).
+ * There are three kinds of ensemble: processes that share one directory (`shared`), members that
+ * are configured with `id` and `peers` (`listed`), and identical instances that discover each other
+ * (`instance`).
  */
 import type { ListedVoter } from '../core/protocol/voter-list.js'
 import type { JoinOptions } from '../app/join/join-options.js'
@@ -18,9 +19,11 @@ import { memberTls } from './serve/tls-flags.js'
 
 /**
  * @param size The number of voters of a shared directory; `undefined` for the other kinds.
- * @param statuses The statuses of the replicas that run in the directory. Replicas of earlier releases omit `ensemble`.
+ * @param statuses The statuses of the replicas that run in the directory. Replicas of earlier
+ *   releases omit `ensemble`.
  * @param voters The voters in `/zookeeper/config`. The service's option `peers` may be out of date.
- * @throws Failure if a secret or a certificate is missing, or if the members accept no further process.
+ * @throws Failure if a secret or a certificate is missing, or if the members accept no further
+ *   process.
  */
 export function joinOptionsFor(
   dir: string,
@@ -30,7 +33,8 @@ export function joinOptionsFor(
   flags: Flags,
 ): Omit<JoinOptions, 'dir'> {
   const { ensemble, access } = statuses.find((status) => status.ensemble !== undefined) ?? {}
-  // An instance usually runs in a container, which has its secret in an environment variable and not in a file.
+  // An instance usually runs in a container, which has its secret in an environment variable and
+  // not in a file.
   const env = ensemble?.kind === 'instance' && access?.hasSecret === true ? process.env : {}
   const { secret = env['VIVARIUM_SECRET'] || undefined } = readSecret(
     flagValue(flags, 'secret-file'),
@@ -83,7 +87,8 @@ export function joinOptionsFor(
   }
   const { id } = ensemble
   const peers = Object.fromEntries(ensemble.peers)
-  // An address in `peers` takes precedence, because that option is how a user corrects a wrong address in the stored list.
+  // An address in `peers` takes precedence, because that option is how a user corrects a wrong
+  // address in the stored list.
   for (const voter of voters) if (voter.address !== '') peers[voter.id] ??= voter.address
   const member = { id, listen, peers, observer: !(id in peers) }
   return { ...member, secret, acceptSecret, tls, insecure: access.isInsecure }

@@ -1,4 +1,7 @@
-/** The exit codes of `vivarium`, and `Failure`, the error that commands throw. It has a message for people and a code for scripts. */
+/**
+ * The exit codes of `vivarium`, and `Failure`, the error that commands throw. It has a message for
+ * people and a code for scripts.
+ */
 import { brief } from '../core/base/brief.js'
 import { codeOf, isError, reasonOf } from '../core/base/kind.js'
 
@@ -12,8 +15,8 @@ export const EXIT = {
   /** No server answers. */
   unreachable: 3,
   /**
-   * `vivarium lock` lost the lock and terminated its command. This is EX_TEMPFAIL of sysexits.h, which few commands use
-   * themselves.
+   * `vivarium lock` lost the lock and terminated its command. This is EX_TEMPFAIL of sysexits.h,
+   * which few commands use themselves.
    */
   lockLost: 75,
   /** `vivarium lock` cannot start its command. Shells use 126 and 127 in the same way. */
@@ -42,7 +45,10 @@ export function usageFailure(message: string): Failure {
   return new Failure(EXIT.usage, 'USAGE', message)
 }
 
-/** The error codes that mean: no server answers. For them, the exit code differs from that of a refused request. */
+/**
+ * The error codes that mean: no server answers. For them, the exit code differs from that of a
+ * refused request.
+ */
 const UNREACHABLE: ReadonlySet<string> = new Set([
   'CONNECTION_LOSS',
   'ECONNREFUSED',
@@ -56,8 +62,8 @@ const UNREACHABLE: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Converts any error to the failure of a command. A TypeError with a code, or an error of `parseArgs`, gets the exit
- * code for wrong usage.
+ * Converts any error to the failure of a command. A TypeError with a code, or an error of
+ * `parseArgs`, gets the exit code for wrong usage.
  */
 export function failureOf(error: unknown): Failure {
   if (error instanceof Failure) return error

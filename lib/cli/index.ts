@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 /**
- * The entry point of the command `vivarium`. It finds and runs a command, and converts a thrown error to an exit code.
+ * The entry point of the command `vivarium`. It finds and runs a command, and converts a thrown
+ * error to an exit code.
  */
 import { readFileSync } from 'node:fs'
 import { warnIfUnexpanded } from '../app/api/unexpanded-path.js'
@@ -35,7 +36,10 @@ function help(name: string | undefined): ExitCode {
   return EXIT.ok
 }
 
-/** Prints the version from the package.json of this package, which is three folders above dist/lib/cli. */
+/**
+ * Prints the version from the package.json of this package, which is three folders above
+ * dist/lib/cli.
+ */
 function version(): ExitCode {
   const text = readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')
   const found = JSON.parse(text) as { readonly version: string }

@@ -5,7 +5,10 @@ const SIGNALS = { SIGINT: 130, SIGTERM: 143 } as const
 
 type Signal = keyof typeof SIGNALS
 
-/** Handles both signals until `stop` is called. The first signal lets the command clean up; the second exits the process at once. */
+/**
+ * Handles both signals until `stop` is called. The first signal lets the command clean up; the
+ * second exits the process at once.
+ */
 export class Interruption {
   readonly #controller = new AbortController()
   readonly #onSignal = (signal: Signal): void => {

@@ -1,6 +1,6 @@
 /**
- * Parses JSON from znodes and from the command line. Also detects integers that are too large for a JavaScript number, which
- * `JSON.parse` would round without an error.
+ * Parses JSON from znodes and from the command line. Also detects integers that are too large for a
+ * JavaScript number, which `JSON.parse` would round without an error.
  */
 import { decodeUserText } from '../app/api/user-text.js'
 import { reasonOf } from '../core/base/kind.js'
@@ -9,7 +9,10 @@ import { Failure, usageFailure } from './failure.js'
 
 /** Enough for the largest value, with indentation and in UTF-16. */
 const INPUT_BYTES_MAX: number = 16 * 2 ** 20
-/** Matches an escape, a quotation mark, an integer (perhaps with `.0`; its digits are group 1), or another number. */
+/**
+ * Matches an escape, a quotation mark, an integer (perhaps with `.0`; its digits are group 1), or
+ * another number.
+ */
 const TOKEN = /\\.|"|(\d+)(?:\.0+)?(?![\d.eE])|\d[\d.eE+-]*/g
 
 /** @returns `undefined` if the data is not JSON. */
@@ -21,7 +24,10 @@ export function tryParseJson(data: Uint8Array): unknown {
   }
 }
 
-/** Returns the position of the first integer in valid JSON that parsing would change; `undefined` if there is none. */
+/**
+ * Returns the position of the first integer in valid JSON that parsing would change; `undefined` if
+ * there is none.
+ */
 export function findRoundedInteger(json: string): number | undefined {
   let isInString = false
   for (const { 0: token, 1: digits, index } of json.matchAll(TOKEN)) {
@@ -32,8 +38,9 @@ export function findRoundedInteger(json: string): number | undefined {
 }
 
 /**
- * True if parsing changes the integer. JavaScript prints a large number as the shortest digits that identify it, padded with
- * zeros. That form also counts as exact, so that a value which the command has printed can be stored again.
+ * True if parsing changes the integer. JavaScript prints a large number as the shortest digits that
+ * identify it, padded with zeros. That form also counts as exact, so that a value which the command
+ * has printed can be stored again.
  */
 function isRounded(digits: string): boolean {
   const number = Number(digits)

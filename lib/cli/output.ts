@@ -1,11 +1,15 @@
 /**
- * The output of a command. Results go to standard output, as text or, with `--json`, as one JSON value per line. All
- * other texts go to standard error. A terminal gets no control characters from znodes or servers.
+ * The output of a command. Results go to standard output, as text or, with `--json`, as one JSON
+ * value per line. All other texts go to standard error. A terminal gets no control characters from
+ * znodes or servers.
  */
 import { errnoOf } from './failure.js'
 import type { Failure } from './failure.js'
 
-/** Control characters except tabs and line breaks, and the characters that reverse the direction of text. */
+/**
+ * Control characters except tabs and line breaks, and the characters that reverse the direction of
+ * text.
+ */
 const UNSAFE = /[^\P{Cc}\t\n\r]|\r(?!\n)|[\u202a-\u202e\u2066-\u2069]/gu
 const ERASE_LINE = '\r\u001b[K'
 
@@ -22,7 +26,10 @@ export class Output {
     this.isJson = isJson
   }
 
-  /** Prints one result: `value` with `--json`, and otherwise what `text` returns, which must include its own line breaks. */
+  /**
+   * Prints one result: `value` with `--json`, and otherwise what `text` returns, which must include
+   * its own line breaks.
+   */
   result(value: unknown, text: () => string | Uint8Array): void {
     this.endProgress()
     const exact = this.isJson ? `${JSON.stringify(value)}\n` : text()

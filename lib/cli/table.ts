@@ -1,8 +1,10 @@
-/** Formats tables as plain text. They have no borders or colours, so scripts can parse them easily. */
+/**
+ * Formats tables as plain text. They have no borders or colours, so scripts can parse them easily.
+ */
 
 /**
- * Formats rows under a line of titles. Each column is as wide as its widest cell, and there are two blanks between
- * columns. Numbers are right-aligned. The result is `''` if there are no rows.
+ * Formats rows under a line of titles. Each column is as wide as its widest cell, and there are two
+ * blanks between columns. Numbers are right-aligned. The result is `''` if there are no rows.
  */
 export function table(
   titles: readonly string[],

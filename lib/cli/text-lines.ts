@@ -1,4 +1,7 @@
-/** Splits a stream of bytes into lines of text, with a limit on their length. `vivarium import` reads its file this way. */
+/**
+ * Splits a stream of bytes into lines of text, with a limit on their length. `vivarium import`
+ * reads its file this way.
+ */
 import { isUtf8 } from 'node:buffer'
 
 const [LF, CR] = [0x0a, 0x0d]
@@ -40,7 +43,10 @@ function lineOf(parts: readonly Uint8Array[]): Line {
   return { problem: 'the line is not UTF-8 text, nor UTF-16 with a byte order mark' }
 }
 
-/** Transcodes the stream to UTF-8 if it starts with a byte order mark of UTF-16. Other input passes through unchanged. */
+/**
+ * Transcodes the stream to UTF-8 if it starts with a byte order mark of UTF-16. Other input passes
+ * through unchanged.
+ */
 async function* asUtf8(chunks: Chunks): AsyncGenerator<Uint8Array> {
   let rest: Buffer = Buffer.alloc(0)
   let bom: number | undefined
@@ -60,7 +66,10 @@ async function* asUtf8(chunks: Chunks): AsyncGenerator<Uint8Array> {
   if (rest.length > 0) yield bom === undefined ? rest : NUL
 }
 
-/** Returns the length of the UTF-16 bytes without an incomplete code unit or surrogate pair at their end. */
+/**
+ * Returns the length of the UTF-16 bytes without an incomplete code unit or surrogate pair at their
+ * end.
+ */
 function completeLength(bytes: Buffer, isBigEndian: boolean): number {
   const end = bytes.length - (bytes.length % 2)
   const high = bytes[isBigEndian ? end - 2 : end - 1] ?? 0

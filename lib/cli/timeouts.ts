@@ -1,4 +1,7 @@
-/** The flag `--timeout`: its defaults, and the message that tells the user what a slow command is waiting for. */
+/**
+ * The flag `--timeout`: its defaults, and the message that tells the user what a slow command is
+ * waiting for.
+ */
 import { isSet, flagValue } from './command.js'
 import type { Flags } from './command.js'
 import { Output } from './output.js'
@@ -7,8 +10,8 @@ import { parseDuration } from './times.js'
 /** The default timeout for a server's reply, and for `status` and `top` with `--dir`. */
 export const REPLY_TIMEOUT_MS = 5000
 /**
- * The default timeout of the other commands with `--dir`. It is longer, because a replica cannot answer while it writes to its
- * disk.
+ * The default timeout of the other commands with `--dir`. It is longer, because a replica cannot
+ * answer while it writes to its disk.
  */
 export const DIRECTORY_TIMEOUT_MS = 30_000
 /** A command says what it waits for after this time. */

@@ -1,4 +1,7 @@
-/** Detects a directory with the data files of Apache ZooKeeper, so that `vivarium serve` can warn that it does not read them. */
+/**
+ * Detects a directory with the data files of Apache ZooKeeper, so that `vivarium serve` can warn
+ * that it does not read them.
+ */
 import { existsSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 

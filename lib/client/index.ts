@@ -1,5 +1,8 @@
 /// <reference types="node" preserve="true" />
-/** The entry point of `vivarium/client`: a session over ZooKeeper's protocol, in a process that is no replica. */
+/**
+ * The entry point of `vivarium/client`: a session over ZooKeeper's protocol, in a process that is
+ * no replica.
+ */
 export { connect } from './session/connect.js'
 export type { ConnectOptions } from './session/connect.js'
 export type { Client } from './session/client.js'

@@ -15,20 +15,26 @@ import type { OptionSet } from '../core/base/option-set.js'
 /** The options of {@link startWorkers}. */
 export interface WorkersOptions {
   /**
-   * The number of worker processes, from 1 to 1024. The very first start of an ensemble needs `size` processes in total.
+   * The number of worker processes, from 1 to 1024. The very first start of an ensemble needs
+   * `size` processes in total.
    *
-   * @default The value of `size`. Without `dir` and `size`, that of the variable `VIVARIUM_SIZE`, or else 1.
+   * @default The value of `size`. Without `dir` and `size`, that of the variable `VIVARIUM_SIZE`,
+   *   or else 1.
    */
   readonly workers?: number | undefined
   /** The directory that the program joins. The program gets its absolute path in `VIVARIUM_DIR`. */
   readonly dir: string
   /**
-   * The number of voters, from 1 to 99, as in the program's call of `join`. The program gets it in `VIVARIUM_SIZE`.
+   * The number of voters, from 1 to 99, as in the program's call of `join`. The program gets it in
+   * `VIVARIUM_SIZE`.
    *
    * @default 1
    */
   readonly size?: number | undefined
-  /** The program that each worker runs: a path or a `file:` URL. Each new process reads the file again. */
+  /**
+   * The program that each worker runs: a path or a `file:` URL. Each new process reads the file
+   * again.
+   */
   readonly exec: string | URL
   /**
    * The working directory of the workers, in which a relative `exec` is looked up. For release
@@ -42,52 +48,56 @@ export interface WorkersOptions {
   /** The command-line arguments of the program. By default there are none. */
   readonly args?: readonly string[] | undefined
   /**
-   * Flags of Node.js for the workers. The default is the flags of this process, so that loaders such as tsx and ts-node also apply
-   * to the workers.
+   * Flags of Node.js for the workers. The default is the flags of this process, so that loaders
+   * such as tsx and ts-node also apply to the workers.
    */
   readonly execArgv?: readonly string[] | undefined
   /**
-   * Environment variables for the workers, in addition to those of this process. `undefined` removes a variable. As under pm2,
-   * each worker also gets its own `NODE_APP_INSTANCE`, from 0 on, which a replacement process keeps.
+   * Environment variables for the workers, in addition to those of this process. `undefined`
+   * removes a variable. As under pm2, each worker also gets its own `NODE_APP_INSTANCE`, from 0 on,
+   * which a replacement process keeps.
    */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined
   /**
-   * The time in ms from SIGTERM to SIGKILL when a worker is stopped. A worker that has to be killed causes a warning. Make it
-   * longer than the program's graceful shutdown, including the `timeout` of `drain`.
+   * The time in ms from SIGTERM to SIGKILL when a worker is stopped. A worker that has to be killed
+   * causes a warning. Make it longer than the program's graceful shutdown, including the `timeout`
+   * of `drain`.
    *
    * @default 10000
    */
   readonly stopTimeout?: number | undefined
   /**
-   * The time in ms in which each new process of a `restart` must become ready. Otherwise `restart` rejects with `WORKER_FAILED`.
-   * It does not limit the first start.
+   * The time in ms in which each new process of a `restart` must become ready. Otherwise `restart`
+   * rejects with `WORKER_FAILED`. It does not limit the first start.
    *
    * @default 60000
    */
   readonly readyTimeout?: number | undefined
   /**
-   * The time in ms for which a worker that a signal has suspended (SIGSTOP, Ctrl-Z) may leave the others without a leader. It counts
-   * from when they notice, which takes about 3 s. The worker is then killed and replaced, with a warning. A worker that is only
-   * blocked, or waits at a breakpoint, is left alone. `Infinity` turns this off.
+   * The time in ms for which a worker that a signal has suspended (SIGSTOP, Ctrl-Z) may leave the
+   * others without a leader. It counts from when they notice, which takes about 3 s. The worker is
+   * then killed and replaced, with a warning. A worker that is only blocked, or waits at a
+   * breakpoint, is left alone. `Infinity` turns this off.
    *
    * @default 5000
    */
   readonly stallTimeout?: number | undefined
   /**
-   * Starts each new process beside the one that it replaces, and stops the old one only when the new
-   * one is ready and has run for `minUptime`. So even a single worker refuses no connection. If the
-   * new process dies or does not become ready, `restart` rejects, and the old one goes on.
+   * Starts each new process beside the one that it replaces, and stops the old one only when the
+   * new one is ready and has run for `minUptime`. So even a single worker refuses no connection. If
+   * the new process dies or does not become ready, `restart` rejects, and the old one goes on.
    *
-   * Both processes have the same `NODE_APP_INSTANCE`, and both take requests and jobs meanwhile. The
-   * new one must listen on as many ports as the old one, or call {@link ready}.
+   * Both processes have the same `NODE_APP_INSTANCE`, and both take requests and jobs meanwhile.
+   * The new one must listen on as many ports as the old one, or call {@link ready}.
    *
    * @default false
    */
   readonly overlap?: boolean | undefined
   /**
-   * The time in ms for which a new process must run after it has become ready, before `restart` goes
-   * on. A version that crashes sooner is not deployed to further workers. If you set this option,
-   * `startWorkers` also waits until each worker listens, calls {@link ready} or has run this long.
+   * The time in ms for which a new process must run after it has become ready, before `restart`
+   * goes on. A version that crashes sooner is not deployed to further workers. If you set this
+   * option, `startWorkers` also waits until each worker listens, calls {@link ready} or has run
+   * this long.
    *
    * @default 500
    */
@@ -100,20 +110,24 @@ export interface WorkersOptions {
    */
   readonly maxRestartDelay?: number | undefined
   /**
-   * The resident memory (RSS) in bytes above which a process is replaced gracefully, as by `restart`,
-   * with a warning. It is checked every second, but no process is replaced in its first ten seconds.
-   * The limit includes the replica's thread, and must be at least 16 MiB. By default there is none.
+   * The resident memory (RSS) in bytes above which a process is replaced gracefully, as by
+   * `restart`, with a warning. It is checked every second, but no process is replaced in its first
+   * ten seconds. The limit includes the replica's thread, and must be at least 16 MiB. By default
+   * there is none.
    */
   readonly maxMemory?: number | undefined
   /** Aborts the start and stops all workers. Has no effect once `startWorkers` has resolved. */
   readonly signal?: AbortSignal | undefined
 }
 
-/** The options of {@link startWorkers} for a program that calls `open`, which can take its settings from environment variables. */
+/**
+ * The options of {@link startWorkers} for a program that calls `open`, which can take its settings
+ * from environment variables.
+ */
 export interface OpenWorkersOptions extends Omit<WorkersOptions, 'dir'> {
   /**
-   * The directory that the program opens, which gets its absolute path in `VIVARIUM_DIR`. Without this option, the program's own
-   * settings decide, and the workers may be clients of a server.
+   * The directory that the program opens, which gets its absolute path in `VIVARIUM_DIR`. Without
+   * this option, the program's own settings decide, and the workers may be clients of a server.
    */
   readonly dir?: string | undefined
 }
@@ -231,7 +245,10 @@ export function sizeIn(env: Program['env']): number {
   return Number(/^[\s'"]*([1-9]\d?)[\s'"]*$/.exec(env['VIVARIUM_SIZE'] ?? '')?.[1] ?? 1)
 }
 
-/** Removes flags with inline code, such as `-e`. A worker would otherwise run that code instead of its file. */
+/**
+ * Removes flags with inline code, such as `-e`. A worker would otherwise run that code instead of
+ * its file.
+ */
 function withoutInlineCode(execArgv: readonly string[]): string[] {
   return execArgv.filter((word, at) => {
     const flag = word.startsWith('-') ? word.replace(/=.*/s, '') : execArgv[at - 1]

@@ -9,7 +9,9 @@ import { realPathOf } from './release-links.js'
 import type { Report } from './report.js'
 
 export class PinnedDirectories {
-  /** The real path of the directory of `open()`, if the workers use it. It becomes `VIVARIUM_DIR`. */
+  /**
+   * The real path of the directory of `open()`, if the workers use it. It becomes `VIVARIUM_DIR`.
+   */
   readonly ofVariable: string | undefined
   /** The real paths that each of the first workers has opened. */
   readonly #opened: readonly (readonly string[])[]

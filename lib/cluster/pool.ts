@@ -10,11 +10,19 @@ import type { Launcher } from './launcher.js'
 import { SupervisedWorker } from './supervised-worker.js'
 import type { WorkerStatus } from './supervised-worker.js'
 
-/** After this many deaths of a worker in a row, calls that wait for it reject. It is still started again. */
+/**
+ * After this many deaths of a worker in a row, calls that wait for it reject. It is still started
+ * again.
+ */
 const FAILURES_MAX = 3
-/** If a worker has been ready for this long without listening on a port, it is assumed that it never will. */
+/**
+ * If a worker has been ready for this long without listening on a port, it is assumed that it never
+ * will.
+ */
 const SERVE_WAIT_MS = 10_000
-/** How often `until` polls. Events are not enough, because some conditions depend on elapsed time. */
+/**
+ * How often `until` polls. Events are not enough, because some conditions depend on elapsed time.
+ */
 const CHECK_MS = 100
 
 export interface Wait {

@@ -1,7 +1,7 @@
 /**
  * Replaces running processes, one at a time: all of them in a rolling restart, or one that uses too
- * much memory. With the option `overlap`, the new process (the *successor*) is a second entry of the
- * pool with the same number, and only one of the two stays.
+ * much memory. With the option `overlap`, the new process (the *successor*) is a second entry of
+ * the pool with the same number, and only one of the two stays.
  */
 import { warn } from '../app/api/warning.js'
 import { reasonOf } from '../core/base/kind.js'
@@ -37,8 +37,8 @@ export class Replacements {
   }
 
   /**
-   * Replaces the processes that were started before this call. If several calls overlap, all of them
-   * choose the same process next. So only one is replaced at a time.
+   * Replaces the processes that were started before this call. If several calls overlap, all of
+   * them choose the same process next. So only one is replaced at a time.
    */
   async restart(signal: AbortSignal | undefined): Promise<void> {
     const pool = this.#pool
@@ -135,7 +135,8 @@ export class Replacements {
   }
 
   async #replace(worker: SupervisedWorker, wait: Wait): Promise<void> {
-    // A process that is neither ready nor serving is of no use, and its successor may need its slot.
+    // A process that is neither ready nor serving is of no use, and its successor may need its
+    // slot.
     const isUseful = worker.state === 'ready' || worker.serves
     if (this.#settings.overlaps && isUseful) return this.#overlap(worker, wait)
     await worker.stop()

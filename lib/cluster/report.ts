@@ -1,6 +1,6 @@
 /**
- * The reports that a worker sends to its primary process about its replica. The application may send its own messages
- * over the same channel.
+ * The reports that a worker sends to its primary process about its replica. The application may
+ * send its own messages over the same channel.
  */
 import type { Status } from '../app/session/handle.js'
 
@@ -10,11 +10,17 @@ export interface Report {
   readonly role: Status['role']
   /** The epoch of the replica's leader. Without a leader, the last known epoch. */
   readonly epoch: number
-  /** The ids of the voters in this process: its own replica, and voters taken over from processes that are gone. */
+  /**
+   * The ids of the voters in this process: its own replica, and voters taken over from processes
+   * that are gone.
+   */
   readonly votes: readonly number[]
   /** True if the ensemble's leader is in this process. */
   readonly leads: boolean
-  /** True if the replica is in sync with an established leader, or is that leader. Also true for a connected client. */
+  /**
+   * True if the replica is in sync with an established leader, or is that leader. Also true for a
+   * connected client.
+   */
   readonly inSync: boolean
   /** The number of voters of the ensemble. */
   readonly voters: number
@@ -39,8 +45,8 @@ interface ReportMessage {
 }
 
 /**
- * The primary's message that all workers are being closed. Node emits a message with such a `cmd` as
- * `internalMessage`, so the program's listeners do not get it.
+ * The primary's message that all workers are being closed. Node emits a message with such a `cmd`
+ * as `internalMessage`, so the program's listeners do not get it.
  */
 export const CLOSING = { cmd: 'NODE_VIVARIUM', act: 'closing' } as const
 /** Asks a worker to show that its event loop is not blocked. */
@@ -83,18 +89,22 @@ export function reportIn(message: unknown): Report | undefined {
 }
 
 /**
- * True if a rolling restart may stop the worker with the report `candidate`: the voters in sync are a majority without that
- * worker, or waiting would not help.
+ * True if a rolling restart may stop the worker with the report `candidate`: the voters in sync are
+ * a majority without that worker, or waiting would not help.
  *
- * @param all  The last report of every worker. A suspended worker's report may be stale; the leader's is current.
- * @param isLate  True if the restart has waited long enough for a process to take over a missing voter.
+ * @param all The last report of every worker. A suspended worker's report may be stale; the
+ *   leader's is current.
+ * @param isLate True if the restart has waited long enough for a process to take over a missing
+ *   voter.
  */
 export function canSpare(candidate: Report, all: readonly Report[], isLate: boolean): boolean {
-  // The stale report of a suspended former leader may still say that it leads, so only the newest epoch counts.
+  // The stale report of a suspended former leader may still say that it leads, so only the newest
+  // epoch counts.
   const epoch = Math.max(...all.map((report) => report.epoch))
   const leader = all.find((report) => report.epoch === epoch && report.votersInSync !== undefined)
-  // No report lists the voters in sync if the leader runs outside the workers, or is a voter that a worker took over
-  // from another process. The majority cannot be checked then, so the stop is allowed.
+  // No report lists the voters in sync if the leader runs outside the workers, or is a voter that a
+  // worker took over from another process. The majority cannot be checked then, so the stop is
+  // allowed.
   if (leader?.votersInSync === undefined) return true
   const inSync = new Set(leader.votersInSync)
   const isMissing = all.some(({ votes }) => votes.some((id) => !inSync.has(id)))

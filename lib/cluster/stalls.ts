@@ -1,6 +1,7 @@
 /**
- * Decides which workers must be killed because they block the ensemble. That is the case if a signal such as SIGSTOP has suspended
- * a worker that may hold a vote, and no running worker is in sync. A suspended worker that the others do not need is left alone.
+ * Decides which workers must be killed because they block the ensemble. That is the case if a
+ * signal such as SIGSTOP has suspended a worker that may hold a vote, and no running worker is in
+ * sync. A suspended worker that the others do not need is left alone.
  */
 import type { Report } from './report.js'
 
@@ -17,8 +18,9 @@ export class Stalls {
   readonly #timeoutMs: number
   readonly #stoppedAmong: (pids: readonly number[]) => readonly number[]
   /**
-   * For each pid, the number of further checks in a row that have found it blocking. Checks are counted instead of time, so that a
-   * pause of the primary process itself counts as only one check.
+   * For each pid, the number of further checks in a row that have found it blocking. Checks are
+   * counted instead of time, so that a pause of the primary process itself counts as only one
+   * check.
    */
   #checks = new Map<number, number>()
 

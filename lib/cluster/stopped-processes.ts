@@ -1,4 +1,7 @@
-/** Asks the operating system which processes a signal has suspended (SIGSTOP, Ctrl-Z). A process that a debugger holds does not count. */
+/**
+ * Asks the operating system which processes a signal has suspended (SIGSTOP, Ctrl-Z). A process
+ * that a debugger holds does not count.
+ */
 import { spawnSync } from 'node:child_process'
 import { isStopped } from '../shell/directory/process-identity.js'
 import { HAS_PROC, HAS_SIGNALS } from '../shell/platform/system.js'

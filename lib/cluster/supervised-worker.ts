@@ -1,8 +1,10 @@
 /**
- * Supervises one worker of `startWorkers`. A worker keeps its number, while its process may be restarted or replaced.
+ * Supervises one worker of `startWorkers`. A worker keeps its number, while its process may be
+ * restarted or replaced.
  *
- * An unexpected exit of the process is a *death*, after which it is restarted with exponential backoff. If the replica of a
- * process has failed permanently, the process is terminated, which also counts as a death.
+ * An unexpected exit of the process is a *death*, after which it is restarted with exponential
+ * backoff. If the replica of a process has failed permanently, the process is terminated, which
+ * also counts as a death.
  */
 import type { Worker } from 'node:cluster'
 import { randomInt } from 'node:crypto'
@@ -18,18 +20,19 @@ import type { CLOSING, PING, Report } from './report.js'
 
 const RETRY_MS_MIN = 100
 /**
- * If a worker was ready for this long, its count of consecutive deaths is reset. If its process runs for this long
- * without being ready, it counts as stuck.
+ * If a worker was ready for this long, its count of consecutive deaths is reset. If its process
+ * runs for this long without being ready, it counts as stuck.
  */
 const STABLE_MS = 10_000
 /** How long each worker must be ready without interruption before a restart continues. */
 const STEADY_MS = 500
 
 /**
- * The state of a worker. A worker is ready when its replica is in sync. If earlier processes listened on a port or called
- * {@link ready}, the new one must do so too.
+ * The state of a worker. A worker is ready when its replica is in sync. If earlier processes
+ * listened on a port or called {@link ready}, the new one must do so too.
  *
- * - `starting`: the process runs, but is not ready. That includes a healthy process whose replica has lost its leader.
+ * - `starting`: the process runs, but is not ready. That includes a healthy process whose replica
+ *   has lost its leader.
  * - `ready`: the process is ready.
  * - `stopping`: the process was told to exit.
  * - `waiting`: the process has exited unexpectedly, and will be restarted after a backoff delay.
@@ -49,23 +52,37 @@ export interface WorkerStatus {
   readonly replica: number | undefined
   /** The role of the worker's replica in the ensemble; `undefined` until the program has joined. */
   readonly role: Status['role'] | undefined
-  /** True if the process hosts a voter: its own replica, or a voter that it took over from a process that is gone. */
+  /**
+   * True if the process hosts a voter: its own replica, or a voter that it took over from a process
+   * that is gone.
+   */
   readonly votes: boolean
   /** True if the ensemble's leader is in this process. */
   readonly leads: boolean
-  /** The number of unexpected exits in a row. The count starts again after the worker was ready for ten seconds, or a longer `minUptime`, and at a `restart`. */
+  /**
+   * The number of unexpected exits in a row. The count starts again after the worker was ready for
+   * ten seconds, or a longer `minUptime`, and at a `restart`.
+   */
   readonly failures: number
-  /** The latest unexpected exit of this worker's process. An exit through `restart` or `close` neither sets nor clears it. */
+  /**
+   * The latest unexpected exit of this worker's process. An exit through `restart` or `close`
+   * neither sets nor clears it.
+   */
   readonly death: Death | undefined
 }
 
 /** An unexpected exit of a worker's process. */
 export interface Death {
-  /** The exit code; `null` if a signal has terminated the process, or if it could not be started. */
+  /**
+   * The exit code; `null` if a signal has terminated the process, or if it could not be started.
+   */
   readonly code: number | null
   /** The signal that has terminated the process, such as `SIGKILL`; otherwise `null`. */
   readonly signal: string | null
-  /** Why the process could not be started, why its replica has failed, or why it was killed while it was suspended. */
+  /**
+   * Why the process could not be started, why its replica has failed, or why it was killed while it
+   * was suspended.
+   */
   readonly error?: Error
 }
 
@@ -76,7 +93,10 @@ export class SupervisedWorker {
   #worker: Worker | undefined
   #ended: Promise<void> = Promise.resolve()
   #isStopping = false
-  /** The reason why the process must exit: its replica has failed, or it is suspended and blocks the others. */
+  /**
+   * The reason why the process must exit: its replica has failed, or it is suspended and blocks the
+   * others.
+   */
   #failure: Error | undefined
   #killing: Timer | undefined
   #isRetired = false
@@ -85,7 +105,10 @@ export class SupervisedWorker {
   #retry: Timer | undefined
   #report = NO_REPLICA
   #isListening = false
-  /** True if this worker need not listen on a port or call `ready` to be ready, because enough other workers do. */
+  /**
+   * True if this worker need not listen on a port or call `ready` to be ready, because enough other
+   * workers do.
+   */
   #isServingWaived = false
   #isReady = false
   #since = 0
@@ -212,7 +235,9 @@ export class SupervisedWorker {
     }
   }
 
-  /** Starts a process that is to replace the running one of `other`, and so must serve as it does. */
+  /**
+   * Starts a process that is to replace the running one of `other`, and so must serve as it does.
+   */
   startBeside(other: SupervisedWorker): void {
     this.#predecessor = { serves: other.serves, portCount: other.#portCount }
     this.start()
@@ -266,14 +291,19 @@ export class SupervisedWorker {
     this.#changed()
   }
 
-  /** Lets the worker count as ready without listening on a port or calling `ready`, provided that its replica is in sync. */
+  /**
+   * Lets the worker count as ready without listening on a port or calling `ready`, provided that
+   * its replica is in sync.
+   */
   waiveServing(): void {
     if (this.#isServingWaived || !this.#report.inSync) return
     this.#isServingWaived = true
     this.#changed()
   }
 
-  /** Sets the number of deaths to 0. If the worker waits for its next start, it is started at once. */
+  /**
+   * Sets the number of deaths to 0. If the worker waits for its next start, it is started at once.
+   */
   resetFailures(): void {
     this.#failures = 0
     if (this.#retry !== undefined) this.start()
@@ -289,7 +319,10 @@ export class SupervisedWorker {
     if (this.#worker?.isConnected() === true) this.#worker.send(message, () => undefined)
   }
 
-  /** Sends SIGTERM, and SIGKILL after the timeout. Resolves when the process has exited. The process is not restarted automatically. */
+  /**
+   * Sends SIGTERM, and SIGKILL after the timeout. Resolves when the process has exited. The process
+   * is not restarted automatically.
+   */
   async stop(): Promise<void> {
     clearTimeout(this.#retry)
     this.#retry = undefined
@@ -298,13 +331,15 @@ export class SupervisedWorker {
     if (this.#isStopping) return this.#ended
     this.#isStopping = true
     this.#changed()
-    // If the replica has failed, the process has got SIGTERM already. A program may take a second SIGTERM as a demand
-    // to end at once.
+    // If the replica has failed, the process has got SIGTERM already. A program may take a second
+    // SIGTERM as a demand to end at once.
     if (this.#failure === undefined) this.#terminate()
     await this.#ended
   }
 
-  /** Sends SIGKILL to a process that is suspended, or must not serve. The exit counts as a death. */
+  /**
+   * Sends SIGKILL to a process that is suspended, or must not serve. The exit counts as a death.
+   */
   kill(reason: string): void {
     this.#failure ??= new Error(reason)
     this.#worker?.process.kill('SIGKILL')
@@ -364,7 +399,9 @@ export class SupervisedWorker {
     return this.serves && this.#portCount >= portCount
   }
 
-  /** Sets the number of deaths to 0 if the worker has been ready for `STABLE_MS` and `minUptime`. */
+  /**
+   * Sets the number of deaths to 0 if the worker has been ready for `STABLE_MS` and `minUptime`.
+   */
   #resetFailuresIfStable(): void {
     if (this.#isReady && this.#isLongUnchanged && this.#hasMinUptime) this.#failures = 0
   }
@@ -374,7 +411,10 @@ export class SupervisedWorker {
   }
 }
 
-/** Under `node --watch`, each process reports the files that it loads to its parent. Forwards the workers' reports to the watcher. */
+/**
+ * Under `node --watch`, each process reports the files that it loads to its parent. Forwards the
+ * workers' reports to the watcher.
+ */
 function passToWatcher(message: unknown): void {
   if (process.env['WATCH_REPORT_DEPENDENCIES'] === undefined) return
   if (!['watch:import', 'watch:require'].some((key) => key in Object(message))) return
@@ -383,8 +423,8 @@ function passToWatcher(message: unknown): void {
 }
 
 /**
- * Returns the delay before the next start. It doubles with each death, up to `limitMs`. Up to half of it is
- * random, so that many workers do not start at the same moment.
+ * Returns the delay before the next start. It doubles with each death, up to `limitMs`. Up to half
+ * of it is random, so that many workers do not start at the same moment.
  */
 function retryMs(failures: number, limitMs: number): number {
   const most = Math.min(Math.ceil(limitMs), RETRY_MS_MIN * 2 ** (failures - 1))

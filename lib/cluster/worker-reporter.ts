@@ -110,8 +110,8 @@ export class WorkerReporter {
     const text = JSON.stringify(message)
     if (text === this.#reported || !process.connected) return
     this.#reported = text
-    // The empty callback swallows the error if the IPC channel closes right now. Without a callback, Node would emit an
-    // `error` event on the application's `process`.
+    // The empty callback swallows the error if the IPC channel closes right now. Without a
+    // callback, Node would emit an `error` event on the application's `process`.
     process.send?.(message, undefined, undefined, () => undefined)
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Finds and closes the servers whose ports a worker shares. Node's `worker.disconnect()` would close
- * them too, but it resets keep-alive connections that are in use, and closes the IPC channel.
+ * Finds and closes the servers whose ports a worker shares. Node's `worker.disconnect()` would
+ * close them too, but it resets keep-alive connections that are in use, and closes the IPC channel.
  */
 import { subscribe } from 'node:diagnostics_channel'
 import type { Server as HttpServer } from 'node:http'

@@ -60,24 +60,29 @@ export class WorkerShutdown {
     return (this.#owner ??= this.#isOnlyListener ? 'library' : 'program')
   }
 
-  /** Handles SIGTERM. If the program has its own listener for SIGTERM, the program must end the process. */
+  /**
+   * Handles SIGTERM. If the program has its own listener for SIGTERM, the program must end the
+   * process.
+   */
   readonly onTerminate = (): void => {
     this.#mayClose.resolve()
     if (this.#decideOwner() === 'library') return void this.#leave()
-    // Remove this listener before the other SIGTERM listeners run. Some libraries, such as signal-exit, end the process
-    // only if no listener but their own is registered.
+    // Remove this listener before the other SIGTERM listeners run. Some libraries, such as
+    // signal-exit, end the process only if no listener but their own is registered.
     process.off('SIGTERM', this.onTerminate)
-    // The channel to the primary process does not keep this process running any more. So the process ends once the
-    // program has closed everything.
+    // The channel to the primary process does not keep this process running any more. So the
+    // process ends once the program has closed everything.
     process.channel?.unref()
   }
 
   /**
-   * The default shutdown: waits until connections have finished and writes are settled, then terminates the process with SIGTERM.
-   * The jobs of sessions with the option `resume` are drained meanwhile.
+   * The default shutdown: waits until connections have finished and writes are settled, then
+   * terminates the process with SIGTERM. The jobs of sessions with the option `resume` are drained
+   * meanwhile.
    *
-   * The sessions of replicas are not closed, because the program would get errors from them. They end with the process, whose exit
-   * the other members notice at once. A server would not notice the exit of a client, so a client's session is closed last.
+   * The sessions of replicas are not closed, because the program would get errors from them. They
+   * end with the process, whose exit the other members notice at once. A server would not notice
+   * the exit of a client, so a client's session is closed last.
    */
   async #leave(): Promise<void> {
     if (this.#isLeaving) return
@@ -114,7 +119,8 @@ export class WorkerShutdown {
         `this worker ends with unfinished jobs, ${this.#drainMs} ms after SIGTERM. A longer stopTimeout of startWorkers gives them more time`,
       )
     }
-    // This is a graceful shutdown, so a queue must not add it to the crash count of the running jobs.
+    // This is a graceful shutdown, so a queue must not add it to the crash count of the running
+    // jobs.
     for (const { jobs } of sessions) jobs.all.close()
     // A sync settles after all earlier requests of its session.
     const connected = this.#reporter.sessions.filter(({ state }) => state === 'connected')
@@ -137,8 +143,8 @@ export class WorkerShutdown {
   }
 
   /**
-   * Makes the last save to each archive. The program's calls wait meanwhile, and may time out. Uncaught errors are therefore
-   * ignored, so that they cannot abort the save.
+   * Makes the last save to each archive. The program's calls wait meanwhile, and may time out.
+   * Uncaught errors are therefore ignored, so that they cannot abort the save.
    */
   async #saveToArchives(): Promise<void> {
     const archived = this.#reporter.sessions.filter(

@@ -1,8 +1,10 @@
 /**
- * `startWorkers` loads this file into its workers before their program (`--require`). This file learns of the program's
- * replicas through `node:diagnostics_channel`, so the program need not register them.
+ * `startWorkers` loads this file into its workers before their program (`--require`). This file
+ * learns of the program's replicas through `node:diagnostics_channel`, so the program need not
+ * register them.
  *
- * Threads and child processes of a worker inherit its flags, and load this file too. There it does nothing.
+ * Threads and child processes of a worker inherit its flags, and load this file too. There it does
+ * nothing.
  */
 import cluster from 'node:cluster'
 import { channel } from 'node:diagnostics_channel'
@@ -15,11 +17,16 @@ import { WorkerReporter } from './worker-reporter.js'
 import type { ClientMessage } from './worker-reporter.js'
 import { WorkerShutdown } from './worker-shutdown.js'
 
-/** How often the worker polls its replica's status to report it to the primary. Some changes cause no event. */
+/**
+ * How often the worker polls its replica's status to report it to the primary. Some changes cause
+ * no event.
+ */
 const REPORT_MS = 200
 const MEMORY_CHECK_MS = 1000
 
-/** The export keeps these channels alive. Bun 1.3 would otherwise collect them with their listeners. */
+/**
+ * The export keeps these channels alive. Bun 1.3 would otherwise collect them with their listeners.
+ */
 export const channels: Readonly<Record<'replica' | 'client' | 'ready', Channel>> = {
   replica: channel('vivarium:replica'),
   client: channel('vivarium:client'),
@@ -27,7 +34,8 @@ export const channels: Readonly<Record<'replica' | 'client' | 'ready', Channel>>
 }
 
 if (cluster.worker !== undefined) {
-  // A primary process of 0.2.0 may outlive an upgrade of the package. It imports this file with the time in the URL.
+  // A primary process of 0.2.0 may outlive an upgrade of the package. It imports this file with the
+  // time in the URL.
   const inUrl = new URL(import.meta.url).searchParams.get('drainMs')
   const drainMs = Number(inUrl ?? process.env['VIVARIUM_DRAIN_MS'])
   const reporter = new WorkerReporter()
@@ -45,8 +53,8 @@ if (cluster.worker !== undefined) {
     if (cmd === PING.cmd && act === PING.act) reporter.pinged()
   })
   acceptTermination(cluster.worker)
-  // Workers ignore SIGINT. Ctrl-C in a terminal also signals the primary process, which can then stop the workers in
-  // order. If the signal kills the primary, the workers exit too.
+  // Workers ignore SIGINT. Ctrl-C in a terminal also signals the primary process, which can then
+  // stop the workers in order. If the signal kills the primary, the workers exit too.
   process.on('SIGINT', () => undefined)
   // Likewise for a terminal that is closed, if the primary is `vivarium start`, which handles that.
   if (process.env['VIVARIUM_SIGHUP'] === 'ignore') process.on('SIGHUP', () => undefined)

@@ -22,7 +22,10 @@ const WARN_AFTER_MS = 10_000
 
 /** The events of {@link Workers}, with the types of their listeners. */
 export type WorkersEvents = {
-  /** The state, process or role of a worker has changed, or it has died. `status()` already shows the change. */
+  /**
+   * The state, process or role of a worker has changed, or it has died. `status()` already shows
+   * the change.
+   */
   worker: (worker: WorkerStatus) => void
 }
 
@@ -33,9 +36,10 @@ export interface RestartOptions {
 }
 
 /**
- * The worker processes that {@link startWorkers} supervises. A worker that exits unexpectedly, or whose replica has failed, is
- * restarted with exponential backoff from 0.1 s up to `maxRestartDelay`. Three such exits in a row cause a warning. If this process dies, the
- * workers exit too.
+ * The worker processes that {@link startWorkers} supervises. A worker that exits unexpectedly, or
+ * whose replica has failed, is restarted with exponential backoff from 0.1 s up to
+ * `maxRestartDelay`. Three such exits in a row cause a warning. If this process dies, the workers
+ * exit too.
  */
 export class Workers {
   readonly #launcher: Launcher
@@ -63,7 +67,10 @@ export class Workers {
     }, STALL_CHECK_MS).unref()
   }
 
-  /** Starts the workers, and resolves when all are ready. If that fails, all are stopped. Programs call {@link startWorkers} instead. */
+  /**
+   * Starts the workers, and resolves when all are ready. If that fails, all are stopped. Programs
+   * call {@link startWorkers} instead.
+   */
   static async start(checked: CheckedWorkers): Promise<Workers> {
     const workers = new Workers(checked)
     const timer = setTimeout(() => workers.#warnOfWaiting(), WARN_AFTER_MS)
@@ -101,7 +108,10 @@ export class Workers {
     return this.#pool.workers.map((worker) => worker.status())
   }
 
-  /** Adds a listener for an event. The only event is `worker`, which reports each change of a worker's status. */
+  /**
+   * Adds a listener for an event. The only event is `worker`, which reports each change of a
+   * worker's status.
+   */
   on<Name extends keyof WorkersEvents>(name: Name, listener: WorkersEvents[Name]): this {
     this.#listeners.add(name, listener, false)
     return this
@@ -114,20 +124,22 @@ export class Workers {
   }
 
   /**
-   * Performs a rolling restart, as for a deployment: replaces the processes one at a time, first those without a
-   * vote, and the leader last. The next process is replaced only when all workers are ready again. If there are enough voters, a
-   * majority of them must also be in sync without that process.
+   * Performs a rolling restart, as for a deployment: replaces the processes one at a time, first
+   * those without a vote, and the leader last. The next process is replaced only when all workers
+   * are ready again. If there are enough voters, a majority of them must also be in sync without
+   * that process.
    *
-   * Without the option `overlap`, each process is stopped before its replacement starts, so a single
-   * worker refuses connections meanwhile. A program that fails within `minUptime` then affects one
-   * worker, and with `overlap` none. The others keep running the old program. Call `restart` again
-   * with a repaired program: a stuck process is replaced first.
+   * Without the option `overlap`, each process is stopped before its replacement starts, so a
+   * single worker refuses connections meanwhile. A program that fails within `minUptime` then
+   * affects one worker, and with `overlap` none. The others keep running the old program. Call
+   * `restart` again with a repaired program: a stuck process is replaced first.
    *
-   * Calls may overlap. A later call does not wait for an earlier call, and also replaces the processes that the earlier call has
-   * started so far.
+   * Calls may overlap. A later call does not wait for an earlier call, and also replaces the
+   * processes that the earlier call has started so far.
    *
-   * @throws ZooKeeperError `WORKER_FAILED` if a new process died three times in a row (with `overlap`: once) or was not ready within `readyTimeout`, or
-   *   if the workers were closed. The other workers continue unchanged.
+   * @throws ZooKeeperError `WORKER_FAILED` if a new process died three times in a row (with
+   *   `overlap`: once) or was not ready within `readyTimeout`, or if the workers were closed. The
+   *   other workers continue unchanged.
    * @throws `signal.reason` if the signal is aborted.
    */
   async restart(options: RestartOptions = {}): Promise<void> {
@@ -147,8 +159,9 @@ export class Workers {
    *
    * @param count The new number of workers, from 1 to 1024.
    * @throws TypeError (`BAD_ARGUMENTS`) if `count` is invalid.
-   * @throws ZooKeeperError `WORKER_FAILED` if a new worker died three times in a row or was not ready
-   *   within `readyTimeout`, or if the workers were closed. The new workers are stopped again.
+   * @throws ZooKeeperError `WORKER_FAILED` if a new worker died three times in a row or was not
+   *   ready within `readyTimeout`, or if the workers were closed. The new workers are stopped
+   *   again.
    */
   async scale(count: number): Promise<void> {
     if (!Number.isInteger(count) || count < 1 || count > WORKERS_MAX) {
@@ -162,19 +175,22 @@ export class Workers {
   }
 
   /**
-   * Stops all workers with SIGTERM, and resolves when they have exited: first those without a vote, then the followers, then the
-   * leader. This order keeps a quorum as long as possible, to commit the end of the workers' sessions. A worker that has not
-   * exited after `stopTimeout` is killed. Every call returns the same promise.
+   * Stops all workers with SIGTERM, and resolves when they have exited: first those without a vote,
+   * then the followers, then the leader. This order keeps a quorum as long as possible, to commit
+   * the end of the workers' sessions. A worker that has not exited after `stopTimeout` is killed.
+   * Every call returns the same promise.
    *
-   * All workers stop taking requests and jobs at once, unless their program has a listener for SIGTERM
-   * other than that of `gracefulShutdown`.
+   * All workers stop taking requests and jobs at once, unless their program has a listener for
+   * SIGTERM other than that of `gracefulShutdown`.
    */
   close(): Promise<void> {
     this.#closed ??= this.#close()
     return this.#closed
   }
 
-  /** @internal Like `close`, but signals all workers at once, and so ends within one `stopTimeout`. */
+  /**
+   * @internal Like `close`, but signals all workers at once, and so ends within one `stopTimeout`.
+   */
   closeAtOnce(): Promise<void> {
     const closed = this.close()
     for (const worker of this.#pool.workers) void worker.stop()
@@ -251,32 +267,38 @@ export class Workers {
 }
 
 /**
- * Starts a program as workers of `node:cluster`, so that their HTTP servers share a port, and restarts workers that die. The
- * program must call `open` or `join` in its main thread, or this call never resolves. A program that calls `open` needs no `dir`.
- * The calling process does not become a replica.
+ * Starts a program as workers of `node:cluster`, so that their HTTP servers share a port, and
+ * restarts workers that die. The program must call `open` or `join` in its main thread, or this
+ * call never resolves. A program that calls `open` needs no `dir`. The calling process does not
+ * become a replica.
  *
- * Resolves when the replica of every worker is in sync, or `open` has connected the worker as a client. Without `minUptime`, it does not wait for a
- * port or for {@link ready}. If the start fails, all workers are stopped before the call rejects.
+ * Resolves when the replica of every worker is in sync, or `open` has connected the worker as a
+ * client. Without `minUptime`, it does not wait for a port or for {@link ready}. If the start
+ * fails, all workers are stopped before the call rejects.
  *
- * A worker without a listener for SIGTERM finishes its connections and writes before it exits. With `resume: true`, its running
- * jobs get 70 % of `stopTimeout`. Workers report to this process in messages of the form `{ vivarium: … }`, which your own
- * listeners for `'message'` should ignore.
+ * A worker without a listener for SIGTERM finishes its connections and writes before it exits. With
+ * `resume: true`, its running jobs get 70 % of `stopTimeout`. Workers report to this process in
+ * messages of the form `{ vivarium: … }`, which your own listeners for `'message'` should ignore.
  *
- * Ctrl-C in a terminal also reaches the workers, but they wait for this process to stop them, unless they have called
- * `gracefulShutdown`.
+ * Ctrl-C in a terminal also reaches the workers, but they wait for this process to stop them,
+ * unless they have called `gracefulShutdown`.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or the calling process is itself a worker.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or the calling process is itself a
+ *   worker.
  * @throws ZooKeeperError `WORKER_FAILED` if a worker died three times in a row during the start.
  * @throws `signal.reason` if the signal is aborted.
  */
 export function startWorkers(options: OpenWorkersOptions): Promise<Workers>
 /**
- * Starts a program that joins `dir` as workers of `node:cluster`, and restarts workers that die. The program needs no code for
- * this supervision, but must call `join` or `open` in its main thread. The calling process does not become a replica.
+ * Starts a program that joins `dir` as workers of `node:cluster`, and restarts workers that die.
+ * The program needs no code for this supervision, but must call `join` or `open` in its main
+ * thread. The calling process does not become a replica.
  *
- * Resolves when the replica of every worker is in sync. If the start fails, all workers are stopped before the call rejects.
+ * Resolves when the replica of every worker is in sync. If the start fails, all workers are stopped
+ * before the call rejects.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or the calling process is itself a worker.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or the calling process is itself a
+ *   worker.
  * @throws ZooKeeperError `WORKER_FAILED` if a worker died three times in a row during the start.
  * @throws `signal.reason` if the signal is aborted.
  */

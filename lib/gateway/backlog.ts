@@ -1,6 +1,6 @@
 /**
- * The queued output of a connection, which waits until the socket's buffer has free space: the pages of long listings, and the
- * frames that were written between them.
+ * The queued output of a connection, which waits until the socket's buffer has free space: the
+ * pages of long listings, and the frames that were written between them.
  */
 import { Fifo } from '../core/base/fifo.js'
 

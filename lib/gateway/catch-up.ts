@@ -1,10 +1,11 @@
 /**
- * Sets the watches of a client that has reconnected with its session. Changes that happened meanwhile are reported at
- * once. Watches on unchanged znodes are set again.
+ * Sets the watches of a client that has reconnected with its session. Changes that happened
+ * meanwhile are reported at once. Watches on unchanged znodes are set again.
  *
- * One-shot watches work exactly as in ZooKeeper (DataTree.setWatches). For persistent and recursive watches, ZooKeeper
- * loses the changes that happened meanwhile. Here the client gets the changes that can be inferred from the znodes'
- * stats. The stats do not show which znodes were deleted: see docs/zookeeper/gateway.md.
+ * One-shot watches work exactly as in ZooKeeper (DataTree.setWatches). For persistent and recursive
+ * watches, ZooKeeper loses the changes that happened meanwhile. Here the client gets the changes
+ * that can be inferred from the znodes' stats. The stats do not show which znodes were deleted: see
+ * docs/zookeeper/gateway.md.
  */
 import type { Stat } from '../core/protocol/stat.js'
 import type { WatchEvent } from '../core/protocol/watch-event.js'
@@ -27,12 +28,13 @@ export interface WatchLists {
 const HIDDEN = 'hidden'
 
 /**
- * Registers the watches and reports the missed changes. Call it from `RemoteSession.read`, so that no txn is applied in
- * between.
+ * Registers the watches and reports the missed changes. Call it from `RemoteSession.read`, so that
+ * no txn is applied in between.
  *
- * @param zxid  The last zxid of this replica. All events have this zxid, because one event may stand for several txns.
- * @returns false if the recursive watches cover too many znodes. Changes to znodes beyond CATCH_UP_NODES_MAX are then
- *   not reported.
+ * @param zxid The last zxid of this replica. All events have this zxid, because one event may stand
+ *   for several txns.
+ * @returns false if the recursive watches cover too many znodes. Changes to znodes beyond
+ *   CATCH_UP_NODES_MAX are then not reported.
  */
 export function catchUp(
   session: RemoteSession,
@@ -49,7 +51,10 @@ class CatchUp {
   readonly #since: Zxid
   readonly #zxid: Zxid
   readonly #notify: (event: WatchEvent) => void
-  /** The reported changes. Persistent watches may overlap, but a client must get one change of a path only once. */
+  /**
+   * The reported changes. Persistent watches may overlap, but a client must get one change of a
+   * path only once.
+   */
   readonly #notified = new Set<string>()
   #budget = CATCH_UP_NODES_MAX
 
@@ -102,7 +107,8 @@ class CatchUp {
     if (stat === HIDDEN) return
     if (stat === undefined) return this.#missing(path)
     this.#node(path, stat)
-    // Creating a znode sets its pzxid to its czxid. So only a pzxid above czxid means that its children have changed.
+    // Creating a znode sets its pzxid to its czxid. So only a pzxid above czxid means that its
+    // children have changed.
     const seen = Math.max(this.#since, stat.czxid)
     if (stat.pzxid > seen) this.#once('NodeChildrenChanged', path)
   }
@@ -132,8 +138,9 @@ class CatchUp {
   }
 
   /**
-   * Reports a deletion if the znode may have been deleted while the client was away. If the children of its nearest
-   * existing ancestor did not change in that time, the znode was already missing, and nothing is reported.
+   * Reports a deletion if the znode may have been deleted while the client was away. If the
+   * children of its nearest existing ancestor did not change in that time, the znode was already
+   * missing, and nothing is reported.
    */
   #missing(path: string): void {
     const stat = this.#nearestAbove(path)
@@ -142,8 +149,8 @@ class CatchUp {
   }
 
   /**
-   * Returns the stat of the nearest existing ancestor. The search begins at the root and ends at the first missing
-   * znode, because a client may send paths of thousands of components.
+   * Returns the stat of the nearest existing ancestor. The search begins at the root and ends at
+   * the first missing znode, because a client may send paths of thousands of components.
    */
   #nearestAbove(path: string): Stat | typeof HIDDEN | undefined {
     let nearest = this.#stat('/')

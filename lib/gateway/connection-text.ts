@@ -20,7 +20,8 @@ export function addressText(connection: ConnectionReport): string {
 
 function connectionText(connection: ConnectionReport, isBrief: boolean): string {
   const { outstanding, counters, sessionId } = connection
-  // ZooKeeper prints the socket's Java NIO interest set here: 1 is OP_READ, and 0 means that reading is paused.
+  // ZooKeeper prints the socket's Java NIO interest set here: 1 is OP_READ, and 0 means that
+  // reading is paused.
   const interest = connection.isPaused ? 0 : 1
   const { received, sent } = counters
   const packets = `queued=${outstanding},recved=${received},sent=${sent}`

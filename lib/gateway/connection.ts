@@ -1,9 +1,11 @@
 /**
- * The socket of one client. request-processor.ts interprets the requests. Invalid input ends only this connection. No
- * error is thrown to the callers, which are the socket, a timer and the replica while it applies txns.
+ * The socket of one client. request-processor.ts interprets the requests. Invalid input ends only
+ * this connection. No error is thrown to the callers, which are the socket, a timer and the replica
+ * while it applies txns.
  *
- * Reading from the socket pauses while the session is being opened, while too many requests are unanswered, and while
- * too much output is unsent. Answers and events are buffered and written together in a microtask.
+ * Reading from the socket pauses while the session is being opened, while too many requests are
+ * unanswered, and while too much output is unsent. Answers and events are buffered and written
+ * together in a microtask.
  */
 import type { Socket } from 'node:net'
 import createDebug from 'debug'
@@ -87,7 +89,8 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   /** The time at which the phase began. */
   #since: number
   /**
-   * The number of unfinished socket writes. `#progressAt` is when a write last finished, or began on an idle socket.
+   * The number of unfinished socket writes. `#progressAt` is when a write last finished, or began
+   * on an idle socket.
    */
   #writes = 0
   #progressAt: number
@@ -113,7 +116,8 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     socket.on('drain', () => this.#scheduleReadAndFlush())
     socket.on('error', (error) => {
       log('%s: %s', this.name, error.message)
-      // Without this call, a TLS socket would stay open after an invalid TLS record, and buffer all further input.
+      // Without this call, a TLS socket would stay open after an invalid TLS record, and buffer all
+      // further input.
       socket.destroy()
     })
     socket.once('close', () => this.#onClosed())
@@ -208,8 +212,8 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   }
 
   /**
-   * Queues the pages of a long listing. A queued name is only a reference to a string of the tree, so its text does not count
-   * against the output limits yet.
+   * Queues the pages of a long listing. A queued name is only a reference to a string of the tree,
+   * so its text does not count against the output limits yet.
    */
   writePages({ pages, nameCount }: PagedAnswer): void {
     if (this.#isOver) return
@@ -227,8 +231,8 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   }
 
   /**
-   * Closes the connection because of the client's input, or because the request cannot be served. Output that was
-   * written before is still sent.
+   * Closes the connection because of the client's input, or because the request cannot be served.
+   * Output that was written before is still sent.
    */
   refuse(reason: CloseReason, detail: string): void {
     if (this.#isOver) return
@@ -247,7 +251,8 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     const stack = isError(error) ? (error.stack ?? '') : ''
     log('%s: INTERNAL_ERROR: %s', this.name, stack || error)
     this.#host.refused('INTERNAL_ERROR')
-    // Each request may meet the same defect, with other values in its message. So its source location identifies the defect.
+    // Each request may meet the same defect, with other values in its message. So its source
+    // location identifies the defect.
     const place = /^\s+(at (?!.*node:).*)$/m.exec(stack)?.[1] ?? 'at an unknown place'
     warnOnce(
       `the gateway had an internal error with the client ${this.name}, and ${consequence}: ${explain(error)} (${place}). This is a bug in Vivarium: please report it`,
@@ -256,8 +261,8 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   }
 
   /**
-   * Sends the output that was written before, then closes the socket. The session stays, unless the client has closed
-   * it.
+   * Sends the output that was written before, then closes the socket. The session stays, unless the
+   * client has closed it.
    */
   end(): void {
     if (this.#isOver) return
@@ -266,8 +271,8 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     this.#phase = 'ending'
     this.#since = this.now()
     this.#socket.end()
-    // Further input is read and dropped. If bytes stayed unread, the system would reset the connection, and the client
-    // could lose the last answer.
+    // Further input is read and dropped. If bytes stayed unread, the system would reset the
+    // connection, and the client could lose the last answer.
     this.#hold(false)
   }
 
@@ -279,8 +284,8 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   }
 
   /**
-   * Called at intervals. Closes the connection if the connect request, the shutdown or a socket write has timed out.
-   * Resumes reading if the reason for a pause has ended.
+   * Called at intervals. Closes the connection if the connect request, the shutdown or a socket
+   * write has timed out. Resumes reading if the reason for a pause has ended.
    */
   sweep(now: number): void {
     const lasted = now - this.#since
@@ -325,7 +330,8 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   /**
    * Reads one frame or four-letter word.
    *
-   * @returns true if a frame was read. After a four-letter word the connection ends, so the result is false.
+   * @returns true if a frame was read. After a four-letter word the connection ends, so the result
+   *   is false.
    */
   #step(): boolean {
     const word = this.#phase === 'greeting' ? this.#splitter.word() : undefined
@@ -387,8 +393,9 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
 
   #open(asked: ConnectRequest, session: RemoteSession): void {
     if (this.#phase !== 'opening') {
-      // The connection ended while its session was being opened. A new session is closed, because the client never got
-      // its id. An existing session stays open, so that the client can reconnect to it.
+      // The connection ended while its session was being opened. A new session is closed, because
+      // the client never got its id. An existing session stays open, so that the client can
+      // reconnect to it.
       if (asked.sessionId === 0 && !session.isReadOnly)
         session.request({ kind: 'closeSession' }, () => undefined)
       else session.detach()
@@ -422,7 +429,10 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     })
   }
 
-  /** @param bufferedBytesMax Further pages wait while the socket has buffered at least this many bytes. */
+  /**
+   * @param bufferedBytesMax Further pages wait while the socket has buffered at least this many
+   *   bytes.
+   */
   #flush(bufferedBytesMax: number = WRITE_BYTES): void {
     if (this.#isOver) return
     for (

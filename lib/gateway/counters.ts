@@ -1,9 +1,11 @@
-/** Counts packets and latencies for the four-letter words, for one connection or the whole gateway. */
+/**
+ * Counts packets and latencies for the four-letter words, for one connection or the whole gateway.
+ */
 import type { ClientRequest } from '../shell/jute/requests.js'
 
 /**
- * Packet counts and request latencies. The latency of a request is the time from its last byte to its answer, in whole ms as in
- * ZooKeeper.
+ * Packet counts and request latencies. The latency of a request is the time from its last byte to
+ * its answer, in whole ms as in ZooKeeper.
  */
 export class Counters {
   /** The number of packets received from the client. */
@@ -30,7 +32,10 @@ export class Counters {
     return this.#count === 0 ? 0 : this.#total / this.#count
   }
 
-  /** Records the latency of one answered request. The gateway calls this method; an application has no need to. */
+  /**
+   * Records the latency of one answered request. The gateway calls this method; an application has
+   * no need to.
+   */
   answered(latencyMs: number): void {
     this.#count += 1
     this.#total += latencyMs
@@ -38,7 +43,10 @@ export class Counters {
     this.#most = Math.max(this.#most, latencyMs)
   }
 
-  /** Sets all counts and latencies back to 0, as the four-letter word `crst` does for every connection. */
+  /**
+   * Sets all counts and latencies back to 0, as the four-letter word `crst` does for every
+   * connection.
+   */
   reset(): void {
     this.received = 0
     this.sent = 0
@@ -51,9 +59,15 @@ export class Counters {
 
 /** The last answered request of a connection. */
 export interface LastRequest {
-  /** The short name of the operation in ZooKeeper: `CREA`, `GETD`, `PING` and so on; `NA` before the first answer. */
+  /**
+   * The short name of the operation in ZooKeeper: `CREA`, `GETD`, `PING` and so on; `NA` before the
+   * first answer.
+   */
   readonly operation: string
-  /** The client's number for the request. It is −1 before the first answer, and negative for pings and authentication. */
+  /**
+   * The client's number for the request. It is −1 before the first answer, and negative for pings
+   * and authentication.
+   */
   readonly xid: number
   /** The zxid in the answer; −1 before the first answer. */
   readonly zxid: number

@@ -1,9 +1,10 @@
 /**
- * The server's side of a SASL login with DIGEST-MD5, which ZooKeeper's clients use for passwords. The client's first
- * token is empty and requests a challenge. The second token answers the challenge.
+ * The server's side of a SASL login with DIGEST-MD5, which ZooKeeper's clients use for passwords.
+ * The client's first token is empty and requests a challenge. The second token answers the
+ * challenge.
  *
- * The login encrypts nothing, and an eavesdropper can test guessed passwords against the messages. Like ZooKeeper's
- * other password checks, the login protects against mistakes, not against attacks.
+ * The login encrypts nothing, and an eavesdropper can test guessed passwords against the messages.
+ * Like ZooKeeper's other password checks, the login protects against mistakes, not against attacks.
  *
  * @see RFC 2831
  */
@@ -18,7 +19,10 @@ const TOKEN_BYTES_MAX = 4096
 export type LoginStep =
   /** The client must answer this challenge. */
   | { readonly kind: 'challenge'; readonly token: Uint8Array }
-  /** The client has proved that it is `user`. `token` proves to the client that the server knows the password too. */
+  /**
+   * The client has proved that it is `user`. `token` proves to the client that the server knows the
+   * password too.
+   */
   | { readonly kind: 'proved'; readonly user: string; readonly token: Uint8Array }
   | { readonly kind: 'refused'; readonly detail: string }
 
@@ -72,7 +76,10 @@ export class DigestMd5Login {
   }
 }
 
-/** Both encodings are tried: Java clients hash names and passwords as Latin-1 if possible, Python clients as UTF-8. */
+/**
+ * Both encodings are tried: Java clients hash names and passwords as Latin-1 if possible, Python
+ * clients as UTF-8.
+ */
 const ENCODINGS = ['latin1', 'utf8'] as const
 
 type Directives = ReadonlyMap<string, string>

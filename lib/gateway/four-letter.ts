@@ -1,6 +1,6 @@
 /**
- * Answers to the four-letter words. The text has ZooKeeper's format, because scripts and monitors parse it. Values that
- * exist only in a Java server are omitted.
+ * Answers to the four-letter words. The text has ZooKeeper's format, because scripts and monitors
+ * parse it. Values that exist only in a Java server are omitted.
  */
 import { arch, homedir, hostname, release, tmpdir, totalmem, type, userInfo } from 'node:os'
 import { connectionsText, addressText } from './connection-text.js'
@@ -63,12 +63,16 @@ function serverText(gateway: GatewayReport, clients: string): string {
     `Zxid: 0x${sessions.lastZxid.toString(16)}\n` +
     `Mode: ${mode}\n` +
     `Node count: ${sessions.status().znodes}\n` +
-    // The sizes of proposals are not measured here. ZooKeeper prints this text before the first proposal.
+    // The sizes of proposals are not measured here. ZooKeeper prints this text before the first
+    // proposal.
     (mode === 'leader' ? 'Proposal sizes last/min/max: -1/-1/-1\n' : '')
   )
 }
 
-/** Prints the settings of the gateway. ZooKeeper's settings for files and peers have no equivalent here. */
+/**
+ * Prints the settings of the gateway. ZooKeeper's settings for files and peers have no equivalent
+ * here.
+ */
 function confText({ options, port, sessions }: GatewayReport): string {
   const { id, voter, voters } = sessions.status()
   const lines = [

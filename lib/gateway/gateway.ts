@@ -28,8 +28,8 @@ import type { SharedSource } from '../app/session/service.js'
 const log = createDebug('vivarium:gateway')
 
 /**
- * A running gateway, as {@link serve} returns it: a TCP server for ZooKeeper's clients. It keeps the process running until it is
- * closed.
+ * A running gateway, as {@link serve} returns it: a TCP server for ZooKeeper's clients. It keeps
+ * the process running until it is closed.
  */
 export class Gateway {
   readonly #sessions: RemoteSessions
@@ -79,7 +79,10 @@ export class Gateway {
     return this.#address
   }
 
-  /** The TCP port on which the gateway listens. With the option `port: 0`, it is the port that the system has chosen. */
+  /**
+   * The TCP port on which the gateway listens. With the option `port: 0`, it is the port that the
+   * system has chosen.
+   */
   get port(): number {
     return this.#port
   }
@@ -90,16 +93,18 @@ export class Gateway {
   }
 
   /**
-   * Returns the number of connections that the gateway has closed, by reason. Connections that the client closed count
-   * only if they ended inside a frame (`TRUNCATED`). `INTERNAL_ERROR` also counts requests that have failed without closing
-   * their connection. `DEBUG=vivarium:gateway` logs each case.
+   * Returns the number of connections that the gateway has closed, by reason. Connections that the
+   * client closed count only if they ended inside a frame (`TRUNCATED`). `INTERNAL_ERROR` also
+   * counts requests that have failed without closing their connection. `DEBUG=vivarium:gateway`
+   * logs each case.
    */
   refusals(): Readonly<Record<string, number>> {
     return Object.fromEntries(this.#refusals)
   }
 
   /**
-   * Starts to listen on the port. `serve` has already called it for the gateway that it returns, so do not call it again.
+   * Starts to listen on the port. `serve` has already called it for the gateway that it returns, so
+   * do not call it again.
    *
    * @throws The error of `listen`: the port is in use, or not allowed.
    */
@@ -121,16 +126,19 @@ export class Gateway {
     log('listening on %s:%d', bound.address, bound.port)
   }
 
-  /** @internal Called only by the command `vivarium` and by simulated clients, which need no port. */
+  /**
+   * @internal Called only by the command `vivarium` and by simulated clients, which need no port.
+   */
   acceptLocal(socket: Socket): void {
     if (this.#sweeper === undefined) this.#sweepLater()
     this.#connect(socket)
   }
 
   /**
-   * Stops listening and closes all connections. Resolves when all sockets are closed; clients get 500 ms to read their last
-   * answers. The clients' sessions, ephemeral znodes and locks remain until their timeout, so that the clients can reconnect to
-   * another gateway. The replica stays open. Idempotent.
+   * Stops listening and closes all connections. Resolves when all sockets are closed; clients get
+   * 500 ms to read their last answers. The clients' sessions, ephemeral znodes and locks remain
+   * until their timeout, so that the clients can reconnect to another gateway. The replica stays
+   * open. Idempotent.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close()
@@ -213,12 +221,14 @@ export class Gateway {
   }
 
   /**
-   * Checks all connections for timeouts and for a missing leader. Clients wait during a short election. After `tickTime`
-   * without a leader their connections are closed: they may find a leader at another server, and must not believe that
-   * their session is alive. Clients in read-only mode are disconnected when there is a leader again.
+   * Checks all connections for timeouts and for a missing leader. Clients wait during a short
+   * election. After `tickTime` without a leader their connections are closed: they may find a
+   * leader at another server, and must not believe that their session is alive. Clients in
+   * read-only mode are disconnected when there is a leader again.
    */
   #sweep(): void {
-    // A worker that disconnects closes its shared servers and waits for their connections. Clients never close theirs, so the gateway must.
+    // A worker that disconnects closes its shared servers and waits for their connections. Clients
+    // never close theirs, so the gateway must.
     if (this.#options.sharePort && !this.#server.listening) void this.close()
     const now = this.#clock.mono()
     if (this.#sessions.isServing) this.#servedAt = now
@@ -266,7 +276,10 @@ export class Gateway {
   }
 }
 
-/** In a worker of node:cluster, a port is usually in use because another worker runs the same program. */
+/**
+ * In a worker of node:cluster, a port is usually in use because another worker runs the same
+ * program.
+ */
 function withSharingHint(error: NodeJS.ErrnoException): Error {
   if (error.code !== 'EADDRINUSE' || !cluster.isWorker) return error
   const hint =
@@ -275,13 +288,16 @@ function withSharingHint(error: NodeJS.ErrnoException): Error {
 }
 
 /**
- * Starts a gateway: a TCP server that speaks ZooKeeper's client protocol, so that `connect` and existing ZooKeeper clients and
- * tools can use this ensemble. Resolves when the gateway listens, by default on `127.0.0.1:2181`. Unless the options say
- * otherwise, connections are not encrypted and need no login.
+ * Starts a gateway: a TCP server that speaks ZooKeeper's client protocol, so that `connect` and
+ * existing ZooKeeper clients and tools can use this ensemble. Resolves when the gateway listens, by
+ * default on `127.0.0.1:2181`. Unless the options say otherwise, connections are not encrypted and
+ * need no login.
  *
- * @param from The result of `open`, or a session's `replica`. With the result of `open`, the gateway closes together with it,
- *   and the workers of `node:cluster` share the port by default. With a replica, close the gateway first and then the replica.
- * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid, or if `open` has made this process a client.
+ * @param from The result of `open`, or a session's `replica`. With the result of `open`, the
+ *   gateway closes together with it, and the workers of `node:cluster` share the port by default.
+ *   With a replica, close the gateway first and then the replica.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid, or if `open` has made this process
+ *   a client.
  * @throws The error of `listen` if the port is in use (`EADDRINUSE`) or not allowed (`EACCES`).
  * @example
  * ```ts
@@ -306,9 +322,9 @@ export function serve(
   options?: GatewayOptions,
 ): Promise<Gateway>
 /**
- * Starts a gateway for a replica of this process: a TCP server that speaks ZooKeeper's client protocol. Resolves when the
- * gateway listens, by default on `127.0.0.1:2181`. One replica may have several gateways. Close the gateway first and then the
- * replica.
+ * Starts a gateway for a replica of this process: a TCP server that speaks ZooKeeper's client
+ * protocol. Resolves when the gateway listens, by default on `127.0.0.1:2181`. One replica may have
+ * several gateways. Close the gateway first and then the replica.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
  * @throws The error of `listen` if the port is in use (`EADDRINUSE`) or not allowed (`EACCES`).
@@ -327,8 +343,8 @@ export async function serve(
   const gateway = await serveReplica(replica, { ...options, sharePort: options?.sharePort ?? true })
   const closeAtEnd = (): void => {
     if (session.endReason === undefined) return
-    // A remaining `state` listener would count as the program's own handler of a failed replica. The process would then
-    // exit with code 0 (app/join/unhandled-failure.ts).
+    // A remaining `state` listener would count as the program's own handler of a failed replica.
+    // The process would then exit with code 0 (app/join/unhandled-failure.ts).
     session.off('state', closeAtEnd)
     void gateway.close()
   }

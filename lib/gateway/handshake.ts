@@ -1,4 +1,7 @@
-/** Decides by the first frame of a connection whether the client is accepted, and which session it gets. */
+/**
+ * Decides by the first frame of a connection whether the client is accepted, and which session it
+ * gets.
+ */
 import { PASSWORD_BYTES } from '../core/base/limits.js'
 import type { SessionId } from '../core/protocol/request.js'
 import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
@@ -10,8 +13,8 @@ import type { Long } from '../shell/jute/long.js'
 import type { GatewayReport } from './report.js'
 
 /**
- * The session id for a client that has no session and only reads. If it later sends this id to a leader, the leader
- * answers that the session does not exist.
+ * The session id for a client that has no session and only reads. If it later sends this id to a
+ * leader, the leader answers that the session does not exist.
  */
 const NO_SESSION: SessionId = -1
 const NO_PASSWORD = new Uint8Array(PASSWORD_BYTES)
@@ -22,7 +25,9 @@ export interface ConnectingClient extends RemoteClient {
   readonly isGreeted: boolean
 }
 
-/** Thrown if the connection must be closed without an answer. The client then tries another server. */
+/**
+ * Thrown if the connection must be closed without an answer. The client then tries another server.
+ */
 export class ConnectRefused extends Error {
   override readonly name = 'ConnectRefused'
   readonly reason: CloseReason
@@ -54,7 +59,8 @@ export async function admit(
   if (asked.password === undefined) throw expired('the client sent a session id without a password')
   // The password is copied. Otherwise it would keep the whole received chunk in memory.
   const password = Uint8Array.from(asked.password)
-  // A session id is the zxid of the txn that created the session, so this replica must have reached that zxid too.
+  // A session id is the zxid of the txn that created the session, so this replica must have reached
+  // that zxid too.
   const newest = Math.max(sessionId, Number(asked.lastZxidSeen))
   if (newest > sessions.lastZxid) {
     await sessions.catchUp()
@@ -63,14 +69,18 @@ export async function admit(
         'SESSION_UNAVAILABLE',
         'the client disconnected during the handshake',
       )
-    // The client is still ahead after this replica has caught up, so its session comes from another ensemble.
+    // The client is still ahead after this replica has caught up, so its session comes from another
+    // ensemble.
     if (newest > sessions.lastZxid)
       throw expired(`the client has seen zxid ${newest}, which this ensemble has not reached`)
   }
   return sessions.attach(sessionId, password, client)
 }
 
-/** Accepts a client while there is no leader, if both the gateway and the client allow read-only mode. */
+/**
+ * Accepts a client while there is no leader, if both the gateway and the client allow read-only
+ * mode.
+ */
 function admitReader(
   asked: ConnectRequest,
   timeoutMs: number,
@@ -84,8 +94,8 @@ function admitReader(
     const detail = `the client has seen zxid ${lastZxidSeen}, and this replica only ${sessions.lastZxid}`
     throw new ConnectRefused('CLIENT_AHEAD', detail)
   }
-  // The client gets back the session id that it sent, unverified. Only a leader can decide whether the session still
-  // exists and whether the password is right.
+  // The client gets back the session id that it sent, unverified. Only a leader can decide whether
+  // the session still exists and whether the password is right.
   const id = isOurs(sessionId) ? sessionId : NO_SESSION
   return sessions.openReadOnly(id, Uint8Array.from(password), timeoutMs, client)
 }

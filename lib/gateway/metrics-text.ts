@@ -1,4 +1,7 @@
-/** The answer to `mntr`. It has ZooKeeper's keys, then the replica's own counters under their own names. */
+/**
+ * The answer to `mntr`. It has ZooKeeper's keys, then the replica's own counters under their own
+ * names.
+ */
 import { modeOf, outstandingOf } from './report.js'
 import type { GatewayReport } from './report.js'
 

@@ -1,4 +1,7 @@
-/** The options of `serve` and their checks. For a wrong option, a `TypeError` is thrown before anything is opened. */
+/**
+ * The options of `serve` and their checks. For a wrong option, a `TypeError` is thrown before
+ * anything is opened.
+ */
 import { brief } from '../core/base/brief.js'
 import type { OptionSet } from '../core/base/option-set.js'
 import { IDENTITY_UNITS_MAX } from '../core/base/limits.js'
@@ -12,7 +15,10 @@ import { FRAME_BYTES_MAX_DEFAULT } from '../shell/jute/frames.js'
 import { isKnownWord, isWord, WORDS } from './words.js'
 import type { Word } from './words.js'
 
-/** The options of `serve`. An unknown or invalid option makes `serve` reject with a `TypeError` (`BAD_ARGUMENTS`). */
+/**
+ * The options of `serve`. An unknown or invalid option makes `serve` reject with a `TypeError`
+ * (`BAD_ARGUMENTS`).
+ */
 export interface GatewayOptions {
   /**
    * The TCP port. With 0 the system chooses a free port, and `gateway.port` has the result.
@@ -21,93 +27,105 @@ export interface GatewayOptions {
    */
   readonly port?: number | undefined
   /**
-   * The address to listen on. Without `tls` nothing is encrypted, and without `requiredAuth` clients need no login, so other
-   * machines should reach the gateway only in a trusted network.
+   * The address to listen on. Without `tls` nothing is encrypted, and without `requiredAuth`
+   * clients need no login, so other machines should reach the gateway only in a trusted network.
    *
    * @default '127.0.0.1'
    */
   readonly host?: string | undefined
   /**
-   * If true, the workers of `node:cluster` share the port, as their HTTP servers do. Otherwise a second worker fails with
-   * `EADDRINUSE`. The option has no effect in other processes.
+   * If true, the workers of `node:cluster` share the port, as their HTTP servers do. Otherwise a
+   * second worker fails with `EADDRINUSE`. The option has no effect in other processes.
    *
    * @default false, but true if `serve` gets the result of `open`
    */
   readonly sharePort?: boolean | undefined
   /**
-   * Encrypts the connections with TLS, given `{ cert, key }`. With `ca`, clients must present a certificate too (mutual TLS). By
-   * default nothing is encrypted.
+   * Encrypts the connections with TLS, given `{ cert, key }`. With `ca`, clients must present a
+   * certificate too (mutual TLS). By default nothing is encrypted.
    */
   readonly tls?: TlsOptions | undefined
   /**
-   * ZooKeeper's `tickTime` in ms: the unit for the defaults of `minSessionTimeout` and `maxSessionTimeout`. It is also how long
-   * clients stay connected while there is no leader.
+   * ZooKeeper's `tickTime` in ms: the unit for the defaults of `minSessionTimeout` and
+   * `maxSessionTimeout`. It is also how long clients stay connected while there is no leader.
    *
    * @default 2000
    */
   readonly tickTime?: number | undefined
   /**
-   * The shortest session timeout that the gateway grants, in ms. A client that asks for less gets this value. It must not exceed
-   * `maxSessionTimeout`, and is limited to the range from 500 ms to one day.
+   * The shortest session timeout that the gateway grants, in ms. A client that asks for less gets
+   * this value. It must not exceed `maxSessionTimeout`, and is limited to the range from 500 ms to
+   * one day.
    *
    * @default 2 × tickTime
    */
   readonly minSessionTimeout?: number | undefined
   /**
-   * The longest session timeout that the gateway grants, in ms. A client that asks for more gets this value. It is limited to
-   * the range from 500 ms to one day.
+   * The longest session timeout that the gateway grants, in ms. A client that asks for more gets
+   * this value. It is limited to the range from 500 ms to one day.
    *
    * @default 20 × tickTime, or minSessionTimeout if that is greater
    */
   readonly maxSessionTimeout?: number | undefined
   /**
-   * The maximum number of connections from one IP address, like ZooKeeper's `maxClientCnxns`; 0 for no limit. Further
-   * connections are closed without an answer. For `vivarium serve`, the flag is `--max-client-connections`.
+   * The maximum number of connections from one IP address, like ZooKeeper's `maxClientCnxns`; 0 for
+   * no limit. Further connections are closed without an answer. For `vivarium serve`, the flag is
+   * `--max-client-connections`.
    *
    * @default 60
    */
   readonly maxClientConnections?: number | undefined
   /**
-   * The four-letter words (ZooKeeper's monitoring commands, such as `ruok` and `mntr`) to answer; `['*']` for all. `srvr` and
-   * `isro` are always answered.
+   * The four-letter words (ZooKeeper's monitoring commands, such as `ruok` and `mntr`) to answer;
+   * `['*']` for all. `srvr` and `isro` are always answered.
    *
    * @default []
    */
   readonly whitelist?: readonly string[] | undefined
   /**
-   * The maximum size of one request in bytes, like ZooKeeper's `jute.maxbuffer`: from 64 bytes to 4 MiB. A larger request closes
-   * the connection. `vivarium/client` gets 128 KiB more when a queue moves a job.
+   * The maximum size of one request in bytes, like ZooKeeper's `jute.maxbuffer`: from 64 bytes to 4
+   * MiB. A larger request closes the connection. `vivarium/client` gets 128 KiB more when a queue
+   * moves a job.
    *
    * @default 1048575 (1 MiB − 1)
    */
   readonly frameBytesMax?: number | undefined
-  /** The digest of the superuser, whom no ACL restricts, as `user:base64(sha1(user:password))`. By default there is no superuser. */
+  /**
+   * The digest of the superuser, whom no ACL restricts, as `user:base64(sha1(user:password))`. By
+   * default there is no superuser.
+   */
   readonly superDigest?: string | undefined
   /**
-   * If true, the gateway serves reads after `tickTime` without a leader, to clients that ask for ZooKeeper's read-only mode.
-   * These reads may be stale, and writes are refused.
+   * If true, the gateway serves reads after `tickTime` without a leader, to clients that ask for
+   * ZooKeeper's read-only mode. These reads may be stale, and writes are refused.
    *
    * @default false
    */
   readonly readOnly?: boolean | undefined
-  /** The passwords by user name, for logins with SASL (DIGEST-MD5). By default, SASL logins are refused. */
+  /**
+   * The passwords by user name, for logins with SASL (DIGEST-MD5). By default, SASL logins are
+   * refused.
+   */
   readonly saslUsers?: Readonly<Record<string, string>> | undefined
   /**
-   * Requires authentication: a list of the schemes `ip`, `digest`, `sasl` and `x509`. A client must prove an identity in one of
-   * them before any other request; otherwise the request is refused and the connection is closed. `sasl` needs `saslUsers`.
-   * Every client has an `ip` identity, so a list with `ip` admits all clients.
+   * Requires authentication: a list of the schemes `ip`, `digest`, `sasl` and `x509`. A client must
+   * prove an identity in one of them before any other request; otherwise the request is refused and
+   * the connection is closed. `sasl` needs `saslUsers`. Every client has an `ip` identity, so a
+   * list with `ip` admits all clients.
    *
    * @default []
    */
   readonly requiredAuth?: readonly string[] | undefined
   /**
-   * Whether hard quotas that were set with ZooKeeper's tools apply to the clients of this gateway. ZooKeeper's own default is
-   * false. Quotas that were set with `setQuota` always apply.
+   * Whether hard quotas that were set with ZooKeeper's tools apply to the clients of this gateway.
+   * ZooKeeper's own default is false. Quotas that were set with `setQuota` always apply.
    *
    * @default true
    */
   readonly enforceQuota?: boolean | undefined
-  /** The version text that the four-letter words report. The default begins with `3.9.0-vivarium`. */
+  /**
+   * The version text that the four-letter words report. The default begins with `3.9.0-vivarium`.
+   */
   readonly version?: string | undefined
 }
 

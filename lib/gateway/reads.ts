@@ -1,7 +1,8 @@
 /**
- * Answers reads from this replica's state. Call `evaluate` from `RemoteSession.read`, so that the read is answered in
- * order with the session's other requests. The checks and their order are ZooKeeper's. An invalid path is not refused:
- * there is just no znode with that path. Only `exists` refuses a path that contains NUL.
+ * Answers reads from this replica's state. Call `evaluate` from `RemoteSession.read`, so that the
+ * read is answered in order with the session's other requests. The checks and their order are
+ * ZooKeeper's. An invalid path is not refused: there is just no znode with that path. Only `exists`
+ * refuses a path that contains NUL.
  */
 import { MULTI_OPERATIONS_MAX } from '../core/base/limits.js'
 import { ERRNO } from '../core/protocol/error-code.js'
@@ -27,7 +28,10 @@ export type ReadRequest = RequestOf<
   | 'multiRead'
 >
 
-/** `err` is 0 or ZooKeeper's number of the error. An error has no body, except in the answer to a SASL request. */
+/**
+ * `err` is 0 or ZooKeeper's number of the error. An error has no body, except in the answer to a
+ * SASL request.
+ */
 export interface Answer {
   readonly err: number
   readonly body: ReplyBody | undefined
@@ -42,7 +46,8 @@ export function refusal(err: number): Answer {
 
 /**
  * @param hasPages True if the connection sends long listings in pages.
- * @throws ZooKeeperError if the znode is missing, its ACL forbids the read, or the session has too many watches.
+ * @throws ZooKeeperError if the znode is missing, its ACL forbids the read, or the session has too
+ *   many watches.
  */
 export function evaluate(session: RemoteSession, request: ReadRequest, hasPages: boolean): Answer {
   switch (request.kind) {
@@ -83,8 +88,8 @@ export function evaluate(session: RemoteSession, request: ReadRequest, hasPages:
 }
 
 /**
- * Returns ZooKeeper's number for an error that a read has thrown. Any error other than a ZooKeeperError is a bug and is
- * rethrown.
+ * Returns ZooKeeper's number for an error that a read has thrown. Any error other than a
+ * ZooKeeperError is a bug and is rethrown.
  */
 export function errnoOf(error: unknown): number {
   // ZooKeeper has no number for OVERLOADED. Its closest error is THROTTLED_OP.
@@ -108,8 +113,9 @@ function ephemerals(session: RemoteSession, prefix: string): string[] {
 }
 
 /**
- * Answers `multiRead`. If the answer would be too large, the whole request is refused, because the connection keeps a
- * copy of the answer in memory. Of the names that go into pages, it keeps only references.
+ * Answers `multiRead`. If the answer would be too large, the whole request is refused, because the
+ * connection keeps a copy of the answer in memory. Of the names that go into pages, it keeps only
+ * references.
  */
 function multiRead(
   session: RemoteSession,
@@ -134,7 +140,10 @@ function bytesOf(result: OperationResult, nameBytesMax: number): number {
   return result.children.reduce((sum, name) => sum + Math.min(name.length, nameBytesMax), 0)
 }
 
-/** Evaluates one read of a `multiRead`. A failed read does not stop the other reads. No watch is set. */
+/**
+ * Evaluates one read of a `multiRead`. A failed read does not stop the other reads. No watch is
+ * set.
+ */
 function readOne(session: RemoteSession, { kind, path }: ReadOperation): OperationResult {
   try {
     if (kind === 'getData') return { kind, ...session.data(path) }

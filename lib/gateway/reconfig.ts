@@ -1,7 +1,7 @@
 /**
- * Answers `reconfig`, with which a client changes the voters. ZooKeeper replaces the whole list in one txn. Here each
- * txn adds or removes one voter, so one request may need several txns. The client's later requests wait for the last
- * txn.
+ * Answers `reconfig`, with which a client changes the voters. ZooKeeper replaces the whole list in
+ * one txn. Here each txn adds or removes one voter, so one request may need several txns. The
+ * client's later requests wait for the last txn.
  */
 import { refusalOf } from '../core/protocol/change-refusal.js'
 import { ERRNO } from '../core/protocol/error-code.js'
@@ -15,19 +15,26 @@ import { refusal } from './reads.js'
 import type { Answer } from './reads.js'
 
 /**
- * The maximum number of attempts for one change. The leader refuses with NEW_CONFIG_NO_QUORUM until a new member may
- * vote and a majority of the resulting voters has caught up, so the gateway retries.
+ * The maximum number of attempts for one change. The leader refuses with NEW_CONFIG_NO_QUORUM until
+ * a new member may vote and a majority of the resulting voters has caught up, so the gateway
+ * retries.
  */
 const ATTEMPTS_MAX = 40
 const PAUSE_MS = 50
 
-/** Replaces an invalid config version from the client. It never matches: versions are zxids, and no txn has zxid 1. */
+/**
+ * Replaces an invalid config version from the client. It never matches: versions are zxids, and no
+ * txn has zxid 1.
+ */
 const NO_VERSION = 1
 
 export interface Changing {
   readonly session: RemoteSession
   readonly sessions: RemoteSessions
-  /** False once the client's connection no longer has the session. Then the remaining changes are not made. */
+  /**
+   * False once the client's connection no longer has the session. Then the remaining changes are
+   * not made.
+   */
   isWaiting(): boolean
   /** Answers the client's `reconfig` request. Called once, while the replica applies a txn. */
   answer(outcome: Outcome, answer: Answer): void
@@ -39,8 +46,8 @@ export function reconfigure(request: ReconfigRequest, changing: Changing): void 
   const [first, ...rest] = changesOf(request, known, changing.sessions.status().voters)
   const version = Number(request.curConfigId)
   const isVersion = Number.isSafeInteger(version) && version >= -1
-  // An invalid request is still sent to the leader, as an empty change. The leader runs ZooKeeper's checks in
-  // ZooKeeper's order, so the client gets the error of the first check that fails.
+  // An invalid request is still sent to the leader, as an empty change. The leader runs ZooKeeper's
+  // checks in ZooKeeper's order, so the client gets the error of the first check that fails.
   const begin = { ...(first ?? NOTHING), version: isVersion ? version : NO_VERSION }
   // The request is sent later, because this function may be called while a txn is being applied.
   setImmediate(() => change([begin, ...rest], changing, 1))
@@ -63,8 +70,9 @@ function change(
         change([next, ...rest], changing, attempt + 1)
       }, PAUSE_MS).unref()
     } else if (code === 'RECONFIG_DISABLED' && next.remove !== undefined && next.remove < highest) {
-      // Replicas that share a directory can remove only the voter with the highest id, so retry with the highest id
-      // first. The client's order was tried first, because other ensembles may need to remove a dead voter first.
+      // Replicas that share a directory can remove only the voter with the highest id, so retry
+      // with the highest id first. The client's order was tried first, because other ensembles may
+      // need to remove a dead voter first.
       const later = [
         { ...NOTHING, remove: next.remove },
         ...rest.filter(({ remove }) => remove !== highest),
@@ -83,7 +91,10 @@ function answerOf(session: RemoteSession, outcome: Outcome): Answer {
 
 const NOTHING = { kind: 'reconfigure', version: -1 } as const
 
-/** Splits the request into changes of one voter each, additions first. Returns an empty list for an invalid request. */
+/**
+ * Splits the request into changes of one voter each, additions first. Returns an empty list for an
+ * invalid request.
+ */
 function changesOf(
   { joiningServers, leavingServers, newMembers }: ReconfigRequest,
   known: readonly ListedServer[],
@@ -99,8 +110,8 @@ function changesOf(
     .toSorted((a, b) => Number(a.isObserver ?? false) - Number(b.isObserver ?? false))
   if (servers.length < joining.length) return []
   const observerIds = known.filter(({ isObserver }) => isObserver).map(({ id }) => id)
-  // With `newMembers`, voters are removed from the highest id down, because an ensemble whose replicas share one
-  // directory can remove only the voter with the highest id.
+  // With `newMembers`, voters are removed from the highest id down, because an ensemble whose
+  // replicas share one directory can remove only the voter with the highest id.
   const leaving = isWhole
     ? [...voterIds, ...observerIds]
         .filter((id) => servers.every((each) => each.id !== id))
@@ -124,8 +135,8 @@ function isListed(server: ListedServer, known: readonly ListedServer[]): boolean
 }
 
 /**
- * Splits a list of members. ZooKeeper's tools separate the members with commas or newlines, and may add a `version=`
- * line, which is dropped here.
+ * Splits a list of members. ZooKeeper's tools separate the members with commas or newlines, and may
+ * add a `version=` line, which is dropped here.
  */
 function partsOf(text: string | undefined): string[] {
   const parts = (text ?? '').split(/[,\n]/).map((part) => part.trim())

@@ -1,4 +1,7 @@
-/** Reports about a gateway and its connections, for the program that runs it and for the four-letter words. */
+/**
+ * Reports about a gateway and its connections, for the program that runs it and for the four-letter
+ * words.
+ */
 import type { SessionId } from '../core/protocol/request.js'
 import type { RemoteSessions } from '../app/view/gateway-port.js'
 import type { Counters, LastRequest } from './counters.js'
@@ -17,13 +20,16 @@ export interface ConnectionReport {
   /** The number of unanswered requests. */
   readonly outstanding: number
   /**
-   * True while the gateway does not read from the connection, for example because too many requests are unanswered, too
-   * much output is unsent, or there is no leader.
+   * True while the gateway does not read from the connection, for example because too many requests
+   * are unanswered, too much output is unsent, or there is no leader.
    */
   readonly isPaused: boolean
   /** The time at which the connection was accepted, in ms since 1970. */
   readonly establishedAt: number
-  /** The packet counts and latencies of the connection. Unlike the other fields, this object keeps changing. */
+  /**
+   * The packet counts and latencies of the connection. Unlike the other fields, this object keeps
+   * changing.
+   */
   readonly counters: Counters
   /** The last request that was answered. */
   readonly last: LastRequest
@@ -32,8 +38,8 @@ export interface ConnectionReport {
 }
 
 /**
- * Returns a copy of the connection's report fields. The connection itself must not be given to the application, because
- * it has access to private state such as the options of the gateway.
+ * Returns a copy of the connection's report fields. The connection itself must not be given to the
+ * application, because it has access to private state such as the options of the gateway.
  */
 export function snapshotOf(connection: ConnectionReport): ConnectionReport {
   const { remoteAddress, remotePort, sessionId, timeoutMs, outstanding, isPaused } = connection
@@ -51,7 +57,10 @@ export interface GatewayReport {
   /** The port on which the gateway listens. */
   readonly port: number
   readonly counters: Counters
-  /** True if there is no leader, and the gateway serves reads to clients that connect with `readOnly`. */
+  /**
+   * True if there is no leader, and the gateway serves reads to clients that connect with
+   * `readOnly`.
+   */
   readonly isReadOnly: boolean
   /** The time in ms since the gateway started. */
   readonly uptimeMs: number

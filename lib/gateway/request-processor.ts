@@ -1,12 +1,13 @@
 /**
- * Processes the requests of one client, and writes the answers and events in their order. Writes go through the session
- * to the leader. All other requests are evaluated here, after the earlier writes. connection.ts has the socket, and
- * decides when to read more.
+ * Processes the requests of one client, and writes the answers and events in their order. Writes go
+ * through the session to the leader. All other requests are evaluated here, after the earlier
+ * writes. connection.ts has the socket, and decides when to read more.
  *
- * A request that meets a defect of the gateway is answered with `SYSTEM_ERROR`. If the connection were closed instead, the
- * client would reconnect and send the same request again, for ever. The exception is a successful write with a receipt
- * (client/session/receipts.ts): its client would take the error as proof that the write had no effect,
- * and it retries no write whose receipt is set.
+ * A request that meets a defect of the gateway is answered with `SYSTEM_ERROR`. If the connection
+ * were closed instead, the client would reconnect and send the same request again, for ever. The
+ * exception is a successful write with a receipt (client/session/receipts.ts): its client would
+ * take the error as proof that the write had no effect, and it retries no write whose receipt is
+ * set.
  */
 // oxlint-disable max-lines -- one class answers all kinds of requests, in their order
 import { IDENTITIES_MAX } from '../core/base/limits.js'
@@ -61,7 +62,10 @@ export interface Link {
   readonly gateway: GatewayReport
   /** Monotonic time in ms. */
   now(): number
-  /** Appends to the output. If `append` throws, nothing is written, and `onError` is called. `onError` defaults to `fault`. */
+  /**
+   * Appends to the output. If `append` throws, nothing is written, and `onError` is called.
+   * `onError` defaults to `fault`.
+   */
   write(append: (writer: JuteWriter) => void, onError?: (error: unknown) => void): void
   /** Appends pages to the output. Their answer must be written next. */
   writePages(answer: PagedAnswer): void
@@ -70,7 +74,10 @@ export interface Link {
   /** Called when requests were answered. Resumes reading if the reason for a pause has ended. */
   settled(): void
   refuse(reason: CloseReason, detail: string): void
-  /** Closes the connection because of an error: a JuteError for invalid input, or a defect of the gateway. */
+  /**
+   * Closes the connection because of an error: a JuteError for invalid input, or a defect of the
+   * gateway.
+   */
   fault(error: unknown): void
   /** Counts a defect of the gateway, and warns the operator. */
   reportDefect(error: unknown, consequence: string): void
@@ -104,7 +111,10 @@ export class RequestProcessor {
   #outstandingBytes = 0
   #isClosing = false
   #isReconfiguring = false
-  /** True once the client has turned on the extension for large messages (shell/jute/large-messages.ts). */
+  /**
+   * True once the client has turned on the extension for large messages
+   * (shell/jute/large-messages.ts).
+   */
   #hasLargeMessages = false
   /** The SASL login in progress. */
   #saslLogin: DigestMd5Login | undefined
@@ -137,7 +147,10 @@ export class RequestProcessor {
     return this.#isClosing
   }
 
-  /** True while a `reconfig` request of this client is in progress. The client's next request must wait. */
+  /**
+   * True while a `reconfig` request of this client is in progress. The client's next request must
+   * wait.
+   */
   get isReconfiguring(): boolean {
     return this.#isReconfiguring
   }
@@ -154,7 +167,10 @@ export class RequestProcessor {
     this.#session = session
   }
 
-  /** Called when the connection ends. The session stays open, so that its client can attach it again. */
+  /**
+   * Called when the connection ends. The session stays open, so that its client can attach it
+   * again.
+   */
   leave(): void {
     const session = this.#session
     this.#forget()
@@ -257,8 +273,8 @@ export class RequestProcessor {
   }
 
   /**
-   * Changes the voters after the earlier requests are answered. Later requests are not read until this request is
-   * answered.
+   * Changes the voters after the earlier requests are answered. Later requests are not read until
+   * this request is answered.
    */
   #reconfigure(session: RemoteSession, pending: Pending, request: ReconfigRequest): void {
     if (session.isReadOnly) {
@@ -298,7 +314,10 @@ export class RequestProcessor {
     })
   }
 
-  /** Refuses a request after the earlier ones are answered, and then closes the connection. Ignores later requests. */
+  /**
+   * Refuses a request after the earlier ones are answered, and then closes the connection. Ignores
+   * later requests.
+   */
   #refuseAndClose(
     session: RemoteSession,
     pending: Pending,
@@ -310,7 +329,9 @@ export class RequestProcessor {
     this.#answerInOrder(session, pending, answer, () => this.#link.refuse(reason, detail))
   }
 
-  /** Sends a fixed `answer` once the session's earlier requests are answered, and then calls `then`. */
+  /**
+   * Sends a fixed `answer` once the session's earlier requests are answered, and then calls `then`.
+   */
   #answerInOrder(
     session: RemoteSession,
     pending: Pending,
@@ -353,8 +374,8 @@ export class RequestProcessor {
   }
 
   /**
-   * Handles an `auth` request. As in ZooKeeper, the new identity applies at once to all later requests. The answer may
-   * overtake the answers to earlier requests.
+   * Handles an `auth` request. As in ZooKeeper, the new identity applies at once to all later
+   * requests. The answer may overtake the answers to earlier requests.
    */
   #authenticate(pending: Pending, { scheme, auth }: AuthRequest): void {
     const { gateway } = this.#link
@@ -379,7 +400,8 @@ export class RequestProcessor {
     }
     const isRequired = this.#link.gateway.options.requiredAuth.has('sasl')
     const err = isRequired ? WIRE_ERROR.SESSION_CLOSED_REQUIRE_SASL_AUTH : ERRNO.AUTH_FAILED
-    // Even an error answer has a (null) token, because clients read the token before they look at the error.
+    // Even an error answer has a (null) token, because clients read the token before they look at
+    // the error.
     const answer: Answer = { err, body: { kind: 'sasl', token: undefined } }
     this.#refuseAndClose(session, pending, answer, 'AUTH_FAILED', `SASL: ${step.detail}`)
   }
@@ -397,7 +419,9 @@ export class RequestProcessor {
     return step
   }
 
-  /** True if `requiredAuth` is empty, or the client has an identity in one of the required schemes. */
+  /**
+   * True if `requiredAuth` is empty, or the client has an identity in one of the required schemes.
+   */
   get #hasRequiredAuth(): boolean {
     const { requiredAuth } = this.#link.gateway.options
     return requiredAuth.size === 0 || this.#auth.some(({ scheme }) => requiredAuth.has(scheme))
@@ -439,8 +463,8 @@ export class RequestProcessor {
   }
 
   /**
-   * Calls `run`, which answers a request, unless the connection no longer has this session. An error thrown by `run` is
-   * reported, because it must not stop the replica from applying txns.
+   * Calls `run`, which answers a request, unless the connection no longer has this session. An
+   * error thrown by `run` is reported, because it must not stop the replica from applying txns.
    */
   #guard(session: RemoteSession, pending: Pending, run: () => void): void {
     if (this.#session !== session) return
@@ -487,8 +511,8 @@ function shown(identities: readonly Identity[]): { scheme: string; user: string 
 }
 
 /**
- * Returns `known` plus the identities that an `auth` request proves; `undefined` if authentication fails or there would
- * be too many identities.
+ * Returns `known` plus the identities that an `auth` request proves; `undefined` if authentication
+ * fails or there would be too many identities.
  *
  * @param superDigest  `user:hash` of the superuser, who may do everything.
  */
@@ -498,7 +522,8 @@ function proveMore(
   auth: Uint8Array | undefined,
   superDigest: string | undefined,
 ): readonly Identity[] | undefined {
-  // As in ZooKeeper, these schemes need no proof, because the address and the certificate of the client are known.
+  // As in ZooKeeper, these schemes need no proof, because the address and the certificate of the
+  // client are known.
   if (scheme === 'ip') return known
   if (scheme === 'x509') return known.some((each) => each.scheme === scheme) ? known : undefined
   const proved = auth === undefined ? undefined : authenticate(scheme, auth, superDigest)

@@ -1,4 +1,7 @@
-/** Answers requests about watches. They only decide which events this session gets, so they need no leader. */
+/**
+ * Answers requests about watches. They only decide which events this session gets, so they need no
+ * leader.
+ */
 import createDebug from 'debug'
 import { ERRNO } from '../core/protocol/error-code.js'
 import type { WatchEvent, WatchKind } from '../core/protocol/watch-event.js'
@@ -23,10 +26,11 @@ export type WatchRequest = RequestOf<
 >
 
 /**
- * Answers a request that adds, checks, removes or restores watches. Call it from `RemoteSession.read`.
+ * Answers a request that adds, checks, removes or restores watches. Call it from
+ * `RemoteSession.read`.
  *
  * @param zxid  The last zxid of this replica.
- * @param notify  Called with the events that the client missed while it was away, before the answer.
+ * @param notify Called with the events that the client missed while it was away, before the answer.
  */
 export function watch(
   session: RemoteSession,

@@ -1,4 +1,7 @@
-/** The four-letter words: monitoring commands that a client may send instead of a connect request. four-letter.ts answers them. */
+/**
+ * The four-letter words: monitoring commands that a client may send instead of a connect request.
+ * four-letter.ts answers them.
+ */
 
 export const WORDS = [
   'conf',
@@ -21,7 +24,9 @@ export const WORDS = [
 
 export type Word = (typeof WORDS)[number]
 
-/** Four-letter words of ZooKeeper that the gateway always refuses, even if the whitelist names them. */
+/**
+ * Four-letter words of ZooKeeper that the gateway always refuses, even if the whitelist names them.
+ */
 const REFUSED: ReadonlySet<string> = new Set(['gtmk', 'stmk'])
 
 export function isWord(text: string): text is Word {
@@ -29,8 +34,8 @@ export function isWord(text: string): text is Word {
 }
 
 /**
- * True if the text is a known four-letter word. A word cannot be mistaken for the length of a frame: read as an
- * integer, its four bytes exceed every frame limit.
+ * True if the text is a known four-letter word. A word cannot be mistaken for the length of a
+ * frame: read as an integer, its four bytes exceed every frame limit.
  */
 export function isKnownWord(text: string): boolean {
   return isWord(text) || REFUSED.has(text)

@@ -1,9 +1,11 @@
 /**
- * Converts a client's write to an operation for the leader, and the leader's outcome to an answer for the client.
+ * Converts a client's write to an operation for the leader, and the leader's outcome to an answer
+ * for the client.
  *
- * The gateway leaves all refusals to the leader, so that errors are answered in the order of the session's requests.
- * The leader runs its checks in ZooKeeper's order. Some invalid writes cannot be expressed in the leader's format. They
- * become operations that the leader refuses with the same error.
+ * The gateway leaves all refusals to the leader, so that errors are answered in the order of the
+ * session's requests. The leader runs its checks in ZooKeeper's order. Some invalid writes cannot
+ * be expressed in the leader's format. They become operations that the leader refuses with the same
+ * error.
  */
 import {
   ACL_BYTES_MAX,
@@ -45,7 +47,10 @@ export type WriteRequest = RequestOf<
   | 'closeSession'
 >
 
-/** An operation that the leader refuses with BAD_ARGUMENTS before any other check, because its path contains NUL. */
+/**
+ * An operation that the leader refuses with BAD_ARGUMENTS before any other check, because its path
+ * contains NUL.
+ */
 const REFUSED: CreateOperation = {
   kind: 'create',
   path: '\0',
@@ -69,7 +74,8 @@ export function bodyOf(request: WriteRequest): RequestBody {
     }
     case 'multi': {
       const { operations } = request
-      // A multi this long cannot be sent to the leader. Send one invalid operation instead, to get BAD_ARGUMENTS.
+      // A multi this long cannot be sent to the leader. Send one invalid operation instead, to get
+      // BAD_ARGUMENTS.
       if (operations.length > MULTI_OPERATIONS_MAX) return { kind: 'multi', operations: [REFUSED] }
       return { kind: 'multi', operations: operations.map(operationOf) }
     }
@@ -82,8 +88,8 @@ export function bodyOf(request: WriteRequest): RequestBody {
 }
 
 /**
- * Returns the answer for the outcome of a write. The error of an operation in a multi is in the body. An error of the
- * session is in the header.
+ * Returns the answer for the outcome of a write. The error of an operation in a multi is in the
+ * body. An error of the session is in the header.
  */
 export function answerOf(request: WriteRequest, outcome: Outcome): Answer {
   if (outcome.kind === 'ok') return { err: 0, body: bodyOfResult(request, outcome.result) }
@@ -118,8 +124,9 @@ function operationOf(request: WriteOperation): Operation {
 }
 
 /**
- * Converts a create request to an operation for the leader. Returns `REFUSED` if the flags do not fit the opcode, or
- * the TTL is out of range. (ZooKeeper validates a create by its opcode, but takes the kind of znode from the flags.)
+ * Converts a create request to an operation for the leader. Returns `REFUSED` if the flags do not
+ * fit the opcode, or the TTL is out of range. (ZooKeeper validates a create by its opcode, but
+ * takes the kind of znode from the flags.)
  */
 function createOf(request: CreateRequest | CreateTtlRequest): CreateOperation {
   const { path, data, flags } = request

@@ -1,5 +1,8 @@
 /// <reference types="node" preserve="true" />
-/** The entry point of `vivarium/nestjs`: a global module that opens the shared state, and drains it in `app.close()`. */
+/**
+ * The entry point of `vivarium/nestjs`: a global module that opens the shared state, and drains it
+ * in `app.close()`.
+ */
 import { withPeer } from '../adapters/peer.js'
 import type { Foreign } from '../adapters/peer.js'
 import { checkBoolean, checkDuration, checkFunction, checkOptions } from '../app/api/arguments.js'
@@ -9,7 +12,10 @@ import { open } from '../open/open.js'
 import type { OpenOptions } from '../open/open-options.js'
 import { Lifecycle } from './lifecycle.js'
 
-/** The NestJS injection token for the result of `open`, which {@link VivariumModule} provides: `@Inject(VIVARIUM) shared: Shared`. */
+/**
+ * The NestJS injection token for the result of `open`, which {@link VivariumModule} provides:
+ * `@Inject(VIVARIUM) shared: Shared`.
+ */
 export const VIVARIUM: unique symbol = Symbol.for('vivarium.nestjs')
 
 const OPTIONS = Symbol('the options of VivariumModule')
@@ -17,7 +23,8 @@ const OPTIONS = Symbol('the options of VivariumModule')
 /** The options of {@link VivariumModule.forRoot}: those of `open`, and those of the shutdown. */
 export type VivariumModuleOptions = OpenOptions & {
   /**
-   * The time in ms that running requests and jobs get to finish in `app.close()`. After it, the signals of remaining jobs are aborted.
+   * The time in ms that running requests and jobs get to finish in `app.close()`. After it, the
+   * signals of remaining jobs are aborted.
    *
    * @default 7000
    */
@@ -40,7 +47,10 @@ export type VivariumModuleOptions = OpenOptions & {
   readonly closeServer?: boolean | undefined
 }
 
-/** The argument of {@link VivariumModule.forRootAsync}: a factory for the options, and the providers that it needs. */
+/**
+ * The argument of {@link VivariumModule.forRootAsync}: a factory for the options, and the providers
+ * that it needs.
+ */
 export interface VivariumModuleAsyncOptions {
   /** The modules that export the providers in `inject`, such as `ConfigModule`. */
   readonly imports?: Foreign[] | undefined
@@ -52,7 +62,9 @@ export interface VivariumModuleAsyncOptions {
   ) => VivariumModuleOptions | Promise<VivariumModuleOptions>
 }
 
-/** An entry for the `imports` of a NestJS module. It is compatible with Nest's type `DynamicModule`. */
+/**
+ * An entry for the `imports` of a NestJS module. It is compatible with Nest's type `DynamicModule`.
+ */
 export interface VivariumDynamicModule {
   /** The class of the module. */
   module: typeof VivariumModule
@@ -67,12 +79,13 @@ export interface VivariumDynamicModule {
 }
 
 /**
- * A global module for NestJS 11 and 12 that calls `open`, and provides its result under the token {@link VIVARIUM}. Import it once, in
- * the root module.
+ * A global module for NestJS 11 and 12 that calls `open`, and provides its result under the token
+ * {@link VIVARIUM}. Import it once, in the root module.
  *
- * `app.close()` shuts down gracefully. Before the `onModuleDestroy` hook of any other module runs, the HTTP server stops listening, and
- * running requests and jobs finish. The shared state is closed at the start of `onApplicationShutdown`, or earlier if a job outlasts
- * `shutdownTimeout`. To handle signals, use either `app.enableShutdownHooks()` or `gracefulShutdown`, but not both.
+ * `app.close()` shuts down gracefully. Before the `onModuleDestroy` hook of any other module runs,
+ * the HTTP server stops listening, and running requests and jobs finish. The shared state is closed
+ * at the start of `onApplicationShutdown`, or earlier if a job outlasts `shutdownTimeout`. To
+ * handle signals, use either `app.enableShutdownHooks()` or `gracefulShutdown`, but not both.
  *
  * @example
  * ```ts
@@ -91,10 +104,11 @@ export interface VivariumDynamicModule {
  */
 export class VivariumModule {
   /**
-   * Returns the entry for the `imports` of the root module. `open` is called with these options when Nest creates the application, so
-   * its errors appear then.
+   * Returns the entry for the `imports` of the root module. `open` is called with these options
+   * when Nest creates the application, so its errors appear then.
    *
-   * @param options By default, the environment variables `VIVARIUM_…` decide, and without them the data is in `./data`.
+   * @param options By default, the environment variables `VIVARIUM_…` decide, and without them the
+   *   data is in `./data`.
    * @throws ZooKeeperError `INSTALLATION` if `@nestjs/core` is not installed.
    */
   static forRoot(
@@ -104,10 +118,11 @@ export class VivariumModule {
   }
 
   /**
-   * Returns the entry for the `imports` of the root module, with options that a factory computes from other providers, such as
-   * `ConfigService`.
+   * Returns the entry for the `imports` of the root module, with options that a factory computes
+   * from other providers, such as `ConfigService`.
    *
-   * @throws TypeError (`BAD_ARGUMENTS`) if `useFactory` is not a function, or if an option is unknown.
+   * @throws TypeError (`BAD_ARGUMENTS`) if `useFactory` is not a function, or if an option is
+   *   unknown.
    * @throws ZooKeeperError `INSTALLATION` if `@nestjs/core` is not installed.
    */
   static forRootAsync(
@@ -147,8 +162,9 @@ function lifecycleOf(
   host: Foreign,
   modules: Map<string, { readonly metatype: unknown; distance: number }>,
 ): Lifecycle {
-  // Nest destroys modules in the order of their distance from the root, and global modules last. It has no option for
-  // that order, and jobs must finish before any other module closes what they use.
+  // Nest destroys modules in the order of their distance from the root, and global modules last. It
+  // has no option for that order, and jobs must finish before any other module closes what they
+  // use.
   for (const each of modules.values()) if (each.metatype === VivariumModule) each.distance = -1
   return new Lifecycle(shared, host, {
     delayMs: options?.shutdownDelay ?? 0,

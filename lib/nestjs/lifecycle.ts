@@ -40,10 +40,14 @@ export class Lifecycle {
     if (server instanceof Server && this.#plan.closesServer) this.#requests = [new Requests(server)]
   }
 
-  /** The first hook of `app.close()`. The session stays open for the hooks of other providers, unless a job must be aborted. */
+  /**
+   * The first hook of `app.close()`. The session stays open for the hooks of other providers,
+   * unless a job must be aborted.
+   */
   async onModuleDestroy(): Promise<void> {
     const session = this.#session
-    // After `gracefulShutdown` the session is closed. A job that has outlasted that shutdown must not delay the other hooks.
+    // After `gracefulShutdown` the session is closed. A job that has outlasted that shutdown must
+    // not delay the other hooks.
     const jobs = session === undefined || session.state === 'closed' ? [] : [session.jobs]
     const { delayMs, timeoutMs, closesServer } = this.#plan
     const { isFinished, restMs } = await finishWork({

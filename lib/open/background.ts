@@ -1,6 +1,6 @@
 /**
- * Background work: workers, schedules and listeners that a program starts without awaiting them. Their errors go to the `onError` of
- * `open`, and failed work restarts with exponential backoff.
+ * Background work: workers, schedules and listeners that a program starts without awaiting them.
+ * Their errors go to the `onError` of `open`, and failed work restarts with exponential backoff.
  */
 import { codeOf, isError } from '../core/base/kind.js'
 import { onAbort } from '../app/api/abort.js'
@@ -13,18 +13,23 @@ import { Log } from '../app/api/log.js'
 
 const log = new Log('open')
 
-/** The backoff after a failure doubles up to the maximum. It is reset after a run that has lasted as long as that maximum. */
+/**
+ * The backoff after a failure doubles up to the maximum. It is reset after a run that has lasted as
+ * long as that maximum.
+ */
 const DELAY_MS = 1000
 const DELAY_MS_MAX = 30_000
 
 /**
- * The handle of background work in this process: a worker, a schedule, a singleton, shards or a listener. The work continues until
- * `stop`, `shared.drain()` or `shared.close()`, also if you drop the handle. `await using` calls `stop`.
+ * The handle of background work in this process: a worker, a schedule, a singleton, shards or a
+ * listener. The work continues until `stop`, `shared.drain()` or `shared.close()`, also if you drop
+ * the handle. `await using` calls `stop`.
  */
 export interface Running extends AsyncDisposable {
   /**
-   * Stops the work in this process; other processes continue. No further job starts, and the signal of a running schedule, singleton or
-   * shard is aborted. Resolves when the running jobs have ended, or when an outage has lasted for the `timeout` of `open`. Never rejects.
+   * Stops the work in this process; other processes continue. No further job starts, and the signal
+   * of a running schedule, singleton or shard is aborted. Resolves when the running jobs have
+   * ended, or when an outage has lasted for the `timeout` of `open`. Never rejects.
    *
    * Do not await it inside one of those jobs, because it waits for them.
    */
@@ -33,7 +38,10 @@ export interface Running extends AsyncDisposable {
 
 type Work = (signal: AbortSignal) => Promise<unknown>
 
-/** Runs `work` with retries until it resolves or is stopped. The first call of `work` is synchronous. */
+/**
+ * Runs `work` with retries until it resolves or is stopped. The first call of `work` is
+ * synchronous.
+ */
 export function inBackground(service: OpenService, context: ErrorContext, work: Work): Running {
   log.debug('%s %s: background work starts', context.kind, context.name)
   const stopping = new AbortController()
@@ -58,7 +66,10 @@ export function inBackground(service: OpenService, context: ErrorContext, work: 
   return { stop, [Symbol.asyncDispose]: stop }
 }
 
-/** Calls a program's listener, unless a drain has stopped the listeners or the session has ended. A drain waits for the call. Never rejects. */
+/**
+ * Calls a program's listener, unless a drain has stopped the listeners or the session has ended. A
+ * drain waits for the call. Never rejects.
+ */
 export async function deliver(
   service: OpenService,
   context: ErrorContext,
@@ -72,7 +83,8 @@ export async function deliver(
 }
 
 /**
- * Calls `listener` for each event, even while earlier calls are still running. `stop` waits for all calls.
+ * Calls `listener` for each event, even while earlier calls are still running. `stop` waits for all
+ * calls.
  *
  * @param listen Passes events to `emit` until its signal is aborted.
  */
@@ -96,7 +108,10 @@ export function listening<T>(
   })
 }
 
-/** Retries `work` with backoff until it resolves, the signal is aborted or the session ends. Reports each error, and never rejects. */
+/**
+ * Retries `work` with backoff until it resolves, the signal is aborted or the session ends. Reports
+ * each error, and never rejects.
+ */
 export async function retryWithBackoff(
   service: OpenService,
   context: ErrorContext,
@@ -124,8 +139,8 @@ export async function retryWithBackoff(
 }
 
 /**
- * Wraps the job of a schedule or singleton. These recipes do not report an error that a job throws after its signal was aborted or its
- * ownership was lost, so the wrapper does.
+ * Wraps the job of a schedule or singleton. These recipes do not report an error that a job throws
+ * after its signal was aborted or its ownership was lost, so the wrapper does.
  */
 export function reportingAfterAbort<Run extends { readonly held: boolean }>(
   service: OpenService,

@@ -1,6 +1,7 @@
 /**
- * The cache behind `shared.queue(name)` and its siblings, which returns the same object for the same name and options. It holds the
- * objects weakly, so that those of unused names are garbage-collected. Their options outlive them in remembered-options.ts.
+ * The cache behind `shared.queue(name)` and its siblings, which returns the same object for the
+ * same name and options. It holds the objects weakly, so that those of unused names are
+ * garbage-collected. Their options outlive them in remembered-options.ts.
  */
 import { checkOptions, describe } from '../app/api/arguments.js'
 import type { OptionSet } from '../core/base/option-set.js'
@@ -48,7 +49,10 @@ export class NamedObjects<Options extends object, Value extends object> {
     this.#make = make
   }
 
-  /** Returns the object of a name. Without `options`, the name keeps its last ones. Different options create a new object. */
+  /**
+   * Returns the object of a name. Without `options`, the name keeps its last ones. Different
+   * options create a new object.
+   */
   get(name: string, options: Options | undefined): Value {
     checkText('a name', name)
     const entry = this.#entries.get(name)
@@ -72,7 +76,10 @@ export class NamedObjects<Options extends object, Value extends object> {
     return object
   }
 
-  /** Returns `earlier` if the options differ at most in `validate`, which then replaces the earlier one. Otherwise a new declaration. */
+  /**
+   * Returns `earlier` if the options differ at most in `validate`, which then replaces the earlier
+   * one. Otherwise a new declaration.
+   */
   #declare(
     earlier: Declaration<Options> | undefined,
     options: Options | undefined,
@@ -93,7 +100,10 @@ export class NamedObjects<Options extends object, Value extends object> {
     return { text, options: options && copyOf(options) }
   }
 
-  /** Warns once if the name's options may have been dropped. After any name was dropped, that holds for every unknown name. */
+  /**
+   * Warns once if the name's options may have been dropped. After any name was dropped, that holds
+   * for every unknown name.
+   */
   #checkRemembered(name: string): void {
     if (this.#hasWarned || !this.#remembered.hasForgotten || this.#remembered.has(name)) return
     this.#hasWarned = true
@@ -102,7 +112,10 @@ export class NamedObjects<Options extends object, Value extends object> {
     )
   }
 
-  /** Returns the finalizer of an object. This is a separate method, because a closure inside `#create` could keep the object alive. */
+  /**
+   * Returns the finalizer of an object. This is a separate method, because a closure inside
+   * `#create` could keep the object alive.
+   */
   #finalizerOf(
     name: string,
     entry: Entry<Options, Value>,
@@ -115,7 +128,10 @@ export class NamedObjects<Options extends object, Value extends object> {
   }
 }
 
-/** Also copies `initial` deeply, because a program may modify that object afterwards and pass it for the next name. */
+/**
+ * Also copies `initial` deeply, because a program may modify that object afterwards and pass it for
+ * the next name.
+ */
 function copyOf<Options extends object>(options: Options): Options {
   if (!('initial' in options) || typeof options.initial !== 'object') return { ...options }
   return { ...options, initial: JSON.parse(toJson(options.initial)) as unknown }

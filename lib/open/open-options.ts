@@ -1,6 +1,7 @@
 /**
- * The options of `open`, and how they and the environment variables choose a deployment: whether the process becomes a replica,
- * attaches a thread to one, connects as a client, or uses an existing session. An option takes precedence over its variable.
+ * The options of `open`, and how they and the environment variables choose a deployment: whether
+ * the process becomes a replica, attaches a thread to one, connects as a client, or uses an
+ * existing session. An option takes precedence over its variable.
  */
 import { badArguments, checkFunction, checkOptions, describe } from '../app/api/arguments.js'
 import type { OptionSet } from '../core/base/option-set.js'
@@ -15,29 +16,35 @@ import { checkTimeout } from '../recipes/common/timeouts.js'
 import type { Variables } from './variables.js'
 
 /**
- * On one machine, the death of a process is noticed at once. So a long session timeout costs little there, and it tolerates a job that
- * blocks the event loop for 20 s.
+ * On one machine, the death of a process is noticed at once. So a long session timeout costs little
+ * there, and it tolerates a job that blocks the event loop for 20 s.
  */
 const ONE_MACHINE_SESSION_TIMEOUT_MS = 30_000
 export const DEFAULT_DIR = './data'
 
 /**
- * The options of {@link open}. All are optional, and those that you leave out come from environment variables:
+ * The options of {@link open}. All are optional, and those that you leave out come from environment
+ * variables:
  *
  * - One machine: `dir` (`VIVARIUM_DIR`, by default `./data`) and `size` (`VIVARIUM_SIZE`).
- * - Identical instances that find each other: `discover` (`VIVARIUM_DISCOVER`), with `VIVARIUM_VOTERS` for `size`, and
- *   `VIVARIUM_FOUNDERS`, `VIVARIUM_LISTEN`, `VIVARIUM_ADVERTISE`, `VIVARIUM_NAME` and `VIVARIUM_ZONE`.
- * - A fixed list of machines: `id` (`VIVARIUM_ID`), `peers` (`VIVARIUM_PEERS`, as JSON) and `listen` (`VIVARIUM_LISTEN`, by default the
- *   member's address in `peers`). `strictAddresses` is then `true` by default.
+ * - Identical instances that find each other: `discover` (`VIVARIUM_DISCOVER`), with
+ *   `VIVARIUM_VOTERS` for `size`, and `VIVARIUM_FOUNDERS`, `VIVARIUM_LISTEN`, `VIVARIUM_ADVERTISE`,
+ *   `VIVARIUM_NAME` and `VIVARIUM_ZONE`.
+ * - A fixed list of machines: `id` (`VIVARIUM_ID`), `peers` (`VIVARIUM_PEERS`, as JSON) and
+ *   `listen` (`VIVARIUM_LISTEN`, by default the member's address in `peers`). `strictAddresses` is
+ *   then `true` by default.
  * - A client of servers: `connect` (`VIVARIUM_CONNECT`).
- * - Security: `secret` (`VIVARIUM_SECRET`), `acceptSecret` (`VIVARIUM_ACCEPT_SECRET`), `auth` (`VIVARIUM_AUTH`, as `user:password`) and
- *   `tls` (`VIVARIUM_TLS`, a directory with `ca.crt`, `tls.crt` and `tls.key`, of which a client needs only the first).
+ * - Security: `secret` (`VIVARIUM_SECRET`), `acceptSecret` (`VIVARIUM_ACCEPT_SECRET`), `auth`
+ *   (`VIVARIUM_AUTH`, as `user:password`) and `tls` (`VIVARIUM_TLS`, a directory with `ca.crt`,
+ *   `tls.crt` and `tls.key`, of which a client needs only the first).
  * - Backups: `archive` (`VIVARIUM_ARCHIVE`) and `autoRestore` (`VIVARIUM_AUTO_RESTORE`).
  *
- * An empty variable counts as absent, and blanks and quotes around a value are ignored. The two secrets keep their quotes, and
- * `VIVARIUM_SECRET` must not be empty. An unknown variable that starts with `VIVARIUM_` causes a warning.
+ * An empty variable counts as absent, and blanks and quotes around a value are ignored. The two
+ * secrets keep their quotes, and `VIVARIUM_SECRET` must not be empty. An unknown variable that
+ * starts with `VIVARIUM_` causes a warning.
  *
- * `VIVARIUM_CONNECT` contradicts `dir`. So call `open()` without a directory if the variables are to choose the deployment.
+ * `VIVARIUM_CONNECT` contradicts `dir`. So call `open()` without a directory if the variables are
+ * to choose the deployment.
  */
 export interface OpenOptions
   extends
@@ -45,46 +52,56 @@ export interface OpenOptions
     Partial<Pick<AttachOptions, 'port'>>,
     Pick<ConnectOptions, 'auth' | 'tls' | 'maxRequestBytes'> {
   /**
-   * The connect string of Vivarium gateways or of Apache ZooKeeper: `host:port,host:port/chroot`. The process is then a client, which
-   * keeps no files. Options such as `dir` or `peers` then cause `BAD_ARGUMENTS`. This option overrides variables such as `VIVARIUM_DIR`,
-   * whereas `VIVARIUM_CONNECT` together with one of them causes `BAD_ARGUMENTS` too.
+   * The connect string of Vivarium gateways or of Apache ZooKeeper: `host:port,host:port/chroot`.
+   * The process is then a client, which keeps no files. Options such as `dir` or `peers` then cause
+   * `BAD_ARGUMENTS`. This option overrides variables such as `VIVARIUM_DIR`, whereas
+   * `VIVARIUM_CONNECT` together with one of them causes `BAD_ARGUMENTS` too.
    *
    * @default The variable `VIVARIUM_CONNECT`. Without it, the process is a replica.
    */
   readonly connect?: string | undefined
   /**
-   * An existing session to use instead of opening one, for example from `vivarium/testing`. Open it with `resume: true`.
-   * `shared.close()` and `shared.drain()` close it. Options for opening a session, such as `dir`, then cause `BAD_ARGUMENTS`.
+   * An existing session to use instead of opening one, for example from `vivarium/testing`. Open it
+   * with `resume: true`. `shared.close()` and `shared.drain()` close it. Options for opening a
+   * session, such as `dir`, then cause `BAD_ARGUMENTS`.
    */
   readonly session?: Coordinator | undefined
   /**
-   * The time in ms after which a process that is blocked or cut off loses its session, and with it its locks and running jobs. It then
-   * continues with a new session. Raise it if jobs block the event loop for long. Replicas on the same machine usually notice each other's
-   * crash at once, but a crashed client keeps its locks for this time.
+   * The time in ms after which a process that is blocked or cut off loses its session, and with it
+   * its locks and running jobs. It then continues with a new session. Raise it if jobs block the
+   * event loop for long. Replicas on the same machine usually notice each other's crash at once,
+   * but a crashed client keeps its locks for this time.
    *
    * @default 30000 for the processes of one directory, and otherwise 10000
    */
   readonly sessionTimeout?: number | undefined
   /**
-   * The time in ms after which a call that the ensemble has not answered rejects with a `TimeoutError`, or with `OUTCOME_UNKNOWN` if
-   * its write may still take effect. `Infinity` waits without limit. It limits neither `open` itself nor the wait for a lock's holder.
+   * The time in ms after which a call that the ensemble has not answered rejects with a
+   * `TimeoutError`, or with `OUTCOME_UNKNOWN` if its write may still take effect. `Infinity` waits
+   * without limit. It limits neither `open` itself nor the wait for a lock's holder.
    *
-   * The default is extended during a burst: while 100 or more calls are pending and the ensemble keeps answering, it counts from the
-   * latest answer. A timeout that you set always counts from the call, so you can use it to shed load.
+   * The default is extended during a burst: while 100 or more calls are pending and the ensemble
+   * keeps answering, it counts from the latest answer. A timeout that you set always counts from
+   * the call, so you can use it to shed load.
    *
    * @default 5000
    */
   readonly timeout?: number | undefined
   /**
-   * Receives each error of background work: of jobs, schedules, singletons, shards and listeners, and invalid stored values. `context`
-   * has the `kind` and the `name` of the source. The kind `session` reports an outage that has lasted for `timeout`, or a failed replica.
+   * Receives each error of background work: of jobs, schedules, singletons, shards and listeners,
+   * and invalid stored values. `context` has the `kind` and the `name` of the source. The kind
+   * `session` reports an outage that has lasted for `timeout`, or a failed replica.
    *
-   * After `REPLICA_FAILED` all calls reject until the process restarts. So exit in that case, unless a liveness probe restarts it.
+   * After `REPLICA_FAILED` all calls reject until the process restarts. So exit in that case,
+   * unless a liveness probe restarts it.
    *
    * @default A function that emits a process warning of the type `VivariumWarning`.
    */
   readonly onError?: ((error: unknown, context: ErrorContext) => unknown) | undefined
-  /** Has no effect, because `open` always continues with a new session after an expiry. `false` causes `BAD_ARGUMENTS`. */
+  /**
+   * Has no effect, because `open` always continues with a new session after an expiry. `false`
+   * causes `BAD_ARGUMENTS`.
+   */
   readonly resume?: true | undefined
 }
 
@@ -96,13 +113,19 @@ export type Deployment =
   | { readonly kind: 'replica'; readonly options: JoinOptions; readonly auth: Auth }
   | { readonly kind: 'thread'; readonly options: AttachOptions; readonly auth: Auth }
 
-/** The options that `open` handles itself. Only these are allowed together with the option `session`. */
+/**
+ * The options that `open` handles itself. Only these are allowed together with the option
+ * `session`.
+ */
 const SERVICE_OPTIONS: readonly string[] = [
   'timeout',
   'onError',
   'resume',
 ] satisfies (keyof OpenOptions)[]
-/** These options make the process a replica. A client ignores the other options of replicas, so that one program can run as either. */
+/**
+ * These options make the process a replica. A client ignores the other options of replicas, so that
+ * one program can run as either.
+ */
 const REPLICA_OPTIONS = [
   'dir',
   'discover',

@@ -1,4 +1,7 @@
-/** `open`, the entry point for a service. `lib/index.ts` loads only this file of the folder; the rest is loaded at the first call. */
+/**
+ * `open`, the entry point for a service. `lib/index.ts` loads only this file of the folder; the
+ * rest is loaded at the first call.
+ */
 import type { Coordinator } from '../app/session/coordinator.js'
 import type { Session } from '../app/session/session.js'
 import type { Client } from '../client/index.js'
@@ -6,12 +9,15 @@ import type { OpenOptions } from './open-options.js'
 import type { Shared } from './shared.js'
 
 /**
- * Connects this process as a client to Vivarium servers or to Apache ZooKeeper, and resolves with the queues, locks,
- * schedules and shared state that are stored there. A client keeps no files, and `shared.zk` has no synchronous reads.
+ * Connects this process as a client to Vivarium servers or to Apache ZooKeeper, and resolves with
+ * the queues, locks, schedules and shared state that are stored there. A client keeps no files, and
+ * `shared.zk` has no synchronous reads.
  *
- * The call waits without limit until a server answers, and warns if that takes long. Pass `signal` to give up.
+ * The call waits without limit until a server answers, and warns if that takes long. Pass `signal`
+ * to give up.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) if an option or a variable `VIVARIUM_…` is invalid, or contradicts another.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an option or a variable `VIVARIUM_…` is invalid, or
+ *   contradicts another.
  * @throws The errors of `connect` from `vivarium/client`.
  * @example
  * ```ts
@@ -31,11 +37,13 @@ import type { Shared } from './shared.js'
  */
 export function open(options: OpenOptions & { readonly connect: string }): Promise<Shared<Client>>
 /**
- * Resolves with the queues, locks, schedules and shared state of a session that the program has already opened, such as
- * one from `vivarium/testing`. Open the session with `resume: true`, so that work continues after it has expired.
- * `shared.close()` and `shared.drain()` close the session too.
+ * Resolves with the queues, locks, schedules and shared state of a session that the program has
+ * already opened, such as one from `vivarium/testing`. Open the session with `resume: true`, so
+ * that work continues after it has expired. `shared.close()` and `shared.drain()` close the session
+ * too.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or is one for opening a session, such as `dir`.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or is one for opening a session,
+ *   such as `dir`.
  * @example
  * ```ts
  * import { open } from 'vivarium'
@@ -52,17 +60,20 @@ export function open<S extends Coordinator>(
   options: OpenOptions & { readonly session: S },
 ): Promise<Shared<S>>
 /**
- * Opens the data in a directory, and resolves with its queues, locks, schedules and shared state. All processes of this
- * machine that open the same directory share them, without a server. The directory is created if it is missing, and must
- * be on a local disk. Each process is a replica: it has a copy of all data, so `shared.zk` also has synchronous reads.
+ * Opens the data in a directory, and resolves with its queues, locks, schedules and shared state.
+ * All processes of this machine that open the same directory share them, without a server. The
+ * directory is created if it is missing, and must be on a local disk. Each process is a replica: it
+ * has a copy of all data, so `shared.zk` also has synchronous reads.
  *
- * The call waits without limit until the replicas can serve, and warns if that takes long. Pass `signal` to give up.
- * The process keeps running until you call `shared.close()` or `shared.drain()`.
+ * The call waits without limit until the replicas can serve, and warns if that takes long. Pass
+ * `signal` to give up. The process keeps running until you call `shared.close()` or
+ * `shared.drain()`.
  *
  * @param options A string is the option `dir`.
- * @throws TypeError (`BAD_ARGUMENTS`) if an option or a variable `VIVARIUM_…` is invalid, or contradicts another, as
- *   `VIVARIUM_CONNECT` does.
- * @throws The errors of `join`, such as ZooKeeperError `STORAGE` if the directory cannot be written.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an option or a variable `VIVARIUM_…` is invalid, or
+ *   contradicts another, as `VIVARIUM_CONNECT` does.
+ * @throws The errors of `join`, such as ZooKeeperError `STORAGE` if the directory cannot be
+ *   written.
  * @example
  * ```ts
  * import { open } from 'vivarium'
@@ -78,17 +89,21 @@ export function open(
   options: string | (OpenOptions & { readonly dir: string }),
 ): Promise<Shared<Session>>
 /**
- * Resolves with the queues, locks, schedules and state that all processes of a service share. Call it once in each process.
- * By default the data is in `./data`, and the processes of this machine that use that directory coordinate among themselves.
+ * Resolves with the queues, locks, schedules and state that all processes of a service share. Call
+ * it once in each process. By default the data is in `./data`, and the processes of this machine
+ * that use that directory coordinate among themselves.
  *
- * Options and the environment variables `VIVARIUM_…` choose another directory, several machines, or servers to connect to.
- * Because the process may then be a client, the type of `shared.zk` has no synchronous reads. Pass a directory to get them.
+ * Options and the environment variables `VIVARIUM_…` choose another directory, several machines, or
+ * servers to connect to. Because the process may then be a client, the type of `shared.zk` has no
+ * synchronous reads. Pass a directory to get them.
  *
- * The call waits without limit until the data is available, and warns if that takes long. Pass `signal` to give up.
- * The process keeps running until you call `shared.close()` or `shared.drain()`.
+ * The call waits without limit until the data is available, and warns if that takes long. Pass
+ * `signal` to give up. The process keeps running until you call `shared.close()` or
+ * `shared.drain()`.
  *
  * @param options A string is the option `dir`.
- * @throws TypeError (`BAD_ARGUMENTS`) if an option or a variable is invalid, or contradicts another. The message names it.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an option or a variable is invalid, or contradicts
+ *   another. The message names it.
  * @throws The errors of `join` or `connect`.
  * @example
  * ```ts

@@ -1,6 +1,7 @@
 /**
- * Remembers the options of each name, so that a call without options still gets them after the name's object was garbage-collected
- * (named-objects.ts). Names can come from user data, so the memory is bounded, and names with equal options share one set.
+ * Remembers the options of each name, so that a call without options still gets them after the
+ * name's object was garbage-collected (named-objects.ts). Names can come from user data, so the
+ * memory is bounded, and names with equal options share one set.
  */
 import type { ValidateOptions } from './validation.js'
 
@@ -11,9 +12,15 @@ const NAMES_BYTES_MAX = 4 * 1024 * 1024
 /** The estimated overhead of a name, in addition to its characters. */
 const NAME_BYTES = 100
 
-/** The options of a name. `validate` can be replaced, because a program may pass a new function with each call. */
+/**
+ * The options of a name. `validate` can be replaced, because a program may pass a new function with
+ * each call.
+ */
 export interface Declaration<Options> {
-  /** The serialized options, for comparison. It is equal for options that differ only in their `validate` function or schema. */
+  /**
+   * The serialized options, for comparison. It is equal for options that differ only in their
+   * `validate` function or schema.
+   */
   readonly text: string
   options: (Options & ValidateOptions<unknown>) | undefined
 }
@@ -37,7 +44,10 @@ export class RememberedOptions<Options> {
     return declaration && { ...declaration }
   }
 
-  /** A name that is stored is never evicted; new names are dropped instead. That favours the names that a program declares at startup. */
+  /**
+   * A name that is stored is never evicted; new names are dropped instead. That favours the names
+   * that a program declares at startup.
+   */
   set(name: string, { text, options }: Declaration<Options>): void {
     const byText = this.#sets.get(options?.validate)
     const shared = byText?.get(text)

@@ -1,6 +1,7 @@
 /**
- * `SharedLimit`, the rate limiter behind `shared.limit`: the per-key methods of the recipe `RateLimiter`. By default it evicts the
- * oldest keys when it is full, because untrusted users often choose the keys.
+ * `SharedLimit`, the rate limiter behind `shared.limit`: the per-key methods of the recipe
+ * `RateLimiter`. By default it evicts the oldest keys when it is full, because untrusted users
+ * often choose the keys.
  */
 import { namedPath } from '../recipes/common/named-paths.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
@@ -9,11 +10,14 @@ import type { RateLimiterOptions } from '../recipes/limits/rate-limiter.js'
 import type { Consumption } from '../recipes/store/key-points.js'
 import type { OpenService } from './open-service.js'
 
-/** The options of {@link Shared.limit}: each key gets at most `limit` points within any `interval` ms. */
+/**
+ * The options of {@link Shared.limit}: each key gets at most `limit` points within any `interval`
+ * ms.
+ */
 export interface SharedLimitOptions extends Omit<RateLimiterOptions, 'evict'> {
   /**
-   * Whether a full limiter forgets its oldest keys, even busy ones, which then have their whole limit again. With `false`, a new key
-   * rejects with ZooKeeperError `QUOTA_EXCEEDED` instead.
+   * Whether a full limiter forgets its oldest keys, even busy ones, which then have their whole
+   * limit again. With `false`, a new key rejects with ZooKeeperError `QUOTA_EXCEEDED` instead.
    *
    * @default true
    */
@@ -21,11 +25,12 @@ export interface SharedLimitOptions extends Omit<RateLimiterOptions, 'evict'> {
 }
 
 /**
- * A sliding-window rate limiter that counts for each key, in all processes together. Get it from {@link Shared.limit}. A key is a
- * string of up to 1,024 characters, so shorten keys that come from user input.
+ * A sliding-window rate limiter that counts for each key, in all processes together. Get it from
+ * {@link Shared.limit}. A key is a string of up to 1,024 characters, so shorten keys that come from
+ * user input.
  *
- * Each method takes `{ timeout, signal }` in its last argument, and rejects with a `TimeoutError` or with `OUTCOME_UNKNOWN` after
- * that timeout, as {@link Shared} describes.
+ * Each method takes `{ timeout, signal }` in its last argument, and rejects with a `TimeoutError`
+ * or with `OUTCOME_UNKNOWN` after that timeout, as {@link Shared} describes.
  */
 export class SharedLimit {
   /** The znode of the limiter: `/limits/<name>`, with the name encoded by {@link encodeName}. */
@@ -42,16 +47,19 @@ export class SharedLimit {
   }
 
   /**
-   * Takes points from a key's limit if it has enough left. It never waits for points, and a refusal does not reject: check `allowed`
-   * in the result, whose `retryAfter` has the ms until the points are available.
+   * Takes points from a key's limit if it has enough left. It never waits for points, and a refusal
+   * does not reject: check `allowed` in the result, whose `retryAfter` has the ms until the points
+   * are available.
    *
-   * A refusal takes no points, and is usually answered from memory. So a flood from one key costs no writes.
+   * A refusal takes no points, and is usually answered from memory. So a flood from one key costs
+   * no writes.
    *
    * @param points The cost of the request, 1 by default.
    * @throws TypeError (`BAD_ARGUMENTS`) if the key, the points or an option is invalid.
-   * @throws ZooKeeperError `QUOTA_EXCEEDED` if the key is new, the limiter is full, and `evict` is `false`.
-   * @throws A `TimeoutError` if nothing was written within the timeout, or ZooKeeperError `OUTCOME_UNKNOWN` if the write may still
-   *   take effect.
+   * @throws ZooKeeperError `QUOTA_EXCEEDED` if the key is new, the limiter is full, and `evict` is
+   *   `false`.
+   * @throws A `TimeoutError` if nothing was written within the timeout, or ZooKeeperError
+   *   `OUTCOME_UNKNOWN` if the write may still take effect.
    * @example
    * ```ts
    * import { open } from 'vivarium'
@@ -69,7 +77,10 @@ export class SharedLimit {
     return this.#call(options, (effective) => this.#limiter.consume(key, points, effective))
   }
 
-  /** Resolves with the state of a key's limit, without consuming points. `allowed` and `retryAfter` are for a request of one point. */
+  /**
+   * Resolves with the state of a key's limit, without consuming points. `allowed` and `retryAfter`
+   * are for a request of one point.
+   */
   peek(key: string, options?: TimeoutOptions): Promise<Consumption> {
     return this.#call(options, async (effective) =>
       (await this.#limiter.ready(effective)).peek(key),
@@ -77,8 +88,8 @@ export class SharedLimit {
   }
 
   /**
-   * Gives back the points that a key has consumed most recently, for example after a request has failed. Other processes may refuse
-   * the key for a moment longer.
+   * Gives back the points that a key has consumed most recently, for example after a request has
+   * failed. Other processes may refuse the key for a moment longer.
    *
    * @param points The number of points, 1 by default.
    */
@@ -86,7 +97,10 @@ export class SharedLimit {
     return this.#call(options, (effective) => this.#limiter.refund(key, points, effective))
   }
 
-  /** Gives a key its whole limit again, for example after a successful login. Other processes may refuse the key for a moment longer. */
+  /**
+   * Gives a key its whole limit again, for example after a successful login. Other processes may
+   * refuse the key for a moment longer.
+   */
   reset(key: string, options?: TimeoutOptions): Promise<void> {
     return this.#call(options, (effective) => this.#limiter.reset(key, effective))
   }

@@ -1,6 +1,7 @@
 /**
- * `SharedSettings`, the value behind `shared.settings`: the recipe `Config`, loaded before the program gets it. Reading never
- * writes the initial value, so a name that was never set has no znode.
+ * `SharedSettings`, the value behind `shared.settings`: the recipe `Config`, loaded before the
+ * program gets it. Reading never writes the initial value, so a name that was never set has no
+ * znode.
  */
 import { withoutContext } from '../app/api/caller-context.js'
 import { codeOf } from '../core/base/kind.js'
@@ -28,13 +29,16 @@ import type { ValidateOptions, Validator } from './validation.js'
 /** The options of {@link Shared.settings}: the initial value, and validation. */
 export interface SettingsOptions<T, V = Validator<T>>
   extends ValidateOptions<T, V>, PreserveOptions {
-  /** The JSON value to use while none is stored, and after the znode was deleted. It must pass `validate`, and is not stored itself. */
+  /**
+   * The JSON value to use while none is stored, and after the znode was deleted. It must pass
+   * `validate`, and is not stored itself.
+   */
   readonly initial: T
 }
 
 /**
- * The value type of the underlying `Config`. It serializes to the input of `validate`, which is therefore what gets stored, while
- * `value` has the result of `validate` for readers.
+ * The value type of the underlying `Config`. It serializes to the input of `validate`, which is
+ * therefore what gets stored, while `value` has the result of `validate` for readers.
  */
 class Checked<T> {
   readonly value: T
@@ -56,21 +60,28 @@ interface Parts<T> extends PreserveOptions {
   readonly config: Config<Checked<T>, Coordinator>
   readonly initial: Checked<T>
   readonly check: Check<T>
-  /** The values whose znode was deleted. The config keeps showing its last value then, but the settings must show `initial`. */
+  /**
+   * The values whose znode was deleted. The config keeps showing its last value then, but the
+   * settings must show `initial`.
+   */
   readonly deleted: WeakSet<Checked<T>>
 }
 
 /**
- * One JSON value, such as a configuration or feature flags, that every process keeps in memory and that follows the changes of all
- * processes. Get it from {@link Shared.settings}.
+ * One JSON value, such as a configuration or feature flags, that every process keeps in memory and
+ * that follows the changes of all processes. Get it from {@link Shared.settings}.
  *
- * If another program stores an invalid value, the last valid one stays in use, and the error goes to the option `onError` of `open`.
+ * If another program stores an invalid value, the last valid one stays in use, and the error goes
+ * to the option `onError` of `open`.
  *
  * @typeParam T The value that readers get.
  * @typeParam Input The value that writers pass. It differs from `T` if `validate` converts values.
  */
 export class SharedSettings<T = unknown, Input = T> {
-  /** The znode of the settings: `/settings/<name>`, with the name encoded by {@link encodeName}. It exists only after a write. */
+  /**
+   * The znode of the settings: `/settings/<name>`, with the name encoded by {@link encodeName}. It
+   * exists only after a write.
+   */
   readonly path: string
   readonly #parts: Parts<T>
   #isLoaded = false
@@ -80,7 +91,10 @@ export class SharedSettings<T = unknown, Input = T> {
     this.#parts = parts
   }
 
-  /** @internal Called only by `Shared`. Only `validate` and `onError` need the caller's async context. */
+  /**
+   * @internal Called only by `Shared`. Only `validate` and `onError` need the caller's async
+   *   context.
+   */
   static make<T>(
     service: OpenService,
     name: string,
@@ -135,7 +149,8 @@ export class SharedSettings<T = unknown, Input = T> {
     const { patient } = service.session
     return service.callWithSignal(config.path, undefined, async (signal) => {
       await patient.sync(config.path, { signal })
-      // A config treats a znode that it may not read as missing. This read rejects with `NO_AUTH` instead.
+      // A config treats a znode that it may not read as missing. This read rejects with `NO_AUTH`
+      // instead.
       await patient.getData(config.path, { signal }).catch((error: unknown) => {
         if (!isDeleted(error)) throw error
       })
@@ -147,8 +162,9 @@ export class SharedSettings<T = unknown, Input = T> {
   }
 
   /**
-   * The newest valid value that this process knows, or `initial` while none is stored. It comes from memory, also during an outage,
-   * so a change by another process shows a moment later. It is read-only (deeply frozen): use `update` to change it.
+   * The newest valid value that this process knows, or `initial` while none is stored. It comes
+   * from memory, also during an outage, so a change by another process shows a moment later. It is
+   * read-only (deeply frozen): use `update` to change it.
    */
   get value(): T {
     const { config, initial, deleted } = this.#parts
@@ -157,13 +173,16 @@ export class SharedSettings<T = unknown, Input = T> {
   }
 
   /**
-   * Replaces the whole value for all processes, and resolves when the write is durable. The last write wins, so use
-   * {@link SharedSettings.update} to change one field without undoing a concurrent change.
+   * Replaces the whole value for all processes, and resolves when the write is durable. The last
+   * write wins, so use {@link SharedSettings.update} to change one field without undoing a
+   * concurrent change.
    *
-   * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value is not JSON, or has more than 1 MiB.
-   * @throws ZooKeeperError `BAD_DATA`, or the error that `validate` throws, if `validate` refuses the value.
-   * @throws A `TimeoutError` if nothing was written within the timeout, or ZooKeeperError `OUTCOME_UNKNOWN` if the write may still
-   *   take effect.
+   * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value is not JSON, or has more
+   *   than 1 MiB.
+   * @throws ZooKeeperError `BAD_DATA`, or the error that `validate` throws, if `validate` refuses
+   *   the value.
+   * @throws A `TimeoutError` if nothing was written within the timeout, or ZooKeeperError
+   *   `OUTCOME_UNKNOWN` if the write may still take effect.
    * @example
    * ```ts
    * import { open } from 'vivarium'
@@ -193,13 +212,17 @@ export class SharedSettings<T = unknown, Input = T> {
   }
 
   /**
-   * Atomically reads, modifies and writes the value: replaces it by the result of `change`, and resolves with the new value. `change`
-   * runs again if another write comes in between (optimistic concurrency), so it should have no side effects.
+   * Atomically reads, modifies and writes the value: replaces it by the result of `change`, and
+   * resolves with the new value. `change` runs again if another write comes in between (optimistic
+   * concurrency), so it should have no side effects.
    *
-   * @param change Gets the read-only value, and returns the new one. If it modifies its argument, it runs again with a copy, which it
-   *   must return. It may be asynchronous, and its time counts towards the timeout. If it throws, the call rejects with that error.
-   * @throws TypeError (`BAD_ARGUMENTS`) if `validate` would convert its own result again, or refuse it. Use `set` with such a schema.
-   * @throws The errors of {@link SharedSettings.set}. It also rejects if the stored value is invalid, which `set` can repair.
+   * @param change Gets the read-only value, and returns the new one. If it modifies its argument,
+   *   it runs again with a copy, which it must return. It may be asynchronous, and its time counts
+   *   towards the timeout. If it throws, the call rejects with that error.
+   * @throws TypeError (`BAD_ARGUMENTS`) if `validate` would convert its own result again, or refuse
+   *   it. Use `set` with such a schema.
+   * @throws The errors of {@link SharedSettings.set}. It also rejects if the stored value is
+   *   invalid, which `set` can repair.
    * @example
    * ```ts
    * import { open } from 'vivarium'
@@ -239,10 +262,12 @@ export class SharedSettings<T = unknown, Input = T> {
   }
 
   /**
-   * Watches the settings: calls `listener` with each new valid value, whichever process has written it, and with `initial` if the
-   * znode is deleted. It is not called with the current value, so read `value` for that.
+   * Watches the settings: calls `listener` with each new valid value, whichever process has written
+   * it, and with `initial` if the znode is deleted. It is not called with the current value, so
+   * read `value` for that.
    *
-   * Calls of an asynchronous listener may overlap, and its errors go to the option `onError` of `open`.
+   * Calls of an asynchronous listener may overlap, and its errors go to the option `onError` of
+   * `open`.
    *
    * @returns The handle that removes the listener.
    * @throws TypeError (`BAD_ARGUMENTS`) if `listener` is not a function.

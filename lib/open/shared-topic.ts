@@ -1,4 +1,7 @@
-/** `SharedTopic`, the pub/sub channel behind `shared.topic`: the recipe `Topic`, with listeners that run as background work. */
+/**
+ * `SharedTopic`, the pub/sub channel behind `shared.topic`: the recipe `Topic`, with listeners that
+ * run as background work.
+ */
 import { checkFunction } from '../app/api/arguments.js'
 import { namedPath } from '../recipes/common/named-paths.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
@@ -13,8 +16,9 @@ import type { OpenService } from './open-service.js'
 /** A subscription from {@link SharedTopic.subscribe}. Call `stop` to unsubscribe. */
 export interface RunningSubscription extends Running {
   /**
-   * Resolves when the listener gets the messages of all processes. On a replica it does so from the start. A client (the option
-   * `connect` of `open`) may miss the messages of other processes until then.
+   * Resolves when the listener gets the messages of all processes. On a replica it does so from the
+   * start. A client (the option `connect` of `open`) may miss the messages of other processes until
+   * then.
    *
    * @throws A `TimeoutError` if the ensemble does not answer within the timeout.
    */
@@ -22,11 +26,13 @@ export interface RunningSubscription extends Running {
 }
 
 /**
- * A publish/subscribe (pub/sub) channel between all processes. Get it from {@link Shared.topic}. Each current subscriber gets each
- * message once, and all get the same order. Messages are not kept for later subscribers.
+ * A publish/subscribe (pub/sub) channel between all processes. Get it from {@link Shared.topic}.
+ * Each current subscriber gets each message once, and all get the same order. Messages are not kept
+ * for later subscribers.
  *
  * @typeParam T The value that subscribers get.
- * @typeParam Input The value that `publish` takes. It differs from `T` if `validate` converts values.
+ * @typeParam Input The value that `publish` takes. It differs from `T` if `validate` converts
+ *   values.
  */
 export class SharedTopic<T = unknown, Input = T> {
   /** The znode of the topic: `/topics/<name>`, with the name encoded by {@link encodeName}. */
@@ -46,14 +52,17 @@ export class SharedTopic<T = unknown, Input = T> {
   }
 
   /**
-   * Broadcasts a message to the current subscribers in all processes, including this one. Resolves when the message is durable, and
-   * does not wait for the subscribers. If there are none, nobody gets the message.
+   * Broadcasts a message to the current subscribers in all processes, including this one. Resolves
+   * when the message is durable, and does not wait for the subscribers. If there are none, nobody
+   * gets the message.
    *
-   * @param value JSON or bytes, up to 512 KiB. Each subscriber gets its own copy of what `JSON.stringify` made of it, or a `Buffer`.
+   * @param value JSON or bytes, up to 512 KiB. Each subscriber gets its own copy of what
+   *   `JSON.stringify` made of it, or a `Buffer`.
    * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value or an option is invalid.
-   * @throws ZooKeeperError `BAD_DATA`, or the error that `validate` throws, if `validate` refuses the value.
-   * @throws A `TimeoutError` if nothing was written within the timeout, or ZooKeeperError `OUTCOME_UNKNOWN` if the write may still
-   *   take effect.
+   * @throws ZooKeeperError `BAD_DATA`, or the error that `validate` throws, if `validate` refuses
+   *   the value.
+   * @throws A `TimeoutError` if nothing was written within the timeout, or ZooKeeperError
+   *   `OUTCOME_UNKNOWN` if the write may still take effect.
    * @example
    * ```ts
    * import { open } from 'vivarium'
@@ -72,13 +81,14 @@ export class SharedTopic<T = unknown, Input = T> {
   }
 
   /**
-   * Calls `listener` for each message that is published after this call, in the same order in all processes. If the listener
-   * returns a promise, the next message waits for it. On a client, await the subscription's `ready()` to be sure of the messages
-   * of other processes.
+   * Calls `listener` for each message that is published after this call, in the same order in all
+   * processes. If the listener returns a promise, the next message waits for it. On a client, await
+   * the subscription's `ready()` to be sure of the messages of other processes.
    *
-   * If the listener throws, or `validate` refuses a message, the error goes to the option `onError` of `open`, and the next message
-   * follows. `onError` also gets ZooKeeperError `MESSAGES_MISSED` if messages may be missing: the process was blocked or cut off for
-   * long, or more than 32 MiB were waiting for the listener. Reload your state or drop your cache then.
+   * If the listener throws, or `validate` refuses a message, the error goes to the option `onError`
+   * of `open`, and the next message follows. `onError` also gets ZooKeeperError `MESSAGES_MISSED`
+   * if messages may be missing: the process was blocked or cut off for long, or more than 32 MiB
+   * were waiting for the listener. Reload your state or drop your cache then.
    *
    * @returns The handle that unsubscribes.
    * @throws TypeError (`BAD_ARGUMENTS`) if `listener` is not a function.

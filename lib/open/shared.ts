@@ -1,4 +1,7 @@
-/** `Shared`, the result of `open`. It offers the recipes (queues, locks, stores and so on) by name, with defaults for a service. */
+/**
+ * `Shared`, the result of `open`. It offers the recipes (queues, locks, stores and so on) by name,
+ * with defaults for a service.
+ */
 import { checkFunction, checkOptions, checkRequestOptions } from '../app/api/arguments.js'
 import type { RequestOptions } from '../app/api/arguments.js'
 import { without } from '../core/base/option-set.js'
@@ -41,35 +44,42 @@ import { SharedTopic } from './shared-topic.js'
 import type { InputOf, OutputOf, ValidateOptions, Validator } from './validation.js'
 
 /**
- * The garbage collector cannot take this many of the most recently used settings objects. So a program that calls
- * `settings` in each request still gets its value during an outage.
+ * The garbage collector cannot take this many of the most recently used settings objects. So a
+ * program that calls `settings` in each request still gets its value during an outage.
  */
 const RECENT_SETTINGS_MAX = 32
 
 const SHARED_SCHEDULE_OPTIONS = without(SCHEDULE_OPTIONS, 'signal', 'onError')
 
 /**
- * The result of {@link open}: the job queues, distributed locks, key-value stores, topics, rate limits, settings and scheduled jobs
- * that all processes of a service share.
+ * The result of {@link open}: the job queues, distributed locks, key-value stores, topics, rate
+ * limits, settings and scheduled jobs that all processes of a service share.
  *
- * **Names.** A name is any string of up to 1,024 characters (UTF-16 code units), and needs no creation. The same name returns the
- * same object, so you can call `shared.queue(name)` in each request. A call with other options returns another object for the same
- * data, and a call without options uses those that the name had last. For each kind of object, 1,000 different sets of options and
- * about 30,000 short names are remembered. So if names come from data, pass the options in each call. Beyond those limits, a call
- * without options warns. Each new function or schema makes a different set, but a call that differs only in `validate` replaces the
- * validator of the existing object, for the values that it has not read yet.
+ * **Names.** A name is any string of up to 1,024 characters (UTF-16 code units), and needs no
+ * creation. The same name returns the same object, so you can call `shared.queue(name)` in each
+ * request. A call with other options returns another object for the same data, and a call without
+ * options uses those that the name had last. For each kind of object, 1,000 different sets of
+ * options and about 30,000 short names are remembered. So if names come from data, pass the options
+ * in each call. Beyond those limits, a call without options warns. Each new function or schema
+ * makes a different set, but a call that differs only in `validate` replaces the validator of the
+ * existing object, for the values that it has not read yet.
  *
- * **Timeouts.** A call that the ensemble (the processes that replicate the data) does not answer rejects after the option
- * `timeout` of `open`, 5,000 ms by default. The error is a `TimeoutError` if nothing was written, and ZooKeeperError
- * `OUTCOME_UNKNOWN` if the write may still take effect. Neither causes an unhandled rejection. Once an outage has lasted that long,
- * calls reject at once until it ends. The calls of queues, stores, topics, limits and settings take `{ timeout, signal }` in their
- * last argument, where `Infinity` waits without limit.
+ * **Timeouts.** A call that the ensemble (the processes that replicate the data) does not answer
+ * rejects after the option `timeout` of `open`, 5,000 ms by default. The error is a `TimeoutError`
+ * if nothing was written, and ZooKeeperError `OUTCOME_UNKNOWN` if the write may still take effect.
+ * Neither causes an unhandled rejection. Once an outage has lasted that long, calls reject at once
+ * until it ends. The calls of queues, stores, topics, limits and settings take
+ * `{ timeout, signal }` in their last argument, where `Infinity` waits without limit.
  *
- * **Background work.** `work`, `schedule`, `singleton`, `shards`, `subscribe` and `onChange` continue until `stop`, `drain` or
- * `close`. Their errors never crash the process: they go to the option `onError` of `open`.
+ * **Background work.** `work`, `schedule`, `singleton`, `shards`, `subscribe` and `onChange`
+ * continue until `stop`, `drain` or `close`. Their errors never crash the process: they go to the
+ * option `onError` of `open`.
  */
 export class Shared<S extends Coordinator = Coordinator> {
-  /** The underlying session, for the znode API and as the first argument of the classes of `vivarium/recipes`. */
+  /**
+   * The underlying session, for the znode API and as the first argument of the classes of
+   * `vivarium/recipes`.
+   */
   readonly zk: S
   readonly #service: OpenService
   readonly #queues: NamedObjects<ValidateOptions<unknown>, SharedQueue>
@@ -103,13 +113,16 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Returns the job queue with this name. Any process can `put` a JSON value into it, and one of the processes that call
-   * `work` runs the job. Jobs survive restarts. A job that throws is retried, and becomes a dead letter after 5 attempts by default.
+   * Returns the job queue with this name. Any process can `put` a JSON value into it, and one of
+   * the processes that call `work` runs the job. Jobs survive restarts. A job that throws is
+   * retried, and becomes a dead letter after 5 attempts by default.
    *
-   * A job runs at least once: if its process dies, another one runs it again. So make it safe to repeat.
+   * A job runs at least once: if its process dies, another one runs it again. So make it safe to
+   * repeat.
    *
    * @param name Any string of up to 1,024 characters. The queue needs no creation.
-   * @param options `validate` checks each value, in `put` and before the job runs. By default, values are not checked.
+   * @param options `validate` checks each value, in `put` and before the job runs. By default,
+   *   values are not checked.
    * @throws TypeError (`BAD_ARGUMENTS`) if the name or an option is invalid.
    * @example
    * ```ts
@@ -132,13 +145,16 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Returns the key-value store with this name: a map of JSON values or bytes that all processes share, with optional expiry (TTL),
-   * atomic counters and compare-and-set. Use it for a cache, logins or idempotency keys. Its data survives restarts.
+   * Returns the key-value store with this name: a map of JSON values or bytes that all processes
+   * share, with optional expiry (TTL), atomic counters and compare-and-set. Use it for a cache,
+   * logins or idempotency keys. Its data survives restarts.
    *
-   * Every process keeps all keys in memory, so a store suits up to about 100,000 keys, or some tens of MB.
+   * Every process keeps all keys in memory, so a store suits up to about 100,000 keys, or some tens
+   * of MB.
    *
    * @param name Any string of up to 1,024 characters. The store needs no creation.
-   * @param options By default, keys never expire, values are not checked, and a full store refuses new keys.
+   * @param options By default, keys never expire, values are not checked, and a full store refuses
+   *   new keys.
    * @throws TypeError (`BAD_ARGUMENTS`) if the name or an option is invalid.
    * @example
    * ```ts
@@ -159,13 +175,15 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Returns the publish/subscribe (pub/sub) topic with this name. Each message goes to the current subscribers in all processes, and
-   * all of them get the messages in the same order.
+   * Returns the publish/subscribe (pub/sub) topic with this name. Each message goes to the current
+   * subscribers in all processes, and all of them get the messages in the same order.
    *
-   * A topic keeps no history for later subscribers. Use a {@link Shared.queue | queue} for work that must not be lost.
+   * A topic keeps no history for later subscribers. Use a {@link Shared.queue | queue} for work
+   * that must not be lost.
    *
    * @param name Any string of up to 1,024 characters. The topic needs no creation.
-   * @param options `validate` checks each message, in `publish` and before a listener gets it. By default, messages are not checked.
+   * @param options `validate` checks each message, in `publish` and before a listener gets it. By
+   *   default, messages are not checked.
    * @throws TypeError (`BAD_ARGUMENTS`) if the name or an option is invalid.
    * @example
    * ```ts
@@ -187,14 +205,18 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Returns the rate limiter with this name. It counts for each key, such as a user or an IP address, in all processes together.
-   * The window slides: within any `interval` ms, a key gets at most `limit` points.
+   * Returns the rate limiter with this name. It counts for each key, such as a user or an IP
+   * address, in all processes together. The window slides: within any `interval` ms, a key gets at
+   * most `limit` points.
    *
-   * By default, a full limiter evicts its oldest keys, so that keys from untrusted users cannot fill the memory.
+   * By default, a full limiter evicts its oldest keys, so that keys from untrusted users cannot
+   * fill the memory.
    *
    * @param name Any string of up to 1,024 characters.
-   * @param options Required in the first call for a name in each process, because the options are not stored.
-   * @throws TypeError (`BAD_ARGUMENTS`) if the name or an option is invalid, or if the options are missing.
+   * @param options Required in the first call for a name in each process, because the options are
+   *   not stored.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the name or an option is invalid, or if the options are
+   *   missing.
    * @example
    * ```ts
    * import { open } from 'vivarium'
@@ -211,17 +233,21 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Resolves with the settings with this name: one JSON value, such as a configuration or feature flags, that every process keeps
-   * in memory and that follows the changes of all processes. Reading its `value` is synchronous, and also works during an outage.
+   * Resolves with the settings with this name: one JSON value, such as a configuration or feature
+   * flags, that every process keeps in memory and that follows the changes of all processes.
+   * Reading its `value` is synchronous, and also works during an outage.
    *
-   * `initial` is not stored. So until the first write, each process shows the `initial` that it has passed.
+   * `initial` is not stored. So until the first write, each process shows the `initial` that it has
+   * passed.
    *
    * @param name Any string of up to 1,024 characters.
    * @param options Required in the first call for a name in each process, with at least `initial`.
-   * @throws TypeError (`BAD_ARGUMENTS`) if the name or an option is invalid, or if `initial` is missing.
-   * @throws ZooKeeperError `BAD_DATA`, or the error that `validate` throws, if `validate` refuses `initial`.
-   * @throws ZooKeeperError `BAD_DATA` if the stored value is invalid, with the reason as its `cause`, or `NO_AUTH` if the session may
-   *   not read it.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the name or an option is invalid, or if `initial` is
+   *   missing.
+   * @throws ZooKeeperError `BAD_DATA`, or the error that `validate` throws, if `validate` refuses
+   *   `initial`.
+   * @throws ZooKeeperError `BAD_DATA` if the stored value is invalid, with the reason as its
+   *   `cause`, or `NO_AUTH` if the session may not read it.
    * @throws A `TimeoutError` if the ensemble does not answer within the timeout.
    * @example
    * ```ts
@@ -249,20 +275,25 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Runs a function under a distributed lock (a mutex for all processes), and resolves with its result. Callers get the lock in
-   * the order of their requests. It is released when the function returns or throws, or when its process dies, so there is no
-   * duration to guess. The result waits for the release for at most a fifth of the `timeout` of `open`.
+   * Runs a function under a distributed lock (a mutex for all processes), and resolves with its
+   * result. Callers get the lock in the order of their requests. It is released when the function
+   * returns or throws, or when its process dies, so there is no duration to guess. The result waits
+   * for the release for at most a fifth of the `timeout` of `open`.
    *
    * The lock is not re-entrant: a function that asks for its own lock again waits forever.
    *
-   * A process that is blocked or cut off for its session timeout loses the lock, although `run` continues. Then `lock.held` is false
-   * and the signal `lock.lost` is aborted. `lock.token` is a fencing token, with which a database can refuse late writes.
+   * A process that is blocked or cut off for its session timeout loses the lock, although `run`
+   * continues. Then `lock.held` is false and the signal `lock.lost` is aborted. `lock.token` is a
+   * fencing token, with which a database can refuse late writes.
    *
-   * @param name Any string of up to 1,024 characters. An unused name leaves nothing behind, so you can lock each order or user.
+   * @param name Any string of up to 1,024 characters. An unused name leaves nothing behind, so you
+   *   can lock each order or user.
    * @param run Called once the lock is held. If it throws, the call rejects with that error.
-   * @param options `signal` ends the wait, but not a function that has started. The wait for another holder has no other limit.
+   * @param options `signal` ends the wait, but not a function that has started. The wait for
+   *   another holder has no other limit.
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
-   * @throws A `TimeoutError` if the ensemble is unavailable for the `timeout` of `open` during the wait, or the signal's reason.
+   * @throws A `TimeoutError` if the ensemble is unavailable for the `timeout` of `open` during the
+   *   wait, or the signal's reason.
    * @example
    * ```ts
    * import { open } from 'vivarium'
@@ -287,15 +318,20 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Runs a cron job: calls `job` at the times of a cron expression, each time in only one of the processes that have made this call.
+   * Runs a cron job: calls `job` at the times of a cron expression, each time in only one of the
+   * processes that have made this call.
    *
-   * Each time runs at most once. A run that throws, or whose process dies, is not retried; for retries, let the job put its work
-   * into a queue. Errors and timeouts go to the option `onError` of `open`.
+   * Each time runs at most once. A run that throws, or whose process dies, is not retried; for
+   * retries, let the job put its work into a queue. Errors and timeouts go to the option `onError`
+   * of `open`.
    *
    * @param name Any string of up to 1,024 characters.
-   * @param expression Five fields, or six with the seconds in front. `0 3 * * *` is every day at 03:00.
-   * @param job Gets a signal that is aborted when the run must stop, and the run with its scheduled `time`.
-   * @param options By default, the time zone is UTC, one run makes up for all missed times, and a run has no time limit.
+   * @param expression Five fields, or six with the seconds in front. `0 3 * * *` is every day at
+   *   03:00.
+   * @param job Gets a signal that is aborted when the run must stop, and the run with its scheduled
+   *   `time`.
+   * @param options By default, the time zone is UTC, one run makes up for all missed times, and a
+   *   run has no time limit.
    * @returns The handle that stops the schedule in this process.
    * @throws TypeError (`BAD_ARGUMENTS`) if the name, the expression or another argument is invalid.
    * @example
@@ -331,10 +367,11 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Triggers a run of a schedule now, in the process that currently owns the schedule. Any process can call it. Resolves when the
-   * run has started or cannot start, and does not wait for its end.
+   * Triggers a run of a schedule now, in the process that currently owns the schedule. Any process
+   * can call it. Resolves when the run has started or cannot start, and does not wait for its end.
    *
-   * The request is not kept: if the `outcome` is `'busy'` (a run is in progress) or `'noProcess'`, no run follows later.
+   * The request is not kept: if the `outcome` is `'busy'` (a run is in progress) or `'noProcess'`,
+   * no run follows later.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if the name or an option is invalid.
    * @throws A `TimeoutError`, or ZooKeeperError `OUTCOME_UNKNOWN` if the run may still start.
@@ -356,8 +393,9 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Resolves with the state of a schedule, for monitoring: its last run with any error, the current run, the next time and the
-   * number of consecutive failures. Any process can call it, and it sees all earlier writes of all processes.
+   * Resolves with the state of a schedule, for monitoring: its last run with any error, the current
+   * run, the next time and the number of consecutive failures. Any process can call it, and it sees
+   * all earlier writes of all processes.
    *
    * @returns `undefined` if no process has ever had the schedule.
    * @throws TypeError (`BAD_ARGUMENTS`) if the name or an option is invalid.
@@ -384,15 +422,17 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Runs a long-running job, such as a poller, in only one of the processes that have made this call (leader election). The others
-   * wait, and one of them takes over when that process stops, dies or loses its session.
+   * Runs a long-running job, such as a poller, in only one of the processes that have made this
+   * call (leader election). The others wait, and one of them takes over when that process stops,
+   * dies or loses its session.
    *
-   * If `job` returns, its process remains the owner, so the job does not start elsewhere. If it throws, the error goes to the option
-   * `onError` of `open`, and another process takes over. This process becomes a candidate again after a backoff that starts at 1 s and
-   * doubles up to 30 s.
+   * If `job` returns, its process remains the owner, so the job does not start elsewhere. If it
+   * throws, the error goes to the option `onError` of `open`, and another process takes over. This
+   * process becomes a candidate again after a backoff that starts at 1 s and doubles up to 30 s.
    *
    * @param name Any string of up to 1,024 characters.
-   * @param job Must stop when its signal is aborted. Otherwise it may overlap with the job of the next process.
+   * @param job Must stop when its signal is aborted. Otherwise it may overlap with the job of the
+   *   next process.
    * @returns The handle that stops the job in this process.
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
    * @example
@@ -426,16 +466,20 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Partitions work among processes: spreads the shards 0 to `count` − 1 evenly over the processes that have made this call, and runs
-   * `job` once for each shard. When a process joins or leaves, as few shards as possible move. Your program decides which keys belong
-   * to a shard, for example by a hash.
+   * Partitions work among processes: spreads the shards 0 to `count` − 1 evenly over the processes
+   * that have made this call, and runs `job` once for each shard. When a process joins or leaves,
+   * as few shards as possible move. Your program decides which keys belong to a shard, for example
+   * by a hash.
    *
-   * If `job` returns, its process keeps the shard. If it throws, the error goes to the option `onError` of `open`, and the job restarts
-   * in the same process after a backoff that starts at 1 s and doubles up to 30 s. Other shards are not affected.
+   * If `job` returns, its process keeps the shard. If it throws, the error goes to the option
+   * `onError` of `open`, and the job restarts in the same process after a backoff that starts at 1
+   * s and doubles up to 30 s. Other shards are not affected.
    *
    * @param name Any string of up to 1,024 characters.
-   * @param count An integer from 1 to 10,000. All processes must use the same count. To change it, use another name, or stop them all first.
-   * @param job Must stop when its signal is aborted, because a shard moves to another process only after its job has ended.
+   * @param count An integer from 1 to 10,000. All processes must use the same count. To change it,
+   *   use another name, or stop them all first.
+   * @param job Must stop when its signal is aborted, because a shard moves to another process only
+   *   after its job has ended.
    * @returns The handle that gives up the shards of this process.
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
    * @example
@@ -467,13 +511,15 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Shuts down gracefully: starts no new jobs, waits for running jobs, listeners, locks and writes, and then closes the session. The
-   * signals of singletons and shards are aborted at once. {@link gracefulShutdown} does this on SIGTERM and SIGINT.
+   * Shuts down gracefully: starts no new jobs, waits for running jobs, listeners, locks and writes,
+   * and then closes the session. The signals of singletons and shards are aborted at once.
+   * {@link gracefulShutdown} does this on SIGTERM and SIGINT.
    *
    * Do not await it inside a job or a listener, because it waits for them.
    *
    * @param options `timeout` is the time in ms that running jobs get, 7,000 by default.
-   * @returns `false` if jobs were still running at the timeout. Their signals are then aborted, and a warning names them.
+   * @returns `false` if jobs were still running at the timeout. Their signals are then aborted, and
+   *   a warning names them.
    * @example
    * ```ts
    * import { open } from 'vivarium'
@@ -488,8 +534,9 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Closes the session without waiting for running jobs. Their signals are aborted, and other processes take over the locks, jobs
-   * and shards of this one. Stored data stays. Later calls reject with ZooKeeperError `SESSION_CLOSED`.
+   * Closes the session without waiting for running jobs. Their signals are aborted, and other
+   * processes take over the locks, jobs and shards of this one. Stored data stays. Later calls
+   * reject with ZooKeeperError `SESSION_CLOSED`.
    *
    * An interrupted job of a queue runs again. To let jobs finish, use {@link Shared.drain}.
    *
@@ -509,7 +556,8 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /**
-   * Calls {@link Shared.close} at the end of an `await using` block. It does not wait for running jobs.
+   * Calls {@link Shared.close} at the end of an `await using` block. It does not wait for running
+   * jobs.
    *
    * @example
    * ```ts

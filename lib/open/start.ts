@@ -1,4 +1,7 @@
-/** The body of `open`: checks the options, opens a session as a replica or a client, and wraps it in a `Shared`. */
+/**
+ * The body of `open`: checks the options, opens a session as a replica or a client, and wraps it in
+ * a `Shared`.
+ */
 import { channel } from 'node:diagnostics_channel'
 import { join } from '../app/join/join.js'
 import type { Coordinator } from '../app/session/coordinator.js'
@@ -14,7 +17,10 @@ import { Log } from '../app/api/log.js'
 
 const log = new Log('open')
 
-/** Publishes each session that `open` has connected. `vivarium/cluster` learns from it that a worker is ready. */
+/**
+ * Publishes each session that `open` has connected. `vivarium/cluster` learns from it that a worker
+ * is ready.
+ */
 const connected = channel('vivarium:client')
 
 export async function start(

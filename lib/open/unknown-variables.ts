@@ -1,4 +1,7 @@
-/** Warns of environment variables that look like those of `open` but have no effect, such as misspelled ones. */
+/**
+ * Warns of environment variables that look like those of `open` but have no effect, such as
+ * misspelled ones.
+ */
 import { warnOnce } from '../app/api/warning.js'
 
 const OPEN_NAMES =
@@ -9,9 +12,14 @@ const TEST_NAMES =
 const KNOWN = new RegExp(
   `^VIVARIUM_(${[OPEN_NAMES, LIBRARY_NAMES, TEST_NAMES].join(' ').replaceAll(' ', '|')})$`,
 )
-/** Kubernetes sets these for each service whose name begins with `vivarium`. The pattern is for `NAME=value`. */
+/**
+ * Kubernetes sets these for each service whose name begins with `vivarium`. The pattern is for
+ * `NAME=value`.
+ */
 const SERVICE_LINK = /^\w+_(SERVICE_(HOST|PORT)|PORT_\d+_|PORT=(tcp|udp|sctp):)/
-/** Also matches a mistyped prefix, and a name that includes stray text from a malformed env file. */
+/**
+ * Also matches a mistyped prefix, and a name that includes stray text from a malformed env file.
+ */
 const SIMILAR = /\bviv[a-z]{3,5}m[_.-]\w+/i
 
 export function warnOfUnknownVariables(values: Readonly<Record<string, string | undefined>>): void {

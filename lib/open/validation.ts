@@ -1,4 +1,7 @@
-/** The option `validate` of queues, stores, topics and settings: its types, and the code that runs a schema or a function on a value. */
+/**
+ * The option `validate` of queues, stores, topics and settings: its types, and the code that runs a
+ * schema or a function on a value.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { escaped } from '../core/base/brief.js'
 import { isBytes, reasonOf } from '../core/base/kind.js'
@@ -40,15 +43,18 @@ type Outcome<T> =
     }
 
 /**
- * A schema of a library that implements Standard Schema, such as zod or valibot. Pass it as the option `validate`, and the types of
- * the values are inferred from it.
+ * A schema of a library that implements Standard Schema, such as zod or valibot. Pass it as the
+ * option `validate`, and the types of the values are inferred from it.
  *
  * @see https://standardschema.dev
  */
 export interface StandardSchema<T, Input = unknown> {
   /** The property through which a library implements the standard. */
   readonly '~standard': {
-    /** Validates a value. Vivarium accepts only a synchronous result: a promise causes `BAD_ARGUMENTS`. */
+    /**
+     * Validates a value. Vivarium accepts only a synchronous result: a promise causes
+     * `BAD_ARGUMENTS`.
+     */
     readonly validate: (value: unknown) => Outcome<T> | Promise<Outcome<T>>
     /** Used for type inference, and never read at run time. */
     readonly types?:
@@ -70,8 +76,9 @@ interface ZodSchema<T> {
 }
 
 /**
- * The type of the option `validate`: a {@link StandardSchema} or a function, which must both be synchronous. A function refuses a value
- * by throwing or by returning `false`, and accepts it by returning `true` or `undefined`. Any other result is the value to use.
+ * The type of the option `validate`: a {@link StandardSchema} or a function, which must both be
+ * synchronous. A function refuses a value by throwing or by returning `false`, and accepts it by
+ * returning `true` or `undefined`. Any other result is the value to use.
  */
 export type Validator<T> =
   | StandardSchema<T>
@@ -81,14 +88,17 @@ export type Validator<T> =
 /** The option for checking the values of a queue, a store, a topic or settings at run time. */
 export interface ValidateOptions<T, V = Validator<T>> {
   /**
-   * A synchronous schema (such as one of zod or valibot) or function that checks each value that is written or read. What you pass is
-   * stored, and readers get the result of `validate`. So a schema may have defaults and conversions.
+   * A synchronous schema (such as one of zod or valibot) or function that checks each value that is
+   * written or read. What you pass is stored, and readers get the result of `validate`. So a schema
+   * may have defaults and conversions.
    *
-   * A write of an invalid value rejects with ZooKeeperError `BAD_DATA`, which has a schema's `issues`, or with the error that the function
-   * throws. An invalid stored value is not used, and its error goes to the option `onError` of `open`. A store's `add` does not check the
-   * sum, which is checked only when it is read.
+   * A write of an invalid value rejects with ZooKeeperError `BAD_DATA`, which has a schema's
+   * `issues`, or with the error that the function throws. An invalid stored value is not used, and
+   * its error goes to the option `onError` of `open`. A store's `add` does not check the sum, which
+   * is checked only when it is read.
    *
-   * If a refinement of zod throws, the error is the `cause` of a `BAD_DATA`. Another schema that throws rejects with its own error.
+   * If a refinement of zod throws, the error is the `cause` of a `BAD_DATA`. Another schema that
+   * throws rejects with its own error.
    *
    * @default Values are not checked.
    */
@@ -144,7 +154,10 @@ export function validated<T>(validator: Validator<T> | undefined, value: unknown
   return (result === true || result === undefined ? value : result) as T
 }
 
-/** Freezes the plain objects and arrays in a result of `validate`, because all readers of a process share it. */
+/**
+ * Freezes the plain objects and arrays in a result of `validate`, because all readers of a process
+ * share it.
+ */
 export function frozen<T>(result: T): T {
   const parts = new Set<unknown>([result])
   for (const part of parts) {
@@ -156,8 +169,9 @@ export function frozen<T>(result: T): T {
 }
 
 /**
- * Checks that `validate` is idempotent for this result. `update` stores a value that is derived from a result of `validate`, and the next
- * read validates that value again. A conversion such as "multiply by 100" would then be applied twice.
+ * Checks that `validate` is idempotent for this result. `update` stores a value that is derived
+ * from a result of `validate`, and the next read validates that value again. A conversion such as
+ * "multiply by 100" would then be applied twice.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if the second pass changes or refuses the result.
  */
@@ -191,7 +205,8 @@ function outcomeOf<T>(
 ): Outcome<T> | Promise<Outcome<T>> {
   const outcome = schema['~standard'].validate(value)
   if (!isPromise(outcome) || schema.safeParse === undefined) return outcome
-  // After any exception, zod's Standard Schema method retries asynchronously. Only `safeParse` throws that exception synchronously.
+  // After any exception, zod's Standard Schema method retries asynchronously. Only `safeParse`
+  // throws that exception synchronously.
   void handled(outcome)
   try {
     const { data, error } = schema.safeParse(value)

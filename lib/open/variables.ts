@@ -1,6 +1,7 @@
 /**
- * Reads the environment variables `VIVARIUM_…` for `open`. An empty variable counts as absent, and blanks and quotes around a value are
- * ignored. Each variable is parsed only when it is needed, so an invalid one that an option overrides causes no error.
+ * Reads the environment variables `VIVARIUM_…` for `open`. An empty variable counts as absent, and
+ * blanks and quotes around a value are ignored. Each variable is parsed only when it is needed, so
+ * an invalid one that an option overrides causes no error.
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -58,7 +59,10 @@ export class Variables {
     return this.#read('discover', (text) => parseAddresses(text) && text)
   }
 
-  /** The option `size` for instances (the option `discover`). They cannot use `VIVARIUM_SIZE`, because `startWorkers` sets that variable. */
+  /**
+   * The option `size` for instances (the option `discover`). They cannot use `VIVARIUM_SIZE`,
+   * because `startWorkers` sets that variable.
+   */
   voters(): number | undefined {
     return this.#read('voters', parseCount)
   }
@@ -76,7 +80,10 @@ export class Variables {
     return this.#read('peers', parsePeers)
   }
 
-  /** The secret is not trimmed or unquoted, because a program that reads the variable itself must get the same value. */
+  /**
+   * The secret is not trimmed or unquoted, because a program that reads the variable itself must
+   * get the same value.
+   */
   secret(): string | undefined {
     const secret = this.#values['VIVARIUM_SECRET']
     if (secret?.trim() !== '') return secret
@@ -123,7 +130,9 @@ export class Variables {
     return this.#used.has(option) ? variableOf(option) : `option '${option}'`
   }
 
-  /** Adds the names of the variables to an error of `join` or `connect`, which knows only options. */
+  /**
+   * Adds the names of the variables to an error of `join` or `connect`, which knows only options.
+   */
   explain(error: unknown): unknown {
     if (!isError(error)) return error
     const { message, stack } = error
@@ -149,7 +158,10 @@ export class Variables {
     }
   }
 
-  /** Returns the value without blanks and quotes around it. Docker keeps the quotes of a line in an env file. */
+  /**
+   * Returns the value without blanks and quotes around it. Docker keeps the quotes of a line in an
+   * env file.
+   */
   #text(name: string): string {
     return (this.#values[name] ?? '')
       .trim()

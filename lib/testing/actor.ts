@@ -1,8 +1,9 @@
 /** A simulated thread, which can be paused or killed. */
 
 /**
- * The order in which a resumed thread handles the timers that came due while it was paused: in arrival order among the
- * other inputs (`asDue`), before them (`timersFirst`), or after them (`timersLast`).
+ * The order in which a resumed thread handles the timers that came due while it was paused: in
+ * arrival order among the other inputs (`asDue`), before them (`timersFirst`), or after them
+ * (`timersLast`).
  */
 export type TimerOrder = 'asDue' | 'timersFirst' | 'timersLast'
 

@@ -1,8 +1,8 @@
 /**
- * A simulated disk. It executes transactions in order, each completely or not at all, and asserts that the log, the
- * snapshot and the epochs stay consistent. It contains only durable data; write-queue.ts has the writes that are not
- * finished. Damage is found when the disk is opened. Then an empty database with another id replaces the damaged one,
- * as in real storage.
+ * A simulated disk. It executes transactions in order, each completely or not at all, and asserts
+ * that the log, the snapshot and the epochs stay consistent. It contains only durable data;
+ * write-queue.ts has the writes that are not finished. Damage is found when the disk is opened.
+ * Then an empty database with another id replaces the damaged one, as in real storage.
  */
 import { assert, unreachable } from '../core/base/assert.js'
 import type { Random } from '../core/base/random.js'
@@ -35,12 +35,18 @@ export class Disk {
   snapshot: Snapshot | undefined
   /** Damage that `recover` will find when it next opens the database. */
   rot: DiskDamage | undefined
-  /** Txns that the simulator corrupted on purpose on their way to this replica. Some may no longer be in the log. */
+  /**
+   * Txns that the simulator corrupted on purpose on their way to this replica. Some may no longer
+   * be in the log.
+   */
   wrongTxns: readonly Entry<Txn>[] = []
   readonly #random: Random
   #open = new Map<number, (readonly ZnodeRecord[])[]>()
   #nextSnapshot = 1
-  /** Describes the damage for which the previous database was discarded. Cleared once the new database may vote. */
+  /**
+   * Describes the damage for which the previous database was discarded. Cleared once the new
+   * database may vote.
+   */
   #damage: string | undefined
 
   /** A new disk, whose database gets its own id. */
@@ -72,7 +78,10 @@ export class Disk {
     return copy
   }
 
-  /** Opens the database and durably increments `incarnation`, the number of times it has been opened. */
+  /**
+   * Opens the database and durably increments `incarnation`, the number of times it has been
+   * opened.
+   */
   recover(): Recovered {
     if (this.rot !== undefined) this.#replace(this.rot)
     this.incarnation += 1
@@ -80,7 +89,10 @@ export class Disk {
     return this.reload(this.#random.uint32())
   }
 
-  /** Returns the stored state. Unlike `recover`, it does not count as a restart: `incarnation` stays the same. */
+  /**
+   * Returns the stored state. Unlike `recover`, it does not count as a restart: `incarnation` stays
+   * the same.
+   */
   reload(incarnationKey: number): Recovered {
     const { meta, incarnation, base, decided, snapshot } = this
     return {
@@ -154,7 +166,8 @@ export class Disk {
   }
 
   #setMeta(meta: Meta): void {
-    // An instance (a replica that uses `discover`) resets its epochs when it abandons the bootstrap of a new ensemble.
+    // An instance (a replica that uses `discover`) resets its epochs when it abandons the bootstrap
+    // of a new ensemble.
     const former = this.isEmpty && meta.acceptedEpoch === 0 ? meta : this.meta
     assert(meta.acceptedEpoch >= former.acceptedEpoch, 'acceptedEpoch must not decrease')
     assert(meta.currentEpoch >= former.currentEpoch, 'currentEpoch must not decrease')
@@ -162,7 +175,10 @@ export class Disk {
     if (meta.voter) this.#damage = undefined
   }
 
-  /** Replaces a damaged database by an empty one, as real storage does. Keeps the cluster id if `meta` is intact. */
+  /**
+   * Replaces a damaged database by an empty one, as real storage does. Keeps the cluster id if
+   * `meta` is intact.
+   */
   #replace(rot: DiskDamage): void {
     this.#damage = `the ${rot} is damaged`
     this.rot = undefined
@@ -191,7 +207,10 @@ export class Disk {
   }
 }
 
-/** Returns the input for a warm start, if one is possible. As with real storage, only the end of the log is used. */
+/**
+ * Returns the input for a warm start, if one is possible. As with real storage, only the end of the
+ * log is used.
+ */
 export function asWarmStart(recovered: Recovered, shared: SharedTree): Recovered | undefined {
   const joinPoint = Math.min(shared.tree.lastZxid, recovered.decided ?? 0)
   const entries = recovered.entries.filter(({ zxid }) => zxid >= joinPoint)

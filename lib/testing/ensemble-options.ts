@@ -21,22 +21,26 @@ export interface EnsembleOptions {
    */
   readonly size?: number | undefined
   /**
-   * The number of observers, from 0 to 99: further replicas that do not vote. Their ids follow those of the voters.
+   * The number of observers, from 0 to 99: further replicas that do not vote. Their ids follow
+   * those of the voters.
    *
    * @default 0
    */
   readonly observers?: number | undefined
   /**
-   * The seed for all random choices, a safe integer. The same seed, options and calls give the same run, within one version of
-   * the library. By default the seed is random, and the ensemble's `seed` has its value.
+   * The seed for all random choices, a safe integer. The same seed, options and calls give the same
+   * run, within one version of the library. By default the seed is random, and the ensemble's
+   * `seed` has its value.
    */
   readonly seed?: number | undefined
   /**
-   * `'virtual'`: simulated time, which passes as fast as possible while the test waits for the ensemble. After the last call it
-   * continues for twice the longest session timeout plus 5 s, at most 125 s, and then stops until the next call.
+   * `'virtual'`: simulated time, which passes as fast as possible while the test waits for the
+   * ensemble. After the last call it continues for twice the longest session timeout plus 5 s, at
+   * most 125 s, and then stops until the next call.
    *
-   * `'real'`: time follows the machine's clock. Use it for code that relies on `setTimeout` or `Date.now`, which virtual time
-   * does not affect. Fake timers of a test runner affect neither kind of time.
+   * `'real'`: time follows the machine's clock. Use it for code that relies on `setTimeout` or
+   * `Date.now`, which virtual time does not affect. Fake timers of a test runner affect neither
+   * kind of time.
    *
    * @default 'virtual'
    */
@@ -48,8 +52,9 @@ export interface EnsembleOptions {
    */
   readonly sessionTimeout?: number | undefined
   /**
-   * If true, all replicas run on one simulated machine, so they notice the death of a process at once. Otherwise the ephemeral
-   * znodes and locks of a killed process last until its session times out.
+   * If true, all replicas run on one simulated machine, so they notice the death of a process at
+   * once. Otherwise the ephemeral znodes and locks of a killed process last until its session times
+   * out.
    *
    * @default false
    */
@@ -67,8 +72,8 @@ export interface EnsembleOptions {
    */
   readonly diskLatency?: number | undefined
   /**
-   * Called with one line of text for each event in the ensemble, such as a message or a disk write. Pass `console.log` to debug
-   * a run.
+   * Called with one line of text for each event in the ensemble, such as a message or a disk write.
+   * Pass `console.log` to debug a run.
    */
   readonly trace?: ((line: string) => void) | undefined
 }
@@ -78,7 +83,8 @@ export interface ReplicaJoinOptions {
   /** The session timeout in ms. The default is the ensemble's option `sessionTimeout`. */
   readonly sessionTimeout?: number | undefined
   /**
-   * If true, the session object continues in a new session after an expiry, as with `join` in production.
+   * If true, the session object continues in a new session after an expiry, as with `join` in
+   * production.
    *
    * @default false
    */
@@ -200,7 +206,9 @@ export function checkUntilOptions(options: unknown): number {
   return Number(ms)
 }
 
-/** Throws unless `value` is a non-negative number of ms. `name` is the method that got the value. */
+/**
+ * Throws unless `value` is a non-negative number of ms. `name` is the method that got the value.
+ */
 export function checkMs(name: string, value: unknown): asserts value is number {
   if (typeof value === 'number' && value >= 0 && value <= Number.MAX_SAFE_INTEGER) return
   throw badArguments(`${name}() needs a non-negative number of ms, not ${describe(value)}`)

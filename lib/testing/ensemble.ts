@@ -1,6 +1,7 @@
 /**
- * An ensemble in memory, for tests of applications: the real replicas, Views and sessions, on simulated machines, disks
- * and networks. Tests can cause faults. Nothing here opens a file, a socket or a thread.
+ * An ensemble in memory, for tests of applications: the real replicas, Views and sessions, on
+ * simulated machines, disks and networks. Tests can cause faults. Nothing here opens a file, a
+ * socket or a thread.
  */
 import { reasonOf } from '../core/base/kind.js'
 import { DEFAULT_BOUNDS } from '../core/replica/options.js'
@@ -37,23 +38,31 @@ const VIEW_LATENCY_MS = 0.05
 
 /** `ensemble()` rejects if no leader is elected within this time. */
 const LEADER_MS_MAX = 60_000
-/** Virtual time keeps running after a request or fault, for IDLE_MS + min(2 × longest session timeout, IDLE_MS_MAX). */
+/**
+ * Virtual time keeps running after a request or fault, for IDLE_MS + min(2 × longest session
+ * timeout, IDLE_MS_MAX).
+ */
 const IDLE_MS = 5000
 const IDLE_MS_MAX = 120_000
 /**
- * After the end of a session is committed, `expire` waits at most this long for the session's process to learn of it.
+ * After the end of a session is committed, `expire` waits at most this long for the session's
+ * process to learn of it.
  */
 const EXPIRY_NOTICE_MS = 1000
-/** After the death of a process, the other replicas notice the end of its links within this time, ms. */
+/**
+ * After the death of a process, the other replicas notice the end of its links within this time,
+ * ms.
+ */
 const LINK_END_MS = 1
 
 /**
- * Starts a simulated ensemble in memory for tests, and resolves when it has elected a leader. The replicas and sessions are
- * those of production, but the network, disks, processes and time are simulated. So a test can inject faults, a session timeout
- * passes in milliseconds, and the same seed gives the same run.
+ * Starts a simulated ensemble in memory for tests, and resolves when it has elected a leader. The
+ * replicas and sessions are those of production, but the network, disks, processes and time are
+ * simulated. So a test can inject faults, a session timeout passes in milliseconds, and the same
+ * seed gives the same run.
  *
- * Virtual time does not affect `setTimeout` or `Date.now`. Code under test should use `session.clock`, or the test needs `time:
- * 'real'`. Close the ensemble after each test.
+ * Virtual time does not affect `setTimeout` or `Date.now`. Code under test should use
+ * `session.clock`, or the test needs `time: 'real'`. Close the ensemble after each test.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid.
  * @example
@@ -105,15 +114,19 @@ export function insideOf(made: Ensemble): Inside {
 }
 
 /**
- * A simulated ensemble in memory, as {@link ensemble} returns it, with methods for fault injection. A fault takes effect at the
- * moment of the call.
+ * A simulated ensemble in memory, as {@link ensemble} returns it, with methods for fault injection.
+ * A fault takes effect at the moment of the call.
  *
- * A method rejects with a `TypeError` (`BAD_ARGUMENTS`) for an unknown replica id, and with an `Error` if it needs a replica
- * that is not running. Once the ensemble is closed, every method but `close` rejects. If an assertion of the library fails,
- * every method rejects with that error, which names the seed.
+ * A method rejects with a `TypeError` (`BAD_ARGUMENTS`) for an unknown replica id, and with an
+ * `Error` if it needs a replica that is not running. Once the ensemble is closed, every method but
+ * `close` rejects. If an assertion of the library fails, every method rejects with that error,
+ * which names the seed.
  */
 export class Ensemble {
-  /** The seed of this run. Print it when a test fails: the same seed and the same calls give the same run. */
+  /**
+   * The seed of this run. Print it when a test fails: the same seed and the same calls give the
+   * same run.
+   */
   readonly seed: number
   /** Number of voters; their ids are 1 … size. */
   readonly size: number
@@ -157,8 +170,8 @@ export class Ensemble {
   }
 
   /**
-   * The id of the leader that serves requests; `undefined` if there is none. If two replicas consider themselves the leader, as
-   * during a partition, it is the one with the newer epoch.
+   * The id of the leader that serves requests; `undefined` if there is none. If two replicas
+   * consider themselves the leader, as during a partition, it is the one with the newer epoch.
    */
   get leader(): number | undefined {
     const leading = this.#world.processes.flatMap(({ id, replica: { status } }) => {
@@ -173,10 +186,11 @@ export class Ensemble {
   }
 
   /**
-   * Opens a session at the replica with this id, like `join` in production. Closing the session closes the replica.
+   * Opens a session at the replica with this id, like `join` in production. Closing the session
+   * closes the replica.
    *
-   * @throws Error if the replica is not running, or was already joined since its start. Open further sessions with
-   *   `session.replica.openSession()`.
+   * @throws Error if the replica is not running, or was already joined since its start. Open
+   *   further sessions with `session.replica.openSession()`.
    */
   join(id: number, options?: ReplicaJoinOptions): Promise<Session> {
     return this.#waiting(() => {
@@ -197,18 +211,21 @@ export class Ensemble {
   }
 
   /**
-   * Crashes the replica's process, like `kill -9`. Its sessions are `failed` at once: new calls and pending reads reject with
-   * `REPLICA_FAILED`, and pending writes with `OUTCOME_UNKNOWN`. The ensemble ends these sessions after their timeout or, with
-   * `sameMachine`, as soon as it notices that the process died. Unfinished disk writes may be lost.
+   * Crashes the replica's process, like `kill -9`. Its sessions are `failed` at once: new calls and
+   * pending reads reject with `REPLICA_FAILED`, and pending writes with `OUTCOME_UNKNOWN`. The
+   * ensemble ends these sessions after their timeout or, with `sameMachine`, as soon as it notices
+   * that the process died. Unfinished disk writes may be lost.
    *
-   * No other replica takes over the database, so writes wait while a majority of the voters is down.
+   * No other replica takes over the database, so writes wait while a majority of the voters is
+   * down.
    */
   async kill(id: number): Promise<void> {
     this.#kill(this.#replica(id), `the process of replica ${id} was killed`)
   }
 
   /**
-   * Starts a new process on the disk of a replica that was killed or closed. The process has no sessions, so call `join` again.
+   * Starts a new process on the disk of a replica that was killed or closed. The process has no
+   * sessions, so call `join` again.
    *
    * @throws Error if the replica is still running.
    */
@@ -221,8 +238,8 @@ export class Ensemble {
   }
 
   /**
-   * Simulates the loss of the replica's disk, and kills its process if it is running. After `restart`, the replica has an empty
-   * disk.
+   * Simulates the loss of the replica's disk, and kills its process if it is running. After
+   * `restart`, the replica has an empty disk.
    */
   async wipe(id: number): Promise<void> {
     this.#check(id)
@@ -233,8 +250,8 @@ export class Ensemble {
   }
 
   /**
-   * Freezes the process with its replica and sessions, like SIGSTOP. Messages to the process and requests of its sessions wait
-   * until `resume`. A long pause expires its sessions.
+   * Freezes the process with its replica and sessions, like SIGSTOP. Messages to the process and
+   * requests of its sessions wait until `resume`. A long pause expires its sessions.
    */
   async pause(id: number): Promise<void> {
     this.#replica(id).pause()
@@ -248,8 +265,9 @@ export class Ensemble {
   }
 
   /**
-   * Partitions the network into groups of replica ids, as in `partition([1], [2, 3])`. Messages between two groups wait until
-   * `heal`. The replicas that are in no given group form one more group. A new partition replaces the previous one.
+   * Partitions the network into groups of replica ids, as in `partition([1], [2, 3])`. Messages
+   * between two groups wait until `heal`. The replicas that are in no given group form one more
+   * group. A new partition replaces the previous one.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if an id is unknown or appears twice.
    */
@@ -273,9 +291,10 @@ export class Ensemble {
   }
 
   /**
-   * Makes a session expire: its heartbeats no longer reach the ensemble, which ends it after its timeout. The session's
-   * `alive` may become false earlier. Resolves when the end is committed and the session's process has learned of it.
-   * If that process is unreachable, resolves about a second after the commit. Without a leader, the call waits.
+   * Makes a session expire: its heartbeats no longer reach the ensemble, which ends it after its
+   * timeout. The session's `alive` may become false earlier. Resolves when the end is committed and
+   * the session's process has learned of it. If that process is unreachable, resolves about a
+   * second after the commit. Without a leader, the call waits.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if the session does not belong to this ensemble.
    * @throws Error if the session is closed or has failed.
@@ -292,7 +311,10 @@ export class Ensemble {
     })
   }
 
-  /** Advances time by exactly `ms`. Resolves after all events due by then have run, and before any later event. */
+  /**
+   * Advances time by exactly `ms`. Resolves after all events due by then have run, and before any
+   * later event.
+   */
   advance(ms: number): Promise<void> {
     return this.#waiting(() => {
       checkMs('advance', ms)
@@ -301,25 +323,27 @@ export class Ensemble {
   }
 
   /**
-   * Blocks the application's event loop at this replica for `ms`, while the replica's own thread continues. Code that
-   * awaits this call runs first after the block: `alive` is up to date, but no events that occurred during the block
-   * have been delivered yet.
+   * Blocks the application's event loop at this replica for `ms`, while the replica's own thread
+   * continues. Code that awaits this call runs first after the block: `alive` is up to date, but no
+   * events that occurred during the block have been delivered yet.
    */
   blockMainThread(id: number, ms: number): Promise<void> {
     return this.#waiting(() => {
       const replica = this.#replica(id)
       checkMs('blockMainThread', ms)
       replica.block()
-      // `unblock` resumes the thread in a later event, so the code that awaits this promise runs before the thread.
+      // `unblock` resumes the thread in a later event, so the code that awaits this promise runs
+      // before the thread.
       return this.#flow.pass(ms).finally(() => replica.unblock())
     })
   }
 
   /**
-   * Lets time pass until `condition` returns true. The condition is checked after each simulated event, so it can also assert an
-   * invariant.
+   * Lets time pass until `condition` returns true. The condition is checked after each simulated
+   * event, so it can also assert an invariant.
    *
-   * @throws Error if the condition does not hold within `timeout`, by default 60,000 ms of the ensemble's time.
+   * @throws Error if the condition does not hold within `timeout`, by default 60,000 ms of the
+   *   ensemble's time.
    * @throws The error that `condition` throws.
    */
   until(condition: () => boolean, options?: UntilOptions): Promise<void> {
@@ -403,8 +427,8 @@ export class Ensemble {
   }
 
   /**
-   * Calls `begin`, and marks its promise as handled. Otherwise closing the ensemble would cause unhandled rejections of
-   * promises that still wait.
+   * Calls `begin`, and marks its promise as handled. Otherwise closing the ensemble would cause
+   * unhandled rejections of promises that still wait.
    */
   #waiting<T>(begin: () => Promise<T>): Promise<T> {
     try {
@@ -478,7 +502,10 @@ export class Ensemble {
     }
   }
 
-  /** Called after a defect of Vivarium. Ends everything, and rejects all waiting calls with the error. */
+  /**
+   * Called after a defect of Vivarium. Ends everything, and rejects all waiting calls with the
+   * error.
+   */
   #fail(cause: unknown): void {
     if (this.#failure !== undefined || this.#isClosed) return
     const reason = reasonOf(cause)
@@ -499,7 +526,10 @@ function isOver({ state }: Session): boolean {
   return state !== 'connected' && state !== 'suspended'
 }
 
-/** Creates the simulation with production limits and intervals. Messages are encoded to bytes; clocks do not drift. */
+/**
+ * Creates the simulation with production limits and intervals. Messages are encoded to bytes;
+ * clocks do not drift.
+ */
 function makeWorld(options: CheckedEnsemble, listener: WorldListener): World {
   const { seed, size, observers, time, sameMachine, networkLatencyMs, diskLatencyMs } = options
   const world = new World(

@@ -1,16 +1,24 @@
 /**
- * A Flow drives time in a test ensemble. It tracks the calls that wait for a time or a condition, and decides when the
- * next simulated event runs. virtual-flow.ts and real-flow.ts implement the two kinds of time.
+ * A Flow drives time in a test ensemble. It tracks the calls that wait for a time or a condition,
+ * and decides when the next simulated event runs. virtual-flow.ts and real-flow.ts implement the
+ * two kinds of time.
  */
 import type { Scheduler } from './scheduler.js'
 
-/** After this many events the event loop gets a tick, so that the timeouts of a test runner work. */
+/**
+ * After this many events the event loop gets a tick, so that the timeouts of a test runner work.
+ */
 export const EVENTS_PER_TICK = 1000
 
 export interface Flow {
-  /** Keeps time running for `idleMs`, even if no caller waits. Must be called after each request of a session. */
+  /**
+   * Keeps time running for `idleMs`, even if no caller waits. Must be called after each request of
+   * a session.
+   */
   wake(): void
-  /** Resolves after exactly `ms`: when all events due by then have run, and before any later event. */
+  /**
+   * Resolves after exactly `ms`: when all events due by then have run, and before any later event.
+   */
   pass(ms: number): Promise<void>
   /**
    * Resolves as soon as the condition holds. It is checked after each event.
@@ -26,7 +34,10 @@ export interface FlowOptions {
   readonly scheduler: Scheduler
   /** The number of pending requests of sessions. */
   readonly pending: () => number
-  /** How long virtual time keeps running after a `wake` call or a session's request, even if no caller waits, ms. */
+  /**
+   * How long virtual time keeps running after a `wake` call or a session's request, even if no
+   * caller waits, ms.
+   */
   readonly idleMs: () => number
   /** Called if an event throws, which shows a defect. */
   readonly onFailure: (error: unknown) => void
@@ -54,7 +65,9 @@ export class Waits {
     return this.#waits.size
   }
 
-  /** The earliest deadline of the pending `pass` and `until` calls; Infinity if no call is pending. */
+  /**
+   * The earliest deadline of the pending `pass` and `until` calls; Infinity if no call is pending.
+   */
   get nextAt(): number {
     let next = Infinity
     for (const { at } of this.#waits) next = Math.min(next, at)
@@ -67,7 +80,8 @@ export class Waits {
       const at = this.#scheduler.now + ms
       this.#waits.add({ at, condition, resolve, reject, late })
     })
-    // Marks the promise as handled, so that closing the ensemble never causes an unhandled rejection.
+    // Marks the promise as handled, so that closing the ensemble never causes an unhandled
+    // rejection.
     promise.catch(() => undefined)
     return promise
   }
@@ -84,7 +98,10 @@ export class Waits {
     }
   }
 
-  /** Settles the calls whose deadline has come: a `pass` call resolves, and an `until` call rejects as timed out. */
+  /**
+   * Settles the calls whose deadline has come: a `pass` call resolves, and an `until` call rejects
+   * as timed out.
+   */
   endDue(): void {
     const { now } = this.#scheduler
     for (const wait of this.#waits) {

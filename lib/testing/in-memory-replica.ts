@@ -1,6 +1,7 @@
 /**
- * The application's handle of a replica in an ensemble for tests. Each start of the replica has a new one. It does the
- * same as app/join/replica-handle.ts, but with a simulated process instead of a thread.
+ * The application's handle of a replica in an ensemble for tests. Each start of the replica has a
+ * new one. It does the same as app/join/replica-handle.ts, but with a simulated process instead of
+ * a thread.
  */
 import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../core/protocol/zxid.js'
@@ -18,7 +19,10 @@ import type { ViewHost, ViewOwner } from './view-host.js'
 
 /** The ensemble's interface for its replicas. */
 export interface ReplicaHost {
-  /** Called after each request of a session. Keeps simulated time running, so that the request gets answered. */
+  /**
+   * Called after each request of a session. Keeps simulated time running, so that the request gets
+   * answered.
+   */
   wake(): void
   /** Called when a session with that timeout has been opened. */
   opening(timeoutMs: number): void
@@ -30,7 +34,10 @@ export interface ReplicaHost {
 
 export class InMemoryReplica implements ReplicaHandle, ViewOwner {
   readonly process: Process
-  /** True after `join`, which opens only one session per replica. `openSession` opens further sessions. */
+  /**
+   * True after `join`, which opens only one session per replica. `openSession` opens further
+   * sessions.
+   */
   isJoined = false
   isPaused = false
   readonly #host: ReplicaHost
@@ -140,8 +147,8 @@ export class InMemoryReplica implements ReplicaHandle, ViewOwner {
   }
 
   /**
-   * Called when the process was killed or the ensemble has failed. The replica's sessions become `failed`, and the
-   * outcomes of their pending requests are unknown.
+   * Called when the process was killed or the ensemble has failed. The replica's sessions become
+   * `failed`, and the outcomes of their pending requests are unknown.
    */
   failed(error: Error): void {
     this.view.fail(error)
@@ -197,8 +204,8 @@ export class InMemoryReplica implements ReplicaHandle, ViewOwner {
   }
 
   /**
-   * Handles the inputs that arrived while the View's thread was paused. Like an event loop, it handles each input in its own
-   * tick.
+   * Handles the inputs that arrived while the View's thread was paused. Like an event loop, it
+   * handles each input in its own tick.
    */
   #runTick(): void {
     const { actor } = this.#viewHost

@@ -1,6 +1,6 @@
 /**
- * The faults of the network, for each direction between two members: it can be blocked or slow. Faults may overlap. A
- * direction works normally again when its last fault has ended.
+ * The faults of the network, for each direction between two members: it can be blocked or slow.
+ * Faults may overlap. A direction works normally again when its last fault has ended.
  */
 
 export class NetworkFaults {
@@ -35,7 +35,10 @@ export class NetworkFaults {
     })
   }
 
-  /** How many times longer than usual messages take. If there are several factors, the greatest counts. */
+  /**
+   * How many times longer than usual messages take. If there are several factors, the greatest
+   * counts.
+   */
   factor(from: number, to: number): number {
     return Math.max(1, ...(this.#factors.get(keyOf(from, to)) ?? []))
   }

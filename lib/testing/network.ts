@@ -1,7 +1,8 @@
 /**
- * Simulated links between processes, with latency. A message may overtake other messages where core/replica/lane.ts allows
- * it. When a link breaks, each direction loses some of its last messages. The link is then dialled again, perhaps
- * before the other end has noticed the break. A blocked direction holds its messages back until it is unblocked.
+ * Simulated links between processes, with latency. A message may overtake other messages where
+ * core/replica/lane.ts allows it. When a link breaks, each direction loses some of its last
+ * messages. The link is then dialled again, perhaps before the other end has noticed the break. A
+ * blocked direction holds its messages back until it is unblocked.
  */
 import type { Random } from '../core/base/random.js'
 import type { Member } from '../core/protocol/member.js'
@@ -29,7 +30,9 @@ export interface Endpoint {
 type Item =
   | { readonly kind: 'up'; readonly member: Member }
   | { readonly kind: 'message'; readonly message: Message; readonly lane: number }
-  /** Tells the receiver that the link is down. Delivered no earlier than `at` (simulation time, ms). */
+  /**
+   * Tells the receiver that the link is down. Delivered no earlier than `at` (simulation time, ms).
+   */
   | { readonly kind: 'down'; readonly at: number }
 
 /** One direction of a link. */
@@ -42,7 +45,9 @@ interface Direction {
   lastAt: number
   /** The number of items that came due while the direction was blocked or stalled. */
   held: number
-  /** Nothing is delivered until this time. The items that were held back are delivered afterwards. */
+  /**
+   * Nothing is delivered until this time. The items that were held back are delivered afterwards.
+   */
   stalledUntil: number
   isOver: boolean
 }
@@ -95,7 +100,10 @@ export class Network {
     }
   }
 
-  /** Called when a process has ended. Its peers notice the end of their links at once, or up to `silentMs` later. */
+  /**
+   * Called when a process has ended. Its peers notice the end of their links at once, or up to
+   * `silentMs` later.
+   */
   remove(endpoint: Endpoint, silentMs: number): void {
     if (this.#endpoints.get(endpoint.id) === endpoint) this.#endpoints.delete(endpoint.id)
     for (const link of this.#links.values()) {
@@ -115,7 +123,8 @@ export class Network {
   }
 
   /**
-   * Closes a link. The endpoint `by` gets `linkDown` at once and no further messages. Its peer gets `linkDown` later.
+   * Closes a link. The endpoint `by` gets `linkDown` at once and no further messages. Its peer gets
+   * `linkDown` later.
    */
   close(by: Endpoint, number: number): void {
     const link = this.#links.get(number)
@@ -144,9 +153,9 @@ export class Network {
   }
 
   /**
-   * Breaks a link. Each end still gets some of the messages that are in transit, and then `linkDown`. `silentMs` gives
-   * the delay limit of `linkDown` for each end, in the order of `LinkEnds.members`. While only one end has got
-   * `linkDown`, the link is half-open.
+   * Breaks a link. Each end still gets some of the messages that are in transit, and then
+   * `linkDown`. `silentMs` gives the delay limit of `linkDown` for each end, in the order of
+   * `LinkEnds.members`. While only one end has got `linkDown`, the link is half-open.
    */
   break(number: number, silentMs: readonly [number, number] = [0, 0]): void {
     const link = this.#links.get(number)
@@ -154,8 +163,8 @@ export class Network {
   }
 
   /**
-   * Stalls a link: nothing arrives at the end `LinkEnds.members[i]` for `ms[i]`. The messages that were held back
-   * arrive afterwards.
+   * Stalls a link: nothing arrives at the end `LinkEnds.members[i]` for `ms[i]`. The messages that
+   * were held back arrive afterwards.
    */
   stall(number: number, ms: readonly [number, number]): void {
     const ways = this.#links.get(number)?.ways
@@ -181,7 +190,9 @@ export class Network {
     }
   }
 
-  /** Multiplies all latencies of that direction by `factor`, until `unslow` with the same factor. */
+  /**
+   * Multiplies all latencies of that direction by `factor`, until `unslow` with the same factor.
+   */
   slow(from: number, to: number, factor: number): void {
     this.#faults.slow(from, to, factor)
   }
@@ -190,7 +201,10 @@ export class Network {
     this.#faults.unslow(from, to, factor)
   }
 
-  /** Ends all blocks, slowdowns and stalls. Queued messages and `linkDown` events arrive with normal latency. */
+  /**
+   * Ends all blocks, slowdowns and stalls. Queued messages and `linkDown` events arrive with normal
+   * latency.
+   */
   heal(): void {
     this.isCalm = true
     this.unblockAll()
@@ -204,8 +218,8 @@ export class Network {
   }
 
   /**
-   * Reschedules all queued items to arrive with normal latency. Their original arrival events stay scheduled, and do
-   * nothing if the queue is empty.
+   * Reschedules all queued items to arrive with normal latency. Their original arrival events stay
+   * scheduled, and do nothing if the queue is empty.
    */
   #hasten(way: Direction): void {
     const last = way.queue.at(-1)
@@ -228,7 +242,10 @@ export class Network {
     this.#release(way)
   }
 
-  /** Delivers the items that a block or stall held back, unless this direction is still blocked or stalled. */
+  /**
+   * Delivers the items that a block or stall held back, unless this direction is still blocked or
+   * stalled.
+   */
   #release(way: Direction): void {
     if (this.#isStuck(way)) return
     const { held } = way
@@ -300,7 +317,8 @@ export class Network {
       return
     }
     way.queue.length = kept
-    // An endpoint may notice the break only after the replacement link is up, and still get messages on the old link.
+    // An endpoint may notice the break only after the replacement link is up, and still get
+    // messages on the old link.
     const lateMs = this.#random.chance(0.2) ? LATE_MS : 0
     const hearsMs = Math.max(silentMs, lateMs) * this.#random.next()
     if (lateMs > 0 && this.#random.chance(0.5)) this.#stall(way, hearsMs)
@@ -346,7 +364,8 @@ export class Network {
 }
 
 /**
- * The check of the handshake: members of different clusters refuse each other, unless one has no data or no cluster id.
+ * The check of the handshake: members of different clusters refuse each other, unless one has no
+ * data or no cluster id.
  */
 function isWelcome(one: Member, other: Member): boolean {
   if (one.clusterId === other.clusterId) return true

@@ -42,7 +42,10 @@ export class RealFlow implements Flow {
     this.#waits.stop(error)
   }
 
-  /** Sets a timer for the next event. The timer keeps Node alive only while a request, `pass` or `until` is pending. */
+  /**
+   * Sets a timer for the next event. The timer keeps Node alive only while a request, `pass` or
+   * `until` is pending.
+   */
   #arm(): void {
     const { scheduler, pending } = this.#options
     clearTimeout(this.#timer)

@@ -1,6 +1,6 @@
 /**
- * Runs events one at a time, in the order of their times. Also provides the current time, which is virtual or comes
- * from a given clock. The caller decides when to run the next event.
+ * Runs events one at a time, in the order of their times. Also provides the current time, which is
+ * virtual or comes from a given clock. The caller decides when to run the next event.
  */
 import { assert } from '../core/base/assert.js'
 import { Heap } from '../core/base/heap.js'
@@ -17,15 +17,17 @@ export interface Due {
 export class Scheduler {
   events = 0
   /**
-   * True if promises may have been settled since the last `drain`. The code that awaits them must run before the next
-   * event.
+   * True if promises may have been settled since the last `drain`. The code that awaits them must
+   * run before the next event.
    */
   isTouched = false
   readonly #heap = new Heap<Due>((left, right) => left.at - right.at)
   readonly #clock: (() => number) | undefined
   #now = 0
 
-  /** @param clock  Returns monotonic ms. Without it, time is virtual and jumps from event to event. */
+  /**
+   * @param clock  Returns monotonic ms. Without it, time is virtual and jumps from event to event.
+   */
   constructor(clock?: () => number) {
     this.#clock = clock
   }
@@ -72,8 +74,8 @@ export class Scheduler {
   }
 
   /**
-   * Runs the events that are due until `end`. Stops earlier if `isDone`, which is called before each event, returns
-   * true. Returns the last result of `isDone`.
+   * Runs the events that are due until `end`. Stops earlier if `isDone`, which is called before
+   * each event, returns true. Returns the last result of `isDone`.
    */
   async runUntil(end: number, isDone: () => boolean = () => false): Promise<boolean> {
     for (;;) {
@@ -87,8 +89,8 @@ export class Scheduler {
   }
 
   /**
-   * Resolves when all code that awaits settled promises has run. `nextTick` runs its callback only after all
-   * microtasks, including those that they add.
+   * Resolves when all code that awaits settled promises has run. `nextTick` runs its callback only
+   * after all microtasks, including those that they add.
    */
   async drain(): Promise<void> {
     this.isTouched = false

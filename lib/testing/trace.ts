@@ -1,7 +1,7 @@
 /**
- * Records the events of a run. All of them go into a hash, which must be the same for two runs with the same seed. They
- * can also be kept as text, one line per event, in ZooKeeper's terms: time, process@epoch and role, from→to, and the
- * event.
+ * Records the events of a run. All of them go into a hash, which must be the same for two runs with
+ * the same seed. They can also be kept as text, one line per event, in ZooKeeper's terms: time,
+ * process@epoch and role, from→to, and the event.
  */
 import { formatZxid } from '../core/protocol/zxid.js'
 import type { Request } from '../core/protocol/request.js'
@@ -18,7 +18,10 @@ export class Trace {
   readonly #print: ((line: string) => void) | undefined
   #hash = 0x811c_9dc5
 
-  /** @param print  Called with each new line. Without `print` and `isKept`, the trace only computes its hash. */
+  /**
+   * @param print Called with each new line. Without `print` and `isKept`, the trace only computes
+   *   its hash.
+   */
   constructor(isKept = false, print?: (line: string) => void) {
     this.#isKept = isKept
     this.#print = print
@@ -50,7 +53,10 @@ export function line(who: string, what: string): string {
   return `${who.padEnd(15)}  ${what}`
 }
 
-/** Formats one direction of a link as `from→to#link`. The number is needed: two replicas may briefly have two links. */
+/**
+ * Formats one direction of a link as `from→to#link`. The number is needed: two replicas may briefly
+ * have two links.
+ */
 export function arrow(from: number, to: number | undefined, link: number): string {
   return `${from}→${to ?? '?'}#${link}`
 }

@@ -1,9 +1,10 @@
 /**
- * Virtual time. It passes as fast as the machine allows while some code waits, and for some time after that, so that
- * the effects of a fault become visible. Then it stops until `wake`.
+ * Virtual time. It passes as fast as the machine allows while some code waits, and for some time
+ * after that, so that the effects of a fault become visible. Then it stops until `wake`.
  *
- * Simulated events run in batches, during which Node runs only microtasks and `nextTick` callbacks, no real timers or
- * I/O. So code that awaits only the simulation sees the same order of events in each run.
+ * Simulated events run in batches, during which Node runs only microtasks and `nextTick` callbacks,
+ * no real timers or I/O. So code that awaits only the simulation sees the same order of events in
+ * each run.
  */
 import { setImmediate } from '../shell/time/real-time.js'
 import { EVENTS_PER_TICK, Waits } from './flow.js'
@@ -70,8 +71,8 @@ export class VirtualFlow implements Flow {
   }
 
   /**
-   * True if another event must run now. Checks the conditions of `until` first, so that a caller continues at the exact
-   * virtual time at which its condition becomes true.
+   * True if another event must run now. Checks the conditions of `until` first, so that a caller
+   * continues at the exact virtual time at which its condition becomes true.
    */
   async #mustStep(): Promise<boolean> {
     const { scheduler, idleMs } = this.#options
@@ -88,13 +89,18 @@ export class VirtualFlow implements Flow {
     return true
   }
 
-  /** Stops time. `#isRunning` is cleared synchronously, so that a later `wake` starts time again. */
+  /**
+   * Stops time. `#isRunning` is cleared synchronously, so that a later `wake` starts time again.
+   */
   #rest(): false {
     this.#isRunning = false
     return false
   }
 
-  /** Runs the next event, or settles the `pass` and `until` calls with the next deadline if that comes earlier. */
+  /**
+   * Runs the next event, or settles the `pass` and `until` calls with the next deadline if that
+   * comes earlier.
+   */
   #step(): void {
     const { scheduler } = this.#options
     const { nextAt } = this.#waits

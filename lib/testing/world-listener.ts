@@ -1,6 +1,6 @@
 /**
- * Observes a simulated world. Examples are the simulator's checkers and its workload. A method is called for each
- * event, at the moment when it happens. It must not change the world.
+ * Observes a simulated world. Examples are the simulator's checkers and its workload. A method is
+ * called for each event, at the moment when it happens. It must not change the world.
  */
 import type { Zxid } from '../core/protocol/zxid.js'
 import type { Random } from '../core/base/random.js'
@@ -40,7 +40,10 @@ export interface WorldListener {
 
 const nothing = (): void => undefined
 
-/** A listener that ignores all events. To handle only some events, spread it and override their methods. */
+/**
+ * A listener that ignores all events. To handle only some events, spread it and override their
+ * methods.
+ */
 export const SILENT: WorldListener = {
   stepped: nothing,
   applied: nothing,

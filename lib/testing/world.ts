@@ -1,7 +1,7 @@
 /**
- * A simulated world: machines with disks and clocks, a network, and processes that run the real replica and the real
- * View. All share one time. All random choices come from one seed, so two worlds with the same seed run in the same
- * way.
+ * A simulated world: machines with disks and clocks, a network, and processes that run the real
+ * replica and the real View. All share one time. All random choices come from one seed, so two
+ * worlds with the same seed run in the same way.
  */
 import { Random } from '../core/base/random.js'
 import type { ProcessIdentity } from '../core/protocol/member.js'
@@ -29,16 +29,21 @@ export interface WorldOptions {
   /** True if processes notice each other's deaths, because they run on the same machine. */
   readonly sameMachine: boolean
   /**
-   * True if an ensemble's only voter publishes its last committed zxid, as in a shared directory. A View that has
-   * applied that txn can answer a sync without a message.
+   * True if an ensemble's only voter publishes its last committed zxid, as in a shared directory. A
+   * View that has applied that txn can answer a sync without a message.
    */
   readonly publishes: boolean
   /** True if messages are encoded to bytes and decoded again. */
   readonly throughWire: boolean
-  /** The maximum rate error of a machine's monotonic clock, as a fraction: 0.01 is 1 % fast or slow. */
+  /**
+   * The maximum rate error of a machine's monotonic clock, as a fraction: 0.01 is 1 % fast or slow.
+   */
   readonly drift: number
   readonly viewsPerProcess: number
-  /** True if the application reads nothing before its replica first has a leader, as in `join` without `readOnly`. */
+  /**
+   * True if the application reads nothing before its replica first has a leader, as in `join`
+   * without `readOnly`.
+   */
   readonly areViewsWaiting: boolean
   /** True if the voters can change. Observers then link to each other too. */
   readonly canVotersChange: boolean
@@ -105,7 +110,10 @@ export class World {
     return this.machines.slice(0, this.options.size).map(({ id }) => id)
   }
 
-  /** The current process of each machine. A process that runs several replicas has one entry per replica. */
+  /**
+   * The current process of each machine. A process that runs several replicas has one entry per
+   * replica.
+   */
   get processes(): Process[] {
     return this.machines.flatMap(({ process }) => (process === undefined ? [] : [process]))
   }
@@ -127,18 +135,20 @@ export class World {
   }
 
   /**
-   * Lets the process `host` take over the replica of `machine`, a voter whose own process has ended. The replica has no
-   * Views, and ends when `host` ends.
+   * Lets the process `host` take over the replica of `machine`, a voter whose own process has
+   * ended. The replica has no Views, and ends when `host` ends.
    *
-   * @param isWarm  False if the replica loads its disk even if it could start from the tree of `host`.
+   * @param isWarm False if the replica loads its disk even if it could start from the tree of
+   *   `host`.
    */
   adopt(host: Process, machine: Machine, isWarm: boolean = true): Process {
     return this.#open(machine, host, isWarm)
   }
 
   /**
-   * Kills the process of a machine, with all replicas in it. Their peers notice the end of the links soon, or up to
-   * `silentMs` later, as after the failure of a whole machine. Returns false if there is no process.
+   * Kills the process of a machine, with all replicas in it. Their peers notice the end of the
+   * links soon, or up to `silentMs` later, as after the failure of a whole machine. Returns false
+   * if there is no process.
    */
   kill(machine: Machine, silentMs: number): boolean {
     const sharing = this.sharing(machine)
@@ -147,8 +157,8 @@ export class World {
   }
 
   /**
-   * Shuts down the machine's replica cleanly, so that another process can use its database. Other replicas in the same
-   * process keep running.
+   * Shuts down the machine's replica cleanly, so that another process can use its database. Other
+   * replicas in the same process keep running.
    */
   close(machine: Machine): void {
     machine.process?.close()
@@ -156,7 +166,8 @@ export class World {
   }
 
   /**
-   * All machines whose replicas run in the given machine's process, including that machine; empty if it has no process.
+   * All machines whose replicas run in the given machine's process, including that machine; empty
+   * if it has no process.
    */
   sharing({ process }: Machine): readonly Machine[] {
     if (process === undefined) return []

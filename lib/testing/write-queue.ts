@@ -1,7 +1,8 @@
 /**
- * The writes that one process has given to its disk and that are not finished. They end in order, each after some time.
- * In a crash, a random prefix of the queue reaches the disk. After a failed write nothing more is written, until the
- * disk is loaded again. disk.ts has the contents of the disk.
+ * The writes that one process has given to its disk and that are not finished. They end in order,
+ * each after some time. In a crash, a random prefix of the queue reaches the disk. After a failed
+ * write nothing more is written, until the disk is loaded again. disk.ts has the contents of the
+ * disk.
  */
 import { assert } from '../core/base/assert.js'
 import type { Random } from '../core/base/random.js'
@@ -20,7 +21,8 @@ export interface WriteEvents {
   /** Called when all writes up to the one numbered `ticket` are durable. */
   persisted(ticket: number): void
   /**
-   * Called after a failed write. The disk can be loaded again after `passesAfterMs`, or never if that is `undefined`.
+   * Called after a failed write. The disk can be loaded again after `passesAfterMs`, or never if
+   * that is `undefined`.
    */
   failed(reason: string, passesAfterMs: number | undefined): void
 }

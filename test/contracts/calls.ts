@@ -7,14 +7,20 @@ export type Exemptions = Readonly<Record<string, string>>
 /** A function, method, constructor or getter. */
 const CALL = /^(?:(?:function|static|abstract|get) )*[\w.[\]]+\??[(<]/
 
-/** These belong to running and testing an ensemble, and not to `open`, the recipes, the adapters or the znode API. */
+/**
+ * These belong to running and testing an ensemble, and not to `open`, the recipes, the adapters or
+ * the znode API.
+ */
 const OTHER_OWNERS = new Set(
   `AdminHandler Archive Clock ConnectionReport Counters Ensemble Gateway Inherited ReplicaHandle Workers ZooKeeperError`.split(
     ' ',
   ),
 )
 
-/** Each row runs on a replica and on a client, so one name stands for the call of both kinds of session. */
+/**
+ * Each row runs on a replica and on a client, so one name stands for the call of both kinds of
+ * session.
+ */
 function publicCalls(): Set<string> {
   const calls = declarations().filter(
     ({ owner = '', text }) => CALL.test(text) && !OTHER_OWNERS.has(owner),

@@ -1,4 +1,7 @@
-/** Random programs observe the same on this build as on the last release. `npm run long -- compare` runs more of them. */
+/**
+ * Random programs observe the same on this build as on the last release. `npm run long -- compare`
+ * runs more of them.
+ */
 import { TODAY } from '../system/releases/builds.js'
 import { FIFTH, FOURTH, LAST, test } from '../system/releases/test.js'
 import { compare } from './compare/compare.js'

@@ -1,4 +1,7 @@
-/** An object that outlives a request keeps that request's `AsyncLocalStorage` stores in memory only for a callback of the program. */
+/**
+ * An object that outlives a request keeps that request's `AsyncLocalStorage` stores in memory only
+ * for a callback of the program.
+ */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'

@@ -1,4 +1,7 @@
-/** The rows of the context table: how to pass each public callback to the library, and how to make the library call it. */
+/**
+ * The rows of the context table: how to pass each public callback to the library, and how to make
+ * the library call it.
+ */
 import { tracingChannel } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
@@ -26,9 +29,15 @@ const { ensemble } = await load('lib/testing/index')
 export type See = () => undefined
 
 export interface Row<S> {
-  /** The declarations that the row covers. `give` gets one function for each name, in this order. A word after a colon tells variants apart. */
+  /**
+   * The declarations that the row covers. `give` gets one function for each name, in this order. A
+   * word after a colon tells variants apart.
+   */
   readonly of: string
-  /** Runs once for each tenant, in its context. The calls overlap, and use the same objects unless they use `name`. It must end. */
+  /**
+   * Runs once for each tenant, in its context. The calls overlap, and use the same objects unless
+   * they use `name`. It must end.
+   */
   readonly give: (scene: S, name: string, ...sees: See[]) => unknown
   /** Runs once, in an unrelated context. */
   readonly provoke?: (scene: S) => unknown
@@ -437,7 +446,8 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
     of: 'ReplicaEvents.divergence ReplicaEvents.retry',
     only: 'replica',
     async give(_scene, _, divergence, retry) {
-      // These need a faulty disk or memory. So the row calls the object to which every replica reports them.
+      // These need a faulty disk or memory. So the row calls the object to which every replica
+      // reports them.
       const reports = new ReplicaReports()
       reports.on('divergence', divergence)
       reports.on('retry', retry)

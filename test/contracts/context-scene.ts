@@ -1,4 +1,7 @@
-/** The sessions on which the rows of the context table run. `VIVARIUM_BUILD` names another built checkout to take them from. */
+/**
+ * The sessions on which the rows of the context table run. `VIVARIUM_BUILD` names another built
+ * checkout to take them from.
+ */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'

@@ -1,7 +1,9 @@
 /**
- * Each public callback runs in the `AsyncLocalStorage` context of its caller (docs/reference/api.md#async-context-asynclocalstorage).
+ * Each public callback runs in the `AsyncLocalStorage` context of its caller
+ * (docs/reference/api.md#async-context-asynclocalstorage).
  *
- * Two tenants pass their callbacks to one session, which a third context has opened. Unrelated code then causes the calls.
+ * Two tenants pass their callbacks to one session, which a third context has opened. Unrelated code
+ * then causes the calls.
  */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -23,7 +25,10 @@ process.removeAllListeners('warning')
 const KINDS = ['replica', 'client'] as const
 /** A row that has not seen its calls after so many waits has failed. */
 const WAITS_MAX = 600
-/** The interfaces that a program implements. Their methods are callbacks, although they are not written with an arrow. */
+/**
+ * The interfaces that a program implements. Their methods are callbacks, although they are not
+ * written with an arrow.
+ */
 const IMPLEMENTED = ['Archive', 'SessionOpener']
 
 /** The declarations that take a function, directly or through a type alias. */

@@ -1,6 +1,7 @@
 /**
- * The cost table. A call about one item or key does the same work with 1,000 and with 10,000 others, a call about all of
- * them grows linearly, and no request or answer grows without bound. The rows are in cost/.
+ * The cost table. A call about one item or key does the same work with 1,000 and with 10,000
+ * others, a call about all of them grows linearly, and no request or answer grows without bound.
+ * The rows are in cost/.
  */
 import test from 'ava'
 import { gapsIn } from './calls.js'
@@ -23,16 +24,20 @@ const EXEMPT = {
     QueueItem.{path,id,key,session,token,attempt,held,lost,signal}`,
 }
 
-/** What follows from ZooKeeper's protocol. Each pattern is matched against `<kind> <rule> <title of the row>`, and must match a violation. */
+/**
+ * What follows from ZooKeeper's protocol. Each pattern is matched against
+ * `<kind> <rule> <title of the row>`, and must match a violation.
+ */
 const UNAVOIDABLE = [
   // One answer has all ephemerals of a session.
   /^client message Coordinator\.getEphemerals/,
-  // Only a listing shows the contender before one's own, or the first one. Curator and kazoo share this layout. A replica
-  // lists once, and follows the contenders while one of its calls waits.
+  // Only a listing shows the contender before one's own, or the first one. Curator and kazoo share
+  // this layout. A replica lists once, and follows the contenders while one of its calls waits.
   /^client \w+ .*LockBase\.(acquire|tryAcquire): /,
   /^replica work .*LockBase\.(acquire|tryAcquire): \w+ with waiters/,
   /^client \w+ (Leadership\.resign|LeaderElection\.(campaign|observe: the next))/,
-  // One answer has a whole batch or part of a checkpoint. Their limits are above the size of 1,000 keys of a limiter.
+  // One answer has a whole batch or part of a checkpoint. Their limits are above the size of 1,000
+  // keys of a limiter.
   /^client message RateLimiter\.\{constructor,ready\}/,
 ]
 

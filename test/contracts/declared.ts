@@ -1,4 +1,7 @@
-/** The public declarations as a list, from which each table of this folder derives the rows that it must have. */
+/**
+ * The public declarations as a list, from which each table of this folder derives the rows that it
+ * must have.
+ */
 import { readFileSync } from 'node:fs'
 import { rootPath } from '../support.js'
 

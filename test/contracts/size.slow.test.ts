@@ -1,6 +1,7 @@
 /**
- * The size table. The largest value, id, key and name that a call accepts survives every later step: failure, burial,
- * retry, listing, export and import, backup and restore. The rows are in size/.
+ * The size table. The largest value, id, key and name that a call accepts survives every later
+ * step: failure, burial, retry, listing, export and import, backup and restore. The rows are in
+ * size/.
  */
 import { inspect } from 'node:util'
 import test from 'ava'
@@ -15,7 +16,10 @@ import { KINDS } from './stage.js'
 // The search for a limit makes the cache adapters warn of each refused value.
 process.removeAllListeners('warning')
 
-/** A quote is escaped in JSON, and the euro sign has three bytes. Only the first one goes through real directories. */
+/**
+ * A quote is escaped in JSON, and the euro sign has three bytes. Only the first one goes through
+ * real directories.
+ */
 const CHARACTERS = ['x', '"', '€']
 /** The limits above this length count bytes, so the euro sign would only take time. */
 const LONG = 100_000
@@ -59,14 +63,18 @@ const EXEMPT = {
     'KeyvStore.constructor SessionStore.constructor RateLimitStore.constructor createStore createAdapter',
 }
 
-/** The limits that are not this library's to raise. Each pattern must match the `<kind> <title of the row>` of a violation. */
+/**
+ * The limits that are not this library's to raise. Each pattern must match the
+ * `<kind> <title of the row>` of a violation.
+ */
 const UNAVOIDABLE = [
-  // The names of an item's locks and errors are longer than its own, and all releases refuse a path of over 4,096 bytes.
-  // The names of `open` leave space for them.
+  // The names of an item's locks and errors are longer than its own, and all releases refuse a path
+  // of over 4,096 bytes. The names of `open` leave space for them.
   /^\w+ Queue\.constructor: path/,
   // The same holds for the znode with which a client subscribes.
   /^client Topic\.constructor: path/,
-  // `update` must send a condition with the value. So the last few bytes that `set` fits into a server's buffer are too many.
+  // `update` must send a condition with the value. So the last few bytes that `set` fits into a
+  // server's buffer are too many.
   /^client (Config|SharedSettings)\.set: value/,
 ]
 

@@ -1,4 +1,7 @@
-/** A simulated ensemble with the session that a row tests, which is that of a replica or that of a client. */
+/**
+ * A simulated ensemble with the session that a row tests, which is that of a replica or that of a
+ * client.
+ */
 import { open } from '../../lib/index.js'
 import type { Coordinator, Session, Shared } from '../../lib/index.js'
 import { ensemble } from '../../lib/testing/index.js'

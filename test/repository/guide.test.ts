@@ -13,7 +13,10 @@ const SOURCES = readdirSync(join(root, 'lib'), { recursive: true, encoding: 'utf
   .filter((name) => name.endsWith('.ts'))
   .map((name) => ({ name, code: readPage(join('lib', name)).replaceAll(COMMENT, '') }))
 
-/** The messages in the first column of a table, or in bold at the start of a list item. Each is a list of its fixed parts. */
+/**
+ * The messages in the first column of a table, or in bold at the start of a list item. Each is a
+ * list of its fixed parts.
+ */
 function messagesIn(text: string): string[][] {
   const leads = text.matchAll(/^\| (.*?) \||^- \*\*(.*?)\*\*/gm)
   const cells = Array.from(leads, ([, cell, bold]) => cell ?? bold ?? '')

@@ -1,10 +1,13 @@
-// A program does not load the parts of the library that it does not use, and may load some parts twice.
+// A program does not load the parts of the library that it does not use, and may load some parts
+// twice.
 import test from 'ava'
 import { readFileSync, statSync } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'
 import { rootPath, slashed } from '../support.js'
 
-/** Returns every file that `entry` imports, directly or not. `withDynamic` includes dynamic imports. */
+/**
+ * Returns every file that `entry` imports, directly or not. `withDynamic` includes dynamic imports.
+ */
 function loadedWith(entry: string, withDynamic: boolean): string[] {
   const loaded = new Set<string>()
   const waiting = [entry]

@@ -1,4 +1,5 @@
-// The tables of lessons and of advice name tests; a test that was renamed or removed must not stay in them.
+// The tables of lessons and of advice name tests; a test that was renamed or removed must not stay
+// in them.
 import test from 'ava'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
-// Links in the documentation, and the pages that code names, lead to a file and a heading that exist.
+// Links in the documentation, and the pages that code names, lead to a file and a heading that
+// exist.
 import test from 'ava'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
-// Checks the cells of tables in docs/ that name tests: a file in backticks, followed by titles in quotation marks.
+// Checks the cells of tables in docs/ that name tests: a file in backticks, followed by titles in
+// quotation marks.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'

@@ -1,6 +1,7 @@
 /**
- * A planted bug replaces text in the compiled library, so a rename can make it stale. The runs that plant the bugs are
- * long, and CI starts none of them. These tests only check that each bug can still be planted.
+ * A planted bug replaces text in the compiled library, so a rename can make it stale. The runs that
+ * plant the bugs are long, and CI starts none of them. These tests only check that each bug can
+ * still be planted.
  */
 import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -48,7 +49,8 @@ test('the text that each planted bug replaces occurs exactly once in the compile
   t.deepEqual(stale, [])
 })
 
-// A bug that uses an old name only throws, so it counts as caught although no checker has noticed it.
+// A bug that uses an old name only throws, so it counts as caught although no checker has noticed
+// it.
 test('each method that a planted bug calls exists in the library or in the language', (t) => {
   const library = readdirSync(LIB, { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.js'))

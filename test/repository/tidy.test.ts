@@ -1,5 +1,5 @@
-// Tidiness that no linter checks: the documentation names only files that exist, the library
-// has no unfinished work and no unexplained exceptions to lint, and no test passes by doing nothing.
+// Tidiness that no linter checks: the documentation names only files that exist, the library has no
+// unfinished work and no unexplained exceptions to lint, and no test passes by doing nothing.
 import test from 'ava'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,10 @@ import { pages } from './pages.js'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 
-/** Words that mark unfinished work, and comments that switch a check off without naming one rule and a reason. */
+/**
+ * Words that mark unfinished work, and comments that switch a check off without naming one rule and
+ * a reason.
+ */
 const EXCUSES =
   /\b(TODO|FIXME|XXX|HACK)\b|(oxlint|eslint)-disable(?!(-next-line)? [\w/-]+ -- \S+ \S+)|@ts-(ignore|nocheck|expect-error)/
 

@@ -1,4 +1,7 @@
-/** The requests to a remote replica. Only data is transferred; see remote-program.ts for the meaning. */
+/**
+ * The requests to a remote replica. Only data is transferred; see remote-program.ts for the
+ * meaning.
+ */
 import type { JoinInternals } from '../../lib/app/join/join.js'
 import type { JoinOptions } from '../../lib/app/join/join-options.js'
 import type { CreateOptions } from '../../lib/app/api/request-body.js'

@@ -10,7 +10,10 @@ export const SECRET: string | undefined = HAS_UNIX_SOCKETS ? undefined : 'a secr
 const FIRST_PORT = HAS_UNIX_SOCKETS ? 0 : await freePorts(100)
 const ports = new Map<string, number>()
 
-/** A Unix socket in that directory. On Windows it is a TCP port, which only this process can look up. */
+/**
+ * A Unix socket in that directory. On Windows it is a TCP port, which only this process can look
+ * up.
+ */
 export function addressIn(dir: string, id: number): string {
   const path = join(dir, `${id}.sock`)
   if (HAS_UNIX_SOCKETS) return `unix:${path}`

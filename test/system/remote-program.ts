@@ -1,6 +1,6 @@
 /**
- * A process with one replica that a test controls over the channel of `fork`. An unhandled rejection ends it with
- * the code 99, so that none is missed.
+ * A process with one replica that a test controls over the channel of `fork`. An unhandled
+ * rejection ends it with the code 99, so that none is missed.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'vivarium'

@@ -198,7 +198,8 @@ export async function agreed(
     if (first === undefined) return false
     found = first
     if (statuses.some(({ lastZxid }) => lastZxid !== first.lastZxid)) return false
-    // A second reading could differ by a late txn, such as the end of the session of a `reconfigure`.
+    // A second reading could differ by a late txn, such as the end of the session of a
+    // `reconfigure`.
     const digests = new Set(statuses.map(({ digest }) => digest))
     if (digests.size === 1) return true
     throw new Error(`digests differ at zxid ${first.lastZxid}: ${[...digests].join(', ')}`)

@@ -1,4 +1,7 @@
-/** The configuration of VitePress. It renders the Markdown as GitHub does, so that a page needs nothing special for the site. */
+/**
+ * The configuration of VitePress. It renders the Markdown as GitHub does, so that a page needs
+ * nothing special for the site.
+ */
 import { slugify } from '../markdown.js'
 import { miniSearch } from '../search.js'
 import { sidebars } from '../sidebar.js'

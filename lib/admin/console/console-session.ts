@@ -1,13 +1,16 @@
 /**
- * The session through which the console reads and writes. That is the application's session until it expires; then the console
- * opens its own. The application does not use the console's own session, so the readiness check must not count it
- * (readiness.ts).
+ * The session through which the console reads and writes. That is the application's session until
+ * it expires; then the console opens its own. The application does not use the console's own
+ * session, so the readiness check must not count it (readiness.ts).
  */
 import { once } from 'node:events'
 import type { ReplicaHandle, Session } from '../../app/session/session.js'
 import { timeoutSignal } from '../../shell/time/real-time.js'
 
-/** How long a request waits for a new session to open. After that, the request fails with the error of the expired session. */
+/**
+ * How long a request waits for a new session to open. After that, the request fails with the error
+ * of the expired session.
+ */
 const OPEN_MS_MAX = 2000
 
 /** The sessions that the consoles of each replica have opened. */

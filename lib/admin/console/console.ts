@@ -1,7 +1,8 @@
 /**
- * The server side of the web console for operators: it routes requests for the static files of the page and for the JSON API
- * below `/api/`. The console reads and writes znodes through the application's session, with that session's permissions.
- * docs/running/console.md describes each path.
+ * The server side of the web console for operators: it routes requests for the static files of the
+ * page and for the JSON API below `/api/`. The console reads and writes znodes through the
+ * application's session, with that session's permissions. docs/running/console.md describes each
+ * path.
  */
 import type { IncomingMessage } from 'node:http'
 import { codeOf, isError } from '../../core/base/kind.js'
@@ -49,8 +50,8 @@ const WRITES: ReadonlyMap<string, readonly [methods: readonly string[], write: W
 ])
 
 /**
- * The HTTP status for each error code. Any other code gets 409 (Conflict), because the request does not fit the state
- * of the znodes.
+ * The HTTP status for each error code. Any other code gets 409 (Conflict), because the request does
+ * not fit the state of the znodes.
  */
 const STATUS: ReadonlyMap<unknown, number> = new Map([
   ['BAD_ARGUMENTS', 400],
@@ -114,8 +115,8 @@ export class Console {
   }
 
   /**
-   * Returns a file of the page. The files contain nothing private. If a token is set, all clients get the files,
-   * because a browser requests them without the token.
+   * Returns a file of the page. The files contain nothing private. If a token is set, all clients
+   * get the files, because a browser requests them without the token.
    */
   #page(request: IncomingMessage, file: Answer): Answer {
     if (this.#options.token !== undefined) return file
@@ -156,7 +157,10 @@ export class Console {
     '/api/limit': this.#reporting(KEY_PARAMETERS, limitKeyReport),
   }
 
-  /** Wraps a report as a GET route. The response also has `canWrite`, which tells the page whether to offer actions. */
+  /**
+   * Wraps a report as a GET route. The response also has `canWrite`, which tells the page whether
+   * to offer actions.
+   */
   #reporting(
     parameters: readonly string[],
     report: (session: Session, query: Query) => Promise<object> | object,
@@ -187,8 +191,8 @@ async function answerOrError(act: () => Promise<Answer> | Answer): Promise<Answe
     return await act()
   } catch (error) {
     const code = isError(error) && error.name === 'TimeoutError' ? 'TIMEOUT' : codeOf(error)
-    // An error without a code is a defect of this library. Its message is not sent, because it may contain private
-    // data.
+    // An error without a code is a defect of this library. Its message is not sent, because it may
+    // contain private data.
     if (typeof code !== 'string' || !isError(error)) {
       warnOfFailure(error)
       return json({ error: 'INTERNAL', message: 'the console has failed' }, 500)

@@ -1,7 +1,7 @@
 /**
- * `/api/deletion`: the preview of a bulk deletion from a queue. It lists the errors of the items that would be deleted, with a
- * short hash (digest) of each error. The page sends the digests back with the deletion, which then skips items with any other
- * error.
+ * `/api/deletion`: the preview of a bulk deletion from a queue. It lists the errors of the items
+ * that would be deleted, with a short hash (digest) of each error. The page sends the digests back
+ * with the deletion, which then skips items with any other error.
  */
 import { createHash } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
@@ -18,7 +18,10 @@ import { bodyOf } from './znode-writes.js'
 export const DELETION_PARAMETERS: readonly string[] = ['path', 'state', 'group', 'until']
 
 const DIGEST_LENGTH = 10
-/** The size limit of the request body. It is enough for the digests of three million different errors. */
+/**
+ * The size limit of the request body. It is enough for the digests of three million different
+ * errors.
+ */
 const DIGESTS_BYTES_MAX = 32 * 1024 * 1024
 
 export interface DeletionReport {
@@ -26,9 +29,9 @@ export interface DeletionReport {
   readonly count: number
   readonly errors: readonly ErrorLine[]
   /**
-   * The concatenated digests of all different errors, to be sent as the body of the deletion request. The zxid limit `until`
-   * is not enough: an item with another error can enter the chosen state without being written, when its retry becomes due or
-   * its worker dies.
+   * The concatenated digests of all different errors, to be sent as the body of the deletion
+   * request. The zxid limit `until` is not enough: an item with another error can enter the chosen
+   * state without being written, when its retry becomes due or its worker dies.
    */
   readonly digests: string
 }
@@ -46,7 +49,8 @@ export async function deletionReport(session: Session, query: Query): Promise<De
     const stat = session.existsSync(found.path)
     if (stat === null || stat.mzxid > until) return
     let error = state === 'dead' ? errorOf(session, found) : undefined
-    // Each failure increments the version of the item's znode, so an item with version 0 has no error.
+    // Each failure increments the version of the item's znode, so an item with version 0 has no
+    // error.
     if (state !== 'dead' && stat.version > 0)
       error = (await fetchDetails(session, path, found))?.error
     if (!isInGroup(error)) return
@@ -59,8 +63,8 @@ export async function deletionReport(session: Session, query: Query): Promise<De
 }
 
 /**
- * Reads a report's `digests` from the request body. Returns a predicate that accepts the errors of that report, and a missing
- * error.
+ * Reads a report's `digests` from the request body. Returns a predicate that accepts the errors of
+ * that report, and a missing error.
  */
 export async function shownErrorsOf(
   request: IncomingMessage,

@@ -1,6 +1,7 @@
 /**
- * Groups the dead letters of a queue by their error. Errors that differ only in numbers and ids have the same pattern
- * (../error-pattern.ts), and form one group. A group's id is a hash of its pattern, so no groups need to be stored.
+ * Groups the dead letters of a queue by their error. Errors that differ only in numbers and ids
+ * have the same pattern (../error-pattern.ts), and form one group. A group's id is a hash of its
+ * pattern, so no groups need to be stored.
  */
 import { createHash } from 'node:crypto'
 import type { Session } from '../../app/session/session.js'
@@ -14,7 +15,10 @@ import { GroupPatterns, oldPatternOf, patternOf } from '../error-pattern.js'
 import { Smallest } from './smallest.js'
 
 const GROUPS_MAX = 20
-/** The length of a group id. Release 0.4.0 made shorter ids from other patterns, so the length shows which kind a request has. */
+/**
+ * The length of a group id. Release 0.4.0 made shorter ids from other patterns, so the length shows
+ * which kind a request has.
+ */
 const ID_LENGTH = 16
 const OLD_ID_LENGTH = 12
 const OLD_PATTERN_LENGTH = 200
@@ -31,20 +35,26 @@ export interface ErrorGroup {
   readonly lastAt: number
 }
 
-/** Caches the pattern of each dead letter. A dead letter never changes, so its error is read only once. */
+/**
+ * Caches the pattern of each dead letter. A dead letter never changes, so its error is read only
+ * once.
+ */
 const patternCache = new WeakMap<ZnodeEntry['stat'], string>()
 
 export interface Grouping {
   /** The dead letters of each group, by group id, in the order in which they were passed. */
   readonly groups: ReadonlyMap<string, ScannedItem[]>
   readonly patterns: GroupPatterns
-  /** True if the error belongs to the group. `group` may also be an id from release 0.4.0 that a script has stored. */
+  /**
+   * True if the error belongs to the group. `group` may also be an id from release 0.4.0 that a
+   * script has stored.
+   */
   readonly isIn: (group: string, error: string) => boolean
 }
 
 /**
- * @param until A zxid. Dead letters that were created after it are ignored, so that they cannot change the groups that an
- *   operator saw.
+ * @param until A zxid. Dead letters that were created after it are ignored, so that they cannot
+ *   change the groups that an operator saw.
  */
 export async function groupLetters(
   session: Session,
@@ -97,7 +107,10 @@ export async function lettersOfGroup(
   return members
 }
 
-/** Returns a predicate for the errors of the group, as the group was at the zxid `until`. Without a group, it accepts every error. */
+/**
+ * Returns a predicate for the errors of the group, as the group was at the zxid `until`. Without a
+ * group, it accepts every error.
+ */
 export async function groupPredicate(
   session: Session,
   queue: string,

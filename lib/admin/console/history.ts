@@ -1,6 +1,6 @@
 /**
- * Records the writes per second and the lag of each member for the last few minutes. They are measured all the time, so
- * a console also shows the minutes before it was opened.
+ * Records the writes per second and the lag of each member for the last few minutes. They are
+ * measured all the time, so a console also shows the minutes before it was opened.
  */
 import { counterOf, epochOf } from '../../core/protocol/zxid.js'
 import type { ReplicaHandle } from '../../app/session/session.js'
@@ -14,7 +14,10 @@ const INTERVAL_MS = 2000
 const SAMPLES_MAX = 150
 
 export interface MemberSample {
-  /** The txns per second that the member has acknowledged; `undefined` if this replica does not know its acks. */
+  /**
+   * The txns per second that the member has acknowledged; `undefined` if this replica does not know
+   * its acks.
+   */
   readonly writesPerSecond: number | undefined
   /** The number of txns by which the member is behind the leader's log. */
   readonly lagTxns: number | undefined
@@ -24,15 +27,18 @@ export interface Sample {
   /** Time in ms since 1970. */
   readonly at: number
   /**
-   * The txns per second that were applied in this process. These are writes, syncs, and the openings and ends of
-   * sessions.
+   * The txns per second that were applied in this process. These are writes, syncs, and the
+   * openings and ends of sessions.
    */
   readonly writesPerSecond: number
   readonly established: boolean
   readonly members: Readonly<Record<string, MemberSample>>
 }
 
-/** The newest zxids at the time of a sample. The next sample computes its rates from the increase since then. */
+/**
+ * The newest zxids at the time of a sample. The next sample computes its rates from the increase
+ * since then.
+ */
 interface Positions {
   readonly at: number
   readonly applied: number
@@ -71,8 +77,9 @@ export class History {
   }
 
   /**
-   * Takes a sample. Only the leader knows the lag of the other members. To save queries, this process asks the leader only if
-   * it has adopted the leader's replica, or if a console has read the samples in the last five minutes.
+   * Takes a sample. Only the leader knows the lag of the other members. To save queries, this
+   * process asks the leader only if it has adopted the leader's replica, or if a console has read
+   * the samples in the last five minutes.
    */
   #onTimer(): void {
     const own = this.#replica.status()
@@ -108,7 +115,10 @@ export class History {
   }
 }
 
-/** Returns the number of txns between two zxids. If their epochs differ, counts only the txns in the epoch of `to`. */
+/**
+ * Returns the number of txns between two zxids. If their epochs differ, counts only the txns in the
+ * epoch of `to`.
+ */
 function txnsBetween(from: number, to: number): number {
   const isSameEpoch = epochOf(from) === epochOf(to)
   return isSameEpoch ? Math.max(0, to - from) : counterOf(to)

@@ -1,4 +1,7 @@
-/** `/api/store` and `/api/limit`: look up one key of a store or a rate limiter. No report lists keys, because they may be secrets. */
+/**
+ * `/api/store` and `/api/limit`: look up one key of a store or a rate limiter. No report lists
+ * keys, because they may be secrets.
+ */
 import type { Session } from '../../app/session/session.js'
 import { ANY_RATE, RateLimiter } from '../../recipes/limits/rate-limiter.js'
 import { listKeysZnodes } from '../../recipes/store/key-znodes.js'
@@ -51,12 +54,18 @@ export async function limitKeyReport(
   }
 }
 
-/** Returns the stored key that a pasted key stands for (../shown-text.ts): the first candidate that has used points. */
+/**
+ * Returns the stored key that a pasted key stands for (../shown-text.ts): the first candidate that
+ * has used points.
+ */
 export function limitKeyOf(limiter: RateLimiter, shown: string): Promise<string> {
   return storedTextOf(shown, (key) => limiter.peek(key).remaining < ANY_RATE.limit)
 }
 
-/** @returns `undefined` if no rate limiter has keys at that path, so that a mistyped path creates no znodes. */
+/**
+ * @returns `undefined` if no rate limiter has keys at that path, so that a mistyped path creates no
+ *   znodes.
+ */
 export function limiterAt(session: Session, path: string): RateLimiter | undefined {
   return hasKeys({ session, path, kind: 'limits' })
     ? new RateLimiter(session, path, ANY_RATE)

@@ -1,4 +1,7 @@
-/** `/api/members`: the members of the ensemble. If the leader runs in this data directory, the report uses the leader's list. */
+/**
+ * `/api/members`: the members of the ensemble. If the leader runs in this data directory, the
+ * report uses the leader's list.
+ */
 import type { ReplicaHandle } from '../../app/session/session.js'
 import type { Status } from '../../app/session/handle.js'
 import { withLeadersPeers } from '../directory.js'
@@ -14,7 +17,10 @@ export interface MemberReport extends PeerStatus, ProcessReport {
 }
 
 export interface MembersReport {
-  /** False if the leader does not run in this directory. The list then lacks the other observers, and the lag of every member. */
+  /**
+   * False if the leader does not run in this directory. The list then lacks the other observers,
+   * and the lag of every member.
+   */
   readonly isFromLeader: boolean
   readonly members: readonly MemberReport[]
 }

@@ -1,6 +1,6 @@
 /**
- * `/api/overview`: the queues, schedules, stores and rate limiters for the console's front page, found by one scan of all
- * znodes. Those with the most problems come first.
+ * `/api/overview`: the queues, schedules, stores and rate limiters for the console's front page,
+ * found by one scan of all znodes. Those with the most problems come first.
  */
 import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
@@ -22,8 +22,9 @@ import { compareText } from './znode-report.js'
 
 const ROWS_MAX = 50
 /**
- * The `fullness` from which a store is reported as nearly full. It is low because `fullness` is measured on a checkpoint (a
- * snapshot of the store's keys), which is a little smaller than the size that writers compare with the limit.
+ * The `fullness` from which a store is reported as nearly full. It is low because `fullness` is
+ * measured on a checkpoint (a snapshot of the store's keys), which is a little smaller than the
+ * size that writers compare with the limit.
  */
 const NEARLY_FULL = 0.7
 
@@ -54,7 +55,10 @@ export interface OverviewReport {
   readonly limits: Rows<{ readonly bytes: number }>
 }
 
-/** The bytes in all znodes of a store or a rate limiter, and the bytes of each of its checkpoints, by the checkpoint's position. */
+/**
+ * The bytes in all znodes of a store or a rate limiter, and the bytes of each of its checkpoints,
+ * by the checkpoint's position.
+ */
 interface Sizes {
   bytes: number
   readonly checkpoints: Map<number, number>
@@ -67,7 +71,9 @@ interface Scan {
   readonly limits: Map<string, Sizes>
 }
 
-/** The fields of a row, followed by its problems (`false` is skipped). `undefined` omits the row. */
+/**
+ * The fields of a row, followed by its problems (`false` is skipped). `undefined` omits the row.
+ */
 type Described<T> = readonly [fields: T, ...problems: (Problem | false)[]] | undefined
 
 export async function overviewReport(session: Session, query: Query): Promise<OverviewReport> {
@@ -141,7 +147,8 @@ async function scan(session: Session, { tally }: QueueCheck): Promise<Scan> {
   await inSlices(znodes, ([path, znode]) => {
     const name = nameOf(path)
     tally.add(path, znode)
-    // Skips queue items, which are already counted: `recipeZnodeOf` would parse each of their names a second time.
+    // Skips queue items, which are already counted: `recipeZnodeOf` would parse each of their names
+    // a second time.
     if (name.startsWith(ITEM_PREFIX) && !path.includes('/schedules/')) return
     const queue = /^\/queues\/[^/]+$/.test(path) ? path : queuePausedBy(znodes, path)
     if (queue !== undefined) found.queues.add(queue)

@@ -1,6 +1,7 @@
 /**
- * Serves the files of the console's page. They are in `lib/admin/page`, which is published unchanged as a part of the
- * package. Their content security policy allows requests only to this server.
+ * Serves the files of the console's page. They are in `lib/admin/page`, which is published
+ * unchanged as a part of the package. Their content security policy allows requests only to this
+ * server.
  */
 import { readFileSync } from 'node:fs'
 import { ownFile } from '../../shell/thread/own-file.js'

@@ -1,6 +1,7 @@
 /**
- * Finds the pid and the host of the process behind a member or a session. The sources are the replicated state, the status
- * replies of the members in this data directory, and the addresses of the voters.
+ * Finds the pid and the host of the process behind a member or a session. The sources are the
+ * replicated state, the status replies of the members in this data directory, and the addresses of
+ * the voters.
  */
 import { hostname } from 'node:os'
 import { CONFIG_PATH, votersIn } from '../../core/protocol/voter-list.js'
@@ -12,8 +13,8 @@ import type { Directory } from '../directory.js'
 import { INSTANCE_BLOCK_IDS, INSTANCE_ID_MIN } from '../../core/protocol/descriptor.js'
 
 /**
- * In an ensemble with listed `peers`, the other processes in a member's directory have that member's id plus a multiple of
- * this number.
+ * In an ensemble with listed `peers`, the other processes in a member's directory have that
+ * member's id plus a multiple of this number.
  */
 const LISTED_IDS = 0x1_0000
 
@@ -43,7 +44,10 @@ export class Processes {
     this.#localMembers = localMembers
   }
 
-  /** Queries the directory's members only if some session's replica is not known to run in this container on this machine. */
+  /**
+   * Queries the directory's members only if some session's replica is not known to run in this
+   * container on this machine.
+   */
   static async of(replica: ReplicaHandle, directory: Directory): Promise<Processes> {
     const known = new Processes(replica, [])
     const ids = new Set([...known.#state.sessions.values()].map(({ origin }) => origin.replica))
@@ -63,7 +67,8 @@ export class Processes {
     const session = this.#state.sessions.get(id)
     if (session === undefined) return {}
     const { replica: member, incarnationKey } = session.origin
-    // The session of a gateway's client can outlive the gateway's process, and another process may have that member id by now.
+    // The session of a gateway's client can outlive the gateway's process, and another process may
+    // have that member id by now.
     const isSame = this.#state.members.get(member)?.incarnation.incarnationKey === incarnationKey
     return {
       member,
@@ -79,7 +84,10 @@ export class Processes {
     return own.bootId === other.bootId && own.pidNamespace === other.pidNamespace
   }
 
-  /** Returns the host in the TCP address of the voter whose directory the member belongs to, which follows from the member's id. */
+  /**
+   * Returns the host in the TCP address of the voter whose directory the member belongs to, which
+   * follows from the member's id.
+   */
   #listedHost(id: number): string | undefined {
     const { ensemble } = this.#localMembers.find((each) => each.id === this.#ownId)?.status ?? {}
     const decided = votersIn(this.#state.znodes.get(CONFIG_PATH))

@@ -28,7 +28,10 @@ export class Query {
     return value
   }
 
-  /** @throws TypeError (`BAD_ARGUMENTS`) if the parameter has another value, or is missing and has no fallback. */
+  /**
+   * @throws TypeError (`BAD_ARGUMENTS`) if the parameter has another value, or is missing and has
+   *   no fallback.
+   */
   choice<const T extends string>(name: string, values: readonly T[], fallback?: T): T {
     const text = this.text(name) ?? fallback ?? this.required(name)
     const value = values.find((one) => one === text)

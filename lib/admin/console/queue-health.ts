@@ -1,7 +1,8 @@
 /**
- * Determines whether a queue is paused, and whether it lacks a worker. An idle worker has no znode, so a missing worker must
- * be inferred: an item has been available for `NO_WORKER_AFTER_MS`, no item is running, and the head of the queue has not
- * changed between the console's requests in that time.
+ * Determines whether a queue is paused, and whether it lacks a worker. An idle worker has no znode,
+ * so a missing worker must be inferred: an item has been available for `NO_WORKER_AFTER_MS`, no
+ * item is running, and the head of the queue has not changed between the console's requests in that
+ * time.
  */
 import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
@@ -24,11 +25,13 @@ import type { CountedItem, QueueFigures } from '../queue-tally.js'
 import { inSlices } from '../slices.js'
 
 /**
- * How long an item must be available before the queue lacks a worker. Workers leave a failed item to each other for half of
- * this time.
+ * How long an item must be available before the queue lacks a worker. Workers leave a failed item
+ * to each other for half of this time.
  */
 const NO_WORKER_AFTER_MS = 10_000
-/** An older observation is ignored, because it does not show whether the queue makes progress now. */
+/**
+ * An older observation is ignored, because it does not show whether the queue makes progress now.
+ */
 const OBSERVATION_AGE_MS_MAX = 120_000
 const OBSERVATIONS_MAX = 10_000
 const PAUSE_SUFFIXES = [PAUSED, PAUSED_FOR].map((name) => `/${LOCKS}/${name}`)
@@ -40,7 +43,10 @@ export interface QueueHealth extends QueueFigures {
   readonly retrying: number
 }
 
-/** What the latest check saw of a queue. Two observations show whether a consumer that holds no locks (`take`) makes progress. */
+/**
+ * What the latest check saw of a queue. Two observations show whether a consumer that holds no
+ * locks (`take`) makes progress.
+ */
 interface Observation {
   readonly at: number
   /** The czxid of the item at the head of the queue, which would be taken next. */
@@ -52,8 +58,8 @@ interface Observation {
 const observations = new WeakMap<Session, Map<string, Observation>>()
 
 /**
- * Returns the path of the queue that this znode pauses, if it is a pause marker. The znode of an ordinary lock named "paused"
- * can have the same path, but has had children.
+ * Returns the path of the queue that this znode pauses, if it is a pause marker. The znode of an
+ * ordinary lock named "paused" can have the same path, but has had children.
  */
 export function queuePausedBy(znodes: WholeState['znodes'], path: string): string | undefined {
   const suffix = PAUSE_SUFFIXES.find((each) => path.endsWith(each))
@@ -63,7 +69,10 @@ export function queuePausedBy(znodes: WholeState['znodes'], path: string): strin
   return path.slice(0, -suffix!.length) || '/'
 }
 
-/** Checks the health of queues at one point in time. Add the queues' znodes to `tally` before you call `healthOf`. */
+/**
+ * Checks the health of queues at one point in time. Add the queues' znodes to `tally` before you
+ * call `healthOf`.
+ */
 export class QueueCheck {
   readonly tally: QueueTally
   readonly #znodes: WholeState['znodes']
@@ -91,10 +100,11 @@ export class QueueCheck {
     const isPaused =
       znodes.has(pathIn(queue, LOCKS, PAUSED)) ||
       (timed?.data !== undefined && at < pauseEndOf(timed.data, timed.mtime))
-    // The znode of a timed pause is no item lock. It remains after the pause has ended if no worker is there to delete it.
+    // The znode of a timed pause is no item lock. It remains after the pause has ended if no worker
+    // is there to delete it.
     const locks = (znodes.get(joinPath(queue, LOCKS))?.stat.numChildren ?? 0) - (timed ? 1 : 0)
-    // The znode `RATE` exists only while recently taken permits count against the queue's rate limit, which may be what holds items
-    // back.
+    // The znode `RATE` exists only while recently taken permits count against the queue's rate
+    // limit, which may be what holds items back.
     const isBusyOrBlocked =
       isPaused || locks + figures.counts.running > 0 || znodes.has(joinPath(queue, RATE))
     const { next, dueAt = at } = isBusyOrBlocked ? {} : await this.#availableItemsOf(queue)
@@ -116,8 +126,9 @@ export class QueueCheck {
   }
 
   /**
-   * Examines the waiting items that are not blocked by an earlier item with the same key. Returns the czxid of the item that
-   * would be taken next, and the earliest time at which any of these items became due.
+   * Examines the waiting items that are not blocked by an earlier item with the same key. Returns
+   * the czxid of the item that would be taken next, and the earliest time at which any of these
+   * items became due.
    */
   async #availableItemsOf(queue: string): Promise<{ next?: number | undefined; dueAt?: number }> {
     const firstOfKeys = new Map<unknown, readonly [order: number, item: CountedItem]>()

@@ -1,6 +1,6 @@
 /**
- * `/api/queue`: the counts and the health of one queue, and one page of its items in one state. All reads are local, and need
- * no leader.
+ * `/api/queue`: the counts and the health of one queue, and one page of its items in one state. All
+ * reads are local, and need no leader.
  */
 import { checkText } from '../../app/api/short-name.js'
 import type { Session } from '../../app/session/session.js'
@@ -51,7 +51,10 @@ const HASH = /^%h[\w-]{43}$/
 
 type Times = Partial<Record<'createdAt' | 'dueAt' | 'startedAt' | 'failedAt', number | undefined>>
 
-/** One item. The times are in ms since 1970. For a running item, the report also identifies the worker's process. */
+/**
+ * One item. The times are in ms since 1970. For a running item, the report also identifies the
+ * worker's process.
+ */
 export type ItemReport = Omit<ListedItem, 'value' | 'data' | keyof Times> &
   Times &
   Payload &
@@ -59,7 +62,10 @@ export type ItemReport = Omit<ListedItem, 'value' | 'data' | keyof Times> &
 
 export interface QueueReport extends QueueHealth {
   readonly name: string | undefined
-  /** The last zxid that the replica had applied. A bulk action that passes it as `until` skips the items that were written after it. */
+  /**
+   * The last zxid that the replica had applied. A bulk action that passes it as `until` skips the
+   * items that were written after it.
+   */
   readonly zxid: number
   readonly state: QueueState
   /** The number of items on all pages. */
@@ -68,8 +74,8 @@ export interface QueueReport extends QueueHealth {
   readonly items: readonly ItemReport[]
   readonly groups?: readonly ErrorGroup[]
   /**
-   * A histogram of the dead letters by the time of their failure: `counts` has one bucket per `stepMs`, and the last bucket
-   * ends now.
+   * A histogram of the dead letters by the time of their failure: `counts` has one bucket per
+   * `stepMs`, and the last bucket ends now.
    */
   readonly deaths?: { readonly stepMs: number; readonly counts: readonly number[] }
 }
@@ -110,7 +116,8 @@ export async function queueReport(
     all = (
       group === undefined ? all : await lettersOfGroup(session, all, grouping, group)
     ).toReversed()
-  // The list can shrink while an operator pages through it, so an offset past its end gives the last page.
+  // The list can shrink while an operator pages through it, so an offset past its end gives the
+  // last page.
   const offset =
     wantedOffset < all.length
       ? wantedOffset

@@ -1,6 +1,7 @@
 /**
- * Reads the details that are specific to a kind of recipe, such as a schedule's last run or a queue's dead letters, for
- * recipe-report.ts and other reports. All reads use the session, so ACLs apply; what the session may not read is left out.
+ * Reads the details that are specific to a kind of recipe, such as a schedule's last run or a
+ * queue's dead letters, for recipe-report.ts and other reports. All reads use the session, so ACLs
+ * apply; what the session may not read is left out.
  */
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { fetchScheduleState } from '../../recipes/jobs/schedule-state.js'
@@ -30,7 +31,10 @@ import type { Contender } from './recipe-znodes.js'
 
 const DATA_LENGTH_MAX = 200
 const ERROR_LENGTH_MAX = 2000
-/** The keys of a larger store or rate limiter are not counted, because parsing them would block the application's thread. */
+/**
+ * The keys of a larger store or rate limiter are not counted, because parsing them would block the
+ * application's thread.
+ */
 const COUNTED_BYTES_MAX = 512 * 1024
 
 /** A preview of a znode's data. It has no fields if the session may not read the znode. */
@@ -43,9 +47,15 @@ export interface Payload {
 export interface ScheduleReport extends Omit<ScheduleState, 'lastTime' | 'nextTime' | 'lastRun'> {
   /** The latest run that has ended. */
   readonly ended: ScheduleState['lastRun']
-  /** The latest scheduled time whose run was started or skipped. Missing if there was none with the current cron expression. */
+  /**
+   * The latest scheduled time whose run was started or skipped. Missing if there was none with the
+   * current cron expression.
+   */
   readonly lastRun?: number | undefined
-  /** The next scheduled time that has had no run. It is in the past if the run is overdue. Missing if there is no further time. */
+  /**
+   * The next scheduled time that has had no run. It is in the past if the run is overdue. Missing
+   * if there is no further time.
+   */
   readonly nextRun?: number | undefined
 }
 
@@ -58,7 +68,10 @@ export interface ShardsReport {
   })[]
 }
 
-/** The id and the key of a queue's item, if it has them. A long id or key is shown as `%h` followed by its hash. */
+/**
+ * The id and the key of a queue's item, if it has them. A long id or key is shown as `%h` followed
+ * by its hash.
+ */
 export interface IdAndKey {
   readonly id?: string | undefined
   readonly key?: string | undefined
@@ -78,7 +91,10 @@ export interface RateReport {
   readonly end: number
 }
 
-/** The writes to a topic from `since` to `lastAt`, both in ms since 1970. The payload is that of the last one. */
+/**
+ * The writes to a topic from `since` to `lastAt`, both in ms since 1970. The payload is that of the
+ * last one.
+ */
 export interface TopicReport extends Payload {
   readonly writes: number
   readonly since: number
@@ -90,8 +106,8 @@ export function topicOf(session: Session, path: string): TopicReport | undefined
   const payload = payloadOf(session, znode)
   const stat = payload.bytes === undefined ? null : session.existsSync(znode)
   if (stat === null) return undefined
-  // The parent znode of the subscribers has used one sequence number. Each other number stands for a write that was kept in a child
-  // znode.
+  // The parent znode of the subscribers has used one sequence number. Each other number stands for
+  // a write that was kept in a child znode.
   const keptWrites = Math.max(nextNumberOf(stat) - 1, 0)
   const newest = keptPath(znode, keptWrites)
   const kept = session.existsSync(newest)
@@ -103,14 +119,20 @@ export function topicOf(session: Session, path: string): TopicReport | undefined
   return { writes: (stat.version >>> 0) + keptWrites, since: stat.ctime, ...last }
 }
 
-/** The keys of a store or a rate limiter. The report names none of them, because they may be secrets. */
+/**
+ * The keys of a store or a rate limiter. The report names none of them, because they may be
+ * secrets.
+ */
 export interface KeysReport {
   /**
-   * The number of keys. Missing if the session may not read the znodes, or if a large set has no checkpoint (snapshot of its
-   * keys) yet.
+   * The number of keys. Missing if the session may not read the znodes, or if a large set has no
+   * checkpoint (snapshot of its keys) yet.
    */
   readonly count?: number | undefined
-  /** False for a set above `COUNTED_BYTES_MAX`: `count` is then the number of keys in its last checkpoint. */
+  /**
+   * False for a set above `COUNTED_BYTES_MAX`: `count` is then the number of keys in its last
+   * checkpoint.
+   */
   readonly isExact: boolean
   readonly znodes: number
   readonly bytes: number
@@ -178,7 +200,9 @@ export function deadLetterOf(session: Session, { znode, ctime }: Contender): Dea
   }
 }
 
-/** Returns how often an item has failed, and its last error. `version` is that of the item's znode. */
+/**
+ * Returns how often an item has failed, and its last error. `version` is that of the item's znode.
+ */
 export function itemFailuresOf(
   session: Session,
   queue: string,

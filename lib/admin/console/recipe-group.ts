@@ -1,19 +1,22 @@
 /**
- * Collects the contenders of one recipe during a scan of the tree, and splits them into holders and waiters. A contender is a
- * znode that holds or waits for a lock, a permit or leadership. For a queue, the items that run or await a retry count as
- * holders, and the other items as waiters.
+ * Collects the contenders of one recipe during a scan of the tree, and splits them into holders and
+ * waiters. A contender is a znode that holds or waits for a lock, a permit or leadership. For a
+ * queue, the items that run or await a retry count as holders, and the other items as waiters.
  */
 import type { WholeState } from '../../app/view/whole-state.js'
 import { Smallest } from './smallest.js'
 import type { Contender, RecipeZnode, RecipeKind } from './recipe-znodes.js'
 
 /**
- * The number of contenders that are kept for each recipe. The overview shows far fewer, but the waiters are sorted
- * after the holders, so all holders must be kept to find the first waiter.
+ * The number of contenders that are kept for each recipe. The overview shows far fewer, but the
+ * waiters are sorted after the holders, so all holders must be kept to find the first waiter.
  */
 const CONTENDERS_KEPT = 1000
 
-/** The holders and the waiters of one recipe. The lists may be truncated, but `holding` and `waiting` count all contenders. */
+/**
+ * The holders and the waiters of one recipe. The lists may be truncated, but `holding` and
+ * `waiting` count all contenders.
+ */
 export interface Contention {
   readonly holders: readonly Contender[]
   readonly holding: number
@@ -51,7 +54,10 @@ export class RecipeGroup {
     return { count: this.#deadCount, newest: this.#dead.all() }
   }
 
-  /** @param isRetrying True for a queue item that awaits a retry and has no lock. The item itself is then listed as a holder. */
+  /**
+   * @param isRetrying True for a queue item that awaits a retry and has no lock. The item itself is
+   *   then listed as a holder.
+   */
   add(contender: Contender, isRetrying: boolean): void {
     if (contender.role === 'dead') {
       this.#deadCount += 1
@@ -99,7 +105,10 @@ export class RecipeGroup {
     return Math.max(1, this.#readers.filter((sequence) => sequence < this.#writer).length)
   }
 
-  /** Reports a queue's item locks as holders, and its unlocked items as waiters. `items` also has the locked items. */
+  /**
+   * Reports a queue's item locks as holders, and its unlocked items as waiters. `items` also has
+   * the locked items.
+   */
   #queue(items: readonly Contender[], locks: readonly Contender[]): Contention {
     const locked = new Set(locks.map(({ name }) => name))
     const waiting = Math.max(0, this.#count - this.#lockCount)

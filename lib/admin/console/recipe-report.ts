@@ -1,7 +1,8 @@
 /**
- * `/api/recipes`: the holders and the waiters of every recipe (lock, election, queue and so on) in the tree. The recipes with
- * the most waiters come first. The scan visits all znodes, and yields to the event loop every few ms. recipe-znodes.ts
- * recognizes the znodes, recipe-group.ts sorts them into holders and waiters, and recipe-details.ts reads the rest.
+ * `/api/recipes`: the holders and the waiters of every recipe (lock, election, queue and so on) in
+ * the tree. The recipes with the most waiters come first. The scan visits all znodes, and yields to
+ * the event loop every few ms. recipe-znodes.ts recognizes the znodes, recipe-group.ts sorts them
+ * into holders and waiters, and recipe-details.ts reads the rest.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { RetryTimes, itemPath, parseItemName } from '../../recipes/queue/znodes/queue-format.js'
@@ -54,12 +55,15 @@ export const RECIPE_PARAMETERS: readonly string[] = [
 const RECIPES_DEFAULT = 100
 const RECIPES_MAX = 500
 const CONTENDERS_IN_LIST = 10
-/** The maximum number of holders, and of waiters, to list when the request asks for one recipe (`path`). */
+/**
+ * The maximum number of holders, and of waiters, to list when the request asks for one recipe
+ * (`path`).
+ */
 const CONTENDERS_MAX = 1000
 
 /**
- * A holder, a waiter or a queue item. Holders and items include a preview of their znode's data; an item's lock shows the
- * item's data.
+ * A holder, a waiter or a queue item. Holders and items include a preview of their znode's data; an
+ * item's lock shows the item's data.
  */
 export interface ContenderReport extends OwnerReport, Payload, IdAndKey {
   readonly znode: string
@@ -88,7 +92,10 @@ export interface RecipeReport {
   readonly holders: readonly ContenderReport[]
   /** The first waiters, in the order of the wait queue. */
   readonly waiters: readonly ContenderReport[]
-  /** For a queue: the result of its `counts()`. `holding` counts the items that run or await a retry, and `waiting` the others. */
+  /**
+   * For a queue: the result of its `counts()`. `holding` counts the items that run or await a
+   * retry, and `waiting` the others.
+   */
   readonly counts?: QueueCounts
   /** For a queue: the time since its oldest item became due. Missing if no item is due. */
   readonly oldestAgeMs?: number | undefined
@@ -157,8 +164,8 @@ export async function recipesReport(
 }
 
 /**
- * By default, a recipe is shown only if it has holders, waiters or dead letters, and is not a group. `withAll` adds groups and
- * idle recipes.
+ * By default, a recipe is shown only if it has holders, waiters or dead letters, and is not a
+ * group. `withAll` adds groups and idle recipes.
  */
 function isShown(
   session: Session,
@@ -175,7 +182,10 @@ function isShown(
   return rateOf(session, path) !== undefined || keysOf(session, path, 'limits') !== undefined
 }
 
-/** Scans the tree, and returns a `RecipeGroup` for each wanted recipe. Also adds the znodes of the wanted queues to `queues`. */
+/**
+ * Scans the tree, and returns a `RecipeGroup` for each wanted recipe. Also adds the znodes of the
+ * wanted queues to `queues`.
+ */
 async function groupsOf(
   { znodes }: WholeState,
   queues: QueueTally,
@@ -214,7 +224,10 @@ function mostWaitersFirst(left: Found, right: Found): number {
   return difference === 0 ? compareText(left.group.path, right.group.path) : difference
 }
 
-/** @returns `undefined` if the znode is deleted or the session cannot read it; '' if the data is not UTF-8. */
+/**
+ * @returns `undefined` if the znode is deleted or the session cannot read it; '' if the data is not
+ *   UTF-8.
+ */
 function dataOf(session: Session, path: string): string | undefined {
   try {
     return session.getDataSync(path, { encoding: 'utf8' }).data
@@ -223,7 +236,10 @@ function dataOf(session: Session, path: string): string | undefined {
   }
 }
 
-/** Returns the members that are inside a double barrier. `DoubleBarrier` lists them in the znode `ready`. */
+/**
+ * Returns the members that are inside a double barrier. `DoubleBarrier` lists them in the znode
+ * `ready`.
+ */
 function roundOf(session: Session, path: string): readonly string[] {
   try {
     const { data } = session.getDataSync(`${path === '/' ? '' : path}/ready`, { encoding: 'json' })

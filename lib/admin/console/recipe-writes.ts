@@ -1,4 +1,7 @@
-/** The console's write routes for queues, rate limiters and schedules. They call the recipes' own code instead of editing znodes. */
+/**
+ * The console's write routes for queues, rate limiters and schedules. They call the recipes' own
+ * code instead of editing znodes.
+ */
 import type { IncomingMessage } from 'node:http'
 import { badArguments } from '../../app/api/arguments.js'
 import type { Session } from '../../app/session/session.js'
@@ -22,14 +25,18 @@ class Progress {
   total?: number
 }
 
-/** Returns the progress of the latest `retryAll` or `clear` of the queue; an empty object if none is running. */
+/**
+ * Returns the progress of the latest `retryAll` or `clear` of the queue; an empty object if none is
+ * running.
+ */
 export function progressOf(session: Session, query: Query): Progress {
   return perPath(session, Progress).get(query.required('path')) ?? {}
 }
 
 /**
- * Pauses or resumes a queue, retries its dead letters, or deletes its items in one state. Three parameters can restrict the
- * last two actions to what the operator saw: `until` (a zxid), `group` (error-groups.ts) and `shown` (deletion-report.ts).
+ * Pauses or resumes a queue, retries its dead letters, or deletes its items in one state. Three
+ * parameters can restrict the last two actions to what the operator saw: `until` (a zxid), `group`
+ * (error-groups.ts) and `shown` (deletion-report.ts).
  */
 export async function writeQueue(session: Session, request: IncomingMessage): Promise<Answer> {
   const query = new Query(request.url ?? '', ['path', 'action', 'state', 'group', 'until', 'shown'])
@@ -63,8 +70,9 @@ export async function writeQueue(session: Session, request: IncomingMessage): Pr
 }
 
 /**
- * POST makes a delayed item due now, and DELETE removes an item. Neither changes an item that was written after the zxid
- * `until`, as it is when it fails again. The item is identified by its path, so it needs no id.
+ * POST makes a delayed item due now, and DELETE removes an item. Neither changes an item that was
+ * written after the zxid `until`, as it is when it fails again. The item is identified by its path,
+ * so it needs no id.
  */
 export async function writeItem(
   session: Session,

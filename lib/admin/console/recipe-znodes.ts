@@ -1,7 +1,8 @@
 /**
- * Works out which recipe of `vivarium/recipes` a znode belongs to. Recipes are not registered anywhere, so the console infers
- * them from the names of their znodes, mostly from the *label*: the name without its sequence number. It also recognizes the
- * locks of kazoo, the Python client of ZooKeeper. docs/reference/recipes.md describes the recipes.
+ * Works out which recipe of `vivarium/recipes` a znode belongs to. Recipes are not registered
+ * anywhere, so the console infers them from the names of their znodes, mostly from the *label*: the
+ * name without its sequence number. It also recognizes the locks of kazoo, the Python client of
+ * ZooKeeper. docs/reference/recipes.md describes the recipes.
  */
 import { decodeName } from '../../app/api/names.js'
 import { parseContender } from '../../recipes/common/contenders.js'
@@ -56,22 +57,26 @@ export interface RecipeZnode {
   /** Missing if the znode only shows that the recipe exists. */
   readonly contender?: Contender
   /**
-   * kazoo uses one label for locks, write locks and election candidates. `kazooLockZnodes` decides which recipes the znode
-   * belongs to.
+   * kazoo uses one label for locks, write locks and election candidates. `kazooLockZnodes` decides
+   * which recipes the znode belongs to.
    */
   readonly isKazooLock?: boolean
 }
 
 /**
- * Matches the label (the znode's name without its sequence number) of a double barrier's member. The session id at the
- * start distinguishes it from the label of a member of a `GroupMembership`. A client and a temporary barrier each add a number.
+ * Matches the label (the znode's name without its sequence number) of a double barrier's member.
+ * The session id at the start distinguishes it from the label of a member of a `GroupMembership`. A
+ * client and a temporary barrier each add a number.
  */
 const MEMBER_OF_BARRIER = new RegExp(`^(?:\\d+-){1,3}${LABEL.member}$`)
 
 /** Delayed items are listed behind all others, in the order in which they are due. */
 const DELAYED_PRIORITY = 10_000
 
-/** These recipes have fixed paths, which may be below a namespace. The first group is the recipe's path. */
+/**
+ * These recipes have fixed paths, which may be below a namespace. The first group is the recipe's
+ * path.
+ */
 const SCHEDULE = /^(.*\/schedules\/[^/]+)$/
 const SCHEDULE_CANDIDATE = new RegExp(
   `^(.*/schedules/[^/]+)/turns/[^/]*${LABEL.candidate}\\d{10,}$`,
@@ -90,8 +95,8 @@ const KINDS: readonly (readonly [end: string, kind: RecipeKind, role?: 'reader' 
 ]
 
 /**
- * Returns the name that a program passed to `shared.queue`, `schedule`, `store` or `limit` for this path; `undefined` for
- * other paths.
+ * Returns the name that a program passed to `shared.queue`, `schedule`, `store` or `limit` for this
+ * path; `undefined` for other paths.
  */
 export function givenNameOf(path: string): string | undefined {
   const [, name] = /^\/(?:queues|schedules|stores|limits)\/([^/]+)$/.exec(path) ?? []
@@ -110,7 +115,8 @@ export function recipeZnodeOf(path: string, znode: ZnodeEntry): RecipeZnode | un
     if (kind !== undefined)
       return { kind: kind === 'store' ? kind : 'rateLimiter', path: path.slice(0, slash) || '/' }
   }
-  // Only ephemerals, queue items and dead letters can be contenders. This quick test excludes most znodes.
+  // Only ephemerals, queue items and dead letters can be contenders. This quick test excludes most
+  // znodes.
   if (znode.owner === 0 && !path.startsWith(ITEM_PREFIX, slash + 1)) return persistentZnodeOf(path)
   const name = path.slice(slash + 1)
   const parent = slash === 0 ? '/' : path.slice(0, slash)
@@ -136,8 +142,9 @@ export function recipeZnodeOf(path: string, znode: ZnodeEntry): RecipeZnode | un
 }
 
 /**
- * Our locks, elections and read-write locks all wait for a kazoo lock at their path. So the kazoo lock is reported as a
- * contender in each of these recipes that exists at the path, or as a plain lock if none does.
+ * Our locks, elections and read-write locks all wait for a kazoo lock at their path. So the kazoo
+ * lock is reported as a contender in each of these recipes that exists at the path, or as a plain
+ * lock if none does.
  */
 export function kazooLockZnodes(
   lock: RecipeZnode,
@@ -153,7 +160,10 @@ export function kazooLockZnodes(
   return found.length === 0 ? [lock] : found
 }
 
-/** Recognizes the persistent znode of a schedule, the messages of a topic, and the log of a rate limiter. */
+/**
+ * Recognizes the persistent znode of a schedule, the messages of a topic, and the log of a rate
+ * limiter.
+ */
 function persistentZnodeOf(path: string): RecipeZnode | undefined {
   if (path.endsWith(TOPIC_END))
     return { kind: 'topic', path: path.slice(0, -TOPIC_END.length) || '/' }
@@ -191,7 +201,8 @@ function sequentialZnodeOf(
 }
 
 /**
- * Recognizes an item of a queue, or its lock. An item in progress has a lock of the same name under `LOCKS`.
+ * Recognizes an item of a queue, or its lock. An item in progress has a lock of the same name under
+ * `LOCKS`.
  */
 function itemOf(
   parent: string,
@@ -214,9 +225,10 @@ function itemOf(
 }
 
 /**
- * Recognizes a recipe that is a single ephemeral without children. `SimpleLock` has null as its data, `Barrier` an
- * empty string. An ephemeral of the application may look the same. A barrier without an owner looks like any other
- * znode, and is not recognized. An ephemeral with data looks like the member of a group.
+ * Recognizes a recipe that is a single ephemeral without children. `SimpleLock` has null as its
+ * data, `Barrier` an empty string. An ephemeral of the application may look the same. A barrier
+ * without an owner looks like any other znode, and is not recognized. An ephemeral with data looks
+ * like the member of a group.
  */
 function singleZnodeOf(parent: string, { data }: ZnodeEntry, contender: Contender): RecipeZnode {
   if (data !== undefined && data.length > 0) return { kind: 'group', path: parent, contender }

@@ -1,4 +1,7 @@
-/** `/api/search`: a case-insensitive search in the paths and the data of all znodes that the session may read. */
+/**
+ * `/api/search`: a case-insensitive search in the paths and the data of all znodes that the session
+ * may read.
+ */
 import { parentOf } from '../../core/protocol/path.js'
 import { badArguments } from '../../app/api/arguments.js'
 import type { Session } from '../../app/session/session.js'
@@ -26,7 +29,10 @@ const CONTEXT_LENGTH = 60
 
 export interface Match {
   readonly path: string
-  /** The first match in the data, with the text before and after it. Missing if only the path matches. */
+  /**
+   * The first match in the data, with the text before and after it. Missing if only the path
+   * matches.
+   */
   readonly excerpt?: readonly [before: string, found: string, after: string] | undefined
 }
 
@@ -66,7 +72,10 @@ export async function searchReport(session: Session, query: Query): Promise<Sear
   return { total, matches: first.all() }
 }
 
-/** Lists of errors show `*` in place of ids (../error-pattern.ts). Returns an excerpt if the error in `data` matches such a pattern. */
+/**
+ * Lists of errors show `*` in place of ids (../error-pattern.ts). Returns an excerpt if the error
+ * in `data` matches such a pattern.
+ */
 function fittingError(data: Uint8Array, text: string): Match['excerpt'] {
   const { error } = parseObject<Failure>(Buffer.from(data))
   if (typeof error !== 'string') return undefined
@@ -91,8 +100,8 @@ function excerptOf(data: string, pattern: RegExp): Match['excerpt'] {
 }
 
 /**
- * True if the session may read both the znode and its parent, which lists the znode's name. `existsSync` checks the read
- * permission.
+ * True if the session may read both the znode and its parent, which lists the znode's name.
+ * `existsSync` checks the read permission.
  */
 function isVisible(session: Session, path: string): boolean {
   try {

@@ -1,4 +1,7 @@
-/** `/api/sessions`: the sessions of the whole ensemble and their ephemeral znodes, read from this replica's copy of the state. */
+/**
+ * `/api/sessions`: the sessions of the whole ensemble and their ephemeral znodes, read from this
+ * replica's copy of the state.
+ */
 import type { ReplicaHandle } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import type { SessionEntry } from '../../app/view/whole-state.js'
@@ -9,7 +12,10 @@ export const SESSION_PARAMETERS: readonly string[] = ['id', 'after', 'member', '
 
 const SESSIONS_DEFAULT = 100
 const SESSIONS_MAX = 1000
-/** The most ephemeral paths shown for each session of a list. A request for one session (`id`) gets `PATHS_MAX`. */
+/**
+ * The most ephemeral paths shown for each session of a list. A request for one session (`id`) gets
+ * `PATHS_MAX`.
+ */
 const PATHS_IN_LIST = 5
 const PATHS_MAX = 1000
 
@@ -18,7 +24,10 @@ export interface SessionReport extends ProcessReport {
   readonly timeoutMs: number
   /** The replica to which the session is connected. */
   readonly member: number
-  /** True if the session belongs to a client of a gateway, false if it belongs to a process that runs a replica. */
+  /**
+   * True if the session belongs to a client of a gateway, false if it belongs to a process that
+   * runs a replica.
+   */
   readonly isRemote: boolean
   readonly ephemerals: number
   /** The paths of the session's ephemerals. A long list is truncated. */
@@ -54,7 +63,8 @@ export function sessionsReport(
   const withOwnersOnly = query.integer('owners', 0, 0, 1) === 1
   const shown: SessionReport[] = []
   for (const session of sessions.values()) {
-    // The sessions are ordered by id, because the id is the zxid of the txn that opened the session.
+    // The sessions are ordered by id, because the id is the zxid of the txn that opened the
+    // session.
     if (session.id <= after) continue
     if (member !== 0 && session.origin.replica !== member) continue
     if (withOwnersOnly && session.ephemerals.size === 0) continue

@@ -3,7 +3,10 @@ export class Smallest<T> {
   readonly #max: number
   readonly #compare: (left: T, right: T) => number
   #items: T[] = []
-  /** The largest item left after the list was last truncated to `max` items. `add` skips larger items. */
+  /**
+   * The largest item left after the list was last truncated to `max` items. `add` skips larger
+   * items.
+   */
   #last: T | undefined
 
   constructor(max: number, compare: (left: T, right: T) => number) {

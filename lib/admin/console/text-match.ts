@@ -1,15 +1,21 @@
 /**
- * Matches an operator's search text against paths and data. The stored form often differs from what the operator types: names
- * are percent-encoded or hashed, and texts in data are escaped as JSON.
+ * Matches an operator's search text against paths and data. The stored form often differs from what
+ * the operator types: names are percent-encoded or hashed, and texts in data are escaped as JSON.
  */
 import { shortName } from '../../app/api/short-name.js'
 import { candidatesOf } from '../shown-text.js'
 
 const NAME_ESCAPE = /%(?:u([\dA-F]{4})|([\dA-F]{2}))/g
-/** An input field turns a pasted line break into a space. So a space between words matches any white space, even if escaped as JSON. */
+/**
+ * An input field turns a pasted line break into a space. So a space between words matches any white
+ * space, even if escaped as JSON.
+ */
 const WHITE_SPACE = String.raw`(?:\s|\\{1,2}[nrt]){1,1000}`
 
-/** Returns a predicate that accepts a path or a name if it contains the text, before or after decoding, or contains the text's hash. */
+/**
+ * Returns a predicate that accepts a path or a name if it contains the text, before or after
+ * decoding, or contains the text's hash.
+ */
 export function pathMatcher(text: string, letterCase: 'exact' | 'any'): (path: string) => boolean {
   if (text === '') return () => true
   const folded = (one: string): string => (letterCase === 'any' ? one.toLowerCase() : one)
@@ -24,8 +30,8 @@ export function pathMatcher(text: string, letterCase: 'exact' | 'any'): (path: s
 }
 
 /**
- * Returns a case-insensitive RegExp that finds the text as it is, JSON-escaped, or escaped twice: a store's values are JSON
- * within JSON.
+ * Returns a case-insensitive RegExp that finds the text as it is, JSON-escaped, or escaped twice: a
+ * store's values are JSON within JSON.
  */
 export function dataPattern(text: string): RegExp {
   const forms = partsOf(text).flatMap((part) => {
@@ -37,8 +43,8 @@ export function dataPattern(text: string): RegExp {
 }
 
 /**
- * Returns the texts to search for: each candidate (../shown-text.ts), also without the `…` with which a table truncates a long
- * text.
+ * Returns the texts to search for: each candidate (../shown-text.ts), also without the `…` with
+ * which a table truncates a long text.
  */
 function partsOf(text: string): string[] {
   const candidates = candidatesOf(text)

@@ -55,7 +55,8 @@ export interface ZnodeReport {
  * @throws TypeError (`BAD_ARGUMENTS`) for an invalid parameter.
  * @throws ZooKeeperError `NO_NODE` if the znode does not exist.
  * @throws ZooKeeperError `NO_AUTH` if its ACL forbids the read.
- * @throws ZooKeeperError with another code if the session cannot read, for example because it has ended.
+ * @throws ZooKeeperError with another code if the session cannot read, for example because it has
+ *   ended.
  */
 export async function znodeReport(session: Session, query: Query): Promise<ZnodeReport> {
   const path = query.text('path') ?? '/'
@@ -86,7 +87,8 @@ export async function znodeReport(session: Session, query: Query): Promise<Znode
 
 /** Returns the ACL; `undefined` without a leader, because `getACL` needs one. */
 async function aclOf(session: Session, path: string): Promise<Acl | undefined> {
-  // With `resume: true`, the read would wait until there is a leader again. The abort has no effect on a read that did not wait.
+  // With `resume: true`, the read would wait until there is a leader again. The abort has no effect
+  // on a read that did not wait.
   const leaderless = new AbortController()
   const abortWithoutLeader = (): void => {
     if (session.state !== 'connected') leaderless.abort()

@@ -1,4 +1,7 @@
-/** The console's write routes that create, change or delete one znode, or retry or delete one dead letter. */
+/**
+ * The console's write routes that create, change or delete one znode, or retry or delete one dead
+ * letter.
+ */
 import type { IncomingMessage } from 'node:http'
 import { fetchDeadLetter } from '../../recipes/queue/management/dead-letter.js'
 import { abortable } from '../../recipes/common/requests.js'
@@ -20,11 +23,14 @@ export const WAIT_MS = 10_000
 const ANY = -1
 
 /**
- * POST creates a znode, PUT sets its data, and DELETE deletes it. The body of the request is the new data.
+ * POST creates a znode, PUT sets its data, and DELETE deletes it. The body of the request is the
+ * new data.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) if a parameter is invalid, or a body parser has consumed the body.
+ * @throws TypeError (`BAD_ARGUMENTS`) if a parameter is invalid, or a body parser has consumed the
+ *   body.
  * @throws TypeError (`DATA_TOO_LARGE`) if the body is too large for a znode.
- * @throws ZooKeeperError if the write fails. After `OUTCOME_UNKNOWN`, the write may still take effect.
+ * @throws ZooKeeperError if the write fails. After `OUTCOME_UNKNOWN`, the write may still take
+ *   effect.
  */
 export async function writeZnode(session: Session, request: IncomingMessage): Promise<Answer> {
   const { method, url = '' } = request
@@ -50,7 +56,8 @@ export async function writeZnode(session: Session, request: IncomingMessage): Pr
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if the path is not that of a dead letter.
  * @throws ZooKeeperError `NODE_EXISTS` if another item with its id is in the queue.
- * @throws ZooKeeperError `NO_NODE` if it was put back or deleted before, or another error of the write.
+ * @throws ZooKeeperError `NO_NODE` if it was put back or deleted before, or another error of the
+ *   write.
  */
 export async function writeDeadLetter(session: Session, request: IncomingMessage): Promise<Answer> {
   const path = new Query(request.url ?? '', ['path']).required('path')
@@ -91,7 +98,8 @@ export async function bodyOf(
   }
   const chunks: Uint8Array[] = []
   let bytes = 0
-  // The request must not be destroyed if the loop is left early. Otherwise the client would not get the answer.
+  // The request must not be destroyed if the loop is left early. Otherwise the client would not get
+  // the answer.
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     bytes += chunk.length
     if (bytes > bytesMax) {

@@ -1,6 +1,6 @@
 /**
- * The buttons and dialogs that act on queues and schedules. Deletions, bulk retries and runs of a schedule ask for
- * confirmation first.
+ * The buttons and dialogs that act on queues and schedules. Deletions, bulk retries and runs of a
+ * schedule ask for confirmation first.
  */
 import { read, write } from './api.js'
 import { ask } from './dialogs.js'
@@ -24,11 +24,15 @@ const RUN_REFUSALS = {
 
 let resultTimer
 
-/** @param key Distinguishes the button from others with the same text, so that it keeps the focus when the view is rendered again. */
+/**
+ * @param key Distinguishes the button from others with the same text, so that it keeps the focus
+ *   when the view is rendered again.
+ */
 export function actionButton(text, key, act, refresh, kind) {
   const onclick = async () => {
     showResult()
-    // The view is not rendered again while text in it is selected, so a selection would hide the action's result.
+    // The view is not rendered again while text in it is selected, so a selection would hide the
+    // action's result.
     document.getSelection()?.removeAllRanges()
     await act().catch((error) => showResult(error.message))
     await refresh()
@@ -120,8 +124,8 @@ export async function askForAll(queue, action, { count: counted, group, error })
 }
 
 /**
- * Polls the progress of the queue's bulk action. Resolves with true once the action has finished, and with false if the server
- * reports no action or stops responding.
+ * Polls the progress of the queue's bulk action. Resolves with true once the action has finished,
+ * and with false if the server reports no action or stops responding.
  */
 async function waitForEnd(path) {
   for (let hasRun = false; ; hasRun = true) {
@@ -168,7 +172,10 @@ export function runItem(item) {
   return changeItem('POST', item, 'The item is due now.')
 }
 
-/** @param until The zxid of the report that listed the item. An item that has failed again since then is not deleted. */
+/**
+ * @param until The zxid of the report that listed the item. An item that has failed again since
+ *   then is not deleted.
+ */
 export function askToRemove(item, until) {
   const act = () => changeItem('DELETE', item, 'The item is deleted.', until)
   return ask(

@@ -1,13 +1,21 @@
-/** Sends requests to the server of this page. The paths are relative, so the console works at any mount path. */
+/**
+ * Sends requests to the server of this page. The paths are relative, so the console works at any
+ * mount path.
+ */
 
 const TOKEN = 'vivarium-token'
-/** The base URL of this page. It omits any `user:password@`, because `fetch` refuses URLs with credentials. */
+/**
+ * The base URL of this page. It omits any `user:password@`, because `fetch` refuses URLs with
+ * credentials.
+ */
 const BASE =
   globalThis.location === undefined ? '' : new URL('.', location.origin + location.pathname).href
 /** The statuses with which a proxy says that the server has not answered. */
 const NO_ANSWER = new Set([502, 503, 504])
 
-/** The error of a failed request. `status` is the HTTP status, or 0 if the server has not answered. */
+/**
+ * The error of a failed request. `status` is the HTTP status, or 0 if the server has not answered.
+ */
 export class Refusal extends Error {
   constructor(status, code, message) {
     super(message)
@@ -60,7 +68,8 @@ async function ask(path, parameters, { headers = {}, ...request } = {}) {
   const token = tokenToSend()
   // `Authorization` is left to the browser, which puts the password of a proxy there.
   let response = await send({ 'x-vivarium-token': token })
-  // A server of 0.4.0 accepts the token only in `Authorization`, and a proxy or a middleware may expect it there too.
+  // A server of 0.4.0 accepts the token only in `Authorization`, and a proxy or a middleware may
+  // expect it there too.
   if (response.status === 401 && token !== '' && !wantsPassword(response))
     response = await send({ authorization: `Bearer ${token}` })
   if (response.ok) return response

@@ -14,7 +14,8 @@ const CONFLICTS = {
 
 /**
  * @param act Called when the user agrees. If it rejects, the dialog shows the error and stays open.
- * @returns Resolves when the dialog closes: with true if `act` has succeeded, with false if the user has cancelled.
+ * @returns Resolves when the dialog closes: with true if `act` has succeeded, with false if the
+ *   user has cancelled.
  */
 export function ask(
   { title, button, isDangerous = false, staysOpen = false, conflicts = CONFLICTS, act },
@@ -134,7 +135,10 @@ export function askToDelete({ path, stat }) {
   )
 }
 
-/** @param text The initial text. `undefined` if the data cannot be edited as text: only a file can replace it. */
+/**
+ * @param text The initial text. `undefined` if the data cannot be edited as text: only a file can
+ *   replace it.
+ */
 function dataFields(text) {
   const area = element('textarea', { rows: '10', spellcheck: 'false' })
   const file = element('input', { type: 'file' })
@@ -153,8 +157,8 @@ function dataFields(text) {
 }
 
 /**
- * Decodes UTF-8. Returns `undefined` for binary data, and for text with mixed line ends or a lone CR, because editing
- * in a textarea would change those line ends.
+ * Decodes UTF-8. Returns `undefined` for binary data, and for text with mixed line ends or a lone
+ * CR, because editing in a textarea would change those line ends.
  */
 function textOf(bytes) {
   try {

@@ -1,11 +1,15 @@
 /** Creates the DOM elements of the page. Strings become text nodes and are never parsed as HTML. */
 
 const SVG = 'http://www.w3.org/2000/svg'
-/** Unicode's bidirectional control characters. They are invisible, and reorder the text that follows them. */
+/**
+ * Unicode's bidirectional control characters. They are invisible, and reorder the text that follows
+ * them.
+ */
 const REORDERING = /([\u202A-\u202E\u2066-\u2069])/g
 
 /**
- * @param properties The attributes. A name `on…` adds a listener. The values `false` and `undefined` are skipped.
+ * @param properties The attributes. A name `on…` adds a listener. The values `false` and
+ *   `undefined` are skipped.
  * @param children Elements and strings, or arrays of them. `false` and `undefined` are skipped.
  */
 export function element(name, properties = {}, ...children) {
@@ -27,7 +31,10 @@ function fill(made, properties, children) {
   return made
 }
 
-/** Replaces the children. If the focus was inside, it moves to the new element with the same `data-key`. */
+/**
+ * Replaces the children. If the focus was inside, it moves to the new element with the same
+ * `data-key`.
+ */
 export function replace(container, ...children) {
   const { activeElement } = document
   const key = container.contains(activeElement) ? activeElement.dataset.key : undefined
@@ -39,13 +46,19 @@ export function replace(container, ...children) {
   same?.focus({ preventScroll: true })
 }
 
-/** True if the user has selected text in the container. Replacing the content would clear the selection. */
+/**
+ * True if the user has selected text in the container. Replacing the content would clear the
+ * selection.
+ */
 export function isSelected(container) {
   const selection = document.getSelection()
   return selection !== null && !selection.isCollapsed && container.contains(selection.anchorNode)
 }
 
-/** Returns the URL fragment that opens a view of the console with these parameters, such as `#sessions?id=7`. */
+/**
+ * Returns the URL fragment that opens a view of the console with these parameters, such as
+ * `#sessions?id=7`.
+ */
 export function address(view, parameters = {}) {
   const given = Object.entries(parameters).filter(
     ([, value]) => value !== undefined && value !== '',
@@ -93,14 +106,18 @@ export function badge(kind, ...text) {
   return element('span', { class: `badge ${kind}` }, text)
 }
 
-/** Replaces each bidirectional control character by its code point. For the page title, which cannot contain elements. */
+/**
+ * Replaces each bidirectional control character by its code point. For the page title, which cannot
+ * contain elements.
+ */
 export function plainText(text) {
   return text.replace(REORDERING, (character) => `[${codeOf(character)}]`)
 }
 
 /**
- * Flattens the children. Each bidirectional control character is isolated in a box that shows its code point, so that it
- * cannot reorder the text around it. Copied text still contains the character.
+ * Flattens the children. Each bidirectional control character is isolated in a box that shows its
+ * code point, so that it cannot reorder the text around it. Copied text still contains the
+ * character.
  */
 function nodesOf(children) {
   const shown = children.flat(Infinity).filter((child) => child !== undefined && child !== false)

@@ -1,6 +1,9 @@
 /** Checks JSON, and indents it without parsing it into values. */
 
-/** Returns the parser's error message if the text is not JSON; otherwise `undefined`. A byte order mark is ignored. */
+/**
+ * Returns the parser's error message if the text is not JSON; otherwise `undefined`. A byte order
+ * mark is ignored.
+ */
 export function faultOf(text) {
   try {
     JSON.parse(text.replace(/^\uFEFF/, ''))
@@ -11,8 +14,8 @@ export function faultOf(text) {
 }
 
 /**
- * Indents JSON for display. Returns `undefined` unless the text is a JSON object or array. Only white space changes, so
- * numbers beyond 2⁵³ and duplicate keys appear as they are stored.
+ * Indents JSON for display. Returns `undefined` unless the text is a JSON object or array. Only
+ * white space changes, so numbers beyond 2⁵³ and duplicate keys appear as they are stored.
  */
 export function indent(text) {
   if (!/^\s*[[{]/.test(text)) return undefined

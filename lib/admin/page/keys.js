@@ -1,4 +1,7 @@
-/** The dialog that looks up a key of a store or a rate limiter. A key may be a secret, so it is kept out of the page's URL. */
+/**
+ * The dialog that looks up a key of a store or a rate limiter. A key may be a secret, so it is kept
+ * out of the page's URL.
+ */
 import { nameOf } from './actions.js'
 import { read, write } from './api.js'
 import { ask } from './dialogs.js'

@@ -1,6 +1,7 @@
 /**
- * Shows the view of the console that the URL fragment names, and keeps it up to date. A view has up to three methods:
- * `controls` creates its inputs when it opens, `load` fetches its data, and `show` turns the data into DOM elements.
+ * Shows the view of the console that the URL fragment names, and keeps it up to date. A view has up
+ * to three methods: `controls` creates its inputs when it opens, `load` fetches its data, and
+ * `show` turns the data into DOM elements.
  */
 import { hasToken, read } from './api.js'
 import { askForToken } from './dialogs.js'
@@ -22,7 +23,10 @@ const ROLES = {
   looking: 'looking',
 }
 const INTERVAL_MS = 2000
-/** The pause after a refresh is at least this many times its duration, so a slow server is asked less often. */
+/**
+ * The pause after a refresh is at least this many times its duration, so a slow server is asked
+ * less often.
+ */
 const PAUSE_FACTOR = 10
 
 const [state, notice, main, controls, content] = [
@@ -58,7 +62,10 @@ function open() {
   void refresh()
 }
 
-/** Called when the user changes an input. Updates the URL and reloads the data, but does not recreate the inputs. */
+/**
+ * Called when the user changes an input. Updates the URL and reloads the data, but does not
+ * recreate the inputs.
+ */
 function change(next) {
   parameters = next
   const given = Object.entries(next).filter(([, value]) => value !== undefined && value !== '')
@@ -184,7 +191,10 @@ async function logIn() {
   )
 }
 
-/** The up and down keys move the focus through a list. The key `/` focuses the filter, as in many consoles. */
+/**
+ * The up and down keys move the focus through a list. The key `/` focuses the filter, as in many
+ * consoles.
+ */
 document.addEventListener('keydown', (event) => {
   const { target, key } = event
   if (event.ctrlKey || event.metaKey || event.altKey) return
@@ -214,7 +224,8 @@ document.querySelector('.skip').addEventListener('click', (event) => {
 
 addEventListener('hashchange', () => {
   open()
-  // After paging through a queue's items, scroll to the top of the list instead of the top of the page.
+  // After paging through a queue's items, scroll to the top of the list instead of the top of the
+  // page.
   const list = parameters.offset && content.querySelector('.panel:has(.items)')
   scrollTo(0, list?.offsetTop ?? 0)
   const first = controls.querySelector('[data-first]') ?? main

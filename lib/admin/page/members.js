@@ -1,4 +1,6 @@
-/** The console's view of the ensemble: the role and lag of each member, and the writes per second. */
+/**
+ * The console's view of the ensemble: the role and lag of each member, and the writes per second.
+ */
 import { read } from './api.js'
 import { element, empty, processText, table } from './elements.js'
 import { measured, sparkline } from './plot.js'

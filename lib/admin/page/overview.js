@@ -1,4 +1,7 @@
-/** The console's front page: what needs attention, and the queues, schedules, stores and limits by their names. */
+/**
+ * The console's front page: what needs attention, and the queues, schedules, stores and limits by
+ * their names.
+ */
 import { actionButton, askToRun, itemsText, nameOf, pauseButton } from './actions.js'
 import { read } from './api.js'
 import { address, badge, element, empty, table } from './elements.js'
@@ -10,8 +13,8 @@ import { count, duration, size, when } from './words.js'
 const NEARLY_FULL = 0.8
 
 /**
- * For each problem that `/api/overview` reports: a function that returns the kind and the text of a badge, then the parts of a
- * sentence.
+ * For each problem that `/api/overview` reports: a function that returns the kind and the text of a
+ * badge, then the parts of a sentence.
  */
 const PROBLEMS = {
   dead: (row) => [
@@ -190,7 +193,8 @@ function attention(report) {
 
 function panel({ total, rows }, heads, cellsOf) {
   if (total === 0) return undefined
-  // Rows are sorted by path, so that a row does not move when its problems change, and a click hits the intended button.
+  // Rows are sorted by path, so that a row does not move when its problems change, and a click hits
+  // the intended button.
   const sorted = rows.toSorted((left, right) => left.path.localeCompare(right.path))
   const rest =
     total > rows.length &&

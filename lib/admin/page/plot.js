@@ -7,7 +7,8 @@ const HEIGHT = 60
 
 /**
  * @param values Oldest first; `undefined` leaves a gap.
- * @param span The number of values that fill the width. A plot with fewer values is aligned to the right.
+ * @param span The number of values that fill the width. A plot with fewer values is aligned to the
+ *   right.
  */
 export function sparkline(label, values, span) {
   const known = values.filter((value) => value !== undefined)

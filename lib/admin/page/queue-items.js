@@ -1,4 +1,7 @@
-/** Renders one page of a queue's items. An item can be expanded to show the stack trace of its error, and its times. */
+/**
+ * Renders one page of a queue's items. An item can be expanded to show the stack trace of its
+ * error, and its times.
+ */
 import { actionButton, askToRemove, runItem } from './actions.js'
 import { badge, element, processText, znodeLink } from './elements.js'
 import { payload } from './recipe-cards.js'
@@ -66,7 +69,10 @@ function buttons(item, zxid, refresh) {
   )
 }
 
-/** Renders an id or a key. JSON quotes make an empty text, outer white space and control characters visible. */
+/**
+ * Renders an id or a key. JSON quotes make an empty text, outer white space and control characters
+ * visible.
+ */
 function idOrKey(text) {
   return element(
     'bdi',

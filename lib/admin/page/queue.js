@@ -1,4 +1,7 @@
-/** The console's view of one queue: a tab and a plot for each state, the errors of its dead letters, and its items. */
+/**
+ * The console's view of one queue: a tab and a plot for each state, the errors of its dead letters,
+ * and its items.
+ */
 import { actionButton, askForAll, itemsText, nameOf, pauseButton } from './actions.js'
 import { read } from './api.js'
 import { address, badge, element, empty } from './elements.js'
@@ -13,8 +16,8 @@ const STEPS_MIN = 30
 const STEPS_MAX = 150
 
 /**
- * The item counts that this page has seen, by queue path, for the plots. The server keeps no such history, because counting is
- * expensive.
+ * The item counts that this page has seen, by queue path, for the plots. The server keeps no such
+ * history, because counting is expensive.
  */
 const histories = new Map()
 
@@ -58,7 +61,8 @@ export const queue = {
   async load(parameters) {
     const { path, state, group, id, offset } = parameters
     const report = await read('api/queue', { path, state, group, id, offset, limit: PAGE_SIZE })
-    // The server chooses the initial tab. It is remembered here, so that a refresh cannot put another tab's buttons under the pointer.
+    // The server chooses the initial tab. It is remembered here, so that a refresh cannot put
+    // another tab's buttons under the pointer.
     parameters.state = report.state
     recordCounts(report)
     return { ...report, group, id, at: Date.now() }

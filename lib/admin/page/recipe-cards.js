@@ -1,4 +1,7 @@
-/** Renders the card of one recipe: its holders and waiters, and the details that are specific to its kind. */
+/**
+ * Renders the card of one recipe: its holders and waiters, and the details that are specific to its
+ * kind.
+ */
 import { address, badge, element, processText, sessionLink, znodeLink } from './elements.js'
 import { clockTime, count, duration, isPast, plural, since, size, when } from './words.js'
 
@@ -59,7 +62,8 @@ export function isTroubled({ dead, schedule, shards, holding }) {
 function wordsOf({ kind, path, holders: all }) {
   if (kind === 'election' && /\/singletons\/[^/]+$/.test(path))
     return ['Singleton', 'Runs in', 'Standing by']
-  // The server reports any ephemerals with data as a group. They are shown as a group only if their data looks like JSON.
+  // The server reports any ephemerals with data as a group. They are shown as a group only if their
+  // data looks like JSON.
   if (kind === 'group' && !all.every(({ data }) => /^([[{"]|null$)/.test(data)))
     return ['Ephemerals', 'Children']
   return KINDS[kind]
@@ -232,7 +236,10 @@ function ranges(numbers) {
   return runs.map(({ from, to }) => (from === to ? from : `${from}–${to}`)).join(', ')
 }
 
-/** Shows "and N more" below a truncated list. With `path`, the text links to the page of that recipe. */
+/**
+ * Shows "and N more" below a truncated list. With `path`, the text links to the page of that
+ * recipe.
+ */
 function rest(more, path) {
   if (more <= 0) return undefined
   const text = `and ${count(more)} more`

@@ -17,7 +17,8 @@ const short = new Intl.NumberFormat('en', { maximumFractionDigits: 1 })
 let aheadMs = 0
 
 export function setServerTime(at) {
-  // `at` is the time of the replica's last report, so it lags a little. Only a large difference counts as clock skew.
+  // `at` is the time of the replica's last report, so it lags a little. Only a large difference
+  // counts as clock skew.
   const difference = at - Date.now()
   aheadMs = Math.abs(difference) > 5 * SECOND_MS ? difference : 0
 }
@@ -53,7 +54,9 @@ export function duration(ms) {
   return '0 s'
 }
 
-/** Returns an element that shows the time elapsed since `at`. The timer below keeps it up to date. */
+/**
+ * Returns an element that shows the time elapsed since `at`. The timer below keeps it up to date.
+ */
 export function since(at) {
   return timeElement(at, 'since')
 }

@@ -9,7 +9,10 @@ const NARROW = matchMedia('(max-width: 600px)')
 /** Data with control characters other than white space is shown as bytes by default. */
 const CONTROLS = /[^\P{Cc}\s]/u
 
-/** The format that the user chose last (Text, JSON or Bytes). It also applies to the znodes that are shown next. */
+/**
+ * The format that the user chose last (Text, JSON or Bytes). It also applies to the znodes that are
+ * shown next.
+ */
 let chosen
 
 export function dataPanel({ path, data }) {
@@ -66,7 +69,9 @@ async function save(path) {
   URL.revokeObjectURL(href)
 }
 
-/** Returns a render function for each format that fits the data. The first format is the default. */
+/**
+ * Returns a render function for each format that fits the data. The first format is the default.
+ */
 function formsOf({ text, base64, bytes }) {
   if (bytes === 0) return { Text: () => '' }
   const Bytes = () =>

@@ -1,4 +1,7 @@
-/** The console's view of the tree: one znode with its data, stat and ACL, and its children page by page. */
+/**
+ * The console's view of the tree: one znode with its data, stat and ACL, and its children page by
+ * page.
+ */
 import { read } from './api.js'
 import { askToCreate, askToDelete, askToSet } from './dialogs.js'
 import { address, element, empty, sessionLink, table, znodeLink } from './elements.js'

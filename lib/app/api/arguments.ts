@@ -1,5 +1,6 @@
 /**
- * Checks the application's arguments. A wrong argument throws a `TypeError` with a code, and nothing is sent.
+ * Checks the application's arguments. A wrong argument throws a `TypeError` with a code, and
+ * nothing is sent.
  *
  * Only the form is checked here. The leader checks whether a znode exists and a version matches.
  */
@@ -21,8 +22,9 @@ export type ArgumentCode = 'BAD_ARGUMENTS' | 'DATA_TOO_LARGE'
 /** The options that most calls of a session accept. */
 export interface RequestOptions {
   /**
-   * Cancels the call, which then rejects with `signal.reason`. A write that was not sent yet is never applied. But a write that was
-   * already sent rejects with `OUTCOME_UNKNOWN`, and may still take effect. Pass `AbortSignal.timeout(ms)` for a timeout.
+   * Cancels the call, which then rejects with `signal.reason`. A write that was not sent yet is
+   * never applied. But a write that was already sent rejects with `OUTCOME_UNKNOWN`, and may still
+   * take effect. Pass `AbortSignal.timeout(ms)` for a timeout.
    */
   readonly signal?: AbortSignal | undefined
 }
@@ -40,8 +42,8 @@ export function badArguments(message: string): ArgumentError {
 }
 
 /**
- * Checks a path against ZooKeeper's grammar. If `sequential` is set, a trailing slash is valid, because the leader
- * appends a number.
+ * Checks a path against ZooKeeper's grammar. If `sequential` is set, a trailing slash is valid,
+ * because the leader appends a number.
  */
 export function checkPath(path: unknown, sequential = false): asserts path is string {
   if (typeof path !== 'string') throw badArguments(`a path must be a string, not ${describe(path)}`)
@@ -58,7 +60,10 @@ function adviceFor(path: string): string {
   return isLong ? '; use a hash of a long key as its name' : `; ${NAME_ADVICE}`
 }
 
-/** Checks one component of a path. `what` is the subject of the error message, such as "a schedule's name". */
+/**
+ * Checks one component of a path. `what` is the subject of the error message, such as "a schedule's
+ * name".
+ */
 export function checkName(what: string, name: unknown): void {
   if (typeof name === 'string' && name !== '' && !name.includes('/')) return
   const advice = typeof name === 'string' ? `; ${NAME_ADVICE}` : ''
@@ -92,7 +97,10 @@ export function copyData(data: unknown, slabs?: Slabs): Uint8Array {
   return slabs === undefined ? Buffer.from(data) : slabs.copyAll(data)
 }
 
-/** An array whose buffer was transferred or has shrunk looks empty. Writing it would delete the data of a znode. */
+/**
+ * An array whose buffer was transferred or has shrunk looks empty. Writing it would delete the data
+ * of a znode.
+ */
 function checkAttached(data: Uint8Array): void {
   try {
     data.at(0)
@@ -122,7 +130,8 @@ export function checkOptions<Options>(
   if (typeof options !== 'object' || options === null) {
     throw badArguments(`options must be an object, not ${describe(options)}`)
   }
-  // This loop runs for each read. `for … in` is faster than `Object.keys`, because it builds no array of the names.
+  // This loop runs for each read. `for … in` is faster than `Object.keys`, because it builds no
+  // array of the names.
   for (const name in options) {
     if (Object.hasOwn(allowed, name) || !Object.hasOwn(options, name)) continue
     if ((options as Record<string, unknown>)[name] !== undefined)
@@ -168,9 +177,10 @@ export function checkDuration(name: string, value: unknown, min: number, max: nu
 }
 
 /**
- * The callback of a watch, like ZooKeeper's `Watcher`. It gets each change of a path once, even if it is registered in several ways,
- * and runs in the `AsyncLocalStorage` context of the call that set the watch. If it throws, other listeners are not affected, and the
- * error is rethrown as an uncaught exception.
+ * The callback of a watch, like ZooKeeper's `Watcher`. It gets each change of a path once, even if
+ * it is registered in several ways, and runs in the `AsyncLocalStorage` context of the call that
+ * set the watch. If it throws, other listeners are not affected, and the error is rethrown as an
+ * uncaught exception.
  */
 export type WatchListener = (event: WatchEvent) => void
 
@@ -179,7 +189,9 @@ export function checkListener(listener: unknown): asserts listener is WatchListe
   throw badArguments(`a listener must be a function, not ${describe(listener)}`)
 }
 
-/** Describes a value for an error message. Shows at most 40 characters of a string, and no bytes. */
+/**
+ * Describes a value for an error message. Shows at most 40 characters of a string, and no bytes.
+ */
 export function describe(value: unknown): string {
   if (value === null) return 'null'
   if (typeof value === 'string') return escaped(JSON.stringify(value.slice(0, 40)))

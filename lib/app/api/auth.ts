@@ -1,8 +1,8 @@
 /**
  * The schemes by which a client proves an identity, as in ZooKeeper.
  *
- * Passwords are hashed here and not kept. The hash is ZooKeeper's: an unsalted SHA-1. It separates users, but does not
- * protect against attackers who can read the ACLs.
+ * Passwords are hashed here and not kept. The hash is ZooKeeper's: an unsalted SHA-1. It separates
+ * users, but does not protect against attackers who can read the ACLs.
  *
  * @see org.apache.zookeeper.server.auth.DigestAuthenticationProvider
  */
@@ -24,9 +24,11 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 export const SUPERUSER: Identity = Object.freeze({ scheme: 'super', id: '' })
 
 /**
- * Returns the identity of a user with that password as it appears in ACLs: `user:base64(sha1(user:password))`.
+ * Returns the identity of a user with that password as it appears in ACLs:
+ * `user:base64(sha1(user:password))`.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) if the name contains a colon, because a colon separates the name from the hash.
+ * @throws TypeError (`BAD_ARGUMENTS`) if the name contains a colon, because a colon separates the
+ *   name from the hash.
  */
 export function digestIdentity(user: string, password: string): Identity {
   if (typeof user !== 'string' || user.includes(':')) {
@@ -40,10 +42,10 @@ export function digestIdentity(user: string, password: string): Identity {
 /**
  * Returns the identities that `auth` proves. For `digest`, `auth` is `user:password`.
  *
- * @param superDigest  `user:hash` of the superuser, like ZooKeeper's property of that name. A client that proves
- *   this identity is also the superuser.
- * @returns `undefined` if nothing is proved (AUTH_FAILED). Clients cannot claim `world` and `ip`, and other
- *   schemes do not exist.
+ * @param superDigest `user:hash` of the superuser, like ZooKeeper's property of that name. A client
+ *   that proves this identity is also the superuser.
+ * @returns `undefined` if nothing is proved (AUTH_FAILED). Clients cannot claim `world` and `ip`,
+ *   and other schemes do not exist.
  */
 export function authenticate(
   scheme: string,
@@ -73,8 +75,8 @@ export function withIdentity(
   const proof = typeof auth === 'string' ? Buffer.from(auth) : auth
   // The error does not describe the value, because it contains a password.
   if (!isBytes(proof)) throw badArguments('the credentials for addAuth must be a string or bytes')
-  // Without a colon, ZooKeeper uses the text as the user's name and as the password. Here a missing colon is an error,
-  // because the application has probably forgotten the name.
+  // Without a colon, ZooKeeper uses the text as the user's name and as the password. Here a missing
+  // colon is an error, because the application has probably forgotten the name.
   const isNamed = scheme !== 'digest' || proof.includes(COLON)
   const proved = isNamed ? authenticate(scheme, proof, superDigest) : undefined
   if (proved === undefined) {

@@ -1,7 +1,9 @@
 /**
- * The base of all async iterators that this library feeds. A subclass has the buffer: a list, or only the newest value.
+ * The base of all async iterators that this library feeds. A subclass has the buffer: a list, or
+ * only the newest value.
  *
- * When the iterator ends, it first returns the buffered values. It then throws the reason once, if there is one, and is done.
+ * When the iterator ends, it first returns the buffered values. It then throws the reason once, if
+ * there is one, and is done.
  */
 import { Fifo } from '../../core/base/fifo.js'
 import { Deferred } from './deferred.js'
@@ -22,7 +24,10 @@ export abstract class BufferedIterator<T> implements AsyncIterableIterator<T, un
 
   protected abstract get isEmpty(): boolean
 
-  /** Removes the first item of the buffer. Returns `undefined` if that item yields no value and must be skipped. */
+  /**
+   * Removes the first item of the buffer. Returns `undefined` if that item yields no value and must
+   * be skipped.
+   */
   protected abstract takeNext(): { readonly value: T } | undefined
 
   protected abstract clear(): void
@@ -61,7 +66,9 @@ export abstract class BufferedIterator<T> implements AsyncIterableIterator<T, un
     this.deliver()
   }
 
-  /** Discards the buffered values and ends the iterator. Replaces the reason of an earlier `end`. */
+  /**
+   * Discards the buffered values and ends the iterator. Replaces the reason of an earlier `end`.
+   */
   protected drop(end: End): void {
     this.clear()
     this.#isOver = false

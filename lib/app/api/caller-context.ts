@@ -1,17 +1,22 @@
 /**
  * Runs a callback in the `AsyncLocalStorage` context of the call that received it.
  *
- * Code that reaches a callback only through its own `await` and `then` keeps that context by itself. Code needs this file if
- * it stores a callback that another call, a shared timer or a message will start. Nothing here turns on Node's async hooks.
+ * Code that reaches a callback only through its own `await` and `then` keeps that context by
+ * itself. Code needs this file if it stores a callback that another call, a shared timer or a
+ * message will start. Nothing here turns on Node's async hooks.
  *
- * Listeners, watches, timers and promises keep the context in which they were created in memory, and with it a program's request. So
- * whatever outlives a call, and leads to no callback of that call, is created in `withoutContext`.
+ * Listeners, watches, timers and promises keep the context in which they were created in memory,
+ * and with it a program's request. So whatever outlives a call, and leads to no callback of that
+ * call, is created in `withoutContext`.
  */
 import { AsyncResource } from 'node:async_hooks'
 
 const TYPE = 'Vivarium'
 
-/** Captures the async context at its construction. It keeps that context's stores in memory, so drop it with its callback. */
+/**
+ * Captures the async context at its construction. It keeps that context's stores in memory, so drop
+ * it with its callback.
+ */
 export class CallerContext extends AsyncResource {
   constructor() {
     super(TYPE)
@@ -22,12 +27,18 @@ export class CallerContext extends AsyncResource {
   }
 }
 
-/** Before Node 24, `enterWith` changes the current `AsyncResource`. A shared resource would leak that store into the next call. */
+/**
+ * Before Node 24, `enterWith` changes the current `AsyncResource`. A shared resource would leak
+ * that store into the next call.
+ */
 function runInCopy<Args extends unknown[], R>(callback: (...args: Args) => R, args: Args): R {
   return new AsyncResource(TYPE).runInAsyncScope(callback, undefined, ...args)
 }
 
-/** Returns a function that calls `callback` in the current context. `AsyncResource.bind` is many times slower on Node 20. */
+/**
+ * Returns a function that calls `callback` in the current context. `AsyncResource.bind` is many
+ * times slower on Node 20.
+ */
 export function bindContext<Args extends unknown[], R>(
   callback: (...args: Args) => R,
 ): (...args: Args) => R {
@@ -35,10 +46,16 @@ export function bindContext<Args extends unknown[], R>(
   return (...args) => context.run(callback, ...args)
 }
 
-/** The context in which this thread has loaded the library. Without `emitDestroy`, tools would report it as an open handle. */
+/**
+ * The context in which this thread has loaded the library. Without `emitDestroy`, tools would
+ * report it as an open handle.
+ */
 const OUTSIDE_CALLS = new CallerContext().emitDestroy()
 
-/** Calls `run` outside the caller's context. A program's callback that `run` leads to needs a `CallerContext` of its own. */
+/**
+ * Calls `run` outside the caller's context. A program's callback that `run` leads to needs a
+ * `CallerContext` of its own.
+ */
 export function withoutContext<R>(run: () => R): R {
   return OUTSIDE_CALLS.run(run)
 }

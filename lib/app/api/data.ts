@@ -1,6 +1,6 @@
 /**
- * Decodes a znode's data for the application. Bytes are a private copy. Text and JSON values are decoded once per
- * version and shared by all readers.
+ * Decodes a znode's data for the application. Bytes are a private copy. Text and JSON values are
+ * decoded once per version and shared by all readers.
  */
 // Imported, because jsdom has no global TextDecoder.
 import { TextDecoder } from 'node:util'
@@ -14,12 +14,15 @@ export interface Content {
   json: unknown
 }
 
-/** How `getData` returns a znode's data: as a `Buffer`, as a UTF-8 string, or as parsed and deeply frozen JSON. */
+/**
+ * How `getData` returns a znode's data: as a `Buffer`, as a UTF-8 string, or as parsed and deeply
+ * frozen JSON.
+ */
 export type Encoding = 'buffer' | 'utf8' | 'json'
 
 /**
- * The type of `data` in the result of `getData`, for each encoding. JSON values are deeply frozen. With the encoding
- * `json`, empty data is `null`.
+ * The type of `data` in the result of `getData`, for each encoding. JSON values are deeply frozen.
+ * With the encoding `json`, empty data is `null`.
  */
 export interface Decoded {
   /** A private copy of the bytes. */
@@ -31,7 +34,8 @@ export interface Decoded {
   readonly json: unknown
 }
 
-// `ignoreBOM` keeps a byte order mark in the text, so that a string is read back exactly as it was written.
+// `ignoreBOM` keeps a byte order mark in the text, so that a string is read back exactly as it was
+// written.
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const EMPTY = new Uint8Array(0)
 

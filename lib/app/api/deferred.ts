@@ -1,9 +1,11 @@
 /**
- * A promise given to the application, and the signal with which the application can stop waiting for it.
+ * A promise given to the application, and the signal with which the application can stop waiting
+ * for it.
  *
- * A promise settles when it resolves or rejects, which happens at most once. If it rejects because the session ended
- * (closed, expired, failed) or because its caller aborted it, it is marked as handled. The application knows of both,
- * so it gets no unhandled rejection if it has dropped the promise. Code that awaits the promise still gets the error.
+ * A promise settles when it resolves or rejects, which happens at most once. If it rejects because
+ * the session ended (closed, expired, failed) or because its caller aborted it, it is marked as
+ * handled. The application knows of both, so it gets no unhandled rejection if it has dropped the
+ * promise. Code that awaits the promise still gets the error.
  */
 import { onAbort } from './abort.js'
 import { handledElsewhere } from './ignored-errors.js'
@@ -21,7 +23,10 @@ export class Deferred<T> {
   readonly #stopListening: (() => void) | undefined
   readonly #settling: Settling | undefined
 
-  /** @param whenAborted Called at most once, when the signal is aborted while the promise is pending. */
+  /**
+   * @param whenAborted Called at most once, when the signal is aborted while the promise is
+   *   pending.
+   */
   constructor(signal?: AbortSignal, whenAborted?: (reason: unknown) => void, settling?: Settling) {
     this.#settling = settling
     this.promise = new Promise((resolve, reject) => {
@@ -49,7 +54,10 @@ export class Deferred<T> {
     this.#release()
   }
 
-  /** Rejects and marks the promise as handled. Use it for the end of the session and for the caller's abort. */
+  /**
+   * Rejects and marks the promise as handled. Use it for the end of the session and for the
+   * caller's abort.
+   */
   rejectQuietly(error: unknown): void {
     if (!this.isOpen) return
     this.promise.catch(handledElsewhere)
@@ -86,7 +94,10 @@ export function handled<T>(promise: Promise<T>): Promise<T> {
   return promise
 }
 
-/** Returns a promise like `promise`, which is marked as handled if it rejects after the signal was aborted. */
+/**
+ * Returns a promise like `promise`, which is marked as handled if it rejects after the signal was
+ * aborted.
+ */
 export function handledOnAbort<T>(
   promise: Promise<T>,
   signal: AbortSignal | undefined,
@@ -100,8 +111,9 @@ export function handledOnAbort<T>(
 }
 
 /**
- * Turns a thrown error into a rejection. Returns the promise of `call` unwrapped: `rejectQuietly` may mark that promise
- * as handled, and a wrapping promise would still cause an unhandled rejection.
+ * Turns a thrown error into a rejection. Returns the promise of `call` unwrapped: `rejectQuietly`
+ * may mark that promise as handled, and a wrapping promise would still cause an unhandled
+ * rejection.
  */
 export function attempt<T>(call: () => Promise<T>): Promise<T> {
   try {

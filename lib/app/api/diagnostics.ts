@@ -1,7 +1,7 @@
 /**
- * The channel `vivarium:request` of `node:diagnostics_channel` publishes the requests of this process's sessions.
- * Without a subscriber, each request costs one check. The Sync methods are not published. If a subscriber throws,
- * Node.js rethrows the error later, outside of this code.
+ * The channel `vivarium:request` of `node:diagnostics_channel` publishes the requests of this
+ * process's sessions. Without a subscriber, each request costs one check. The Sync methods are not
+ * published. If a subscriber throws, Node.js rethrows the error later, outside of this code.
  */
 import { tracingChannel } from 'node:diagnostics_channel'
 import type { RequestBody, SessionId } from '../../core/protocol/request.js'
@@ -11,21 +11,28 @@ import type { Zxid } from '../../core/protocol/zxid.js'
 const requests = tracingChannel<RequestContext, RequestContext>('vivarium:request')
 
 /**
- * The context of the tracing channel `vivarium:request` of `node:diagnostics_channel`, which publishes every write, `sync` and
- * asynchronous read that has valid arguments. There is one object per request, shared by all its events. The events are
- * `start`, then `end` when the call returns. When the request is settled, `error` follows if it failed, then
- * `asyncStart` and `asyncEnd`. Their order is the same if an asynchronous read is settled during the call.
+ * The context of the tracing channel `vivarium:request` of `node:diagnostics_channel`, which
+ * publishes every write, `sync` and asynchronous read that has valid arguments. There is one object
+ * per request, shared by all its events. The events are `start`, then `end` when the call returns.
+ * When the request is settled, `error` follows if it failed, then `asyncStart` and `asyncEnd`.
+ * Their order is the same if an asynchronous read is settled during the call.
  */
 export interface RequestContext<Id extends AnySessionId = SessionId> {
   /** The session's method: 'create', 'getData', 'multi' … */
   readonly operation: string
-  /** The full path, including the prefix of a namespace; `undefined` for operations without a path, such as 'multi' and 'sync'. */
+  /**
+   * The full path, including the prefix of a namespace; `undefined` for operations without a path,
+   * such as 'multi' and 'sync'.
+   */
   readonly path: string | undefined
-  /** Id of the session; 0 if the request is made before the session is committed, which only `readOnly` allows. */
+  /**
+   * Id of the session; 0 if the request is made before the session is committed, which only
+   * `readOnly` allows.
+   */
   readonly session: Id
   /**
-   * For a write: the zxid of the transaction that decided it, also if the write failed. For a read: the zxid of the state that was
-   * read. Missing if nothing was decided.
+   * For a write: the zxid of the transaction that decided it, also if the write failed. For a read:
+   * the zxid of the state that was read. Missing if nothing was decided.
    */
   zxid?: Zxid
   /** What the promise resolves with. */
@@ -34,7 +41,10 @@ export interface RequestContext<Id extends AnySessionId = SessionId> {
   error?: unknown
 }
 
-/** Publishes the events of one request. A request is traced only if the channel had a subscriber when it started. */
+/**
+ * Publishes the events of one request. A request is traced only if the channel had a subscriber
+ * when it started.
+ */
 export class RequestTrace {
   readonly #context: RequestContext
   #hasReturned = false
@@ -59,7 +69,9 @@ export class RequestTrace {
     this.#settled()
   }
 
-  /** Calls `call` with the `AsyncLocalStorage` stores that subscribers have bound to the channel. */
+  /**
+   * Calls `call` with the `AsyncLocalStorage` stores that subscribers have bound to the channel.
+   */
   run<T>(call: () => T): T {
     const context = this.#context
     return requests.start.runStores(context, () => {

@@ -1,10 +1,19 @@
-/** The tracing channels `vivarium:put` and `vivarium:job`. Without a subscriber, each call costs one check. */
+/**
+ * The tracing channels `vivarium:put` and `vivarium:job`. Without a subscriber, each call costs one
+ * check.
+ */
 import { tracingChannel } from 'node:diagnostics_channel'
 
-/** Strings that are propagated from a `put` to each attempt of its job, such as OpenTelemetry's `traceparent`. */
+/**
+ * Strings that are propagated from a `put` to each attempt of its job, such as OpenTelemetry's
+ * `traceparent`.
+ */
 export type Carrier = Record<string, string>
 
-/** The context of the tracing channel `vivarium:put` of `node:diagnostics_channel`, which covers each `put` of a queue. */
+/**
+ * The context of the tracing channel `vivarium:put` of `node:diagnostics_channel`, which covers
+ * each `put` of a queue.
+ */
 export interface PutContext {
   /** The full path of the queue, including the prefix of a namespace. */
   readonly queue: string
@@ -13,8 +22,9 @@ export interface PutContext {
   /** The item's `key`, or `undefined` if it has none. */
   readonly key: string | undefined
   /**
-   * Propagates a trace context. What subscribers write here at the `start` of a put is stored with the item, if its JSON has at most
-   * 1,024 characters. Each attempt of the job gets it back, in any process.
+   * Propagates a trace context. What subscribers write here at the `start` of a put is stored with
+   * the item, if its JSON has at most 1,024 characters. Each attempt of the job gets it back, in
+   * any process.
    */
   readonly carrier: Carrier
   /** The value with which the call has resolved. */
@@ -24,8 +34,8 @@ export interface PutContext {
 }
 
 /**
- * The context of the tracing channel `vivarium:job`, which covers each attempt of a queue's `work` and `consume`. `error` is set if
- * the job has thrown, or has exceeded its timeout.
+ * The context of the tracing channel `vivarium:job`, which covers each attempt of a queue's `work`
+ * and `consume`. `error` is set if the job has thrown, or has exceeded its timeout.
  */
 export interface JobContext extends PutContext {
   /** The number of this attempt, starting at 1. */

@@ -1,19 +1,22 @@
 /**
- * The lease of one session: the time during which this thread can be sure that the session exists, by its own clock.
+ * The lease of one session: the time during which this thread can be sure that the session exists,
+ * by its own clock.
  *
- * A heartbeat confirms the lease when a quorum has answered it. The leader counts the session's timeout from a moment
- * *after* this View sent that heartbeat. So at `send time + timeout` by the clock of this thread, the leader has not
- * expired the session yet. The lease ends earlier than that by a margin.
+ * A heartbeat confirms the lease when a quorum has answered it. The leader counts the session's
+ * timeout from a moment *after* this View sent that heartbeat. So at `send time + timeout` by the
+ * clock of this thread, the leader has not expired the session yet. The lease ends earlier than
+ * that by a margin.
  *
- * The machine may be suspended, and the monotonic clock may stand still meanwhile. The lease detects a suspension when
- * the wall clock has advanced further than the monotonic clock, by more than the margin. The lease is then void until
- * the next confirmation.
+ * The machine may be suspended, and the monotonic clock may stand still meanwhile. The lease
+ * detects a suspension when the wall clock has advanced further than the monotonic clock, by more
+ * than the margin. The lease is then void until the next confirmation.
  */
 import { assert } from '../../core/base/assert.js'
 import { SESSION_TIMEOUT_MS_LIMIT } from '../../core/base/limits.js'
 
 /**
- * Shortest session timeout; a shorter one is raised to it, as in ZooKeeper. It must be long enough for several pings.
+ * Shortest session timeout; a shorter one is raised to it, as in ZooKeeper. It must be long enough
+ * for several pings.
  */
 export const SESSION_TIMEOUT_MS_MIN = 500
 /** Longest session timeout, one day; a longer one is lowered to it. */
@@ -34,9 +37,10 @@ export interface Moment {
 }
 
 /**
- * The time by which a lease ends before its session: a tenth of the timeout, limited to the range from 50 to 1000 ms
- * and to half of the timeout. It covers one round of pings and the drift between two monotonic clocks. For timeouts
- * above 50 s the drift can exceed 1000 ms, so the margin is then `DRIFT_MAX` times the timeout.
+ * The time by which a lease ends before its session: a tenth of the timeout, limited to the range
+ * from 50 to 1000 ms and to half of the timeout. It covers one round of pings and the drift between
+ * two monotonic clocks. For timeouts above 50 s the drift can exceed 1000 ms, so the margin is then
+ * `DRIFT_MAX` times the timeout.
  */
 export function leaseMarginMs(timeoutMs: number): number {
   const marginMs = Math.min(Math.max(timeoutMs / 10, MARGIN_MS_MIN), MARGIN_MS_MAX, timeoutMs / 2)
@@ -62,15 +66,16 @@ export class Lease {
   }
 
   /**
-   * Monotonic time in ms at which the lease ends unless it is confirmed again; −Infinity before the first confirmation.
+   * Monotonic time in ms at which the lease ends unless it is confirmed again; −Infinity before the
+   * first confirmation.
    */
   get until(): number {
     return this.#untilMono
   }
 
   /**
-   * Extends the lease: a quorum has confirmed the heartbeat that was sent at time `sent`. Confirmations of older
-   * heartbeats have no effect.
+   * Extends the lease: a quorum has confirmed the heartbeat that was sent at time `sent`.
+   * Confirmations of older heartbeats have no effect.
    */
   confirm(sent: Moment): void {
     const until = sent.mono + this.#timeoutMs - this.#marginMs
@@ -85,8 +90,8 @@ export class Lease {
 }
 
 /**
- * The times at which heartbeats were sent. A time is kept while the confirmation of its heartbeat could still extend a
- * lease.
+ * The times at which heartbeats were sent. A time is kept while the confirmation of its heartbeat
+ * could still extend a lease.
  */
 export class HeartbeatLog {
   readonly #sent = new Map<number, Moment>()

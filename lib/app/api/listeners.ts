@@ -1,7 +1,7 @@
 /**
- * Event listeners. Unlike an EventEmitter, this class has no event names with a special meaning such as `error`. If a
- * listener throws, the other listeners and the library are not affected. Each listener runs in the `AsyncLocalStorage` context
- * in which it was added.
+ * Event listeners. Unlike an EventEmitter, this class has no event names with a special meaning
+ * such as `error`. If a listener throws, the other listeners and the library are not affected. Each
+ * listener runs in the `AsyncLocalStorage` context in which it was added.
  */
 import { badArguments, checkListener, describe } from './arguments.js'
 import { CallerContext } from './caller-context.js'
@@ -10,8 +10,8 @@ import { microtask } from './microtask.js'
 type Listener = (...args: never[]) => void
 
 /**
- * Rethrows an error of the application's listener in a microtask of its own. It runs after the current batch of txns is
- * applied and its promises are settled.
+ * Rethrows an error of the application's listener in a microtask of its own. It runs after the
+ * current batch of txns is applied and its promises are settled.
  */
 export function rethrowLater(error: unknown): void {
   microtask(() => {
@@ -25,7 +25,10 @@ interface Registration {
   readonly context: CallerContext
 }
 
-/** The listeners of one event. Adding and removing take constant time, because each waiting call has a listener. */
+/**
+ * The listeners of one event. Adding and removing take constant time, because each waiting call has
+ * a listener.
+ */
 interface Registrations {
   readonly inOrder: Set<Registration>
   readonly byListener: Map<Listener, Registration[]>
@@ -67,7 +70,10 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
     return this.#emit(name, args, true)
   }
 
-  /** Like `emit`, for an event that belongs to the current call. Its listeners run in the context of that call. */
+  /**
+   * Like `emit`, for an event that belongs to the current call. Its listeners run in the context of
+   * that call.
+   */
   emitInCall<Name extends keyof Events & string>(
     name: Name,
     ...args: Parameters<Events[Name]>

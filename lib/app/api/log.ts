@@ -29,13 +29,17 @@ export class Log {
     return this.#debug !== null && this.#debug.enabled
   }
 
-  /** @param format A literal with `%s` and `%d`. A user's text belongs in `args`, which are escaped. */
+  /**
+   * @param format A literal with `%s` and `%d`. A user's text belongs in `args`, which are escaped.
+   */
   debug(format: string, ...args: LogArgument[]): void {
     if (this.isEnabled) this.#debug!(format, ...args.map(printable))
   }
 }
 
-/** Returns the code of a thrown value, or else its name. Its message may quote a program's values. */
+/**
+ * Returns the code of a thrown value, or else its name. Its message may quote a program's values.
+ */
 export function errorName(thrown: unknown): string {
   try {
     return codeOf(thrown) ?? (isError(thrown) ? String(thrown.name) : `a thrown ${typeof thrown}`)
@@ -51,7 +55,9 @@ function printable(argument: LogArgument): LogArgument {
   return escaped(isLong ? `${argument.slice(0, ARGUMENT_UNITS_MAX)}…` : argument)
 }
 
-/** The package is loaded only if `DEBUG` is set, because it would slow down each program's start. */
+/**
+ * The package is loaded only if `DEBUG` is set, because it would slow down each program's start.
+ */
 function loadDebug(): typeof createDebug | undefined {
   if (!process.env['DEBUG']) return undefined
   try {

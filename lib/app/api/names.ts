@@ -1,4 +1,7 @@
-/** Makes a znode's name from any string, and back. Names are stored, so this encoding must never change. */
+/**
+ * Makes a znode's name from any string, and back. Names are stored, so this encoding must never
+ * change.
+ */
 import { isForbidden } from '../../core/protocol/path.js'
 import { badArguments, describe } from './arguments.js'
 
@@ -7,12 +10,13 @@ const EMPTY = '%'
 const ESCAPES = /%(?:u([0-9A-F]{4})|([0-9A-F]{2}))/g
 
 /**
- * Escapes any string so that it is a valid znode name (one component of a path). Use it for keys that come from users, as in
- * `'/locks/' + encodeName(key)`. {@link decodeName} reverses it.
+ * Escapes any string so that it is a valid znode name (one component of a path). Use it for keys
+ * that come from users, as in `'/locks/' + encodeName(key)`. {@link decodeName} reverses it.
  *
- * Characters that a name may contain stay as they are, except `%`. Every other UTF-16 code unit becomes an escape such as `%2F` or
- * `%uD83D`, and the empty string becomes `%`. Different strings get different names, so normalize letter case or Unicode first if they
- * should not. A path has at most 4 KiB, so use a hash of a key that may be longer.
+ * Characters that a name may contain stay as they are, except `%`. Every other UTF-16 code unit
+ * becomes an escape such as `%2F` or `%uD83D`, and the empty string becomes `%`. Different strings
+ * get different names, so normalize letter case or Unicode first if they should not. A path has at
+ * most 4 KiB, so use a hash of a key that may be longer.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if `key` is not a string.
  */
@@ -45,7 +49,8 @@ export function decodeName(name: string): string {
 }
 
 /**
- * Takes the place of the number in the result of a client's sequential create, if the answer was lost and the znode was
- * deleted before the client could look for it. The create has taken effect. No znode has this name.
+ * Takes the place of the number in the result of a client's sequential create, if the answer was
+ * lost and the znode was deleted before the client could look for it. The create has taken effect.
+ * No znode has this name.
  */
 export const UNKNOWN_NUMBER = '??????????'

@@ -1,6 +1,6 @@
 /**
- * Builders for the operations of a multi and of a multiRead. They only store their arguments. multi and multiRead check
- * and copy the arguments.
+ * Builders for the operations of a multi and of a multiRead. They only store their arguments. multi
+ * and multiRead check and copy the arguments.
  */
 import type { Acl } from '../../core/protocol/acl.js'
 import type { OptionSet } from '../../core/base/option-set.js'
@@ -19,37 +19,44 @@ export interface CreateOp {
   readonly options: CreateOpOptions | undefined
 }
 
-/** The create mode and the ACL of a new znode. Without options, the znode is persistent and open to everybody. */
+/**
+ * The create mode and the ACL of a new znode. Without options, the znode is persistent and open to
+ * everybody.
+ */
 export interface CreateOpOptions {
   /**
-   * Creates an ephemeral znode, which is deleted when this session is closed or expires, also if the session object resumes. It cannot
-   * have children.
+   * Creates an ephemeral znode, which is deleted when this session is closed or expires, also if
+   * the session object resumes. It cannot have children.
    *
    * @default false
    */
   readonly ephemeral?: boolean | undefined
   /**
-   * Appends a sequence number of ten digits to the name: the number of children that the parent has ever had. The result of the call
-   * has the actual path.
+   * Appends a sequence number of ten digits to the name: the number of children that the parent has
+   * ever had. The result of the call has the actual path.
    *
    * @default false
    */
   readonly sequential?: boolean | undefined
   /**
-   * Creates a container znode, which the leader deletes some time after its last child is gone. A container that has never had a child
-   * stays. Cannot be combined with `ephemeral`, `sequential` or `ttl`.
+   * Creates a container znode, which the leader deletes some time after its last child is gone. A
+   * container that has never had a child stays. Cannot be combined with `ephemeral`, `sequential`
+   * or `ttl`.
    *
    * @default false
    */
   readonly container?: boolean | undefined
   /**
-   * Time to live (TTL) in ms, an integer from 1 to 2⁴⁰−1. The leader deletes the znode when its data has not been set for this long,
-   * by the leader's wall clock, and it has no children. Creating or deleting a child does not restart the time. Cannot be combined with
-   * `ephemeral` or `container`. By default a znode has no TTL. Apache ZooKeeper refuses this option in its default configuration.
+   * Time to live (TTL) in ms, an integer from 1 to 2⁴⁰−1. The leader deletes the znode when its
+   * data has not been set for this long, by the leader's wall clock, and it has no children.
+   * Creating or deleting a child does not restart the time. Cannot be combined with `ephemeral` or
+   * `container`. By default a znode has no TTL. Apache ZooKeeper refuses this option in its default
+   * configuration.
    */
   readonly ttl?: number | undefined
   /**
-   * The access control list of the znode, with at most 128 entries and 8 KiB. Children do not inherit it.
+   * The access control list of the znode, with at most 128 entries and 8 KiB. Children do not
+   * inherit it.
    *
    * @default acl.open
    */
@@ -124,16 +131,24 @@ export type ReadOp = GetDataOp | GetChildrenOp
 export interface OpBuilders {
   /** Builds an operation for `multi` that creates a znode, like {@link Coordinator.create}. */
   create(path: string, data?: string | Uint8Array, options?: CreateOpOptions): CreateOp
-  /** Builds an operation for `multi` that deletes a znode without children. The default version, −1, matches any version. */
+  /**
+   * Builds an operation for `multi` that deletes a znode without children. The default version, −1,
+   * matches any version.
+   */
   delete(path: string, version?: number): DeleteOp
-  /** Builds an operation for `multi` that replaces a znode's data. The default version, −1, matches any version. */
+  /**
+   * Builds an operation for `multi` that replaces a znode's data. The default version, −1, matches
+   * any version.
+   */
   setData(path: string, data: string | Uint8Array, version?: number): SetDataOp
   /**
-   * Builds a precondition for `multi`, which changes nothing. The multi fails with `NO_NODE`, `NO_AUTH` or `BAD_VERSION` unless the
-   * znode exists, may be read and has that version. The default version, −1, matches any version.
+   * Builds a precondition for `multi`, which changes nothing. The multi fails with `NO_NODE`,
+   * `NO_AUTH` or `BAD_VERSION` unless the znode exists, may be read and has that version. The
+   * default version, −1, matches any version.
    */
   check(path: string, version?: number): CheckOp
-  // Without this overload, TypeScript would not infer 'buffer' for a `getData` without `encoding` in a list of reads.
+  // Without this overload, TypeScript would not infer 'buffer' for a `getData` without `encoding`
+  // in a list of reads.
   /** Builds a read for `multiRead` that returns a znode's stat, and its data as a `Buffer`. */
   getData(
     path: string,
@@ -142,12 +157,15 @@ export interface OpBuilders {
       readonly encoding?: undefined
     },
   ): GetDataOp<'buffer'>
-  /** Builds a read for `multiRead` that returns a znode's stat, and its data in the given encoding. */
+  /**
+   * Builds a read for `multiRead` that returns a znode's stat, and its data in the given encoding.
+   */
   getData<E extends Encoding = 'buffer'>(
     path: string,
     options?: {
       /**
-       * Returns the data as a `Buffer`, as a string (`'utf8'`), or as deeply frozen JSON (`'json'`).
+       * Returns the data as a `Buffer`, as a string (`'utf8'`), or as deeply frozen JSON
+       * (`'json'`).
        *
        * @default 'buffer'
        */
@@ -159,8 +177,9 @@ export interface OpBuilders {
 }
 
 /**
- * Builders for the operations of {@link Coordinator.multi} and the reads of {@link Coordinator.multiRead}, like ZooKeeper's `Op`. A
- * builder only stores its arguments; `multi` and `multiRead` validate and copy them.
+ * Builders for the operations of {@link Coordinator.multi} and the reads of
+ * {@link Coordinator.multiRead}, like ZooKeeper's `Op`. A builder only stores its arguments;
+ * `multi` and `multiRead` validate and copy them.
  */
 export const op: OpBuilders = {
   create: (path, data, options) => ({ kind: 'create', path, data, options }),
@@ -180,15 +199,20 @@ export interface ZxidCheckOp extends CheckOp {
 }
 
 /**
- * Succeeds only for the znode that was created at `czxid`. If the znode was deleted and created again, it fails with `NO_NODE`.
+ * Succeeds only for the znode that was created at `czxid`. If the znode was deleted and created
+ * again, it fails with `NO_NODE`.
  *
- * Like `checkUnchanged`, it is a plain `op.check` at Apache ZooKeeper, and at a gateway or leader of 0.2.0 or earlier.
+ * Like `checkUnchanged`, it is a plain `op.check` at Apache ZooKeeper, and at a gateway or leader
+ * of 0.2.0 or earlier.
  */
 export function checkSameZnode(path: string, czxid: number): ZxidCheckOp {
   return { kind: 'check', path, version: -1, zxid: czxid }
 }
 
-/** Succeeds only if the znode's data was not written since it had that stat, and no deletion or restore came between. */
+/**
+ * Succeeds only if the znode's data was not written since it had that stat, and no deletion or
+ * restore came between.
+ */
 export function checkUnchanged(
   path: string,
   { version, czxid, mzxid }: Pick<Stat, 'version' | 'czxid' | 'mzxid'>,

@@ -1,4 +1,7 @@
-/** Converts the outcomes in the replicated state into the results and errors of the session's methods. */
+/**
+ * Converts the outcomes in the replicated state into the results and errors of the session's
+ * methods.
+ */
 import { InvariantError } from '../../core/base/assert.js'
 import { ERRNO } from '../../core/protocol/error-code.js'
 import { refusalOf } from '../../core/protocol/change-refusal.js'
@@ -110,8 +113,8 @@ function multiError(
 }
 
 /**
- * Returns the result of operation `at` in a multi that failed at `index`. As in ZooKeeper, earlier operations get OK
- * and later ones RUNTIME_INCONSISTENCY (−2), although no operation was applied.
+ * Returns the result of operation `at` in a multi that failed at `index`. As in ZooKeeper, earlier
+ * operations get OK and later ones RUNTIME_INCONSISTENCY (−2), although no operation was applied.
  */
 function operationFailure(at: number, code: TxnErrorCode, index: number): OperationResult {
   if (at < index) return { kind: 'error', code: 'OK', errno: 0 }
@@ -132,7 +135,10 @@ export interface Created<Id extends AnySessionId = number> {
   stat: Stat<Id>
 }
 
-/** The cast is safe, because the stats in an outcome use the id type of the session that receives them. */
+/**
+ * The cast is safe, because the stats in an outcome use the id type of the session that receives
+ * them.
+ */
 function frozen<Id extends AnySessionId>(stat: Stat<AnySessionId>): Stat<Id> {
   return Object.freeze(stat) as Stat<Id>
 }
@@ -158,7 +164,10 @@ export function statFrom<Id extends AnySessionId = number>(result: OutcomeResult
   throw new InvariantError('the outcome of a setData or setACL must have a stat')
 }
 
-/** Copies the results, so that the application cannot change the originals in the replicated session table. */
+/**
+ * Copies the results, so that the application cannot change the originals in the replicated session
+ * table.
+ */
 export function resultsFrom<Id extends AnySessionId = number>(
   names: Names,
 ): (result: OutcomeResult) => OperationResult<Id>[] {

@@ -1,6 +1,6 @@
 /**
- * The reasons why a session refuses calls. They are data and not errors, so that each call gets an error with its own
- * stack.
+ * The reasons why a session refuses calls. They are data and not errors, so that each call gets an
+ * error with its own stack.
  */
 import { codeOf } from '../../core/base/kind.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'

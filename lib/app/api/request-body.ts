@@ -1,6 +1,6 @@
 /**
- * Turns the arguments of a call into the body of a request. It checks and copies them, so that later changes by the
- * application have no effect.
+ * Turns the arguments of a call into the body of a request. It checks and copies them, so that
+ * later changes by the application have no effect.
  */
 import {
   ACL_BYTES_MAX,
@@ -46,7 +46,10 @@ export interface PathResolver {
   toTreePath(path: unknown, sequential?: boolean): string
 }
 
-/** The options of `createPath`. They apply to the znode itself; missing ancestors get only the `acl`. */
+/**
+ * The options of `createPath`. They apply to the znode itself; missing ancestors get only the
+ * `acl`.
+ */
 export interface CreatePathOptions extends RequestOptions, CreateOpOptions {}
 
 /** The options of `create`: the create mode, the ACL, the form of the result, and a signal. */

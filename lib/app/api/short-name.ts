@@ -1,6 +1,6 @@
 /**
- * Checks the length of names and keys that may come from untrusted users, and maps them to znode names of limited length. These znode
- * names are stored, so the mapping must never change.
+ * Checks the length of names and keys that may come from untrusted users, and maps them to znode
+ * names of limited length. These znode names are stored, so the mapping must never change.
  */
 import type * as Crypto from 'node:crypto'
 import { createRequire } from 'node:module'
@@ -20,7 +20,10 @@ export function checkText(what: string, text: unknown): asserts text is string {
   )
 }
 
-/** Returns the result of `encodeName` if that has at most `bytesMax` bytes, and otherwise `%h` and its SHA-256 in Base64url. */
+/**
+ * Returns the result of `encodeName` if that has at most `bytesMax` bytes, and otherwise `%h` and
+ * its SHA-256 in Base64url.
+ */
 export function shortName(text: string, bytesMax: number): string {
   const name = encodeName(text)
   if (Buffer.byteLength(name) <= bytesMax) return name

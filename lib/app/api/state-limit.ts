@@ -1,7 +1,10 @@
 /** Tells the application that the state is near its limit, or has reached it. */
 import { warn } from './warning.js'
 
-/** The warning is emitted at `WARN_SHARE` of the limit. It is repeated only after the state has been below `REARM_SHARE`. */
+/**
+ * The warning is emitted at `WARN_SHARE` of the limit. It is repeated only after the state has been
+ * below `REARM_SHARE`.
+ */
 const WARN_SHARE = 0.8
 const REARM_SHARE = 0.7
 

@@ -1,4 +1,7 @@
-/** Builds a multi step by step. The methods only collect operations; `commit` checks, copies and sends them. */
+/**
+ * Builds a multi step by step. The methods only collect operations; `commit` checks, copies and
+ * sends them.
+ */
 import type { OperationResult } from '../../core/protocol/request.js'
 import type { AnySessionId } from '../../core/protocol/stat.js'
 import { badArguments } from './arguments.js'
@@ -8,8 +11,9 @@ import type { CreateOpOptions, Op } from './op.js'
 /** The options of a transaction's `commit`. */
 interface CommitOptions {
   /**
-   * Cancels the commit. If the transaction was not sent yet, it is never applied, and the call rejects with `signal.reason`. Otherwise
-   * the call rejects with `OUTCOME_UNKNOWN`, and the transaction may still take effect.
+   * Cancels the commit. If the transaction was not sent yet, it is never applied, and the call
+   * rejects with `signal.reason`. Otherwise the call rejects with `OUTCOME_UNKNOWN`, and the
+   * transaction may still take effect.
    */
   readonly signal?: AbortSignal | undefined
 }
@@ -20,8 +24,9 @@ type Commit<Id extends AnySessionId> = (
 ) => Promise<OperationResult<Id>[]>
 
 /**
- * A builder for an atomic `multi`, from `zk.transaction()`. Its methods can be chained, and only collect operations; `commit`
- * validates and sends them. After `commit`, adding an operation throws a `TypeError` (`BAD_ARGUMENTS`).
+ * A builder for an atomic `multi`, from `zk.transaction()`. Its methods can be chained, and only
+ * collect operations; `commit` validates and sends them. After `commit`, adding an operation throws
+ * a `TypeError` (`BAD_ARGUMENTS`).
  */
 export class Transaction<Id extends AnySessionId = number> {
   readonly #commit: Commit<Id>
@@ -37,28 +42,35 @@ export class Transaction<Id extends AnySessionId = number> {
     return this.#add(op.create(path, data, options))
   }
 
-  /** Adds an operation that deletes a znode without children. The default version, −1, matches any version. */
+  /**
+   * Adds an operation that deletes a znode without children. The default version, −1, matches any
+   * version.
+   */
   delete(path: string, version = -1): this {
     return this.#add(op.delete(path, version))
   }
 
-  /** Adds an operation that replaces a znode's data. The default version, −1, matches any version. */
+  /**
+   * Adds an operation that replaces a znode's data. The default version, −1, matches any version.
+   */
   setData(path: string, data: string | Uint8Array, version = -1): this {
     return this.#add(op.setData(path, data, version))
   }
 
   /**
-   * Adds a precondition: the transaction fails unless the znode exists, may be read and has that version. The default version, −1,
-   * matches any version.
+   * Adds a precondition: the transaction fails unless the znode exists, may be read and has that
+   * version. The default version, −1, matches any version.
    */
   check(path: string, version = -1): this {
     return this.#add(op.check(path, version))
   }
 
   /**
-   * Applies all operations atomically, or none, and resolves with one result per operation. Can be called only once.
+   * Applies all operations atomically, or none, and resolves with one result per operation. Can be
+   * called only once.
    *
-   * @throws The errors of {@link Coordinator.multi}, whose limits apply too: 1,000 operations, and 4 MiB in total.
+   * @throws The errors of {@link Coordinator.multi}, whose limits apply too: 1,000 operations, and
+   *   4 MiB in total.
    * @throws TypeError (`BAD_ARGUMENTS`) on a second call.
    */
   commit(options?: CommitOptions): Promise<OperationResult<Id>[]> {

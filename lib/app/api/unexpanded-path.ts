@@ -1,8 +1,14 @@
-/** Warns if a file path contains `~` or an environment variable that no shell has expanded, or a `file:` URL that was not converted. */
+/**
+ * Warns if a file path contains `~` or an environment variable that no shell has expanded, or a
+ * `file:` URL that was not converted.
+ */
 import { resolve, sep } from 'node:path'
 import { warnOnce } from './warning.js'
 
-/** Matches `~ann` at the start. Matches `~`, `$HOME`, `${HOME}` and `%APPDATA%` anywhere, because a program may have made the path absolute. */
+/**
+ * Matches `~ann` at the start. Matches `~`, `$HOME`, `${HOME}` and `%APPDATA%` anywhere, because a
+ * program may have made the path absolute.
+ */
 const UNEXPANDED = /(?:^~[\w.-]+|(?<=^|\/)(?:~|\$[A-Z_]+|\$\{\w+\}|%[A-Za-z_]{3,}%))(?=\/|$)/
 /** Matches the scheme of a URL, also after `path.resolve` has made a folder of it. */
 const FILE_SCHEME = /(?<=^|\/)file:(?=\/)/i

@@ -3,8 +3,8 @@ import { TextDecoder } from 'node:util'
 import { ignore } from './ignored-errors.js'
 
 /**
- * Decodes UTF-8, and also UTF-16 with a byte order mark, which some editors and shells of Windows write. The result has
- * no byte order mark.
+ * Decodes UTF-8, and also UTF-16 with a byte order mark, which some editors and shells of Windows
+ * write. The result has no byte order mark.
  *
  * @returns `undefined` if the bytes are not text.
  */
@@ -21,12 +21,18 @@ export function decodeUserText(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** Like `decodeUserText`, but tolerates invalid UTF-8: a comment may be in Latin-1, and a secret may be random bytes. */
+/**
+ * Like `decodeUserText`, but tolerates invalid UTF-8: a comment may be in Latin-1, and a secret may
+ * be random bytes.
+ */
 export function decodeLoosely(bytes: Uint8Array): string {
   return decodeUserText(bytes) ?? Buffer.from(bytes).toString()
 }
 
-/** Returns the text without empty lines and without the blanks around its lines. Its line breaks are `\n`. */
+/**
+ * Returns the text without empty lines and without the blanks around its lines. Its line breaks are
+ * `\n`.
+ */
 export function tidyText(bytes: Uint8Array): string {
   const lines = decodeLoosely(bytes).split(/[\r\n]/)
   return lines.flatMap((line) => line.trim() || []).join('\n')

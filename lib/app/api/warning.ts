@@ -1,15 +1,27 @@
-/** Emits a `VivariumWarning` for problems that cannot be reported through a promise or a listener of the application. */
+/**
+ * Emits a `VivariumWarning` for problems that cannot be reported through a promise or a listener of
+ * the application.
+ */
 import { escaped } from '../../core/base/brief.js'
 import { setImmediate } from '../../shell/time/real-time.js'
 
-/** Limits the keys that `warnOnce` remembers, because a key may contain application data, so there can be any number of them. */
+/**
+ * Limits the keys that `warnOnce` remembers, because a key may contain application data, so there
+ * can be any number of them.
+ */
 const REMEMBERED_MAX = 1000
 /** It belongs to the thread, because many warnings have no session. */
 const remembered = new Set<string>()
 
-/** All copies of this module share it, because a client's `close` must also await the warnings of recipes. */
+/**
+ * All copies of this module share it, because a client's `close` must also await the warnings of
+ * recipes.
+ */
 const UNDELIVERED = Symbol.for('vivarium.undeliveredWarning')
-/** The promise resolves when the process's `warning` listeners have received the last warning, and is then removed. */
+/**
+ * The promise resolves when the process's `warning` listeners have received the last warning, and
+ * is then removed.
+ */
 const thread = globalThis as { [UNDELIVERED]?: Promise<void> }
 
 export function warn(message: string): void {
@@ -25,7 +37,8 @@ export function warn(message: string): void {
 }
 
 /**
- * Node emits a warning in the next tick, and a program may exit before that. So each shutdown awaits this function last.
+ * Node emits a warning in the next tick, and a program may exit before that. So each shutdown
+ * awaits this function last.
  *
  * @returns `undefined` if all warnings have been delivered.
  */
@@ -33,7 +46,9 @@ export function warningsDelivered(): Promise<void> | undefined {
   return thread[UNDELIVERED]
 }
 
-/** Emits a warning only once in this thread for each value of `mistake`, the key for deduplication. */
+/**
+ * Emits a warning only once in this thread for each value of `mistake`, the key for deduplication.
+ */
 export function warnOnce(message: string, mistake: string = message): void {
   if (remembered.has(mistake)) return
   if (remembered.size === REMEMBERED_MAX) remembered.clear()

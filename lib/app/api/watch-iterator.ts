@@ -1,4 +1,7 @@
-/** The events of one persistent watch as an async iterator. It ends with `OVERLOADED` if its buffer overflows. */
+/**
+ * The events of one persistent watch as an async iterator. It ends with `OVERLOADED` if its buffer
+ * overflows.
+ */
 import { Fifo } from '../../core/base/fifo.js'
 import { WATCH_EVENTS_BUFFERED_MAX } from '../../core/base/limits.js'
 import type { WatchEvent } from '../../core/protocol/watch-event.js'

@@ -1,7 +1,7 @@
 /**
- * Detects from the zxids in an archive's file names that another *history* (sequence of committed txns) with the same cluster id
- * has written there. That happens when this member runs on a copy of a directory, such as a disk snapshot. ownership.ts uses these
- * checks.
+ * Detects from the zxids in an archive's file names that another *history* (sequence of committed
+ * txns) with the same cluster id has written there. That happens when this member runs on a copy of
+ * a directory, such as a disk snapshot. ownership.ts uses these checks.
  */
 import { epochOf } from '../../core/protocol/zxid.js'
 import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
@@ -11,7 +11,10 @@ import type { LeadershipStart } from './archive-env.js'
 /** What a member's log shows of the leaderships before the present one. */
 export interface Ancestry {
   readonly epoch: Epoch
-  /** The last zxid of each recent epoch, ascending. Nothing is known about the zxids before the first entry. */
+  /**
+   * The last zxid of each recent epoch, ascending. Nothing is known about the zxids before the
+   * first entry.
+   */
   readonly epochEnds: readonly Zxid[]
 }
 
@@ -22,9 +25,10 @@ export function lacks({ epoch, epochEnds }: Ancestry, zxid: Zxid): boolean {
 }
 
 /**
- * True if the file names a txn after `base`, which this leader would have had at its start if the file came from the same history.
- * A heartbeat names a committed txn, and the leader's own `ended` file names the end of its log. The `ended` file of another voter
- * proves nothing, because that voter's log may end with txns that were never committed.
+ * True if the file names a txn after `base`, which this leader would have had at its start if the
+ * file came from the same history. A heartbeat names a committed txn, and the leader's own `ended`
+ * file names the end of its log. The `ended` file of another voter proves nothing, because that
+ * voter's log may end with txns that were never committed.
  */
 export function isBeyond(
   { leader, base }: LeadershipStart,

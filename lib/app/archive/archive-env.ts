@@ -1,4 +1,7 @@
-/** The dependencies of the archive's logic (files, clock, warnings and local state), which a real or a simulated process provides. */
+/**
+ * The dependencies of the archive's logic (files, clock, warnings and local state), which a real or
+ * a simulated process provides.
+ */
 import type { Zxid } from '../../core/protocol/zxid.js'
 import type { Clock } from '../session/lifecycle/port.js'
 import type { Source } from '../tools/restore-record.js'
@@ -11,15 +14,19 @@ export const SILENCE_MS: number = 3 * HEARTBEAT_MS
 export interface ArchiveEnv {
   readonly files: ArchiveFiles
   readonly service: string
-  /** The names of the fingerprint files for this member's secrets (fingerprint.ts). The member writes only the first. */
+  /**
+   * The names of the fingerprint files for this member's secrets (fingerprint.ts). The member
+   * writes only the first.
+   */
   readonly fingerprints: readonly [string, ...string[]]
   readonly clock: Pick<Clock, 'mono' | 'wall'>
   readonly warn: (text: string) => void
 }
 
 /**
- * The contents of `archiving-state.json` in a member's directory. This is a stored format. Restoring a disk snapshot of the
- * directory also rolls this state back, which helps to detect the snapshot.
+ * The contents of `archiving-state.json` in a member's directory. This is a stored format.
+ * Restoring a disk snapshot of the directory also rolls this state back, which helps to detect the
+ * snapshot.
  */
 export interface ArchivingState {
   /** The other fields are valid only for this ensemble. */
@@ -28,7 +35,10 @@ export interface ArchivingState {
   readonly unchecked?: LeadershipStart | undefined
   /** The generation that this directory has last owned. */
   readonly generation?: number | undefined
-  /** The name of the owner's newest file when this ensemble first found that another history owns the archive. */
+  /**
+   * The name of the owner's newest file when this ensemble first found that another history owns
+   * the archive.
+   */
   readonly firstSeen?: string | undefined
 }
 

@@ -1,6 +1,7 @@
 /**
- * Provides the status of an ensemble's automatic backups to `/status`, the console and `vivarium status`. The leader's process
- * writes the report to a file in its directory. Processes of other directories derive it from a listing of the archive.
+ * Provides the status of an ensemble's automatic backups to `/status`, the console and
+ * `vivarium status`. The leader's process writes the report to a file in its directory. Processes
+ * of other directories derive it from a listing of the archive.
  */
 import { join } from 'node:path'
 import { clearTimeout, setTimeout, wallMs } from '../../shell/time/real-time.js'
@@ -9,16 +10,25 @@ import { viewOf } from '../view/gateway-sessions.js'
 import { overwriteJson, readJson, writeJson } from './own-directory.js'
 
 export interface ArchiveReport {
-  /** The name of this ensemble's newest backup, and its time in ms since 1970. Absent if there is none, or the archive has never answered. */
+  /**
+   * The name of this ensemble's newest backup, and its time in ms since 1970. Absent if there is
+   * none, or the archive has never answered.
+   */
   readonly lastBackup?: string | undefined
   readonly savedAt?: number | undefined
   /** Why the last attempt has failed. Absent if it has succeeded. */
   readonly failure?: string | undefined
-  /** The backups that are never pruned, and that an operator must restore or delete (`Listing.kept`). */
+  /**
+   * The backups that are never pruned, and that an operator must restore or delete
+   * (`Listing.kept`).
+   */
   readonly kept: readonly string[]
 }
 
-/** Identifies the leader that has written a report. The report is valid only while that member leads. */
+/**
+ * Identifies the leader that has written a report. The report is valid only while that member
+ * leads.
+ */
 interface Term {
   readonly clusterId: string
   readonly leader: number | undefined
@@ -33,11 +43,14 @@ interface Reporter {
 
 const FILE = 'archiving-report.json'
 /**
- * The leader rewrites the file at least this often. A file of twice this age is ignored, because it is left from an earlier start
- * that had an archive.
+ * The leader rewrites the file at least this often. A file of twice this age is ignored, because it
+ * is left from an earlier start that had an archive.
  */
 export const RENEWAL_MS = 60_000
-/** The timeout for reading a report. If the disk or the archive hangs, the previous report is returned. */
+/**
+ * The timeout for reading a report. If the disk or the archive hangs, the previous report is
+ * returned.
+ */
 const ANSWER_MS_MAX = 1000
 
 /** A part of the View's context. */
@@ -46,7 +59,8 @@ class ReportSource {
 }
 
 /**
- * Writes the report for the other processes of the leader's directory. Resolves with false if the file cannot be written.
+ * Writes the report for the other processes of the leader's directory. Resolves with false if the
+ * file cannot be written.
  *
  * @param mayCreate False if only an existing file may be written.
  */
@@ -60,7 +74,9 @@ export async function writeArchiveReport(
   return (await overwriteJson(path, value)) || (mayCreate && writeJson(path, value))
 }
 
-/** Resolves with `undefined` unless the present leader runs in this directory, and has an archive. */
+/**
+ * Resolves with `undefined` unless the present leader runs in this directory, and has an archive.
+ */
 export async function readArchiveReport(
   dir: string,
   now: Term,

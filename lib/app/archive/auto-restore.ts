@@ -1,4 +1,7 @@
-/** The option `autoRestore`: fills the empty directory of one machine from its archive, before a replica starts there. */
+/**
+ * The option `autoRestore`: fills the empty directory of one machine from its archive, before a
+ * replica starts there.
+ */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -16,11 +19,12 @@ const POLL_MS = 500
 const WARN_AFTER_MS = 3000
 
 /**
- * Restores the newest backup if the directory has no data. A lock serializes processes that start together, so the first one
- * restores and the others find its data.
+ * Restores the newest backup if the directory has no data. A lock serializes processes that start
+ * together, so the first one restores and the others find its data.
  *
  * @param download The path to which the founder downloads a backup.
- * @throws ZooKeeperError with the code of the founder's `fail` answer, if the archive cannot be used.
+ * @throws ZooKeeperError with the code of the founder's `fail` answer, if the archive cannot be
+ *   used.
  */
 export async function restoreIfEmpty(
   founder: Founder,
@@ -59,8 +63,9 @@ export async function restoreIfEmpty(
 }
 
 /**
- * True if the directory has neither a database nor a rescued backup, or has an interrupted automatic restore, which is recognized by its downloaded file. An
- * operator's interrupted restore must be repeated by hand.
+ * True if the directory has neither a database nor a rescued backup, or has an interrupted
+ * automatic restore, which is recognized by its downloaded file. An operator's interrupted restore
+ * must be repeated by hand.
  */
 function needsData(dir: string, download: string): boolean {
   const hasData = readdirSync(dir).some(

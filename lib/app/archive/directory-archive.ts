@@ -1,4 +1,7 @@
-/** An archive in a directory. It never creates that directory, because a missing mount would then look like an empty archive. */
+/**
+ * An archive in a directory. It never creates that directory, because a missing mount would then
+ * look like an empty archive.
+ */
 import { randomUUID } from 'node:crypto'
 import { constants } from 'node:fs'
 import { join } from 'node:path'

@@ -1,9 +1,10 @@
 /**
  * Makes file system calls that may hang forever, as on a hard NFS mount whose server is down.
  *
- * Such a call cannot be cancelled. It occupies one of the four threads of libuv's pool, which the whole process shares for files,
- * DNS lookups and hashes, and `process.exit` waits for it. So the calls run in a child process. Where no child can be started,
- * they run in this process one at a time, which leaves three threads to the application.
+ * Such a call cannot be cancelled. It occupies one of the four threads of libuv's pool, which the
+ * whole process shares for files, DNS lookups and hashes, and `process.exit` waits for it. So the
+ * calls run in a child process. Where no child can be started, they run in this process one at a
+ * time, which leaves three threads to the application.
  */
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -26,7 +27,10 @@ type Name =
   | 'stat'
   | 'writeFile'
 
-/** Calls the function `name` of `node:fs`. `read` takes a descriptor and a length, and resolves with the bytes. */
+/**
+ * Calls the function `name` of `node:fs`. `read` takes a descriptor and a length, and resolves with
+ * the bytes.
+ */
 export type FileCall = <T = void>(name: Name, ...args: unknown[]) => Promise<T>
 
 interface Answer {
@@ -37,14 +41,17 @@ interface Answer {
 interface Executor {
   /** True if the executor accepts no further calls. Its file descriptors are closed then. */
   readonly hasEnded: boolean
-  /** Starts a call, and passes its result to `done`. The returned function *abandons* the call: nobody waits for it any more. */
+  /**
+   * Starts a call, and passes its result to `done`. The returned function *abandons* the call:
+   * nobody waits for it any more.
+   */
   send(name: Name, args: unknown[], done: (answer: Answer) => void): () => void
   end(): void
 }
 
 /**
- * A child that has had no call for this long, or only abandoned ones, is killed. This is longer than the interval of the archive's
- * heartbeats, so a leader keeps its child.
+ * A child that has had no call for this long, or only abandoned ones, is killed. This is longer
+ * than the interval of the archive's heartbeats, so a leader keeps its child.
  */
 const IDLE_MS = 15_000
 /** A child with this many abandoned calls is replaced at once, because it has no free thread. */
@@ -53,8 +60,8 @@ const ABANDONED_MAX = 4
 const NODE = /^node(js)?[\d.-]*(\.exe)?$/i
 
 /**
- * The child's program. It ignores the signals that stop a whole service, because the last save comes after them. It exits with its
- * parent.
+ * The child's program. It ignores the signals that stop a whole service, because the last save
+ * comes after them. It exits with its parent.
  */
 const PROGRAM = `// vivarium archive
 const fs = require('node:fs')
@@ -81,8 +88,9 @@ export class FileCalls {
   }
 
   /**
-   * Returns a function whose calls all go to one process, so that they can share file descriptors. After `signal` has aborted, the
-   * function still makes the calls that clean up (`close` and `rm`), but does not wait for them.
+   * Returns a function whose calls all go to one process, so that they can share file descriptors.
+   * After `signal` has aborted, the function still makes the calls that clean up (`close` and
+   * `rm`), but does not wait for them.
    */
   async begin(signal: AbortSignal): Promise<FileCall> {
     const executor = await this.#running()
@@ -145,12 +153,14 @@ class ChildExecutor implements Executor {
       windowsHide: true,
     })
     this.#child = child
-    // The caller's time limit keeps this process alive during a call. A child that hangs in the kernel may outlast even SIGKILL.
+    // The caller's time limit keeps this process alive during a call. A child that hangs in the
+    // kernel may outlast even SIGKILL.
     child.unref()
     child.channel?.unref()
     this.started = new Promise((resolve, reject) => {
       const onEnd = (): void => {
-        // If `end` has killed the child, that is no failure to start, and no reason to fall back to calls in this process.
+        // If `end` has killed the child, that is no failure to start, and no reason to fall back to
+        // calls in this process.
         if (this.hasEnded) resolve()
         else reject(new Error('the process has not started'))
         this.end()

@@ -1,6 +1,7 @@
 /**
- * The *fingerprint* is an empty file in the archive whose name has a short hash of the owner's secret. An instance that restores
- * compares it with its own secret, to notice that the archive may belong to another environment.
+ * The *fingerprint* is an empty file in the archive whose name has a short hash of the owner's
+ * secret. An instance that restores compares it with its own secret, to notice that the archive may
+ * belong to another environment.
  */
 import { createHash } from 'node:crypto'
 import { tidyText } from '../api/user-text.js'
@@ -10,8 +11,8 @@ const FINGERPRINT = /^fingerprint-([\da-f]{4}|none)$/
 const NONE = 'fingerprint-none'
 
 /**
- * Returns the file names for the secrets. A name has only 16 bits of the hash, so that nobody can find a secret by trying
- * passwords against it.
+ * Returns the file names for the secrets. A name has only 16 bits of the hash, so that nobody can
+ * find a secret by trying passwords against it.
  */
 export function fingerprintsOf(
   secret: Uint8Array | undefined,
@@ -24,7 +25,10 @@ export function fingerprintsOf(
   return secret === undefined ? [NONE] : [nameOf(secret), ...others.map(nameOf)]
 }
 
-/** Writes this member's fingerprint, and deletes all others. Only the archive's owner may call this function. */
+/**
+ * Writes this member's fingerprint, and deletes all others. Only the archive's owner may call this
+ * function.
+ */
 export async function writeFingerprint(
   { files, fingerprints: [own] }: ArchiveEnv,
   names: readonly string[],
@@ -34,8 +38,8 @@ export async function writeFingerprint(
 }
 
 /**
- * True if the archive has a fingerprint of a secret that this member lacks. False if it has none, as when release 0.4.0 has
- * written it.
+ * True if the archive has a fingerprint of a secret that this member lacks. False if it has none,
+ * as when release 0.4.0 has written it.
  */
 export function hasOtherSecret({ fingerprints }: ArchiveEnv, names: readonly string[]): boolean {
   const found = names.filter((name) => FINGERPRINT.test(name) && name !== NONE)

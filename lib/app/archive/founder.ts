@@ -1,8 +1,9 @@
 /**
- * Tells a *founder*, an empty instance that is about to bootstrap a new ensemble, what its archive allows: to start empty, to
- * wait, or to restore the newest backup. A restore waits until the former ensemble has stopped, and then claims the next
- * generation of the archive (listing.ts). The replica repeats its question until it gets a final answer. docs/internals/archive.md
- * has the rules.
+ * Tells a *founder*, an empty instance that is about to bootstrap a new ensemble, what its archive
+ * allows: to start empty, to wait, or to restore the newest backup. A restore waits until the
+ * former ensemble has stopped, and then claims the next generation of the archive (listing.ts). The
+ * replica repeats its question until it gets a final answer. docs/internals/archive.md has the
+ * rules.
  */
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -31,7 +32,10 @@ const log = new Log('archive')
 
 /** A start fails when the archive has been unreachable for this long. */
 const UNREACHABLE_MS_MAX = 10_000
-/** The retry delay for an instance with `founders: 0`, which may wait for long, when it cannot restore from the archive. */
+/**
+ * The retry delay for an instance with `founders: 0`, which may wait for long, when it cannot
+ * restore from the archive.
+ */
 const RETRY_DELAY_MS = 10_000
 /** A warning names at most this many kept backups (permanent copies). */
 const NAMES_MAX = 3
@@ -45,7 +49,10 @@ export interface Downloaded {
   readonly clusterId: string
   /** Reads the whole file, and returns the epoch with which `vivarium restore` would begin. */
   readonly manualEpoch: () => Epoch
-  /** The greatest epoch with which this data was restored into a directory nearby; 0 if there is none. */
+  /**
+   * The greatest epoch with which this data was restored into a directory nearby; 0 if there is
+   * none.
+   */
   readonly earlierEpoch: Epoch
 }
 
@@ -73,8 +80,8 @@ export class Founder {
   #downloaded: Prepared | undefined
   #failingSince: number | undefined
   /**
-   * True from the first download on. A successful listing then no longer resets `#failingSince`, because the download may be what
-   * fails.
+   * True from the first download on. A successful listing then no longer resets `#failingSince`,
+   * because the download may be what fails.
    */
   #isRestoring = false
   #hasWarned = false
@@ -105,7 +112,8 @@ export class Founder {
       return answer
     } catch (error) {
       this.#logDecision(`cannot use its archive: ${errorName(error)}`)
-      // While the archive fails, a running ensemble cannot write heartbeats either. So the wait for silence must start again.
+      // While the archive fails, a running ensemble cannot write heartbeats either. So the wait for
+      // silence must start again.
       this.#lastListing = undefined
       if (!this.#rights.mayFound)
         return this.#pause(`It cannot use its archive: ${reasonOf(error)}`)
@@ -159,7 +167,8 @@ export class Founder {
       const isDoubtful = backup !== undefined && hasOtherSecret(this.#env, names)
       const kept = isDoubtful ? await keepBackup(files, backup) : undefined
       this.#downloaded = { ...downloaded, name, kept }
-      // A download takes time. Claim only when the replica asks again, which shows that the conditions for founding still hold.
+      // A download takes time. Claim only when the replica asks again, which shows that the
+      // conditions for founding still hold.
       return RESTORING
     }
     return this.#claim(listing, former, this.#downloaded)
@@ -176,8 +185,9 @@ export class Founder {
     const now = clock.wall()
     const known = Math.max(former?.epoch ?? 0, listing.lastEpoch)
     const clockEpochAt = (wall: number): Epoch => epochOf(clockZxid(wall, COUNTER_MAX))
-    // The epoch grows with the age of the archive, so that a second restore of the same files gets a greater epoch. It grows at half
-    // the rate of the epochs that are derived from the clock, so that the clock still catches up.
+    // The epoch grows with the age of the archive, so that a second restore of the same files gets
+    // a greater epoch. It grows at half the rate of the epochs that are derived from the clock, so
+    // that the clock still catches up.
     const aged = Math.floor(
       Math.max(0, clockEpochAt(now) - clockEpochAt(activity?.time ?? now)) / 2,
     )
@@ -210,14 +220,15 @@ export class Founder {
   }
 
   /**
-   * Checks that the archive is writable. The name is new each time, because an archive may report an existing file without trying
-   * to write.
+   * Checks that the archive is writable. The name is new each time, because an archive may report
+   * an existing file without trying to write.
    */
   async #probe(): Promise<void> {
     const { files, clock } = this.#env
     const name = `probe-${Math.floor(clock.wall())}-${Math.floor(clock.mono() * 1000)}`
     await files.create(name, '')
-    // A failed deletion is tolerated, because an archive that cannot delete still keeps all backups.
+    // A failed deletion is tolerated, because an archive that cannot delete still keeps all
+    // backups.
     await files.delete(name).catch(ignoring("delete the archive's probe file"))
   }
 

@@ -1,8 +1,9 @@
 /**
- * The file names of an archive, and what a listing of them reveals. Names and claims are a stored format
- * (docs/internals/archive.md).
+ * The file names of an archive, and what a listing of them reveals. Names and claims are a stored
+ * format (docs/internals/archive.md).
  *
- * Files belong to numbered *generations*, each of which is written by one ensemble. The kinds of files are:
+ * Files belong to numbered *generations*, each of which is written by one ensemble. The kinds of
+ * files are:
  *
  * - `claim`: JSON that names the generation's ensemble. Only one ensemble can create it.
  * - `backup`: the state at a zxid.
@@ -14,7 +15,10 @@ import { epochOf } from '../../core/protocol/zxid.js'
 import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
 import { ignore } from '../api/ignored-errors.js'
 
-/** The operations on an archive, except for the upload and download of a replica's backups (transfers.ts). */
+/**
+ * The operations on an archive, except for the upload and download of a replica's backups
+ * (transfers.ts).
+ */
 export interface ArchiveFiles {
   list(): Promise<readonly string[]>
   read(name: string): Promise<string>
@@ -30,9 +34,15 @@ export interface Claim {
   /** The option `name`; empty for members that are no instances. */
   readonly service: string
   readonly clusterId: string
-  /** An epoch that the claiming ensemble may have used. It never decreases from one claim to the next. */
+  /**
+   * An epoch that the claiming ensemble may have used. It never decreases from one claim to the
+   * next.
+   */
   readonly epoch: Epoch
-  /** Set at a takeover: the newest backup of the former owner, which the new owner's state contains or of which it has kept a copy. */
+  /**
+   * Set at a takeover: the newest backup of the former owner, which the new owner's state contains
+   * or of which it has kept a copy.
+   */
   readonly after?: string | undefined
   /** Set by founders: the time of their restore. */
   readonly restoredAt?: number | undefined
@@ -73,7 +83,10 @@ export class Listing {
     return this.files.at(-1)?.generation ?? 0
   }
 
-  /** True if another program has deleted the newest generation's claim, as a bucket's lifecycle rule would. */
+  /**
+   * True if another program has deleted the newest generation's claim, as a bucket's lifecycle rule
+   * would.
+   */
   get lacksClaim(): boolean {
     return this.files.length > 0 && this.files.at(-1)?.kind !== 'claim'
   }
@@ -87,7 +100,10 @@ export class Listing {
     return this.files.findLast(({ kind }) => kind !== 'claim')
   }
 
-  /** The backups that no owner prunes: the permanent copies, and the newest backup of each history that does not own the archive. */
+  /**
+   * The backups that no owner prunes: the permanent copies, and the newest backup of each history
+   * that does not own the archive.
+   */
   get kept(): string[] {
     const names = this.names.filter((name) => KEPT_NAME.test(name)).sort()
     return [...new Map(names.map((name) => [KEPT_NAME.exec(name)?.[1] ?? name, name])).values()]
@@ -110,13 +126,16 @@ export class Listing {
     return this.files.reduce((last, { zxid }) => Math.max(last, epochOf(zxid)), 0)
   }
 
-  /** True after a clean shutdown: a majority of the voters has stopped, and the newest backup has their logs, and so every write. */
+  /**
+   * True after a clean shutdown: a majority of the voters has stopped, and the newest backup has
+   * their logs, and so every write.
+   */
   get hasEndedInOrder(): boolean {
     const { newestBackup: backup, generation } = this
     if (backup?.generation !== generation || backup.zxid !== this.newestActivity?.zxid) return false
     const own = this.files.filter((each) => each.generation === generation)
-    // Ignore an `ended` file from an epoch before the last heartbeat, because its voter may have restarted. A single voter may
-    // restart within the same epoch, so its zxid is compared instead.
+    // Ignore an `ended` file from an epoch before the last heartbeat, because its voter may have
+    // restarted. A single voter may restart within the same epoch, so its zxid is compared instead.
     const heartbeatZxid = own.findLast(({ kind }) => kind === 'alive')?.zxid ?? 0
     const ended = own.filter(
       ({ kind, zxid, voters }) =>
@@ -127,7 +146,10 @@ export class Listing {
   }
 }
 
-/** Returns a file's name. The numbers are zero-padded, so that names sort by generation, zxid and time. */
+/**
+ * Returns a file's name. The numbers are zero-padded, so that names sort by generation, zxid and
+ * time.
+ */
 export function nameOf(
   generation: number,
   zxid: Zxid,
@@ -138,8 +160,8 @@ export function nameOf(
 }
 
 /**
- * Makes a permanent copy of a backup, a *kept* backup, and resolves with its name. No release prunes or restores such a file by
- * itself.
+ * Makes a permanent copy of a backup, a *kept* backup, and resolves with its name. No release
+ * prunes or restores such a file by itself.
  */
 export async function keepBackup(files: ArchiveFiles, { name }: ArchivedFile): Promise<string> {
   const kept = name.replace(/\.backup$/, '.kept.backup')

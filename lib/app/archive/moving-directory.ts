@@ -1,4 +1,7 @@
-/** Tracks the current path of a member's directory, which may be moved while the member runs, or be deleted and recreated. */
+/**
+ * Tracks the current path of a member's directory, which may be moved while the member runs, or be
+ * deleted and recreated.
+ */
 import { SharedDirectory } from '../../shell/directory/shared-directory.js'
 import { ignore } from '../api/ignored-errors.js'
 

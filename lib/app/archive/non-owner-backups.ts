@@ -1,7 +1,8 @@
 /**
- * Saves the backups of a history (sequence of committed txns) that does not own the archive and may not take it over, such as a
- * restore drill. These backups have names of their own, so the owner never prunes them, and empty instances never restore them.
- * They sort before all other backups. ownership.ts decides who owns the archive.
+ * Saves the backups of a history (sequence of committed txns) that does not own the archive and may
+ * not take it over, such as a restore drill. These backups have names of their own, so the owner
+ * never prunes them, and empty instances never restore them. They sort before all other backups.
+ * ownership.ts decides who owns the archive.
  */
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
@@ -12,7 +13,10 @@ const BACKUPS_MAX = 3
 
 /** The error that says that another history remains the owner of the archive. */
 export class TakeoverRefusal extends ZooKeeperError {
-  /** The suffix of the names under which this history saves instead; `undefined` if its data is unrelated to the archive's. */
+  /**
+   * The suffix of the names under which this history saves instead; `undefined` if its data is
+   * unrelated to the archive's.
+   */
   readonly suffix: `other-${string}.backup` | undefined
 
   /** @param history Letters and digits that tell this history from others. */
@@ -26,7 +30,10 @@ export class TakeoverRefusal extends ZooKeeperError {
   }
 }
 
-/** Uploads the backup unless one with its zxid exists, and then deletes the older ones of the same history. */
+/**
+ * Uploads the backup unless one with its zxid exists, and then deletes the older ones of the same
+ * history.
+ */
 export async function saveAsNonOwner(
   files: ArchiveFiles,
   suffix: `other-${string}.backup`,

@@ -1,4 +1,7 @@
-/** Reads and writes the small JSON files about the archive in a member's own directory. They are written again if they are deleted. */
+/**
+ * Reads and writes the small JSON files about the archive in a member's own directory. They are
+ * written again if they are deleted.
+ */
 import { Buffer } from 'node:buffer'
 import { randomUUID } from 'node:crypto'
 import { constants, open, readFile, rename, rm, writeFile } from 'node:fs/promises'
@@ -13,7 +16,9 @@ import type { OwnDirectory, ArchivingState } from './archive-env.js'
 /** @param archive The archive's directory, if it has one. */
 export function ownDirectory(dir: DirectoryRef, archive: string | undefined): OwnDirectory {
   const path = (): string => join(dir.path, 'archiving-state.json')
-  /** The state that could not be written to disk. It is served from memory until a write succeeds. */
+  /**
+   * The state that could not be written to disk. It is served from memory until a write succeeds.
+   */
   let unwritten: ArchivingState | undefined
   return {
     read: async () => unwritten ?? ((await readJson(path())) as ArchivingState | undefined),
@@ -51,8 +56,9 @@ export async function writeJson(path: string, value: object): Promise<boolean> {
 }
 
 /**
- * Writes into the existing file, and so adds no entry to the directory, which would make a running `rm -r` fail. A reader
- * may find the file damaged at that moment. Resolves with false if the file is missing, or cannot be written.
+ * Writes into the existing file, and so adds no entry to the directory, which would make a running
+ * `rm -r` fail. A reader may find the file damaged at that moment. Resolves with false if the file
+ * is missing, or cannot be written.
  */
 export async function overwriteJson(path: string, value: object): Promise<boolean> {
   try {

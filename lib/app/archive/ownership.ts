@@ -1,10 +1,11 @@
 /**
  * Decides whether this ensemble owns its archive, and takes the archive over if it may.
  *
- * A *history* is one sequence of committed txns. The *owner* is the history that has claimed the newest generation (listing.ts),
- * and only the owner prunes. The cluster id alone does not identify a history, because a copy of a directory has the same id.
- * Another history takes over only after the owner has stopped, and first makes a permanent copy of the newest backup unless it
- * contains that backup. "The rule" in docs/internals/archive.md explains each decision.
+ * A *history* is one sequence of committed txns. The *owner* is the history that has claimed the
+ * newest generation (listing.ts), and only the owner prunes. The cluster id alone does not identify
+ * a history, because a copy of a directory has the same id. Another history takes over only after
+ * the owner has stopped, and first makes a permanent copy of the newest backup unless it contains
+ * that backup. "The rule" in docs/internals/archive.md explains each decision.
  */
 import { COUNTER_MAX, epochOf, makeZxid } from '../../core/protocol/zxid.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
@@ -21,9 +22,15 @@ import type { LeadershipStart, OwnDirectory, ArchivingState, ArchiveEnv } from '
 
 const log = new Log('archive')
 
-/** The number of attempts to claim a generation. Voters that shut down together may all try to claim the same one. */
+/**
+ * The number of attempts to claim a generation. Voters that shut down together may all try to claim
+ * the same one.
+ */
 const CLAIMS_MAX = 3
-/** The number of heartbeat names to remember. Old heartbeats are deleted at once, but this covers a day in which deletions fail. */
+/**
+ * The number of heartbeat names to remember. Old heartbeats are deleted at once, but this covers a
+ * day in which deletions fail.
+ */
 const HEARTBEATS_MAX = 10_000
 const LABEL_UNITS = 8
 const ADVICE = 'Keep that archive. Only if this ensemble has the right data, give it an empty one'
@@ -41,7 +48,10 @@ export interface Leadership extends Ancestry {
   readonly clusterId: string
   /** Set if the leader runs in this process. */
   readonly beginning: LeadershipStart | undefined
-  /** True if this directory has all voters. No other directory then writes for this history, so its `ArchivingState` is complete. */
+  /**
+   * True if this directory has all voters. No other directory then writes for this history, so its
+   * `ArchivingState` is complete.
+   */
   readonly hasAllVoters: boolean
 }
 
@@ -66,7 +76,9 @@ export class Ownership {
   #isChecked = false
   /** The heartbeats that this process has written, and that may still exist. */
   readonly #heartbeats = new Set<string>()
-  /** The generation that belonged to this ensemble at the last successful check; 0 before the first. */
+  /**
+   * The generation that belonged to this ensemble at the last successful check; 0 before the first.
+   */
   #generation = 0
   #updating: Promise<unknown> = Promise.resolve()
 
@@ -79,7 +91,10 @@ export class Ownership {
     return this.#updating
   }
 
-  /** Records the current leadership. Call this method whenever the leader or the voters may have changed, and before `own`. */
+  /**
+   * Records the current leadership. Call this method whenever the leader or the voters may have
+   * changed, and before `own`.
+   */
   onServed(leadership: Leadership): void {
     const { clusterId, beginning, hasAllVoters } = leadership
     const before = this.#leadership
@@ -92,7 +107,9 @@ export class Ownership {
     void this.#update(clusterId, (known) => ({ ...known, unchecked: known.unchecked ?? beginning }))
   }
 
-  /** Records a heartbeat as this process's own. Call this method before the heartbeat is written. */
+  /**
+   * Records a heartbeat as this process's own. Call this method before the heartbeat is written.
+   */
   onHeartbeat(name: string): void {
     this.#heartbeats.add(name)
     const [oldest = name] = this.#heartbeats
@@ -124,8 +141,8 @@ export class Ownership {
       if (!isSameTerm(leadership, this.#leadership)) continue
       const isBehind = this.#isBehind(listing, ownerGeneration, known)
       const hasRival = isClaimed && isLeading && !isBehind && this.#hasRival(listing)
-      // The archive has lost generations, or the listing is a stale one from a cache. In the second case the next claim exists
-      // already, so creating it fails and the loop lists again.
+      // The archive has lost generations, or the listing is a stale one from a cache. In the second
+      // case the next claim exists already, so creating it fails and the loop lists again.
       const hasShrunk = generation < Math.max(this.#generation, known.generation ?? 0)
       if (isClaimed && !isBehind && !hasRival && !hasShrunk) {
         await this.#recordOwned(clusterId, generation, leadership)
@@ -150,12 +167,16 @@ export class Ownership {
     throw new Error("its listing does not show this ensemble's claim")
   }
 
-  /** True if `generation` has files that this history cannot have written, even if its claim has this cluster id. */
+  /**
+   * True if `generation` has files that this history cannot have written, even if its claim has
+   * this cluster id.
+   */
   #isBehind({ files }: Listing, generation: number, known: ArchivingState): boolean {
     if (generation > (known.generation ?? Infinity)) return true
     const leadership = this.#leadership
     if (leadership === undefined) return false
-    // Another process of this directory may have made the first comparison with the archive, and have written to it since.
+    // Another process of this directory may have made the first comparison with the archive, and
+    // have written to it since.
     const isChecked = this.#isChecked || (leadership.hasAllVoters && known.generation !== undefined)
     const unchecked = known.unchecked ?? (isChecked ? undefined : leadership.beginning)
     return files.some((file) => {
@@ -166,8 +187,8 @@ export class Ownership {
   }
 
   /**
-   * True if a clone of this directory has begun to write into the newest generation. The original sees the clone's heartbeat
-   * before the clone sees one of the original.
+   * True if a clone of this directory has begun to write into the newest generation. The original
+   * sees the clone's heartbeat before the clone sees one of the original.
    */
   #hasRival({ files, generation }: Listing): boolean {
     const { beginning, hasAllVoters = false } = this.#leadership ?? {}
@@ -177,8 +198,8 @@ export class Ownership {
   }
 
   /**
-   * Resolves if this history may claim the next generation, and otherwise rejects. First makes a permanent copy of the newest
-   * backup, unless this history contains that backup.
+   * Resolves if this history may claim the next generation, and otherwise rejects. First makes a
+   * permanent copy of the newest backup, unless this history contains that backup.
    */
   async #takeOver(
     env: ArchiveEnv,
@@ -190,7 +211,8 @@ export class Ownership {
     const isCopy = owner.clusterId === own.clusterId
     const isRevival = revivalOf(own.clusterId, owner.clusterId) !== undefined
     const isRelated = isRevival || familyOf(owner.clusterId) === familyOf(own.clusterId)
-    // An ensemble without `discover` has no service name. An ensemble with `discover` may take over its data.
+    // An ensemble without `discover` has no service name. An ensemble with `discover` may take over
+    // its data.
     const isSameService = owner.service === '' || owner.service === env.service
     const reason = `it has the data of the ensemble ${owner.clusterId}, which may be newer than that of this one, ${own.clusterId}`
     if (!isCopy && !isSameService) throw new TakeoverRefusal(`${reason}. ${ADVICE}`)
@@ -200,7 +222,8 @@ export class Ownership {
       throw new TakeoverRefusal(`${reason}. ${advice}. ${ADVICE}`)
     }
     if (!isCopy && (!isRelated || own.zxid <= activity.zxid)) {
-      // This history's zxids may overtake the owner's later. It must then know whether it has run beside the owner.
+      // This history's zxids may overtake the owner's later. It must then know whether it has run
+      // beside the owner.
       await this.#firstSeen(own, activity)
       throw new TakeoverRefusal(`${reason}. ${ADVICE}`, labelOf(own))
     }
@@ -214,10 +237,13 @@ export class Ownership {
       )
   }
 
-  /** For an ensemble that runs on an older copy of the owner's directory: makes permanent copies of the original's backups. */
+  /**
+   * For an ensemble that runs on an older copy of the owner's directory: makes permanent copies of
+   * the original's backups.
+   */
   async #keepOriginal(env: ArchiveEnv, listing: Listing, newest: ArchivedFile): Promise<void> {
-    // The newest backup may be the clone's own, saved before it saw a heartbeat of the original. So also find the newest backup that
-    // this history lacks.
+    // The newest backup may be the clone's own, saved before it saw a heartbeat of the original. So
+    // also find the newest backup that this history lacks.
     const leadership = this.#leadership
     const lacked = listing.files.findLast(
       ({ kind, generation, zxid }) =>
@@ -231,7 +257,10 @@ export class Ownership {
     for (const backup of new Set([lacked ?? newest, newest])) await keep(env, backup, cause)
   }
 
-  /** Rejects unless the owner has stopped, and has written nothing since this ensemble first saw it in the archive. */
+  /**
+   * Rejects unless the owner has stopped, and has written nothing since this ensemble first saw it
+   * in the archive.
+   */
   async #checkStopped(
     { clock }: ArchiveEnv,
     own: Position,
@@ -239,11 +268,12 @@ export class Ownership {
     { listing, owner, activity }: Foreign,
   ): Promise<void> {
     const isCopy = owner.clusterId === own.clusterId
-    // With voters elsewhere, this member may only have missed an election. So it stores nothing about the owner.
+    // With voters elsewhere, this member may only have missed an election. So it stores nothing
+    // about the owner.
     const mayBeDeposed = isCopy && this.#leadership?.hasAllVoters !== true
     const firstSeen = mayBeDeposed ? activity.name : await this.#firstSeen(own, activity)
-    // Two copies of one directory have the same cluster id. So the label also has the time in the name of the first file that this
-    // copy saw.
+    // Two copies of one directory have the same cluster id. So the label also has the time in the
+    // name of the first file that this copy saw.
     const history = labelOf(own) + (isCopy && !mayBeDeposed ? firstSeen.split(/[-.]/)[2] : '')
     if (mayBeDeposed && !isLeading)
       throw new TakeoverRefusal(`it may have writes that this voter lacks. ${ADVICE}`, history)
@@ -288,8 +318,8 @@ export class Ownership {
   }
 
   /**
-   * Changes the directory's `ArchivingState`, and resolves with the result. Updates are serialized. The file is read each time,
-   * because other processes share it.
+   * Changes the directory's `ArchivingState`, and resolves with the result. Updates are serialized.
+   * The file is read each time, because other processes share it.
    */
   #update(
     clusterId: string,
@@ -307,7 +337,10 @@ export class Ownership {
   }
 }
 
-/** True for the same period of leadership. The epoch is not enough, because a single voter may lead the same epoch several times. */
+/**
+ * True for the same period of leadership. The epoch is not enough, because a single voter may lead
+ * the same epoch several times.
+ */
 function isSameTerm(a: Leadership | undefined, b: Leadership | undefined): boolean {
   return a?.epoch === b?.epoch && a?.beginning?.base === b?.beginning?.base
 }

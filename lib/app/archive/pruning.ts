@@ -1,12 +1,16 @@
-/** The retention policy: chooses the files that an archive no longer needs. listing.ts explains generations and claims. */
+/**
+ * The retention policy: chooses the files that an archive no longer needs. listing.ts explains
+ * generations and claims.
+ */
 import { Listing } from './listing.js'
 import type { ArchivedFile, Claim } from './listing.js'
 
 const HOUR_MS = 3_600_000
 
 /**
- * Each rule divides the backups into groups, and keeps the newest backup of that many groups. Groups are counted and not
- * measured by age, so a wrong clock or a long pause deletes nothing more.
+ * Each rule divides the backups into groups, and keeps the newest backup of that many groups.
+ * Groups are counted and not measured by age, so a wrong clock or a long pause deletes nothing
+ * more.
  */
 const RETENTION_RULES: readonly (readonly [
   count: number,
@@ -19,8 +23,8 @@ const RETENTION_RULES: readonly (readonly [
 ]
 
 /**
- * Returns the backups that former owners have uploaded after this claim's takeover, oldest first. The new owner lacks their last
- * writes.
+ * Returns the backups that former owners have uploaded after this claim's takeover, oldest first.
+ * The new owner lacks their last writes.
  */
 export function lateBackups(
   listing: Listing,
@@ -36,8 +40,8 @@ export function lateBackups(
 }
 
 /**
- * Returns the files to delete, each claim after the other files of its generation. Call this function only after a backup of the
- * owner's generation was read back.
+ * Returns the files to delete, each claim after the other files of its generation. Call this
+ * function only after a backup of the owner's generation was read back.
  */
 export function prunableFiles(listing: Listing, ownGeneration: number): ArchivedFile[] {
   const files = listing.files.filter(({ generation }) => generation <= ownGeneration)

@@ -1,6 +1,7 @@
 /**
- * Connects the archive's logic (saver.ts, founder.ts, ownership.ts) to the replica of a real process. It polls the replica's
- * status, makes local backups from its files, and makes the *last save*: a final backup after the replica has stopped.
+ * Connects the archive's logic (saver.ts, founder.ts, ownership.ts) to the replica of a real
+ * process. It polls the replica's status, makes local backups from its files, and makes the *last
+ * save*: a final backup after the replica has stopped.
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -46,12 +47,21 @@ import { Transfers } from './transfers.js'
 const log = new Log('archive')
 
 const TICK_MS = 1000
-/** The timeout of the last save. Giving up loses writes, so this is longer than the usual grace periods. */
+/**
+ * The timeout of the last save. Giving up loses writes, so this is longer than the usual grace
+ * periods.
+ */
 const LAST_SAVE_MS = 120_000
-/** An instance retries a failed last save for this long. Other members keep their disks, and try only once. */
+/**
+ * An instance retries a failed last save for this long. Other members keep their disks, and try
+ * only once.
+ */
 const RETRIES_MS = 20_000
 const RETRY_MS = 500
-/** The longest time for which `join` waits in `recorded`. The write may be slow if the program keeps libuv's thread pool busy. */
+/**
+ * The longest time for which `join` waits in `recorded`. The write may be slow if the program keeps
+ * libuv's thread pool busy.
+ */
 const RECORD_MS_MAX = 1000
 const DOWNLOAD = 'archiving-restore'
 const WILL_SAVE = /^archiving-\d+\.lock$/
@@ -78,9 +88,15 @@ export class ReplicaArchive {
   /** The last status in which a leader served this process. */
   #served: Status | undefined
   #timer: TimerHandle
-  /** This lock tells the other processes of the directory that this process will make the last save if it exits after them. */
+  /**
+   * This lock tells the other processes of the directory that this process will make the last save
+   * if it exits after them.
+   */
   #willSave: SlotLock | undefined
-  /** True if the previous poll found the file of `#willSave` missing, although the replica's database was there. */
+  /**
+   * True if the previous poll found the file of `#willSave` missing, although the replica's
+   * database was there.
+   */
   #wasLockMissing = false
   /** Resolves when the folder for local backups is free. */
   #folderFree: Promise<unknown> = Promise.resolve()
@@ -117,7 +133,8 @@ export class ReplicaArchive {
     try {
       if (answer.kind === 'restore') recordRestore(this.#dir.path, answer.clusterId, answer.epoch)
     } catch (error) {
-      // The record is only needed after a rollback of the archive, so the error is ignored. The replica reports a failing disk.
+      // The record is only needed after a rollback of the archive, so the error is ignored. The
+      // replica reports a failing disk.
       ignore(error, 'record a restore')
     }
     return answer
@@ -139,14 +156,15 @@ export class ReplicaArchive {
   }
 
   /**
-   * Records the leadership. Call this method with each status of the replica's thread, because a short-lived process may exit
-   * before the next poll.
+   * Records the leadership. Call this method with each status of the replica's thread, because a
+   * short-lived process may exit before the next poll.
    */
   onStatus(status: ReplicaStatus): void {
     const { id, clusterId, epoch, leader, epochEnds = [], voters, peers } = status
     if (leader === undefined) return
-    // A process that hosts the leader in an adopted slot lacks the leader's `base`, and takes the end of the previous epoch instead.
-    // That does not work for a single voter, which may keep its epoch.
+    // A process that hosts the leader in an adopted slot lacks the leader's `base`, and takes the
+    // end of the previous epoch instead. That does not work for a single voter, which may keep its
+    // epoch.
     const hasAdopted = peers.some((peer) => peer.id === leader && peer.adopter === id)
     const base = hasAdopted && voters.length > 1 ? epochEnds.at(-1) : status.base
     const key = [clusterId, epoch, base, voters].join()
@@ -157,7 +175,10 @@ export class ReplicaArchive {
     this.#ownership.onServed({ clusterId, epoch, epochEnds, beginning, hasAllVoters })
   }
 
-  /** Waits until the leadership is recorded. A program may delete its directory right after `join`, and a new file would make that fail. */
+  /**
+   * Waits until the leadership is recorded. A program may delete its directory right after `join`,
+   * and a new file would make that fail.
+   */
   recorded(): Promise<void> {
     return new Promise((resolve) => {
       const timer = systemClock.setTimer(RECORD_MS_MAX, resolve)
@@ -173,13 +194,17 @@ export class ReplicaArchive {
     return this.#saver.metrics()
   }
 
-  /** Polls the replica's status once a second until `stop`, and saves to the archive while the leader runs in this process. */
+  /**
+   * Polls the replica's status once a second until `stop`, and saves to the archive while the
+   * leader runs in this process.
+   */
   follow(statusNow: () => Status): void {
     this.#dir.open()
     const status = statusNow()
     const { id, leader, adopted, established, clusterId, lastZxid: zxid } = status
     const leads = established && zxid > 0 && [id, ...adopted].some((each) => each === leader)
-    // Without the database, a deletion of the directory is under way. A new file would make it fail.
+    // Without the database, a deletion of the directory is under way. A new file would make it
+    // fail.
     const hasDatabase = existsSync(join(this.#dir.path, `${id}.db`))
     if (established) this.#onServed(status, hasDatabase)
     this.#saver.tick(leads ? { clusterId, zxid } : undefined)
@@ -202,8 +227,8 @@ export class ReplicaArchive {
   }
 
   /**
-   * Recreates a deleted lock file, but only at the second poll, because a running deletion of the directory may not have reached
-   * the database yet.
+   * Recreates a deleted lock file, but only at the second poll, because a running deletion of the
+   * directory may not have reached the database yet.
    */
   #renew(lock: SlotLock, hasDatabase: boolean): void {
     const isMissing = hasDatabase && lock.isMissingIn(this.#dir.path)
@@ -221,8 +246,8 @@ export class ReplicaArchive {
   }
 
   /**
-   * Makes the last save from the stopped replica's files, if the directory still has a vote and this was its last process. Never
-   * rejects.
+   * Makes the last save from the stopped replica's files, if the directory still has a vote and
+   * this was its last process. Never rejects.
    */
   async saveLast(): Promise<void> {
     const controller = new AbortController()
@@ -244,7 +269,8 @@ export class ReplicaArchive {
       await this.#inFolder((file) => this.#saveFiles(env, file, localVoters))
     } catch (error) {
       log.debug('no last save: %s', errorName(error))
-      // `SLOT_TAKEN` means that another process still runs or has started meanwhile. That process will save later.
+      // `SLOT_TAKEN` means that another process still runs or has started meanwhile. That process
+      // will save later.
       if (codeOf(error) !== 'SLOT_TAKEN')
         warn(`this voter ends without a last save to its archive: ${reasonOf(error)}`)
     } finally {
@@ -292,7 +318,10 @@ export class ReplicaArchive {
     }
   }
 
-  /** Downloads a backup and verifies its checksums. The replica's thread deletes the local file when it has read it. */
+  /**
+   * Downloads a backup and verifies its checksums. The replica's thread deletes the local file when
+   * it has read it.
+   */
   async #download({ files }: TransferEnv, name: string): ReturnType<Download> {
     const file = join(this.#dir.path, DOWNLOAD)
     try {
@@ -312,8 +341,8 @@ export class ReplicaArchive {
   }
 
   /**
-   * Calls `use` with a path in a temporary folder, one call at a time. The folder is named after the slot, so the slot's next
-   * process removes what a killed process has left.
+   * Calls `use` with a path in a temporary folder, one call at a time. The folder is named after
+   * the slot, so the slot's next process removes what a killed process has left.
    */
   #inFolder(use: (file: string) => Promise<void>): Promise<void> {
     const using = this.#folderFree.then(async () => {

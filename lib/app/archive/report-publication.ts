@@ -1,6 +1,6 @@
 /**
- * Makes the report on backups (archive-report.ts) available to the processes that do not save. Those in the leader's directory
- * read a file, and all others list the archive.
+ * Makes the report on backups (archive-report.ts) available to the processes that do not save.
+ * Those in the leader's directory read a file, and all others list the archive.
  */
 import { reasonOf } from '../../core/base/kind.js'
 import type { Status } from '../session/handle.js'
@@ -18,7 +18,10 @@ export class ReportPublication {
   readonly #env: ArchiveEnv
   #published = ''
   #isWriting = false
-  /** A deleted report file is recreated only at the second attempt, so that a running deletion of the directory can finish first. */
+  /**
+   * A deleted report file is recreated only at the second attempt, so that a running deletion of
+   * the directory can finish first.
+   */
   #mayCreate = true
   #cached: { readonly report: Promise<ArchiveReport>; readonly at: number } | undefined
 
@@ -41,7 +44,10 @@ export class ReportPublication {
     })
   }
 
-  /** Builds a report from a listing of the archive, and caches it for one heartbeat interval. Never rejects. */
+  /**
+   * Builds a report from a listing of the archive, and caches it for one heartbeat interval. Never
+   * rejects.
+   */
   fetchReport(clusterId: string | undefined): Promise<ArchiveReport> {
     const at = this.#env.clock.mono()
     if (this.#cached === undefined || at - this.#cached.at >= HEARTBEAT_MS) {

@@ -1,9 +1,9 @@
 /**
- * Saves an ensemble to its archive. The leader writes backups, and *heartbeats*: empty files that show that the
- * ensemble runs. A voter that stops saves once more.
+ * Saves an ensemble to its archive. The leader writes backups, and *heartbeats*: empty files that
+ * show that the ensemble runs. A voter that stops saves once more.
  *
- * The files belong to numbered *generations*. An ensemble *claims* a generation with a file that names it as the
- * writer. docs/internals/archive.md has the rules.
+ * The files belong to numbered *generations*. An ensemble *claims* a generation with a file that
+ * names it as the writer. docs/internals/archive.md has the rules.
  */
 import { reasonOf } from '../../core/base/kind.js'
 import { epochOf } from '../../core/protocol/zxid.js'
@@ -27,8 +27,8 @@ const SAVE_MS = 60_000
 const PAUSE_FACTOR = 10
 const WARN_AGAIN_MS = 600_000
 /**
- * Limits the search for outdated `ended` files. Release 0.4.0 may have left thousands, and neither a heartbeat nor `close` may
- * wait until all are deleted.
+ * Limits the search for outdated `ended` files. Release 0.4.0 may have left thousands, and neither
+ * a heartbeat nor `close` may wait until all are deleted.
  */
 const FILES_CHECKED_MAX = 30
 
@@ -51,7 +51,10 @@ export class Saver {
   #isHeartbeatRunning = false
   #isSaving = false
   #hasStopped = false
-  /** The zxid of the last save as a non-owner, and the earliest monotonic time for the next such save. */
+  /**
+   * The zxid of the last save as a non-owner, and the earliest monotonic time for the next such
+   * save.
+   */
   #nonOwnerSave = { zxid: 0, nextAt: -Infinity }
   #failures = 0
   /** The reasons of the last attempts, if they have failed. */
@@ -60,7 +63,10 @@ export class Saver {
   #kept: readonly string[] = []
   /** The names in the archive at the last heartbeat. */
   #listed: readonly string[] = []
-  /** Set while this process leads: when the last backup was made, and when the archive last had every txn, by the wall clock. */
+  /**
+   * Set while this process leads: when the last backup was made, and when the archive last had
+   * every txn, by the wall clock.
+   */
   #times: { savedAt: number | undefined; completeAt: number } | undefined
 
   constructor(env: ArchiveEnv, ownership: Ownership, withBackup: WithBackup) {
@@ -93,8 +99,8 @@ export class Saver {
   }
 
   /**
-   * Starts a heartbeat if one is due. Call this method about once a second, with a position only while the established leader runs
-   * in this process.
+   * Starts a heartbeat if one is due. Call this method about once a second, with a position only
+   * while the established leader runs in this process.
    */
   tick(position: Position | undefined): void {
     const { clock } = this.#env
@@ -110,9 +116,11 @@ export class Saver {
   }
 
   /**
-   * Saves the log of a voter that has stopped, unless the archive has it. Meanwhile `tick` only writes heartbeats.
+   * Saves the log of a voter that has stopped, unless the archive has it. Meanwhile `tick` only
+   * writes heartbeats.
    *
-   * @param others The other stopped voters of its directory, whose logs are no newer, each with a committed zxid.
+   * @param others The other stopped voters of its directory, whose logs are no newer, each with a
+   *   committed zxid.
    */
   async saveLast(
     backup: LocalBackup,
@@ -145,12 +153,15 @@ export class Saver {
       ignoring("write the archive's fingerprint"),
     )
     if (isMissing) await this.#prune(generation, claim).catch(ignoring('prune the archive'))
-    // Delete these voters' earlier `ended` files. A script that exits before its second heartbeat would otherwise leave files with
-    // each run.
+    // Delete these voters' earlier `ended` files. A script that exits before its second heartbeat
+    // would otherwise leave files with each run.
     await this.#deleteEndedFiles(listing, (file) => file.zxid < (ends.get(file.voter) ?? 0))
   }
 
-  /** Deletes the `ended` files of the newest generation that match `isPast`. Never rejects, because a later heartbeat retries. */
+  /**
+   * Deletes the `ended` files of the newest generation that match `isPast`. Never rejects, because
+   * a later heartbeat retries.
+   */
   async #deleteEndedFiles(
     { files, generation }: Listing,
     isPast: (file: ArchivedFile) => boolean,
@@ -164,7 +175,10 @@ export class Saver {
     }
   }
 
-  /** Checks the ownership, writes a heartbeat, starts a backup if one is due, and deletes outdated heartbeats and `ended` files. */
+  /**
+   * Checks the ownership, writes a heartbeat, starts a backup if one is due, and deletes outdated
+   * heartbeats and `ended` files.
+   */
   async #heartbeat(position: Position): Promise<void> {
     const { files, clock } = this.#env
     const { listing, claim } = await this.#ensureOwner(position)
@@ -179,9 +193,10 @@ export class Saver {
     this.#ownership.onHeartbeat(heartbeat)
     await files.create(heartbeat, '')
     if (this.#hasStopped) return
-    // A single voter may keep its epoch across a restart. Delete its old `ended` file now: after the next backup, founders of 0.4.0
-    // would mistake that file for a clean shutdown. The heartbeat is written first, because an older copy of the directory needs one
-    // of the two files to notice that it is behind.
+    // A single voter may keep its epoch across a restart. Delete its old `ended` file now: after
+    // the next backup, founders of 0.4.0 would mistake that file for a clean shutdown. The
+    // heartbeat is written first, because an older copy of the directory needs one of the two files
+    // to notice that it is behind.
     await this.#deleteEndedFiles(
       listing,
       ({ voters, zxid }) => voters === 1 && zxid <= position.zxid,
@@ -191,8 +206,9 @@ export class Saver {
     if (!isComplete && isOld)
       void this.#save(generation, claim).catch((error: unknown) => this.#onFailure('save', error))
     await writeFingerprint(this.#env, listing.names)
-    // Deletes old heartbeats, and the `ended` files that the previous heartbeat has already listed. Such a file says
-    // that a voter has stopped. But the ensemble has run on since then, and the voter may run again.
+    // Deletes old heartbeats, and the `ended` files that the previous heartbeat has already listed.
+    // Such a file says that a voter has stopped. But the ensemble has run on since then, and the
+    // voter may run again.
     const earlier = this.#listed
     this.#listed = listing.files.map(({ name }) => name)
     for (const { name, kind, zxid, generation: of } of listing.files) {
@@ -202,7 +218,10 @@ export class Saver {
     }
   }
 
-  /** Resolves if this ensemble owns the archive. Otherwise starts a save as a non-owner, and rejects. */
+  /**
+   * Resolves if this ensemble owns the archive. Otherwise starts a save as a non-owner, and
+   * rejects.
+   */
   async #ensureOwner(position: Position): Promise<Owned> {
     try {
       const owned = await this.#ownership.own(this.#env, position, !this.#hasStopped)
@@ -276,8 +295,8 @@ export class Saver {
   }
 
   /**
-   * Replaces the backups that a former owner has uploaded after the takeover by a permanent copy of the newest one of each
-   * generation.
+   * Replaces the backups that a former owner has uploaded after the takeover by a permanent copy of
+   * the newest one of each generation.
    */
   async #keepLateBackups(listing: Listing, claim: Claim): Promise<void> {
     const { files, warn } = this.#env
@@ -298,7 +317,8 @@ export class Saver {
       const reason = error instanceof TakeoverRefusal ? error.message : errorName(error)
       log.debug('cannot write a %s: %s', task === 'beat' ? 'heartbeat' : 'backup', reason)
     }
-    // Losing the leadership interrupts a save. That is no failure, because the next leader repeats the save.
+    // Losing the leadership interrupts a save. That is no failure, because the next leader repeats
+    // the save.
     if (this.#times === undefined || this.#hasStopped) return
     this.#failures += 1
     this.#failing[task] = reasonOf(error)

@@ -1,4 +1,7 @@
-/** Wraps an `Archive`: adds timeouts to its methods, validates their results, and uploads and downloads backups. */
+/**
+ * Wraps an `Archive`: adds timeouts to its methods, validates their results, and uploads and
+ * downloads backups.
+ */
 import { createHash, randomUUID } from 'node:crypto'
 import { readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -19,7 +22,10 @@ const log = new Log('archive')
 const CALL_MS = 10_000
 const TRANSFER_MS = 600_000
 const COPY = 'archiving-copy-'
-/** Matches hidden files, such as the `._name` that macOS puts beside each file on a foreign file system. Does not match `./name`. */
+/**
+ * Matches hidden files, such as the `._name` that macOS puts beside each file on a foreign file
+ * system. Does not match `./name`.
+ */
 const HIDDEN = /^\.[^/\\]*$/
 
 export class Transfers implements ArchiveFiles {
@@ -31,7 +37,8 @@ export class Transfers implements ArchiveFiles {
   /**
    * @param stop Aborts all calls.
    * @param dir The local directory for the temporary files of `copy`.
-   * @param context The async context of the call that received the archive, in which the archive's methods run.
+   * @param context The async context of the call that received the archive, in which the archive's
+   *   methods run.
    */
   constructor(
     archive: Archive,
@@ -49,7 +56,8 @@ export class Transfers implements ArchiveFiles {
     return this.#call('list', CALL_MS, async (signal) => {
       const names: unknown = await this.#archive.list(signal)
       if (!Array.isArray(names)) throw new Error(`expected an array, not ${describe(names)}`)
-      // Refuse names that still have a bucket's prefix, because the archive would otherwise look empty.
+      // Refuse names that still have a bucket's prefix, because the archive would otherwise look
+      // empty.
       const wrong = names.findIndex(
         (name) => typeof name !== 'string' || (/\D\d{8}\.claim$/.test(name) && !HIDDEN.test(name)),
       )
@@ -74,7 +82,10 @@ export class Transfers implements ArchiveFiles {
     return this.#call(`delete ${name}`, CALL_MS, (signal) => this.#archive.delete(name, signal))
   }
 
-  /** Uploads the file, and reads it back. Deletes an upload that differs, because a damaged backup would block the next restore. */
+  /**
+   * Uploads the file, and reads it back. Deletes an upload that differs, because a damaged backup
+   * would block the next restore.
+   */
   async upload(name: string, file: string): Promise<void> {
     log.debug('uploads %s', name)
     await withFileBlob(file, async (data) => {

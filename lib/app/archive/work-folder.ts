@@ -9,7 +9,9 @@ import { retryWhileBusyAsync } from '../../shell/platform/files.js'
 import { SlotLock } from '../../shell/storage/slot-lock.js'
 import { ignoring } from '../api/ignored-errors.js'
 
-/** Calls `use` with the empty folder `name` in `dir`, or with `name-2` and so on if that is in use. */
+/**
+ * Calls `use` with the empty folder `name` in `dir`, or with `name-2` and so on if that is in use.
+ */
 export async function inWorkFolder(
   dir: string,
   name: string,

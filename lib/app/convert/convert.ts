@@ -16,7 +16,10 @@ import type { Source } from './zookeeper-directory.js'
 
 /** Stored as the backup's cluster id. */
 const ORIGIN = 'Apache ZooKeeper'
-/** ZooKeeper's epoch must be below this limit, so that half of all epochs remain for later restores and elections. */
+/**
+ * ZooKeeper's epoch must be below this limit, so that half of all epochs remain for later restores
+ * and elections.
+ */
 const CONVERTED_EPOCH_MAX: number = EPOCH_MAX / 2
 const VOTER_ID_MAX = 0xffff
 
@@ -32,7 +35,10 @@ export interface Converted {
   /** The number of ephemerals that were left out. */
   readonly ephemerals: number
   readonly voterIds: readonly number[]
-  /** The result of comparing the tree with the digest in ZooKeeper's files. They have none before 3.6. */
+  /**
+   * The result of comparing the tree with the digest in ZooKeeper's files. They have none before
+   * 3.6.
+   */
   readonly zooKeeperDigest: 'equal' | 'different' | 'absent'
 }
 
@@ -70,7 +76,9 @@ export function convert(
   return { path, bytes, snapshot, txns, zxid, znodes, ephemerals, voterIds, zooKeeperDigest }
 }
 
-/** Loads the znodes as a replica would, so that no backup is written that a replica would refuse. */
+/**
+ * Loads the znodes as a replica would, so that no backup is written that a replica would refuse.
+ */
 function treeOf(records: readonly ZnodeRecord[], zxid: Zxid, snapshot: string): Tree {
   const tree = new Tree()
   try {
@@ -85,7 +93,10 @@ function treeOf(records: readonly ZnodeRecord[], zxid: Zxid, snapshot: string): 
   }
 }
 
-/** Returns the ids of the voters in `/zookeeper/config`. A standalone server lists none, and becomes voter 1. */
+/**
+ * Returns the ids of the voters in `/zookeeper/config`. A standalone server lists none, and becomes
+ * voter 1.
+ */
 function votersOf(config: Uint8Array | undefined): readonly number[] {
   const lines = new TextDecoder().decode(config).split('\n')
   const listed = lines.flatMap((line) => {

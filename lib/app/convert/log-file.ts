@@ -1,6 +1,7 @@
 /**
- * Reads a transaction log of Apache ZooKeeper: a header, then records, then the zeros with which the file was preallocated. A
- * record has a checksum, a length, the bytes of a txn, and an end mark.
+ * Reads a transaction log of Apache ZooKeeper: a header, then records, then the zeros with which
+ * the file was preallocated. A record has a checksum, a length, the bytes of a txn, and an end
+ * mark.
  *
  * @see org.apache.zookeeper.server.persistence.FileTxnLog
  */
@@ -23,7 +24,8 @@ const ZEROS = Buffer.alloc(64 * 1024)
 /**
  * Yields the txns of a log.
  *
- * @param onTorn Called if the last record is incomplete. A crash leaves such a record, and ZooKeeper ignores it too.
+ * @param onTorn Called if the last record is incomplete. A crash leaves such a record, and
+ *   ZooKeeper ignores it too.
  * @throws StorageError DAMAGED if any other record is wrong, STORAGE if the file cannot be read.
  */
 export function* readLog(path: string, onTorn: () => void): Generator<LoggedTxn> {
@@ -64,7 +66,10 @@ function* txnsIn(file: number, onTorn: () => void): Generator<LoggedTxn> {
   }
 }
 
-/** True if `bytes` has a complete txn and its end mark. The record is then not torn by a crash, but has a damaged length. */
+/**
+ * True if `bytes` has a complete txn and its end mark. The record is then not torn by a crash, but
+ * has a damaged length.
+ */
 function beginsWithTxn(bytes: Buffer, checksum: number): boolean {
   let [checked, sum] = [0, 1]
   for (let at = bytes.indexOf(END_MARK); at !== -1; at = bytes.indexOf(END_MARK, at + 1)) {

@@ -1,5 +1,6 @@
 /**
- * Decodes one txn of Apache ZooKeeper's log: a header, the fields of its type, and from 3.6 on a digest.
+ * Decodes one txn of Apache ZooKeeper's log: a header, the fields of its type, and from 3.6 on a
+ * digest.
  *
  * @see org.apache.zookeeper.server.util.SerializeUtils
  */

@@ -1,4 +1,7 @@
-/** Converts the znodes of Apache ZooKeeper to the rows of a snapshot, and checks that a replica can hold them. */
+/**
+ * Converts the znodes of Apache ZooKeeper to the rows of a snapshot, and checks that a replica can
+ * hold them.
+ */
 import { ACL_ENTRIES_MAX, IDENTITY_UNITS_MAX, REQUEST_BYTES_MAX } from '../../core/base/limits.js'
 import { OPEN_ACL } from '../../core/protocol/acl.js'
 import type { Acl } from '../../core/protocol/acl.js'
@@ -17,9 +20,11 @@ const NAMED_MAX = 10
 const SHOWN_UNITS_MAX = 200
 
 /**
- * Returns the rows in the order of creation. Ephemerals are left out, as if the txn at `zxid` had deleted them.
+ * Returns the rows in the order of creation. Ephemerals are left out, as if the txn at `zxid` had
+ * deleted them.
  *
- * @throws StorageError STORAGE if znodes exceed a limit, DAMAGED if they lack a parent or an ACL. The message names them.
+ * @throws StorageError STORAGE if znodes exceed a limit, DAMAGED if they lack a parent or an ACL.
+ *   The message names them.
  */
 export function recordsOf(
   tree: ZooKeeperTree,
@@ -47,7 +52,8 @@ export function recordsOf(
       ...sameOnAllServers(path, znode),
     })
   }
-  // The znodes of one multi have the same czxid. Among them a parent has a shorter path than its child.
+  // The znodes of one multi have the same czxid. Among them a parent has a shorter path than its
+  // child.
   const sorted = [...records.values()].sort(
     (a, b) => a.czxid - b.czxid || a.path.length - b.path.length,
   )
@@ -55,7 +61,10 @@ export function recordsOf(
   return sorted
 }
 
-/** Normalizes the fields that each server writes locally, without a txn, so that the files of all servers give the same digest. */
+/**
+ * Normalizes the fields that each server writes locally, without a txn, so that the files of all
+ * servers give the same digest.
+ */
 function sameOnAllServers(path: string, { version }: ZooKeeperZnode): Partial<ZnodeRecord> {
   if (path === CONFIG_PATH && version === CONFIG_VERSION) {
     return { data: new Uint8Array(0), mzxid: 0, mtime: 0, version: 0 }
@@ -100,8 +109,8 @@ function excessOf(path: string, { data, acl = [] }: ZooKeeperZnode): string | un
 }
 
 /**
- * Warns of ACL entries with schemes that Vivarium does not support. They are kept, but no client can authenticate as such an
- * identity.
+ * Warns of ACL entries with schemes that Vivarium does not support. They are kept, but no client
+ * can authenticate as such an identity.
  */
 function warnOfUnusableAcls(
   records: readonly ZnodeRecord[],

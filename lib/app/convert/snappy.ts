@@ -1,6 +1,6 @@
 /**
- * Unpacks the stream format of the library snappy-java, which ZooKeeper can use for snapshots: a header, then blocks in
- * Snappy's raw format, each after its length.
+ * Unpacks the stream format of the library snappy-java, which ZooKeeper can use for snapshots: a
+ * header, then blocks in Snappy's raw format, each after its length.
  */
 import { JuteReader } from '../../shell/jute/reader.js'
 import { badValue } from './damage.js'
@@ -15,7 +15,10 @@ export function isSnappy(bytes: Buffer): boolean {
   return bytes.subarray(0, MAGIC.length).equals(MAGIC)
 }
 
-/** @throws JuteError if the stream is invalid, or has more than `bytesMax` bytes when it is unpacked. */
+/**
+ * @throws JuteError if the stream is invalid, or has more than `bytesMax` bytes when it is
+ *   unpacked.
+ */
 export function unpackSnappy(bytes: Buffer, bytesMax: number): Buffer {
   const blocks: Block[] = []
   let size = 0
@@ -34,7 +37,10 @@ export function unpackSnappy(bytes: Buffer, bytesMax: number): Buffer {
   return whole
 }
 
-/** A block has its unpacked size, then elements. An element is literal bytes, or a copy of earlier bytes. */
+/**
+ * A block has its unpacked size, then elements. An element is literal bytes, or a copy of earlier
+ * bytes.
+ */
 class Block {
   readonly size: number = 0
   readonly #bytes: Uint8Array

@@ -1,7 +1,7 @@
 /**
- * Reads a snapshot of Apache ZooKeeper: a header, the sessions, a table of ACLs, the znodes, and a seal with the checksum
- * of all bytes before it. From 3.6 on a digest follows, and from 3.9 on the last zxid, each with a further seal. The file
- * may be compressed with gzip or Snappy.
+ * Reads a snapshot of Apache ZooKeeper: a header, the sessions, a table of ACLs, the znodes, and a
+ * seal with the checksum of all bytes before it. From 3.6 on a digest follows, and from 3.9 on the
+ * last zxid, each with a further seal. The file may be compressed with gzip or Snappy.
  *
  * @see org.apache.zookeeper.server.persistence.FileSnap
  */
@@ -47,7 +47,9 @@ export interface Snapshot {
   readonly digest: Long | undefined
 }
 
-/** @throws StorageError DAMAGED if the file is not a whole snapshot, STORAGE if it cannot be read. */
+/**
+ * @throws StorageError DAMAGED if the file is not a whole snapshot, STORAGE if it cannot be read.
+ */
 export function readSnapshot(path: string): Snapshot {
   try {
     const { size } = statSync(path)
@@ -135,7 +137,10 @@ function sealsOf(bytes: Buffer, reader: JuteReader): () => void {
   }
 }
 
-/** Reads the parts after the znodes. Each can be switched off, so only their length tells which ones are there. */
+/**
+ * Reads the parts after the znodes. Each can be switched off, so only their length tells which ones
+ * are there.
+ */
 function withTrailer(snapshot: Snapshot, reader: JuteReader, checkSeal: () => void): Snapshot {
   let { end, digest } = snapshot
   if (reader.rest >= DIGEST_PART_BYTES) {

@@ -1,4 +1,7 @@
-/** Recovers the state of Apache ZooKeeper from its `version-2` folders: the newest intact snapshot, and the logs after it. */
+/**
+ * Recovers the state of Apache ZooKeeper from its `version-2` folders: the newest intact snapshot,
+ * and the logs after it.
+ */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Long } from '../../shell/jute/long.js'
@@ -43,7 +46,8 @@ const OTHER_FILES = 'check that all logs are there, or use the files of another 
 
 /**
  * @param addWarning Called with each warning for the user.
- * @throws StorageError DAMAGED if a needed file is damaged or missing, STORAGE if it cannot be read.
+ * @throws StorageError DAMAGED if a needed file is damaged or missing, STORAGE if it cannot be
+ *   read.
  */
 export function recoverTree(source: Source, addWarning: (text: string) => void): RecoveredTree {
   const [folder, logFolder] = [folderIn(source.dir), folderIn(source.logDir ?? source.dir)]
@@ -86,8 +90,8 @@ function filesIn(folder: string, pattern: RegExp): readonly NamedFile[] {
 }
 
 /**
- * Reads the newest intact snapshot. A crash can leave an incomplete one, and an older snapshot with its logs then gives the same
- * state.
+ * Reads the newest intact snapshot. A crash can leave an incomplete one, and an older snapshot with
+ * its logs then gives the same state.
  */
 function newestIntact(
   files: readonly NamedFile[],

@@ -1,9 +1,11 @@
 /**
- * The znodes of Apache ZooKeeper as its files store them, and the replay of its log over a fuzzy snapshot.
+ * The znodes of Apache ZooKeeper as its files store them, and the replay of its log over a fuzzy
+ * snapshot.
  *
- * The snapshot may show a znode after some of the txns, or a later znode of the same path. Each txn has the resulting
- * values, so the replay just writes them: a create replaces the znode, and a txn for a missing znode does nothing. The
- * last txn for each field then decides, and the tree is exact once the log has passed the end of the snapshot.
+ * The snapshot may show a znode after some of the txns, or a later znode of the same path. Each txn
+ * has the resulting values, so the replay just writes them: a create replaces the znode, and a txn
+ * for a missing znode does nothing. The last txn for each field then decides, and the tree is exact
+ * once the log has passed the end of the snapshot.
  */
 import { crc32 } from 'node:zlib'
 import type { Long } from '../../shell/jute/long.js'
@@ -106,7 +108,8 @@ export class ZooKeeperTree {
   }
 
   /**
-   * Computes version 2 of ZooKeeper's digest: the sum of a CRC-32 for each znode that is not below `/zookeeper`.
+   * Computes version 2 of ZooKeeper's digest: the sum of a CRC-32 for each znode that is not below
+   * `/zookeeper`.
    *
    * @see org.apache.zookeeper.server.DigestCalculator
    */

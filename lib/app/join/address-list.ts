@@ -1,4 +1,7 @@
-/** Resolves the option `discover` to the IP addresses of the instances: calls it if it is a function, and looks up host names. */
+/**
+ * Resolves the option `discover` to the IP addresses of the instances: calls it if it is a
+ * function, and looks up host names.
+ */
 import type { LookupAddress } from 'node:dns'
 import { isIP } from 'node:net'
 import { lookUp } from '../../shell/dns/lookups.js'
@@ -7,14 +10,18 @@ import { ignore } from '../api/ignored-errors.js'
 import { parseAddresses } from './discover-options.js'
 import type { CheckedDiscover, HostPort } from './discover-options.js'
 
-/** The timeout for a `discover` function, so that a call that never returns cannot stop the discovery. */
+/**
+ * The timeout for a `discover` function, so that a call that never returns cannot stop the
+ * discovery.
+ */
 const TIMEOUT_MS = 10_000
 
 /**
  * A name that cannot be resolved stays in the list, where it counts as an instance that does
  * not answer.
  *
- * @throws Error if the function fails or returns no list of addresses, or if no name can be resolved.
+ * @throws Error if the function fails or returns no list of addresses, or if no name can be
+ *   resolved.
  */
 export async function listAddresses({
   source,
@@ -48,7 +55,10 @@ async function callWithTimeout(source: () => unknown): Promise<unknown> {
   }
 }
 
-/** For a name with both IPv4 and IPv6 addresses, returns only the IPv4 ones, so that each instance is listed once. */
+/**
+ * For a name with both IPv4 and IPv6 addresses, returns only the IPv4 ones, so that each instance
+ * is listed once.
+ */
 function resolved(target: HostPort): Promise<HostPort[]> {
   if (isIP(target.host) !== 0) return Promise.resolve([target])
   return new Promise((resolve, reject) => {

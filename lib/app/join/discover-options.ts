@@ -1,6 +1,6 @@
 /**
- * Checks the options of `join` that make the process an *instance*: a member that finds its ensemble through the option
- * `discover`, and has no fixed id or list of peers.
+ * Checks the options of `join` that make the process an *instance*: a member that finds its
+ * ensemble through the option `discover`, and has no fixed id or list of peers.
  */
 import { isIP } from 'node:net'
 import { VOTERS_MAX } from '../../core/protocol/voter-list.js'
@@ -9,11 +9,14 @@ import { badArguments, checkInteger, describe } from '../api/arguments.js'
 import { bindContext } from '../api/caller-context.js'
 
 /**
- * The value of the option `discover`, which tells an instance where to find the other instances (service discovery).
+ * The value of the option `discover`, which tells an instance where to find the other instances
+ * (service discovery).
  *
- * - A string `host:port` stands for all addresses of that DNS name. Commas or blanks separate several addresses.
+ * - A string `host:port` stands for all addresses of that DNS name. Commas or blanks separate
+ *   several addresses.
  * - An array lists such addresses.
- * - A function returns such an array, which may be empty. A call that takes longer than 10 s counts as failed.
+ * - A function returns such an array, which may be empty. A call that takes longer than 10 s counts
+ *   as failed.
  */
 export type Discover =
   | string
@@ -25,7 +28,10 @@ export interface HostPort {
   readonly port: number
 }
 
-/** The checked options of an instance. Its own address may still be unknown; own-address.ts finds it. */
+/**
+ * The checked options of an instance. Its own address may still be unknown; own-address.ts finds
+ * it.
+ */
 export interface CheckedDiscover extends Omit<InstanceEnsemble, 'listen' | 'address' | 'kind'> {
   readonly kind: 'discover'
   /** True if `service` comes from the option `name`, and not from the host name in `discover`. */

@@ -1,11 +1,14 @@
-/** Warns in good time before an ensemble runs out of epochs. Their number is limited, and each election uses one. */
+/**
+ * Warns in good time before an ensemble runs out of epochs. Their number is limited, and each
+ * election uses one.
+ */
 import { EPOCH_MAX, EPOCHS_LOW, epochOf } from '../../core/protocol/zxid.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
 import { warnOnce } from '../api/warning.js'
 
 /**
- * The threshold for a single voter, which needs a new epoch only every 2³² txns. This many epochs last for over a year at 100,000
- * writes a second.
+ * The threshold for a single voter, which needs a new epoch only every 2³² txns. This many epochs
+ * last for over a year at 100,000 writes a second.
  */
 const EPOCHS_LOW_ALONE = 1000
 
@@ -19,10 +22,11 @@ export function warnOfFewEpochs(
   }: Pick<ReplicaStatus, 'epoch' | 'voters' | 'isSettled' | 'base'>,
 ): void {
   const left = EPOCH_MAX - 1 - epoch
-  // Only instances report `isSettled`. An instance never counts as alone, because others may join it, or it may be restored from its
-  // archive.
+  // Only instances report `isSettled`. An instance never counts as alone, because others may join
+  // it, or it may be restored from its archive.
   const isAlone = voters.length === 1 && isSettled === undefined
-  // After an interrupted addition of a second voter, the single voter cannot keep its epoch (epoch-choice.ts).
+  // After an interrupted addition of a second voter, the single voter cannot keep its epoch
+  // (epoch-choice.ts).
   const hasNewEpoch = base !== undefined && epochOf(base) < epoch
   if (left >= (isAlone && !hasNewEpoch ? EPOCHS_LOW_ALONE : EPOCHS_LOW)) return
   const uses = isAlone

@@ -1,4 +1,7 @@
-/** The advice in the warning of a `join` that waits. It must be safe to follow in every state of the directory. */
+/**
+ * The advice in the warning of a `join` that waits. It must be safe to follow in every state of the
+ * directory.
+ */
 import { readdirSync } from 'node:fs'
 import type { GivenEnsemble } from './join-options.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
@@ -7,9 +10,15 @@ import { ignore } from '../api/ignored-errors.js'
 
 /** Matches the file of a database, or of a damaged database that was renamed. */
 const DATABASE = /^\d+\.db(\.damaged)?$/
-/** `waitingFor` contains these words only if the replica has no data, and every connected voter has reported the same. */
+/**
+ * `waitingFor` contains these words only if the replica has no data, and every connected voter has
+ * reported the same.
+ */
 const MAY_BE_NEW = 'if the ensemble is new'
-/** An instance's `waitingFor` begins with these words only if the instance has no data, and has seen none elsewhere. */
+/**
+ * An instance's `waitingFor` begins with these words only if the instance has no data, and has seen
+ * none elsewhere.
+ */
 const SILENT = 'an answer from'
 const FIRST_ROLLOUT =
   '. A first start needs every listed address, so a rollout that adds Vivarium cannot end. Only if no instance of this service has ever had Vivarium running, ' +

@@ -1,6 +1,6 @@
 /**
- * The options of `join` and their checks. A process passes `JoinOptions` to start a replica. A thread passes
- * `AttachOptions` to attach to the replica of its process.
+ * The options of `join` and their checks. A process passes `JoinOptions` to start a replica. A
+ * thread passes `AttachOptions` to attach to the replica of its process.
  */
 import type { MessagePort } from 'node:worker_threads'
 import { isBytes } from '../../core/base/kind.js'
@@ -24,154 +24,184 @@ import { HAS_UNIX_SOCKETS } from '../../shell/platform/system.js'
 import { DISCOVER_OPTIONS, checkDiscover } from './discover-options.js'
 import type { CheckedDiscover, Discover } from './discover-options.js'
 
-/** The TLS options for links between members. `ca` is required, because members always check each other's certificates. */
+/**
+ * The TLS options for links between members. `ca` is required, because members always check each
+ * other's certificates.
+ */
 export type MemberTlsOptions = TlsOptions & Required<Pick<TlsOptions, 'ca'>>
 
 /**
- * The options of {@link join}. Only `dir` is required. There are three ways to form an ensemble: processes of one machine share
- * `dir`, members on several machines are listed in `peers`, or identical instances find each other through `discover`.
+ * The options of {@link join}. Only `dir` is required. There are three ways to form an ensemble:
+ * processes of one machine share `dir`, members on several machines are listed in `peers`, or
+ * identical instances find each other through `discover`.
  */
 export interface JoinOptions {
   /**
-   * The directory of this replica's files, on a local disk. Processes of one machine that share it form the ensemble, even if they
-   * reach it by different paths. A missing directory is created for this user only, and an existing one keeps its mode. `~` and
-   * `$HOME` are not expanded, and cause a warning.
+   * The directory of this replica's files, on a local disk. Processes of one machine that share it
+   * form the ensemble, even if they reach it by different paths. A missing directory is created for
+   * this user only, and an existing one keeps its mode. `~` and `$HOME` are not expanded, and cause
+   * a warning.
    */
   readonly dir: string
   /**
-   * The number of voters among the processes that share `dir`, from 1 to 99. Further processes are observers. The very first start
-   * waits for this many processes, and all of them must pass the same value. After that, only `replica.reconfigure` can change the
-   * number. Cannot be combined with `peers`.
+   * The number of voters among the processes that share `dir`, from 1 to 99. Further processes are
+   * observers. The very first start waits for this many processes, and all of them must pass the
+   * same value. After that, only `replica.reconfigure` can change the number. Cannot be combined
+   * with `peers`.
    *
    * With `discover`, this is the number of voters that the instances maintain, from 1 to 63.
    *
    * @default 1, or 3 with `discover`
    */
   readonly size?: number | undefined
-  /** This member's id, from 1 to 65535, in an ensemble on several machines. Requires `listen` and `peers`. */
+  /**
+   * This member's id, from 1 to 65535, in an ensemble on several machines. Requires `listen` and
+   * `peers`.
+   */
   readonly id?: number | undefined
   /**
-   * The address on which this member accepts connections from other members: `tcp://host:port` or `unix:/path`. An address that
-   * other machines can reach needs `secret`, `tls` or `insecure`. Voters dial an observer at this address, so an observer cannot
-   * use a wildcard such as `0.0.0.0`.
+   * The address on which this member accepts connections from other members: `tcp://host:port` or
+   * `unix:/path`. An address that other machines can reach needs `secret`, `tls` or `insecure`.
+   * Voters dial an observer at this address, so an observer cannot use a wildcard such as
+   * `0.0.0.0`.
    *
-   * With `discover`, it is `host` or `host:port`, and defaults to all addresses of the machine and the port in `discover`. If
-   * `discover` is a function, this option or `advertise` must name the port.
+   * With `discover`, it is `host` or `host:port`, and defaults to all addresses of the machine and
+   * the port in `discover`. If `discover` is a function, this option or `advertise` must name the
+   * port.
    */
   readonly listen?: string | undefined
   /**
-   * The addresses of all voters by id, including this member's if it votes. All members must use the same list. Further processes
-   * that join `dir` with the same options are observers. Editing the list does not change the voters of an existing ensemble: use
-   * `replica.reconfigure` for that.
+   * The addresses of all voters by id, including this member's if it votes. All members must use
+   * the same list. Further processes that join `dir` with the same options are observers. Editing
+   * the list does not change the voters of an existing ensemble: use `replica.reconfigure` for
+   * that.
    */
   readonly peers?: Readonly<Record<number, string>> | undefined
   /**
-   * Makes this process one of several identical instances, such as the pods of a deployment, which find each other and choose
-   * their ids and voters by themselves. The value is `host:port` for all addresses of a DNS name, a list of addresses, or a
-   * function that returns such a list.
+   * Makes this process one of several identical instances, such as the pods of a deployment, which
+   * find each other and choose their ids and voters by themselves. The value is `host:port` for all
+   * addresses of a DNS name, a list of addresses, or a function that returns such a list.
    *
-   * The lookup is repeated every few seconds. Its result may be stale or partial, and may include this instance. If a name has
-   * IPv4 addresses, only those count. Requires `secret`, `tls` or `insecure`, and cannot be combined with `id`, `peers` or
-   * `observer`.
+   * The lookup is repeated every few seconds. Its result may be stale or partial, and may include
+   * this instance. If a name has IPv4 addresses, only those count. Requires `secret`, `tls` or
+   * `insecure`, and cannot be combined with `id`, `peers` or `observer`.
    */
   readonly discover?: Discover | undefined
   /**
-   * With `discover`: the `host` or `host:port` at which the other instances reach this one. By default this is the host in
-   * `listen`, or else the address of this machine that `discover` lists, or from which the listed addresses are reached.
+   * With `discover`: the `host` or `host:port` at which the other instances reach this one. By
+   * default this is the host in `listen`, or else the address of this machine that `discover`
+   * lists, or from which the listed addresses are reached.
    */
   readonly advertise?: string | undefined
   /**
-   * With `discover`: the name of the service, of at most 253 characters. Only instances with the same name form an ensemble. The
-   * default is the host name in `discover`, if there is exactly one. Set it if services share a secret and that default does not
-   * tell them apart, as in two namespaces of Kubernetes. Keep it the same in every deployment.
+   * With `discover`: the name of the service, of at most 253 characters. Only instances with the
+   * same name form an ensemble. The default is the host name in `discover`, if there is exactly
+   * one. Set it if services share a secret and that default does not tell them apart, as in two
+   * namespaces of Kubernetes. Keep it the same in every deployment.
    */
   readonly name?: string | undefined
-  /** With `discover`: this instance's availability zone, of at most 100 characters. The voters are spread over the zones. */
+  /**
+   * With `discover`: this instance's availability zone, of at most 100 characters. The voters are
+   * spread over the zones.
+   */
   readonly zone?: string | undefined
   /**
-   * With `discover`: the minimum number of empty instances that may found (bootstrap) a new ensemble, from 0 to `size`. 0 forbids
-   * founding, and without `autoRestore` also a restore from the archive.
+   * With `discover`: the minimum number of empty instances that may found (bootstrap) a new
+   * ensemble, from 0 to `size`. 0 forbids founding, and without `autoRestore` also a restore from
+   * the archive.
    *
    * @default The value of `size`
    */
   readonly founders?: number | undefined
   /**
-   * Joins without a vote, even if a voting slot is free. Reads, watches, writes and sessions work as usual, and no write waits for
-   * this member's disk. In a shared directory, processes beyond `size` are observers automatically.
+   * Joins without a vote, even if a voting slot is free. Reads, watches, writes and sessions work
+   * as usual, and no write waits for this member's disk. In a shared directory, processes beyond
+   * `size` are observers automatically.
    *
-   * With `peers`, the list must not contain this member. Over TCP, both sides then need `secret` or `insecure`, even with `tls`
-   * and on loopback.
+   * With `peers`, the list must not contain this member. Over TCP, both sides then need `secret` or
+   * `insecure`, even with `tls` and on loopback.
    *
    * @default false
    */
   readonly observer?: boolean | undefined
   /**
-   * The time in ms without a heartbeat after which the session expires, and loses its locks and ephemeral znodes. It is clamped to
-   * the range from 500 ms to one day, and the session's `timeout` has the actual value.
+   * The time in ms without a heartbeat after which the session expires, and loses its locks and
+   * ephemeral znodes. It is clamped to the range from 500 ms to one day, and the session's
+   * `timeout` has the actual value.
    *
    * @default 10000
    */
   readonly sessionTimeout?: number | undefined
   /**
-   * If the session expires, continues in a new session with the same object, and with all namespaces, watches and recipes. Calls
-   * wait meanwhile. The locks and ephemeral znodes of the expired session remain lost. Without this option, every call after an
-   * expiry rejects with `SESSION_EXPIRED`.
+   * If the session expires, continues in a new session with the same object, and with all
+   * namespaces, watches and recipes. Calls wait meanwhile. The locks and ephemeral znodes of the
+   * expired session remain lost. Without this option, every call after an expiry rejects with
+   * `SESSION_EXPIRED`.
    *
    * @default false
    */
   readonly resume?: boolean | undefined
   /**
-   * Makes `join` resolve as soon as the local state is recovered, and answers asynchronous reads without a leader, so they may be
-   * stale. Until the session is committed, its `id` is 0 and its `state` is `suspended`. Despite its name, this option does not
-   * forbid writes.
+   * Makes `join` resolve as soon as the local state is recovered, and answers asynchronous reads
+   * without a leader, so they may be stale. Until the session is committed, its `id` is 0 and its
+   * `state` is `suspended`. Despite its name, this option does not forbid writes.
    *
    * @default false
    */
   readonly readOnly?: boolean | undefined
   /**
-   * The superuser's credentials, like ZooKeeper's `superDigest` property: `super:<base64 of the SHA-1 of super:password>`. A
-   * session that calls `addAuth('digest', …)` with this user and password has all permissions. This option is not replicated: each
-   * process has its own value, or none.
+   * The superuser's credentials, like ZooKeeper's `superDigest` property:
+   * `super:<base64 of the SHA-1 of super:password>`. A session that calls `addAuth('digest', …)`
+   * with this user and password has all permissions. This option is not replicated: each process
+   * has its own value, or none.
    */
   readonly superDigest?: string | undefined
   /**
-   * A password that all members share, which must not be empty. Both sides of every link must prove that they know it. It does not
-   * encrypt the links: use `tls` for that. If it is text, a byte order mark, empty lines and the blanks around a line are ignored.
+   * A password that all members share, which must not be empty. Both sides of every link must prove
+   * that they know it. It does not encrypt the links: use `tls` for that. If it is text, a byte
+   * order mark, empty lines and the blanks around a line are ignored.
    */
   readonly secret?: string | Uint8Array | undefined
   /**
-   * A second secret, for rotating `secret` without downtime. This member also connects with members that know only this secret.
-   * Requires `secret`.
+   * A second secret, for rotating `secret` without downtime. This member also connects with members
+   * that know only this secret. Requires `secret`.
    */
   readonly acceptSecret?: string | Uint8Array | undefined
-  /** Encrypts the TCP links between members with mutual TLS. Both sides must present certificates for their hosts. */
+  /**
+   * Encrypts the TCP links between members with mutual TLS. Both sides must present certificates
+   * for their hosts.
+   */
   readonly tls?: MemberTlsOptions | undefined
   /**
-   * Accepts members over the network without authentication. Anybody who can reach the port can then read and change all data.
+   * Accepts members over the network without authentication. Anybody who can reach the port can
+   * then read and change all data.
    *
    * @default false
    */
   readonly insecure?: boolean | undefined
   /**
-   * While this member is the leader, it refuses a reconfiguration that gives a running member an address other than the member's
-   * own (`BAD_ARGUMENTS`). Without this option, the change is accepted and that member warns. Set it on all members.
+   * While this member is the leader, it refuses a reconfiguration that gives a running member an
+   * address other than the member's own (`BAD_ARGUMENTS`). Without this option, the change is
+   * accepted and that member warns. Set it on all members.
    *
    * @default false
    */
   readonly strictAddresses?: boolean | undefined
   /**
-   * Turns on automatic backups. The value is an existing directory that all members see, or an {@link Archive} object, such as one
-   * for a bucket. The leader saves a backup about once a minute if anything has changed, and empty instances restore the newest
-   * one.
+   * Turns on automatic backups. The value is an existing directory that all members see, or an
+   * {@link Archive} object, such as one for a bucket. The leader saves a backup about once a minute
+   * if anything has changed, and empty instances restore the newest one.
    *
-   * Give it to all processes, because a leader without it saves nothing. Each service and each environment needs its own archive.
-   * `close` and `drain` wait up to two minutes for a last backup, beyond their timeouts.
+   * Give it to all processes, because a leader without it saves nothing. Each service and each
+   * environment needs its own archive. `close` and `drain` wait up to two minutes for a last
+   * backup, beyond their timeouts.
    */
   readonly archive?: string | Archive | undefined
   /**
-   * On one machine: if the directory has no data, restores the newest backup of `archive` before the start. The start then fails
-   * if the archive cannot be used. Instances with `discover` restore anyway, and need this option only with `founders: 0`.
-   * Requires `archive`, and cannot be combined with `peers`.
+   * On one machine: if the directory has no data, restores the newest backup of `archive` before
+   * the start. The start then fails if the archive cannot be used. Instances with `discover`
+   * restore anyway, and need this option only with `founders: 0`. Requires `archive`, and cannot be
+   * combined with `peers`.
    *
    * @default false
    */
@@ -183,17 +213,22 @@ export interface JoinOptions {
    */
   readonly throttle?: boolean | undefined
   /**
-   * The limit on the size of the state (`status().bytes`), from 65,536 bytes to `Infinity`. While this member is the leader, it
-   * refuses writes that would grow the state past the limit (`QUOTA_EXCEEDED`). The default is what fits into the heaps, and into
-   * the memory of the container or machine.
+   * The limit on the size of the state (`status().bytes`), from 65,536 bytes to `Infinity`. While
+   * this member is the leader, it refuses writes that would grow the state past the limit
+   * (`QUOTA_EXCEEDED`). The default is what fits into the heaps, and into the memory of the
+   * container or machine.
    */
   readonly maxStateBytes?: number | undefined
   /**
-   * A name for this call, for hot reloading. A later `join` of this directory in this process with the same name first drains this
-   * call's session, which stops the jobs and watches of the old code.
+   * A name for this call, for hot reloading. A later `join` of this directory in this process with
+   * the same name first drains this call's session, which stops the jobs and watches of the old
+   * code.
    */
   readonly replace?: string | undefined
-  /** Aborts `join`, which closes what it has opened and rejects with `signal.reason`. Has no effect after `join` has resolved. */
+  /**
+   * Aborts `join`, which closes what it has opened and rejects with `signal.reason`. Has no effect
+   * after `join` has resolved.
+   */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -230,7 +265,10 @@ const ID_MAX = 0xffff
 
 type Given = { readonly [Name in keyof JoinOptions]?: unknown }
 
-/** The options of the session and of this thread's copy of the state. They also apply in an attached thread. */
+/**
+ * The options of the session and of this thread's copy of the state. They also apply in an attached
+ * thread.
+ */
 export interface CheckedSession {
   readonly sessionTimeoutMs: number
   readonly resume: boolean
@@ -247,7 +285,10 @@ export interface CheckedJoin extends CheckedSession {
   readonly ensemble: GivenEnsemble
   readonly secret: Uint8Array | undefined
   readonly acceptSecret: Uint8Array | undefined
-  /** Not checked yet. `checkMemberTls` in join.ts does that, because the check reads files and loads `node:tls`. */
+  /**
+   * Not checked yet. `checkMemberTls` in join.ts does that, because the check reads files and loads
+   * `node:tls`.
+   */
   readonly tls: unknown
   readonly insecure: boolean
   readonly strictAddresses: boolean
@@ -402,8 +443,8 @@ function checkSecret(name: string, secret: unknown): Uint8Array | undefined {
   if (secret === undefined) return undefined
   const bytes = typeof secret === 'string' ? Buffer.from(secret) : secret
   if (isBytes(bytes) && bytes.length > 0) return new Uint8Array(bytes)
-  // An empty value often comes from an environment variable that is not set. Such a mistake must not silently turn off
-  // authentication.
+  // An empty value often comes from an environment variable that is not set. Such a mistake must
+  // not silently turn off authentication.
   throw badArguments(`option '${name}' must be a non-empty string or Uint8Array`)
 }
 
@@ -413,8 +454,8 @@ export interface AttachOptions extends Pick<
   'sessionTimeout' | 'resume' | 'readOnly' | 'superDigest' | 'signal'
 > {
   /**
-   * A port from `replica.attach()` in another thread of this process. Pass it to the worker in `transferList`. A port can be used
-   * only once, because `join` transfers it.
+   * A port from `replica.attach()` in another thread of this process. Pass it to the worker in
+   * `transferList`. A port can be used only once, because `join` transfers it.
    */
   readonly port: MessagePort
 }

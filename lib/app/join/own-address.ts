@@ -21,8 +21,8 @@ interface OwnAddress {
 }
 
 /**
- * Completes an instance's options with its own address, and waits until that address is known. A machine with several networks
- * needs a result of `discover` to choose among them.
+ * Completes an instance's options with its own address, and waits until that address is known. A
+ * machine with several networks needs a result of `discover` to choose among them.
  */
 export async function resolveOwnAddress(
   checked: CheckedDiscover,
@@ -79,8 +79,8 @@ async function awaitOwnHost(
 }
 
 /**
- * Chooses this machine's address. Prefers a local address that `discover` lists, then the source address of the route to a listed
- * address, then the machine's only external address.
+ * Chooses this machine's address. Prefers a local address that `discover` lists, then the source
+ * address of the route to a listed address, then the machine's only external address.
  *
  * @param all  The addresses from `discover`; `undefined` if the lookup has failed.
  */
@@ -88,7 +88,8 @@ export async function ownHostBy(
   all: readonly HostPort[] | undefined,
   own: readonly OwnAddress[] = Object.values(networkInterfaces()).flatMap((each) => each ?? []),
 ): Promise<string | undefined> {
-  // Many systems resolve their own name to a loopback address, which is of no use to other machines.
+  // Many systems resolve their own name to a loopback address, which is of no use to other
+  // machines.
   const outside = all?.filter(({ host }) => !isLoopback(host)) ?? []
   const listed = outside.length > 0 ? outside : (all ?? [])
   const found = listed.find(({ host }) => own.some(({ address }) => address === host))
@@ -96,12 +97,16 @@ export async function ownHostBy(
   const other = listed.find(({ host }) => isIP(host) !== 0)
   const routed = other && (await sourceFor(other))
   const outer = own.filter(({ internal, address }) => !internal && !address.startsWith('fe80:'))
-  // After a failed lookup, it is unknown whether the name will resolve to IPv4 or IPv6, so both families count.
+  // After a failed lookup, it is unknown whether the name will resolve to IPv4 or IPv6, so both
+  // families count.
   const usable = all === undefined ? outer : outer.filter(({ address }) => isIP(address) === 4)
   return routed ?? (usable.length === 1 ? usable[0]?.address : undefined)
 }
 
-/** Returns the local address from which `host` is reached. Connecting a UDP socket sends nothing, but makes the system choose a route. */
+/**
+ * Returns the local address from which `host` is reached. Connecting a UDP socket sends nothing,
+ * but makes the system choose a route.
+ */
 function sourceFor({ host, port }: HostPort): Promise<string | undefined> {
   const socket = createSocket(isIP(host) === 6 ? 'udp6' : 'udp4')
   return new Promise((resolve) => {

@@ -23,8 +23,9 @@ import { remoteSessions, viewOf } from '../view/gateway-sessions.js'
 import { Resizes } from '../view/wanted-size.js'
 
 /**
- * The identity with which `replica.reconfigure` sends its requests: the superuser, because every process that runs a
- * replica may change the voters. A client of a gateway instead needs permission to write `/zookeeper/config`.
+ * The identity with which `replica.reconfigure` sends its requests: the superuser, because every
+ * process that runs a replica may change the voters. A client of a gateway instead needs permission
+ * to write `/zookeeper/config`.
  */
 const OPERATOR: readonly Identity[] = [SUPERUSER]
 
@@ -34,8 +35,8 @@ const SESSION_TIMEOUT_MS = 10_000
 const RETRY_DELAY_MS = 100
 
 /**
- * Errors after which the change is tried again: the new voter is not ready to vote or is catching up, another change is
- * not committed yet, or there is no leader.
+ * Errors after which the change is tried again: the new voter is not ready to vote or is catching
+ * up, another change is not committed yet, or there is no leader.
  */
 const TEMPORARY: ReadonlySet<string> = new Set([
   'NEW_CONFIG_NO_QUORUM',
@@ -43,7 +44,10 @@ const TEMPORARY: ReadonlySet<string> = new Set([
   'CONNECTION_LOSS',
 ])
 
-/** Sends one reconfiguration and resolves with the resulting voters. Without `body`, only reads the current voters. */
+/**
+ * Sends one reconfiguration and resolves with the resulting voters. Without `body`, only reads the
+ * current voters.
+ */
 type Change = (body?: ReconfigureOperation) => Promise<readonly Voter[]>
 
 /**
@@ -80,7 +84,10 @@ export async function reconfigure(
   return voters
 }
 
-/** Adds or removes one voter at a time, always at the highest id, until the shared directory has `size` voters. */
+/**
+ * Adds or removes one voter at a time, always at the highest id, until the shared directory has
+ * `size` voters.
+ */
 async function resize(
   replica: ReplicaHandle,
   dir: string,
@@ -96,8 +103,8 @@ async function resize(
   const endResize = viewOf(replica)?.context.of(Resizes).begin(size)
   try {
     let voters = await change()
-    // `/zookeeper/config` lists no voters before the first reconfiguration. In that case the voters have never changed,
-    // so the list in `status()` is current.
+    // `/zookeeper/config` lists no voters before the first reconfiguration. In that case the voters
+    // have never changed, so the list in `status()` is current.
     if (voters.length === 0) voters = replica.status().voters.map((id) => ({ id, address: '' }))
     while (voters.length !== size) {
       const last = voters.length
@@ -124,7 +131,8 @@ function checkSize({ size, add, remove }: Reconfiguration): number {
 }
 
 /**
- * Returns one operation per member. Additions come before removals, so that the ensemble does not shrink in between.
+ * Returns one operation per member. Additions come before removals, so that the ensemble does not
+ * shrink in between.
  */
 function changesOf(options: object): ReconfigureOperation[] {
   const { add = {}, remove = [] } = options as Record<string, unknown>
@@ -168,7 +176,10 @@ function voterOf(id: number, given: unknown): ListedVoter {
   return { id, address, client }
 }
 
-/** Sends `change` and resolves with the resulting voters. Without `change`, only reads the current voters. */
+/**
+ * Sends `change` and resolves with the resulting voters. Without `change`, only reads the current
+ * voters.
+ */
 function sendChange(
   replica: ReplicaHandle,
   change: ReconfigureOperation | undefined,
@@ -183,13 +194,15 @@ function sendChange(
     const close = (): void => session.request({ kind: 'closeSession' }, () => undefined)
     if (!answer.isOpen) return close()
     if (change === undefined) {
-      // This replica has applied the txn that opened the session, and so every earlier change of the voters too.
+      // This replica has applied the txn that opened the session, and so every earlier change of
+      // the voters too.
       answer.resolve(votersIn(session.data(CONFIG_PATH)))
       return close()
     }
     session.request(change, (outcome) => {
       if (outcome.kind === 'error') answer.reject(requestError(change, outcome, (path) => path))
-      // This code runs while the txn of the change is applied, so it reads the list that this txn has written.
+      // This code runs while the txn of the change is applied, so it reads the list that this txn
+      // has written.
       else answer.resolve(votersIn(session.data(CONFIG_PATH)))
       close()
     })

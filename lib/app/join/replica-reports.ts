@@ -1,6 +1,6 @@
 /**
- * Keeps the last status that a replica has reported, and calls the listeners when something has changed. Used for
- * replicas in a thread and in memory.
+ * Keeps the last status that a replica has reported, and calls the listeners when something has
+ * changed. Used for replicas in a thread and in memory.
  */
 import type { Zxid } from '../../core/protocol/zxid.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
@@ -29,10 +29,12 @@ export class ReplicaReports {
     const before = this.#last
     this.#last = status
     const { leader, epoch, established } = status
-    // A new epoch means a new election, also if the same leader won it and no report showed a time without a leader.
+    // A new epoch means a new election, also if the same leader won it and no report showed a time
+    // without a leader.
     const isNewEpoch = leader !== undefined && before?.epoch !== epoch
     if (before?.leader !== leader || isNewEpoch) this.#listeners.emit('leader', leader, epoch)
-    // Before the first status, assume no quorum. So a first status without a quorum fires no 'quorum' event.
+    // Before the first status, assume no quorum. So a first status without a quorum fires no
+    // 'quorum' event.
     const hadQuorum = before?.established ?? false
     if (hadQuorum !== established) this.#listeners.emit('quorum', established)
   }

@@ -1,6 +1,7 @@
 /**
- * Derives the *forms* of the members' secret, for `join` and for the command `vivarium`: its exact bytes, and normalized versions
- * of its text. Two members can connect if they have one form in common.
+ * Derives the *forms* of the members' secret, for `join` and for the command `vivarium`: its exact
+ * bytes, and normalized versions of its text. Two members can connect if they have one form in
+ * common.
  */
 import { decodeUserText, tidyText, withoutLastBreak } from '../api/user-text.js'
 
@@ -11,11 +12,13 @@ export interface Secrets {
 }
 
 /**
- * For a secret that is text, the usual form is the result of `tidyText`. The other forms are for members of earlier releases:
- * their `join` knows only the exact bytes, and the command of 0.1.0 removes only the last line break.
+ * For a secret that is text, the usual form is the result of `tidyText`. The other forms are for
+ * members of earlier releases: their `join` knows only the exact bytes, and the command of 0.1.0
+ * removes only the last line break.
  *
- * @param isFromFile True if the command has read the bytes from a file. The command treats every file as text, as its earlier
- *   releases do. `join` does not, because binary secrets would lose much of their entropy.
+ * @param isFromFile True if the command has read the bytes from a file. The command treats every
+ *   file as text, as its earlier releases do. `join` does not, because binary secrets would lose
+ *   much of their entropy.
  * @param accepted The option `acceptSecret`. Its forms come last.
  */
 export function formsOfSecret(
@@ -31,7 +34,10 @@ export function formsOfSecret(
   return { secret, otherSecrets }
 }
 
-/** Reads `VIVARIUM_ACCEPT_SECRET`. Quotes are kept, as in `VIVARIUM_SECRET`. A value of only blanks and quotes counts as unset. */
+/**
+ * Reads `VIVARIUM_ACCEPT_SECRET`. Quotes are kept, as in `VIVARIUM_SECRET`. A value of only blanks
+ * and quotes counts as unset.
+ */
 export function acceptSecretIn(
   env: Readonly<Record<string, string | undefined>>,
 ): string | undefined {

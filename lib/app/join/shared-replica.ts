@@ -1,10 +1,10 @@
 /**
- * Reference counting for a replica that all calls of `join` for its directory use. Each call holds a *share*, and the replica
- * closes when the last share is released. Frameworks need this, because they load a module once per route, and again after each
- * edit.
+ * Reference counting for a replica that all calls of `join` for its directory use. Each call holds
+ * a *share*, and the replica closes when the last share is released. Frameworks need this, because
+ * they load a module once per route, and again after each edit.
  *
- * All copies of this package in a thread use one global registry of replicas. So other versions call the public members of
- * `SharedReplica` and `Share`, and these must keep their meaning.
+ * All copies of this package in a thread use one global registry of replicas. So other versions
+ * call the public members of `SharedReplica` and `Share`, and these must keep their meaning.
  */
 import { statSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
@@ -17,19 +17,27 @@ import type { Session } from '../session/session.js'
 
 const KEY = Symbol.for('vivarium.replicas')
 
-/** The options that define a replica, by their public names. All calls of `join` must agree on them. */
+/**
+ * The options that define a replica, by their public names. All calls of `join` must agree on them.
+ */
 export type Settings = Readonly<Record<string, unknown>>
 
 export interface Share {
   readonly replica: OpenReplica
-  /** Announces that this share will be released, as at the start of a drain. Returns true if all shares have announced that. */
+  /**
+   * Announces that this share will be released, as at the start of a drain. Returns true if all
+   * shares have announced that.
+   */
   leave(): boolean
   /** Releases this share. Releasing the last share closes the replica. Idempotent. */
   close(timeoutMs: number): Promise<void>
 }
 
 export class SharedReplica {
-  /** The newest session for each value of the option `replace`; `undefined` if no `join` has resolved with it. */
+  /**
+   * The newest session for each value of the option `replace`; `undefined` if no `join` has
+   * resolved with it.
+   */
   readonly named: Map<string, Promise<Session | undefined>> = new Map()
   readonly #dir: string
   readonly #settings: Settings
@@ -77,8 +85,8 @@ export class SharedReplica {
   }
 
   /**
-   * Called when the replica has recreated its deleted directory. Registers the new one, so that further calls still share the
-   * replica.
+   * Called when the replica has recreated its deleted directory. Registers the new one, so that
+   * further calls still share the replica.
    */
   alsoIn(dir: string): void {
     try {
@@ -99,9 +107,10 @@ export class SharedReplica {
   /**
    * Returns a share for a further call of `join`.
    *
-   * @returns `undefined` while the replica is starting or closing. Then wait for `changed`, and look up the replica again.
-   * @throws ZooKeeperError SLOT_TAKEN if the replica has other settings. This is thrown without waiting for the start, because a
-   *   replica with wrong settings may never start.
+   * @returns `undefined` while the replica is starting or closing. Then wait for `changed`, and
+   *   look up the replica again.
+   * @throws ZooKeeperError SLOT_TAKEN if the replica has other settings. This is thrown without
+   *   waiting for the start, because a replica with wrong settings may never start.
    */
   share(settings: Settings): Share | undefined {
     const replica = this.#replica

@@ -1,4 +1,6 @@
-/** Warns when the replica's thread or the process of a voter has stalled, once for each incident. */
+/**
+ * Warns when the replica's thread or the process of a voter has stalled, once for each incident.
+ */
 import type { StalledVoter } from '../../core/replica/view-message.js'
 import { warn } from '../api/warning.js'
 

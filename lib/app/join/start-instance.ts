@@ -1,4 +1,6 @@
-/** Prepares the start of an instance: checks that its links are protected, and finds its address. */
+/**
+ * Prepares the start of an instance: checks that its links are protected, and finds its address.
+ */
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { InstanceEnsemble } from '../../shell/directory/slots.js'
 import type { ThreadOptions } from '../../shell/thread/thread-options.js'

@@ -1,12 +1,15 @@
-/** Receives the messages of the replica's thread for a View. Keeps the messages that arrive before the View exists. */
+/**
+ * Receives the messages of the replica's thread for a View. Keeps the messages that arrive before
+ * the View exists.
+ */
 import type { ThreadEvents } from '../../shell/thread/thread.js'
 import { warn } from '../api/warning.js'
 
 export class ThreadPort implements ThreadEvents {
   readonly vacancy: AbortController = new AbortController()
   /**
-   * Set if the replica has failed. `OpenReplica` reads this field when it is created; later failures are passed to
-   * `onFailure`.
+   * Set if the replica has failed. `OpenReplica` reads this field when it is created; later
+   * failures are passed to `onFailure`.
    */
   failure: Error | undefined
   onFailure: ((error: Error) => void) | undefined

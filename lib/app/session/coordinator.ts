@@ -1,9 +1,11 @@
 /**
- * The base class of both kinds of session: that of a replica (session.ts) and that of a client (lib/client). Recipes know only this
- * type. The class implements what is the same for both kinds, the lifecycle and the writes, and declares the reads.
+ * The base class of both kinds of session: that of a replica (session.ts) and that of a client
+ * (lib/client). Recipes know only this type. The class implements what is the same for both kinds,
+ * the lifecycle and the writes, and declares the reads.
  *
- * Several objects can represent one session. Each has a `Namespace` (namespace.ts), which holds its path prefix and says whether its
- * calls have backpressure, and a `SessionTarget` (session-chain.ts), which says whether it resumes after an expiry.
+ * Several objects can represent one session. Each has a `Namespace` (namespace.ts), which holds its
+ * path prefix and says whether its calls have backpressure, and a `SessionTarget`
+ * (session-chain.ts), which says whether it resumes after an expiry.
  */
 import { isMarked } from '../../core/base/kind.js'
 import type { Acl, Identity } from '../../core/protocol/acl.js'
@@ -48,11 +50,15 @@ import type { RemoveWatchesOptions, WatchMode, WatchOptions } from './watches/se
 import type { TreeAccess } from './calls/tree-access.js'
 import { iterateEvents, removeWatches } from './calls/watch-calls.js'
 
-/** The data of a znode: a string, which is stored as UTF-8, or bytes. At most 1 MiB. Bytes are copied before a call returns. */
+/**
+ * The data of a znode: a string, which is stored as UTF-8, or bytes. At most 1 MiB. Bytes are
+ * copied before a call returns.
+ */
 export type Data = string | Uint8Array
 
 /**
- * `Symbol.for` returns the same symbol in each copy of the package. So recipes of one copy accept sessions of another.
+ * `Symbol.for` returns the same symbol in each copy of the package. So recipes of one copy accept
+ * sessions of another.
  */
 const MARK = Symbol.for('vivarium.Coordinator')
 
@@ -61,23 +67,29 @@ export function isCoordinator(value: unknown): value is Coordinator {
 }
 
 /**
- * A session from `join` or from `connect`, with ZooKeeper's API for the tree of znodes. Use this type for code that accepts both
- * kinds. `Id` is the type of session ids: `number` for a replica, and `number` or `bigint` for a client.
+ * A session from `join` or from `connect`, with ZooKeeper's API for the tree of znodes. Use this
+ * type for code that accepts both kinds. `Id` is the type of session ids: `number` for a replica,
+ * and `number` or `bigint` for a client.
  *
- * The requests of a session take effect in the order of the calls, whether or not you await them. Without a leader, writes wait. At a
- * replica, a write is applied at most once and settles with its actual outcome, even if the leader fails meanwhile. Data, ACLs,
- * operations and options are copied before a call returns.
+ * The requests of a session take effect in the order of the calls, whether or not you await them.
+ * Without a leader, writes wait. At a replica, a write is applied at most once and settles with its
+ * actual outcome, even if the leader fails meanwhile. Data, ACLs, operations and options are copied
+ * before a call returns.
  *
  * Besides their own errors, calls can reject with:
- * - `BAD_ARGUMENTS` or `DATA_TOO_LARGE`, as a `TypeError`, for an invalid argument. Nothing is sent.
+ * - `BAD_ARGUMENTS` or `DATA_TOO_LARGE`, as a `TypeError`, for an invalid argument. Nothing is
+ *   sent.
  * - `SESSION_EXPIRED`, `SESSION_CLOSED` or `REPLICA_FAILED` after the session has ended.
- * - `OVERLOADED` beyond 16,384 pending requests or waiting reads of the session, or 64 MiB of pending requests of the thread.
- *   {@link Coordinator.patient} waits instead.
- * - `CONNECTION_LOSS` for an asynchronous read without a leader, unless the session has the option `readOnly` or `resume`.
- * - `OUTCOME_UNKNOWN` for a write that may or may not have been applied: after an abort, `close` or a failure of the replica, if the
- *   session expired and the replica caught up by a snapshot, or if a client lost its connection.
+ * - `OVERLOADED` beyond 16,384 pending requests or waiting reads of the session, or 64 MiB of
+ *   pending requests of the thread. {@link Coordinator.patient} waits instead.
+ * - `CONNECTION_LOSS` for an asynchronous read without a leader, unless the session has the option
+ *   `readOnly` or `resume`.
+ * - `OUTCOME_UNKNOWN` for a write that may or may not have been applied: after an abort, `close` or
+ *   a failure of the replica, if the session expired and the replica caught up by a snapshot, or if
+ *   a client lost its connection.
  *
- * A call that rejects because of its `signal`, or because the session has ended, never causes an unhandled rejection.
+ * A call that rejects because of its `signal`, or because the session has ended, never causes an
+ * unhandled rejection.
  */
 export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   readonly #target: SessionTarget
@@ -93,32 +105,46 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
     if (prefix === '' && !isPatient) target.rootObject ??= this
   }
 
-  /** The session id, which is never reused; 0 until the session is open. For a client it can be a `bigint`. */
+  /**
+   * The session id, which is never reused; 0 until the session is open. For a client it can be a
+   * `bigint`.
+   */
   abstract get id(): Id
 
-  /** The error with which the session rejects every call, once it is closing or has ended; `undefined` while it is open. */
+  /**
+   * The error with which the session rejects every call, once it is closing or has ended;
+   * `undefined` while it is open.
+   */
   get endReason(): Error | undefined {
     const { refusal } = this.#target.core
     return refusal && refusalError(refusal)
   }
 
-  /** The actual session timeout in ms. The session expires if the ensemble does not hear from it for this long. */
+  /**
+   * The actual session timeout in ms. The session expires if the ensemble does not hear from it for
+   * this long.
+   */
   get timeout(): number {
     return this.#target.core.timeoutMs
   }
 
-  /** The current {@link SessionState}. To check whether the session still owns its locks and ephemeral znodes, use `alive`. */
+  /**
+   * The current {@link SessionState}. To check whether the session still owns its locks and
+   * ephemeral znodes, use `alive`.
+   */
   get state(): SessionState {
     return this.#target.core.state
   }
 
   /**
-   * True while this session certainly still owns its locks and ephemeral znodes. It turns `false` *before* the ensemble can expire the
-   * session, also if this thread was blocked, and from the call of `close` on. It turns `true` again if the ensemble confirms the
-   * session before it has expired.
+   * True while this session certainly still owns its locks and ephemeral znodes. It turns `false`
+   * *before* the ensemble can expire the session, also if this thread was blocked, and from the
+   * call of `close` on. It turns `true` again if the ensemble confirms the session before it has
+   * expired.
    *
-   * With `resume` it also turns `true` in the next session, which owns nothing yet. So keep the value of {@link Coordinator.current}
-   * when you create an ephemeral znode, and check the `alive` of that object.
+   * With `resume` it also turns `true` in the next session, which owns nothing yet. So keep the
+   * value of {@link Coordinator.current} when you create an ephemeral znode, and check the `alive`
+   * of that object.
    */
   get alive(): boolean {
     return this.#target.core.alive
@@ -127,13 +153,15 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   /**
    * Adds a listener for an event of the session. There is no event named `error`.
    *
-   * - `state`: the state has changed. The listener also gets an error if the session has expired or failed.
+   * - `state`: the state has changed. The listener also gets an error if the session has expired or
+   *   failed.
    * - `lapse`: `alive` has turned `false`.
    * - `resume`: with the option `resume`, the next session is open after an expiry.
-   * - `watch`: a watch set with `watch: true` has fired. A namespace reports only watches that were set through it.
+   * - `watch`: a watch set with `watch: true` has fired. A namespace reports only watches that were
+   *   set through it.
    *
-   * The listener runs in the `AsyncLocalStorage` context of this call. If it throws, the other listeners still run, and the error is
-   * rethrown as an uncaught exception.
+   * The listener runs in the `AsyncLocalStorage` context of this call. If it throws, the other
+   * listeners still run, and the error is rethrown as an uncaught exception.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if there is no event of that name.
    */
@@ -142,22 +170,28 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
     return this
   }
 
-  /** Adds a listener that is removed before its first call. {@link Coordinator.on} lists the events. */
+  /**
+   * Adds a listener that is removed before its first call. {@link Coordinator.on} lists the events.
+   */
   once<Name extends keyof EventsOf>(name: Name, listener: EventsOf<this>[Name]): this {
     this.#listeners(name).add(name, listener, true)
     return this
   }
 
-  /** Removes a listener that `on` or `once` has added. If it was added several times, removes the latest registration. */
+  /**
+   * Removes a listener that `on` or `once` has added. If it was added several times, removes the
+   * latest registration.
+   */
   off<Name extends keyof EventsOf>(name: Name, listener: EventsOf<this>[Name]): this {
     this.#listeners(name).remove(name, listener)
     return this
   }
 
   /**
-   * Waits until this session has expired, and resolves with a new session that replaces it. Every call returns the same
-   * new session, which has the same replica, timeout, identities and namespace. The new session can be replaced in the
-   * same way. Closing any session of this chain closes the newest one and ends the chain.
+   * Waits until this session has expired, and resolves with a new session that replaces it. Every
+   * call returns the same new session, which has the same replica, timeout, identities and
+   * namespace. The new session can be replaced in the same way. Closing any session of this chain
+   * closes the newest one and ends the chain.
    *
    * @throws ZooKeeperError `SESSION_CLOSED` if a session of the chain or the replica was closed.
    * @throws ZooKeeperError `REPLICA_FAILED` if the replica has stopped for good.
@@ -179,13 +213,16 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   }
 
   /**
-   * Closes the session, also when called on a namespace. The ensemble deletes its ephemeral znodes, which releases its locks. Closing
-   * the last session from `join` also closes the replica with all its sessions.
+   * Closes the session, also when called on a namespace. The ensemble deletes its ephemeral znodes,
+   * which releases its locks. Closing the last session from `join` also closes the replica with all
+   * its sessions.
    *
-   * Waits for the ensemble for at most `timeout` (2,000 ms by default). Writes that are still undecided then reject with
-   * `OUTCOME_UNKNOWN`. `close` itself rejects only for invalid options. Every call returns the same promise.
+   * Waits for the ensemble for at most `timeout` (2,000 ms by default). Writes that are still
+   * undecided then reject with `OUTCOME_UNKNOWN`. `close` itself rejects only for invalid options.
+   * Every call returns the same promise.
    *
-   * Running jobs of recipes are not awaited. For a graceful shutdown, use {@link Coordinator.drain}.
+   * Running jobs of recipes are not awaited. For a graceful shutdown, use
+   * {@link Coordinator.drain}.
    */
   close(options?: CloseOptions): Promise<void> {
     const target = this.#target
@@ -193,14 +230,17 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   }
 
   /**
-   * Shuts the session down gracefully, as after SIGTERM. Recipes stop accepting new work (queue items, scheduled runs, leadership and
-   * shards), and the signals of the jobs of `singleton` and `shards` are aborted. Running jobs and held locks get `timeout` (7,000 ms
-   * by default) to finish, and can still use the session. Then the session is closed. For the last session from `join`, this covers
-   * all sessions of the thread.
+   * Shuts the session down gracefully, as after SIGTERM. Recipes stop accepting new work (queue
+   * items, scheduled runs, leadership and shards), and the signals of the jobs of `singleton` and
+   * `shards` are aborted. Running jobs and held locks get `timeout` (7,000 ms by default) to
+   * finish, and can still use the session. Then the session is closed. For the last session from
+   * `join`, this covers all sessions of the thread.
    *
-   * Your process manager must wait longer than the drain before it kills the process. Every call returns the same promise.
+   * Your process manager must wait longer than the drain before it kills the process. Every call
+   * returns the same promise.
    *
-   * @returns `true` if all jobs have finished; otherwise `false`, after a warning that names the remaining jobs.
+   * @returns `true` if all jobs have finished; otherwise `false`, after a warning that names the
+   *   remaining jobs.
    */
   drain(options?: DrainOptions): Promise<boolean> {
     const { chain } = this.#target
@@ -227,34 +267,36 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   }
 
   /**
-   * @internal Returns a pair that no other call returns, in any process. Unlike `id`, the session id in the pair is not 0 while a
-   *   resuming session waits for the next session.
+   * @internal Returns a pair that no other call returns, in any process. Unlike `id`, the session
+   *   id in the pair is not 0 while a resuming session waits for the next session.
    */
   uniqueId(): [session: Id, number: number] {
     return [this.current.id, this.#target.chain.nextNumber()]
   }
 
   /**
-   * True if this object continues in a new session after an expiry, because it was opened with the option `resume`. Its namespaces,
-   * watches, identities and listeners then stay, and pending writes take effect once and in order. Its ephemeral znodes are gone:
-   * create them again on the event `resume`. Between two sessions, `state` is `suspended`, `alive` is `false` and `id` is 0.
+   * True if this object continues in a new session after an expiry, because it was opened with the
+   * option `resume`. Its namespaces, watches, identities and listeners then stay, and pending
+   * writes take effect once and in order. Its ephemeral znodes are gone: create them again on the
+   * event `resume`. Between two sessions, `state` is `suspended`, `alive` is `false` and `id` is 0.
    */
   get resumes(): boolean {
     return this.#target.resumes
   }
 
   /**
-   * The current session as an object that does not resume. Use it for writes that must not outlive a lock or an ephemeral znode: a
-   * write through it never takes effect after they are gone. Between two sessions it is the expired session. Without the option
-   * `resume` it is this object.
+   * The current session as an object that does not resume. Use it for writes that must not outlive
+   * a lock or an ephemeral znode: a write through it never takes effect after they are gone.
+   * Between two sessions it is the expired session. Without the option `resume` it is this object.
    */
   get current(): this {
     return this.resumes ? this.#objectForTarget(this.#target.chain.current) : this
   }
 
   /**
-   * The same session with backpressure: when too many requests are pending, its calls wait in order instead of rejecting with
-   * `OVERLOADED`. Recipes use it. Waiting calls keep their data in memory.
+   * The same session with backpressure: when too many requests are pending, its calls wait in order
+   * instead of rejecting with `OVERLOADED`. Recipes use it. Waiting calls keep their data in
+   * memory.
    *
    * At a client, a write through it also survives a lost connection, and takes effect exactly once.
    */
@@ -265,7 +307,10 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
     return this.#patient as this
   }
 
-  /** The same session with paths of the whole tree: without its namespace (chroot), and with backpressure. @internal */
+  /**
+   * The same session with paths of the whole tree: without its namespace (chroot), and with
+   * backpressure. @internal
+   */
   get whole(): this {
     return this.#objectForTarget(this.#target, '', false).patient
   }
@@ -275,19 +320,25 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
     await this.close()
   }
 
-  /** The clock and timers that the session uses: those of the machine, or virtual time under `vivarium/testing`. */
+  /**
+   * The clock and timers that the session uses: those of the machine, or virtual time under
+   * `vivarium/testing`.
+   */
   get clock(): Clock {
     return this.#target.core.clock
   }
 
   /**
-   * Returns a session object whose root is `path`, like ZooKeeper's chroot. All paths in its arguments, results, errors and events are
-   * relative to `path`, and no path leads out of it. Namespaces can be nested.
+   * Returns a session object whose root is `path`, like ZooKeeper's chroot. All paths in its
+   * arguments, results, errors and events are relative to `path`, and no path leads out of it.
+   * Namespaces can be nested.
    *
-   * It is the same session, with the same id, lease, request order and identities, so closing the namespace closes the session. Its
-   * `watch` event and `removeWatches` cover only watches that were set through it.
+   * It is the same session, with the same id, lease, request order and identities, so closing the
+   * namespace closes the session. Its `watch` event and `removeWatches` cover only watches that
+   * were set through it.
    *
-   * No znode is created. Call `createPath(path)` first, or `create` in the namespace rejects with `NO_NODE`.
+   * No znode is created. Call `createPath(path)` first, or `create` in the namespace rejects with
+   * `NO_NODE`.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid.
    */
@@ -296,14 +347,17 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   }
 
   /**
-   * Creates a znode, and resolves with its actual path, which ends with the sequence number if the znode is `sequential`. The znode is
-   * persistent, unless the option `ephemeral`, `container` or `ttl` is set; these options replace ZooKeeper's `CreateMode`. The parent
-   * must exist: {@link Coordinator.createPath} also creates missing ancestors.
+   * Creates a znode, and resolves with its actual path, which ends with the sequence number if the
+   * znode is `sequential`. The znode is persistent, unless the option `ephemeral`, `container` or
+   * `ttl` is set; these options replace ZooKeeper's `CreateMode`. The parent must exist:
+   * {@link Coordinator.createPath} also creates missing ancestors.
    *
-   * @param path An absolute path of at most 4 KiB, without a trailing slash. {@link encodeName} makes a valid name from any string.
+   * @param path An absolute path of at most 4 KiB, without a trailing slash. {@link encodeName}
+   *   makes a valid name from any string.
    * @param data A string (stored as UTF-8) or bytes, at most 1 MiB. Without it, the znode is empty.
-   * @throws ZooKeeperError with the first code that applies: `INVALID_ACL`, `NO_NODE` (the parent is missing), `NO_AUTH` (no CREATE
-   *   permission on the parent), `NODE_EXISTS`, `NO_CHILDREN_FOR_EPHEMERALS`, `QUOTA_EXCEEDED`.
+   * @throws ZooKeeperError with the first code that applies: `INVALID_ACL`, `NO_NODE` (the parent
+   *   is missing), `NO_AUTH` (no CREATE permission on the parent), `NODE_EXISTS`,
+   *   `NO_CHILDREN_FOR_EPHEMERALS`, `QUOTA_EXCEEDED`.
    * @throws TypeError (`BAD_ARGUMENTS`, `DATA_TOO_LARGE`) if an argument is invalid.
    * @example
    * ```ts
@@ -324,10 +378,12 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
     options?: CreateOptions & { stat?: false | undefined },
   ): Promise<string>
   /**
-   * Creates a znode, and resolves with its actual path and its {@link Stat}, like ZooKeeper's `create2`. The parent must exist.
+   * Creates a znode, and resolves with its actual path and its {@link Stat}, like ZooKeeper's
+   * `create2`. The parent must exist.
    *
-   * @throws ZooKeeperError with the first code that applies: `INVALID_ACL`, `NO_NODE` (the parent is missing), `NO_AUTH` (no CREATE
-   *   permission on the parent), `NODE_EXISTS`, `NO_CHILDREN_FOR_EPHEMERALS`, `QUOTA_EXCEEDED`.
+   * @throws ZooKeeperError with the first code that applies: `INVALID_ACL`, `NO_NODE` (the parent
+   *   is missing), `NO_AUTH` (no CREATE permission on the parent), `NODE_EXISTS`,
+   *   `NO_CHILDREN_FOR_EPHEMERALS`, `QUOTA_EXCEEDED`.
    * @throws TypeError (`BAD_ARGUMENTS`, `DATA_TOO_LARGE`) if an argument is invalid.
    */
   create(
@@ -348,22 +404,25 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   /**
    * Deletes a znode that has no children. {@link Coordinator.deleteRecursive} deletes a subtree.
    *
-   * @param version Deletes the znode only if its `stat.version` has this value. The default, −1, matches any version.
-   * @throws ZooKeeperError with the first code that applies: `BAD_ARGUMENTS` (the root, or `/zookeeper` and its fixed children),
-   *   `NO_NODE` (the parent is missing), `NO_AUTH` (no DELETE permission on the parent), `NO_NODE`, `BAD_VERSION`, `NOT_EMPTY`.
+   * @param version Deletes the znode only if its `stat.version` has this value. The default, −1,
+   *   matches any version.
+   * @throws ZooKeeperError with the first code that applies: `BAD_ARGUMENTS` (the root, or
+   *   `/zookeeper` and its fixed children), `NO_NODE` (the parent is missing), `NO_AUTH` (no DELETE
+   *   permission on the parent), `NO_NODE`, `BAD_VERSION`, `NOT_EMPTY`.
    */
   delete(path: string, version = -1, options?: RequestOptions): Promise<void> {
     return this.#submit(options, () => deleteBody(this.#namespace, path, version), nothing)
   }
 
   /**
-   * Replaces the data of an existing znode, and resolves with its new {@link Stat}. Watches fire even if the data is the same.
+   * Replaces the data of an existing znode, and resolves with its new {@link Stat}. Watches fire
+   * even if the data is the same.
    *
    * @param data A string (stored as UTF-8) or bytes, at most 1 MiB.
-   * @param version For a compare-and-set (optimistic locking), the `stat.version` that you have read. The default, −1, matches any
-   *   version.
-   * @throws ZooKeeperError with the first code that applies: `NO_NODE`, `NO_AUTH` (no WRITE permission), `QUOTA_EXCEEDED`,
-   *   `BAD_VERSION`.
+   * @param version For a compare-and-set (optimistic locking), the `stat.version` that you have
+   *   read. The default, −1, matches any version.
+   * @throws ZooKeeperError with the first code that applies: `NO_NODE`, `NO_AUTH` (no WRITE
+   *   permission), `QUOTA_EXCEEDED`, `BAD_VERSION`.
    * @throws TypeError (`BAD_ARGUMENTS`, `DATA_TOO_LARGE`) if an argument is invalid.
    */
   setData(path: string, data: Data, version = -1, options?: RequestOptions): Promise<Stat<Id>> {
@@ -375,12 +434,14 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   }
 
   /**
-   * Replaces the access control list of a znode, and resolves with its new {@link Stat}, in which only `aversion` has increased. The
-   * children keep their ACLs. No watch fires.
+   * Replaces the access control list of a znode, and resolves with its new {@link Stat}, in which
+   * only `aversion` has increased. The children keep their ACLs. No watch fires.
    *
    * @param acl At most 128 entries and 8 KiB. The export `acl` has builders.
-   * @param version Is compared with `stat.aversion`, not with `stat.version`. The default, −1, matches any version.
-   * @throws ZooKeeperError with the first code that applies: `INVALID_ACL`, `NO_NODE`, `NO_AUTH` (no ADMIN permission), `BAD_VERSION`.
+   * @param version Is compared with `stat.aversion`, not with `stat.version`. The default, −1,
+   *   matches any version.
+   * @throws ZooKeeperError with the first code that applies: `INVALID_ACL`, `NO_NODE`, `NO_AUTH`
+   *   (no ADMIN permission), `BAD_VERSION`.
    */
   setACL(
     path: string,
@@ -396,13 +457,15 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   }
 
   /**
-   * Applies several writes as one atomic transaction: all of them at one zxid, or none. Resolves with one result per operation, in the
-   * same order.
+   * Applies several writes as one atomic transaction: all of them at one zxid, or none. Resolves
+   * with one result per operation, in the same order.
    *
    * @param ops Operations built with {@link op}: at most 1,000, with 4 MiB in total.
-   * @throws ZooKeeperError with the code of the first operation that failed, and its `index`. In the error's `results`, the operations
-   *   before it have the code `OK` and those after it `RUNTIME_INCONSISTENCY`, although none was applied.
-   * @throws TypeError (`BAD_ARGUMENTS`, `DATA_TOO_LARGE`) if an operation is invalid or a limit is exceeded.
+   * @throws ZooKeeperError with the code of the first operation that failed, and its `index`. In
+   *   the error's `results`, the operations before it have the code `OK` and those after it
+   *   `RUNTIME_INCONSISTENCY`, although none was applied.
+   * @throws TypeError (`BAD_ARGUMENTS`, `DATA_TOO_LARGE`) if an operation is invalid or a limit is
+   *   exceeded.
    * @example
    * ```ts
    * import { join, op } from 'vivarium'
@@ -425,26 +488,29 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   }
 
   /**
-   * Returns a builder for a {@link Coordinator.multi}, as in `zk.transaction().check('/a', 3).delete('/b').commit()`. Nothing is sent
-   * before `commit`.
+   * Returns a builder for a {@link Coordinator.multi}, as in
+   * `zk.transaction().check('/a', 3).delete('/b').commit()`. Nothing is sent before `commit`.
    */
   transaction(): Transaction<Id> {
     return new Transaction((ops, options) => this.multi(ops, options))
   }
 
   /**
-   * Resolves when this replica, or the server of this client, has applied everything that was committed before the call. Reads can
-   * otherwise be slightly stale, so call it before a read that must see the latest writes of other processes (a linearizable read).
+   * Resolves when this replica, or the server of this client, has applied everything that was
+   * committed before the call. Reads can otherwise be slightly stale, so call it before a read that
+   * must see the latest writes of other processes (a linearizable read).
    *
-   * @param path Is only validated: as in ZooKeeper, a sync covers the whole tree. The default is `/`.
+   * @param path Is only validated: as in ZooKeeper, a sync covers the whole tree. The default is
+   *   `/`.
    */
   sync(path = '/', options?: RequestOptions): Promise<void> {
     return this.#submit(options, () => syncBody(path), nothing)
   }
 
   /**
-   * The recipes' state for this session, which its namespaces and its `patient` share. An object that resumes keeps its context
-   * through expiries, while each of its `current` sessions has its own.
+   * The recipes' state for this session, which its namespaces and its `patient` share. An object
+   * that resumes keeps its context through expiries, while each of its `current` sessions has its
+   * own.
    *
    * @internal
    */
@@ -452,27 +518,35 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
     return this.#target.context
   }
 
-  /** The internals behind this object: its namespace (chroot), credentials, local tree and held writes. @internal */
+  /**
+   * The internals behind this object: its namespace (chroot), credentials, local tree and held
+   * writes. @internal
+   */
   get scope(): Namespace {
     return this.#namespace
   }
 
   /**
-   * Sets a persistent watch, and returns an async iterator over its events, in zxid order. It reports the creation, data changes and
-   * deletion of the znode, and changes of its list of children. With `recursive`, it reports the creation, data changes and deletion
-   * of each znode in the subtree instead. The znode need not exist. Events contain no data: read the znode to get it.
+   * Sets a persistent watch, and returns an async iterator over its events, in zxid order. It
+   * reports the creation, data changes and deletion of the znode, and changes of its list of
+   * children. With `recursive`, it reports the creation, data changes and deletion of each znode in
+   * the subtree instead. The znode need not exist. Events contain no data: read the znode to get
+   * it.
    *
-   * At a replica, the watch is set before the call returns, and no event is lost while the session lives; but if the replica catches
-   * up by a snapshot, several changes of a znode can be merged. At a client, the watch is set when the server has answered, so await
-   * any later call before you rely on it. There are no events for znodes that the session may not read.
+   * At a replica, the watch is set before the call returns, and no event is lost while the session
+   * lives; but if the replica catches up by a snapshot, several changes of a znode can be merged.
+   * At a client, the watch is set when the server has answered, so await any later call before you
+   * rely on it. There are no events for znodes that the session may not read.
    *
-   * The watch lasts until the loop is left, `removeWatches` removes it, the signal is aborted or the session ends. If the session is
-   * closed, the iterator ends without an error.
+   * The watch lasts until the loop is left, `removeWatches` removes it, the signal is aborted or
+   * the session ends. If the session is closed, the iterator ends without an error.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) synchronously, if an argument is invalid.
-   * @throws ZooKeeperError synchronously: `OVERLOADED` if there are too many watches, or the error that ended the session.
-   * @throws From the iterator, after its buffered events: `OVERLOADED` if more than 10,000 events were waiting (read the state again);
-   *   `SESSION_EXPIRED` unless the session resumes; `REPLICA_FAILED`; or `signal.reason`.
+   * @throws ZooKeeperError synchronously: `OVERLOADED` if there are too many watches, or the error
+   *   that ended the session.
+   * @throws From the iterator, after its buffered events: `OVERLOADED` if more than 10,000 events
+   *   were waiting (read the state again); `SESSION_EXPIRED` unless the session resumes;
+   *   `REPLICA_FAILED`; or `signal.reason`.
    * @example
    * ```ts
    * import { join } from 'vivarium'
@@ -496,9 +570,10 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   }
 
   /**
-   * Removes the watches on a path: all of them, or those of one listener or one `type`. Only watches that were set through this
-   * session object are removed. Before the call returns, each listener gets the event `DataWatchRemoved`, `ChildWatchRemoved` or
-   * `PersistentWatchRemoved`. Iterators end after that event.
+   * Removes the watches on a path: all of them, or those of one listener or one `type`. Only
+   * watches that were set through this session object are removed. Before the call returns, each
+   * listener gets the event `DataWatchRemoved`, `ChildWatchRemoved` or `PersistentWatchRemoved`.
+   * Iterators end after that event.
    *
    * @throws ZooKeeperError `NO_WATCHER` if there was no such watch.
    */
@@ -511,40 +586,46 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   }
 
   /**
-   * Creates a znode and its missing ancestors, like `mkdir -p`, `mkdirp` or Curator's `creatingParentsIfNeeded`. Resolves with the
-   * actual path. The ancestors are empty persistent znodes with the same ACL. In a namespace, nothing above its root is created.
+   * Creates a znode and its missing ancestors, like `mkdir -p`, `mkdirp` or Curator's
+   * `creatingParentsIfNeeded`. Resolves with the actual path. The ancestors are empty persistent
+   * znodes with the same ACL. In a namespace, nothing above its root is created.
    *
-   * Existing znodes are not changed: if the znode itself exists, the call succeeds and does *not* write `data`. The call is not
-   * atomic, and other sessions may create or delete the same znodes meanwhile.
+   * Existing znodes are not changed: if the znode itself exists, the call succeeds and does *not*
+   * write `data`. The call is not atomic, and other sessions may create or delete the same znodes
+   * meanwhile.
    *
-   * @throws ZooKeeperError `NODE_EXISTS` if the znode exists and the option `ephemeral` is set; otherwise the errors of
-   *   {@link Coordinator.create}. With `sequential`, each call creates a new znode with the next number.
+   * @throws ZooKeeperError `NODE_EXISTS` if the znode exists and the option `ephemeral` is set;
+   *   otherwise the errors of {@link Coordinator.create}. With `sequential`, each call creates a
+   *   new znode with the next number.
    */
   abstract createPath(path: string, data?: Data, options?: CreatePathOptions): Promise<string>
 
   /**
-   * Deletes a znode and its whole subtree, children first, up to 1,000 at a time. Resolves when the znode is gone. Requires READ
-   * permission on the whole subtree.
+   * Deletes a znode and its whole subtree, children first, up to 1,000 at a time. Resolves when the
+   * znode is gone. Requires READ permission on the whole subtree.
    *
-   * The deletion is not atomic: znodes that others create meanwhile are deleted too, and after a rejection a part of the subtree may
-   * already be deleted.
+   * The deletion is not atomic: znodes that others create meanwhile are deleted too, and after a
+   * rejection a part of the subtree may already be deleted.
    *
-   * @throws ZooKeeperError `NO_NODE` if the znode did not exist; `NO_AUTH`, with the path, if a permission is missing.
+   * @throws ZooKeeperError `NO_NODE` if the znode did not exist; `NO_AUTH`, with the path, if a
+   *   permission is missing.
    * @throws TypeError (`BAD_ARGUMENTS`) for the root, and for `/zookeeper` and its fixed children.
    */
   abstract deleteRecursive(path: string, options?: RequestOptions): Promise<void>
 
   /**
-   * Limits the number of znodes or the bytes of data in a subtree. An omitted limit keeps its value, and −1 removes a limit. Only
-   * `hardCount` and `hardBytes` are enforced.
+   * Limits the number of znodes or the bytes of data in a subtree. An omitted limit keeps its
+   * value, and −1 removes a limit. Only `hardCount` and `hardBytes` are enforced.
    *
-   * As in ZooKeeper, quotas are stored below `/zookeeper/quota`, where everybody may write unless you set an ACL. There,
-   * `<path>/zookeeper_limits` has the limits, and `zookeeper_stats` beside it shows the usage. When a quota is set, every replica
-   * counts the subtree znode by znode.
+   * As in ZooKeeper, quotas are stored below `/zookeeper/quota`, where everybody may write unless
+   * you set an ACL. There, `<path>/zookeeper_limits` has the limits, and `zookeeper_stats` beside
+   * it shows the usage. When a quota is set, every replica counts the subtree znode by znode.
    *
-   * @throws ZooKeeperError `NO_NODE` if the znode does not exist; `BAD_ARGUMENTS` if an ancestor or a descendant has a quota, because
-   *   quotas cannot be nested. The message names the other quota, by its path in the whole tree even in a namespace.
-   * @throws TypeError (`BAD_ARGUMENTS`) for the root, for `/zookeeper` and its subtree, or if no limit is given.
+   * @throws ZooKeeperError `NO_NODE` if the znode does not exist; `BAD_ARGUMENTS` if an ancestor or
+   *   a descendant has a quota, because quotas cannot be nested. The message names the other quota,
+   *   by its path in the whole tree even in a namespace.
+   * @throws TypeError (`BAD_ARGUMENTS`) for the root, for `/zookeeper` and its subtree, or if no
+   *   limit is given.
    */
   abstract setQuota(path: string, limits: QuotaLimits, options?: RequestOptions): Promise<void>
 
@@ -555,41 +636,49 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    */
   abstract removeQuota(path: string, options?: RequestOptions): Promise<void>
 
-  /** Resolves with the limits and the usage of a znode's quota, or with `undefined` if the znode itself has no quota. */
+  /**
+   * Resolves with the limits and the usage of a znode's quota, or with `undefined` if the znode
+   * itself has no quota.
+   */
   abstract getQuota(path: string, options?: RequestOptions): Promise<Quota | undefined>
 
   /**
-   * Authenticates the session, like ZooKeeper's `addAuthInfo`. For the scheme `digest`, `auth` is `user:password`. Later calls also
-   * have the permissions that ACLs give to this identity. An identity cannot be removed.
+   * Authenticates the session, like ZooKeeper's `addAuthInfo`. For the scheme `digest`, `auth` is
+   * `user:password`. Later calls also have the permissions that ACLs give to this identity. An
+   * identity cannot be removed.
    *
-   * @throws ZooKeeperError `AUTH_FAILED` if the credentials are refused. Unlike in ZooKeeper, the session stays open.
+   * @throws ZooKeeperError `AUTH_FAILED` if the credentials are refused. Unlike in ZooKeeper, the
+   *   session stays open.
    */
   abstract addAuth(scheme: string, auth: string | Uint8Array): Promise<void>
 
   /**
-   * Resolves with the identities that `addAuth` has added; by default there are none. A `digest` identity has only the user's name,
-   * without the hash of the password.
+   * Resolves with the identities that `addAuth` has added; by default there are none. A `digest`
+   * identity has only the user's name, without the hash of the password.
    */
   abstract whoAmI(): Promise<Identity[]>
 
   /**
-   * Resolves with the {@link Stat} of a znode, or with `null` if the znode does not exist. The option `watch` sets a watch in both
-   * cases, so it can wait for the creation of a znode.
+   * Resolves with the {@link Stat} of a znode, or with `null` if the znode does not exist. The
+   * option `watch` sets a watch in both cases, so it can wait for the creation of a znode.
    *
-   * @throws ZooKeeperError `NO_AUTH` if the znode exists and the READ permission is missing; `CONNECTION_LOSS` without a leader,
-   *   unless the session has the option `readOnly` or `resume`.
+   * @throws ZooKeeperError `NO_AUTH` if the znode exists and the READ permission is missing;
+   *   `CONNECTION_LOSS` without a leader, unless the session has the option `readOnly` or `resume`.
    */
   abstract exists(path: string, options?: ReadOptions): Promise<Stat<Id> | null>
 
   /**
-   * Reads the data and the {@link Stat} of a znode. `data` is a `Buffer`, unless `encoding` is `'utf8'` or `'json'`; JSON values are
-   * deeply frozen. The option `watch` sets a one-time watch if the read succeeds.
+   * Reads the data and the {@link Stat} of a znode. `data` is a `Buffer`, unless `encoding` is
+   * `'utf8'` or `'json'`; JSON values are deeply frozen. The option `watch` sets a one-time watch
+   * if the read succeeds.
    *
-   * The read sees all earlier writes of this session. It may miss the latest writes of other processes, unless you call
-   * {@link Coordinator.sync} first. A replica answers from the memory of this process.
+   * The read sees all earlier writes of this session. It may miss the latest writes of other
+   * processes, unless you call {@link Coordinator.sync} first. A replica answers from the memory of
+   * this process.
    *
-   * @throws ZooKeeperError `NO_NODE`; `NO_AUTH` without READ permission; `BAD_DATA` if the data is not valid in that encoding;
-   *   `CONNECTION_LOSS` without a leader, unless the session has the option `readOnly` or `resume`.
+   * @throws ZooKeeperError `NO_NODE`; `NO_AUTH` without READ permission; `BAD_DATA` if the data is
+   *   not valid in that encoding; `CONNECTION_LOSS` without a leader, unless the session has the
+   *   option `readOnly` or `resume`.
    * @example
    * ```ts
    * import { join } from 'vivarium'
@@ -611,11 +700,12 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   ): Promise<{ data: Decoded[E]; stat: Stat<Id> }>
 
   /**
-   * Resolves with the names (not the paths) of a znode's children, and with the {@link Stat} of the znode itself. The names have no
-   * defined order, so sort sequential znodes yourself. The option `watch` sets a one-time watch on the list if the read succeeds.
+   * Resolves with the names (not the paths) of a znode's children, and with the {@link Stat} of the
+   * znode itself. The names have no defined order, so sort sequential znodes yourself. The option
+   * `watch` sets a one-time watch on the list if the read succeeds.
    *
-   * @throws ZooKeeperError `NO_NODE`; `NO_AUTH` without READ permission; `CONNECTION_LOSS` without a leader, unless the session has
-   *   the option `readOnly` or `resume`.
+   * @throws ZooKeeperError `NO_NODE`; `NO_AUTH` without READ permission; `CONNECTION_LOSS` without
+   *   a leader, unless the session has the option `readOnly` or `resume`.
    */
   abstract getChildren(
     path: string,
@@ -623,8 +713,9 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   ): Promise<{ children: string[]; stat: Stat<Id> }>
 
   /**
-   * Reads several znodes from one consistent snapshot, at one zxid. Resolves with one result per read, in the same order. A read that
-   * fails does not reject the call: its result is `{ kind: 'error', code, errno }`. Sets no watch.
+   * Reads several znodes from one consistent snapshot, at one zxid. Resolves with one result per
+   * read, in the same order. A read that fails does not reject the call: its result is
+   * `{ kind: 'error', code, errno }`. Sets no watch.
    *
    * @param reads At most 1,000 reads, built with `op.getData` and `op.getChildren`.
    */
@@ -634,9 +725,11 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   ): Promise<ReadResults<Reads, Id>>
 
   /**
-   * Resolves with the access control list and the {@link Stat} of a znode. Without ADMIN permission, password hashes are masked.
+   * Resolves with the access control list and the {@link Stat} of a znode. Without ADMIN
+   * permission, password hashes are masked.
    *
-   * @throws ZooKeeperError `NO_NODE`; `NO_AUTH` if the session has neither READ nor ADMIN permission.
+   * @throws ZooKeeperError `NO_NODE`; `NO_AUTH` if the session has neither READ nor ADMIN
+   *   permission.
    */
   abstract getACL(
     path: string,
@@ -646,20 +739,23 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   /**
    * Resolves with the paths of the ephemeral znodes that *this session* owns.
    *
-   * @param prefix Selects the paths that start with this string, so `/a` also finds `/ab`. The default is `/`.
+   * @param prefix Selects the paths that start with this string, so `/a` also finds `/ab`. The
+   *   default is `/`.
    */
   abstract getEphemerals(prefix?: string, options?: RequestOptions): Promise<string[]>
 
   /**
-   * Resolves with the number of all descendants of a znode, without the znode itself. Takes time proportional to that number.
+   * Resolves with the number of all descendants of a znode, without the znode itself. Takes time
+   * proportional to that number.
    *
    * @throws ZooKeeperError `NO_NODE`; `NO_AUTH` without READ permission on the znode itself.
    */
   abstract getAllChildrenNumber(path: string, options?: RequestOptions): Promise<number>
 
   /**
-   * Sets a persistent watch, which calls `listener` for each event until `removeWatches` removes it or the session ends.
-   * {@link WatchMode} describes the modes. The znode need not exist. Adding the same listener in the same mode again changes nothing.
+   * Sets a persistent watch, which calls `listener` for each event until `removeWatches` removes it
+   * or the session ends. {@link WatchMode} describes the modes. The znode need not exist. Adding
+   * the same listener in the same mode again changes nothing.
    *
    * @throws ZooKeeperError `OVERLOADED` if there are too many watches.
    */
@@ -668,15 +764,21 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   /** @internal The synchronous reads of recipes. */
   abstract get local(): LocalReads<Id>
 
-  /** @internal True for a replica. False for a client, whose synchronous reads see only the znodes that a `mirror` has cached. */
+  /**
+   * @internal True for a replica. False for a client, whose synchronous reads see only the znodes
+   *   that a `mirror` has cached.
+   */
   abstract get hasWholeTree(): boolean
 
-  /** Subscribes to a part of the tree, which `local` can read until the mirror is released. A client caches that part. @internal */
+  /**
+   * Subscribes to a part of the tree, which `local` can read until the mirror is released. A client
+   * caches that part. @internal
+   */
   abstract mirror(path: string, extent: Extent, listener?: MirrorListener): Mirror
 
   /**
-   * @internal Like `mirror`, but a replica also reports the changes to `listener`, through a watch. Returns an idempotent function
-   *   that stops the reports and releases the mirror.
+   * @internal Like `mirror`, but a replica also reports the changes to `listener`, through a watch.
+   *   Returns an idempotent function that stops the reports and releases the mirror.
    *
    * @throws ZooKeeperError `OVERLOADED` if the thread has too many watches.
    */
@@ -690,7 +792,10 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   /** @internal The operations of recipes that a replica and a client carry out differently. */
   abstract get access(): TreeAccess
 
-  /** The replica or the servers behind this session, which tell their limits and open further sessions. @internal */
+  /**
+   * The replica or the servers behind this session, which tell their limits and open further
+   * sessions. @internal
+   */
   abstract get origin(): Origin<Coordinator>
 
   /** Returns an object of this class for the namespace. */
@@ -723,7 +828,10 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
     return this.request(options, (signal) => handledOnAbort(send(signal), signal))
   }
 
-  /** Returns the session object for `target`, a session of the same chain. By default it has the namespace of this object. */
+  /**
+   * Returns the session object for `target`, a session of the same chain. By default it has the
+   * namespace of this object.
+   */
   #objectForTarget(
     target: SessionTarget,
     prefix = this.#namespace.prefix,

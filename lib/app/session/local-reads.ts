@@ -1,4 +1,7 @@
-/** Synchronous reads for which a missing znode is no error. On a client they need a mirror (mirror.ts). */
+/**
+ * Synchronous reads for which a missing znode is no error. On a client they need a mirror
+ * (mirror.ts).
+ */
 import type { AnySessionId, Stat } from '../../core/protocol/stat.js'
 import { ignore, SESSION_ENDED } from '../api/ignored-errors.js'
 import type { Coordinator } from './coordinator.js'
@@ -17,7 +20,10 @@ export function peekStat(
   }
 }
 
-/** False only if the local state shows that the znode created at `czxid` is gone, or was replaced by another. */
+/**
+ * False only if the local state shows that the znode created at `czxid` is gone, or was replaced by
+ * another.
+ */
 export function isThere(session: Coordinator, path: string, czxid: number): boolean {
   const stat = peekStat(session, path)
   return stat === undefined || stat?.czxid === czxid

@@ -1,10 +1,16 @@
-/** The sessions that `open` and `join` have returned in this thread, so that a shutdown of the process can drain them all. */
+/**
+ * The sessions that `open` and `join` have returned in this thread, so that a shutdown of the
+ * process can drain them all.
+ */
 import type { Coordinator } from './coordinator.js'
 
 /** `Symbol.for` returns the same symbol in each copy of the package. */
 const SESSIONS: unique symbol = Symbol.for('vivarium.openSessions')
 
-/** Ended sessions are removed whenever the thread's set has doubled, so that the amortized cost of a `join` is constant. */
+/**
+ * Ended sessions are removed whenever the thread's set has doubled, so that the amortized cost of a
+ * `join` is constant.
+ */
 let pruneAtSize = 0
 
 function references(): Set<WeakRef<Coordinator>> {

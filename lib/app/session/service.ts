@@ -1,6 +1,7 @@
 /**
- * The interface through which the adapters, `admin` and the gateway use the result of `open`, which they accept in place of a session.
- * That object keeps its `Service` under a symbol, so these modules need not import lib/open.
+ * The interface through which the adapters, `admin` and the gateway use the result of `open`, which
+ * they accept in place of a session. That object keeps its `Service` under a symbol, so these
+ * modules need not import lib/open.
  */
 import { isMarked } from '../../core/base/kind.js'
 import type { Coordinator } from './coordinator.js'
@@ -14,11 +15,14 @@ export interface SharedSource {
   readonly zk: Coordinator
 }
 
-/** The second argument of the option `onError` of `open`: says where a background error has occurred. */
+/**
+ * The second argument of the option `onError` of `open`: says where a background error has
+ * occurred.
+ */
 export interface ErrorContext {
   /**
-   * The kind of work that has failed. `session` means that an outage has lasted for the timeout, or that the session has ended.
-   * `adapter` means the socket.io adapter.
+   * The kind of work that has failed. `session` means that an outage has lasted for the timeout, or
+   * that the session has ended. `adapter` means the socket.io adapter.
    */
   readonly kind:
     | 'queue'
@@ -30,13 +34,22 @@ export interface ErrorContext {
     | 'settings'
     | 'adapter'
     | 'session'
-  /** The name of the queue, schedule, store or other resource. For `session` it is the directory or the connect string. */
+  /**
+   * The name of the queue, schedule, store or other resource. For `session` it is the directory or
+   * the connect string.
+   */
   readonly name: string
   /** For a failed job of a queue: the number of the attempt, starting at 1. */
   readonly attempt?: number
-  /** For a failed job of a queue: the item's `id`, if it has one that is short enough to be stored as text. */
+  /**
+   * For a failed job of a queue: the item's `id`, if it has one that is short enough to be stored
+   * as text.
+   */
   readonly id?: string
-  /** For a failed job of a queue: the item's `key`, if it has one that is short enough to be stored as text. */
+  /**
+   * For a failed job of a queue: the item's `key`, if it has one that is short enough to be stored
+   * as text.
+   */
   readonly key?: string
 }
 
@@ -48,7 +61,10 @@ export interface Service {
   readonly token: string | undefined
   /** @throws A `TimeoutError` if the ensemble has been unreachable for `timeoutMs` or longer. */
   checkEnsemble(path: string, timeoutMs: number): void
-  /** Returns the outcome of the call `running`. If that call times out, the service takes note of an outage. */
+  /**
+   * Returns the outcome of the call `running`. If that call times out, the service takes note of an
+   * outage.
+   */
   watch<T>(timeoutMs: number, running: Promise<T>): Promise<T>
   /** Calls `onError`. Never throws. */
   report(error: unknown, context: ErrorContext): void

@@ -1,4 +1,7 @@
-/** `gracefulShutdown`: on a signal it finishes requests and jobs, drains, runs the program's cleanup, and exits. */
+/**
+ * `gracefulShutdown`: on a signal it finishes requests and jobs, drains, runs the program's
+ * cleanup, and exits.
+ */
 import { inspect } from 'node:util'
 import {
   badArguments,
@@ -37,23 +40,26 @@ const log = new Log('shutdown')
 /** The options of {@link gracefulShutdown}. */
 export interface ShutdownOptions {
   /**
-   * The servers (of `node:http`, `node:https`, `node:http2` or `node:net`) that stop accepting requests.
-   * Pass a function, such as `() => io.close()`, for a server that is not one of Node's.
+   * The servers (of `node:http`, `node:https`, `node:http2` or `node:net`) that stop accepting
+   * requests. Pass a function, such as `() => io.close()`, for a server that is not one of Node's.
    * A server that you leave out, such as one for health checks, stays open.
    *
-   * The default is every server of `node:http` and `node:https` in this thread that has had a request. Name your servers if you
-   * can, because one that has had no request would go on accepting connections.
+   * The default is every server of `node:http` and `node:https` in this thread that has had a
+   * request. Name your servers if you can, because one that has had no request would go on
+   * accepting connections.
    */
   readonly server?: Closable | readonly Closable[] | undefined
   /**
-   * Closes what requests and jobs have used, such as a database pool, and may return a promise. It runs after the sessions are
-   * closed, so it cannot use the shared state. It gets the rest of `timeout`, and at least 2 s.
+   * Closes what requests and jobs have used, such as a database pool, and may return a promise. It
+   * runs after the sessions are closed, so it cannot use the shared state. It gets the rest of
+   * `timeout`, and at least 2 s.
    */
   readonly cleanup?: (() => unknown) | undefined
   /**
-   * The time in ms, from the signal, in which running jobs must finish. Requests get 80 % of it, and are then cut off with a
-   * warning. The process manager must wait longer than this time plus `cleanup`. The default fits the 10 s of Docker and of
-   * `startWorkers`. Without a leader, closing the sessions takes 2 s more.
+   * The time in ms, from the signal, in which running jobs must finish. Requests get 80 % of it,
+   * and are then cut off with a warning. The process manager must wait longer than this time plus
+   * `cleanup`. The default fits the 10 s of Docker and of `startWorkers`. Without a leader, closing
+   * the sessions takes 2 s more.
    *
    * @default 7000
    */
@@ -76,7 +82,10 @@ export interface ShutdownOptions {
   readonly closeSockets?: boolean | undefined
 }
 
-/** The minimum time for `cleanup`. Together with the default timeout, this is less than the 10 s after which Docker kills a process. */
+/**
+ * The minimum time for `cleanup`. Together with the default timeout, this is less than the 10 s
+ * after which Docker kills a process.
+ */
 const CLEANUP_MS_MIN = 2000
 /** The time for the last output after the cleanup, which also fits into those 10 s. */
 const OUTPUT_MS_MAX = 500
@@ -102,15 +111,17 @@ interface Registration {
  * Then the given session and all others that `open` or `join` has returned in this thread are
  * drained and closed, `cleanup` runs, and the process exits.
  *
- * The exit code is 1 if a job was cut off, `cleanup` has failed or timed out, or an exception was not caught. Otherwise it is
- * `process.exitCode`. A second SIGTERM is ignored. A further Ctrl-C, a second or more after the first signal, exits at once with
- * code 130. Several calls share one shutdown, which uses their longest delay and timeout, and runs their cleanups in reverse order. A call
- * forgets earlier ones whose sessions are closed, as after a hot reload.
+ * The exit code is 1 if a job was cut off, `cleanup` has failed or timed out, or an exception was
+ * not caught. Otherwise it is `process.exitCode`. A second SIGTERM is ignored. A further Ctrl-C, a
+ * second or more after the first signal, exits at once with code 130. Several calls share one
+ * shutdown, which uses their longest delay and timeout, and runs their cleanups in reverse order. A
+ * call forgets earlier ones whose sessions are closed, as after a hot reload.
  *
- * Call it in the main thread, and remove other listeners that exit on these signals, because they would cut the shutdown short.
+ * Call it in the main thread, and remove other listeners that exit on these signals, because they
+ * would cut the shutdown short.
  *
- * @param shared The result of `open`, a session, or a promise of either. With a promise, the process also exits cleanly while
- *   `open` is still waiting.
+ * @param shared The result of `open`, a session, or a promise of either. With a promise, the
+ *   process also exits cleanly while `open` is still waiting.
  * @returns A function that starts the same shutdown without a signal.
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
  * @example
@@ -168,7 +179,10 @@ function sessionOf(shared: unknown): Coordinator {
   )
 }
 
-/** Passed as `drained`. It never resolves, so that a program that awaits a call such as `consume` does not crash during its cleanup. */
+/**
+ * Passed as `drained`. It never resolves, so that a program that awaits a call such as `consume`
+ * does not crash during its cleanup.
+ */
 const NEVER = new Promise<never>(() => undefined)
 
 /** `process.exit` discards output that is still queued, as it is for a pipe with a slow reader. */
@@ -208,8 +222,8 @@ class Shutdown implements InstalledShutdown {
   }
 
   /**
-   * Registers a call of `gracefulShutdown`. Removes earlier registrations whose sessions are closed, as after a hot reload with
-   * the option `replace`.
+   * Registers a call of `gracefulShutdown`. Removes earlier registrations whose sessions are
+   * closed, as after a hot reload with the option `replace`.
    */
   add(registration: Registration): void {
     if (!this.#isAccepting) {
@@ -238,8 +252,8 @@ class Shutdown implements InstalledShutdown {
   start(): void {
     if (this.#startedAt !== undefined) return
     this.#startedAt = performance.now()
-    // Code that was cut off may throw when it uses its closed session. That must not abort the last save to the archive, or the
-    // cleanup.
+    // Code that was cut off may throw when it uses its closed session. That must not abort the last
+    // save to the archive, or the cleanup.
     process.on('uncaughtException', this.#fail)
     tolerateBrokenOutput()
     if (this.#worker) outlivePrimary(this.#worker)
@@ -276,13 +290,19 @@ class Shutdown implements InstalledShutdown {
     warn(`the cleanup of gracefulShutdown has not finished within ${cleanupMs} ms`)
   }
 
-  /** A replica hands over its vote and saves to its archive only when its last session ends, so all of them are drained. */
+  /**
+   * A replica hands over its vote and saves to its archive only when its last session ends, so all
+   * of them are drained.
+   */
   #sessions(): Coordinator[] {
     const given = [...this.#registrations].flatMap(({ session }) => session ?? [])
     return [...new Set([...given, ...openSessions()])]
   }
 
-  /** Runs the cleanups in reverse order of registration, because what was set up last may depend on the rest. */
+  /**
+   * Runs the cleanups in reverse order of registration, because what was set up last may depend on
+   * the rest.
+   */
   async #cleanUp(): Promise<void> {
     for (const { cleanup } of [...this.#registrations].reverse())
       await Promise.resolve().then(cleanup).catch(this.#fail)

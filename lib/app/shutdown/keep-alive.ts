@@ -1,12 +1,17 @@
-/** Gives a response the header `Connection: close`, and leaves its other headers as the program sets them. */
+/**
+ * Gives a response the header `Connection: close`, and leaves its other headers as the program sets
+ * them.
+ */
 import type { ServerResponse } from 'node:http'
 
 export function endKeepAlive(response: ServerResponse): void {
   if (response.headersSent) return
-  // After a `setHeader`, Node's `writeHead` would refuse an array of pairs, and drop repeated headers such as cookies.
+  // After a `setHeader`, Node's `writeHead` would refuse an array of pairs, and drop repeated
+  // headers such as cookies.
   if ('bun' in process.versions) response.setHeader('Connection', 'close')
   response.shouldKeepAlive = false
-  // The program may set the header itself, as a proxy does that passes on the headers of another server.
+  // The program may set the header itself, as a proxy does that passes on the headers of another
+  // server.
   const writeHead = response.writeHead.bind(response)
   response.writeHead = (...args: unknown[]): ServerResponse => {
     if (!response.headersSent && response.hasHeader('Connection'))
@@ -15,7 +20,10 @@ export function endKeepAlive(response: ServerResponse): void {
   }
 }
 
-/** The headers of `writeHead` are an object, an array of pairs, or an array in which names and values alternate. */
+/**
+ * The headers of `writeHead` are an object, an array of pairs, or an array in which names and
+ * values alternate.
+ */
 function withClose(headers: unknown): unknown {
   if (typeof headers !== 'object' || headers === null) return headers
   if (!Array.isArray(headers)) return Object.fromEntries(Object.entries(headers).map(pairWithClose))

@@ -20,7 +20,10 @@ import type { Requests } from './requests.js'
 
 const log = new Log('shutdown')
 
-/** The part of the timeout that requests get. A stream may never end, and the drain needs the rest to hand over the vote. */
+/**
+ * The part of the timeout that requests get. A stream may never end, and the drain needs the rest
+ * to hand over the vote.
+ */
 const REQUESTS_SHARE = 0.8
 
 /** What the phases need of a group of servers. */
@@ -111,8 +114,8 @@ function currentJobsEnded(jobs: Jobs): Promise<void> {
 }
 
 /**
- * Waits until nothing runs. It must loop, because a job of one session may start a job in another session, and an idle connection
- * may deliver a further request meanwhile.
+ * Waits until nothing runs. It must loop, because a job of one session may start a job in another
+ * session, and an idle connection may deliver a further request meanwhile.
  */
 async function allIdle(all: readonly (Servers | Jobs)[]): Promise<void> {
   while (all.some(isBusy)) await Promise.all(all.filter(isBusy).map((each) => each.idle()))
@@ -123,7 +126,10 @@ function countdown(ms: number): () => number {
   return () => Math.max(Math.floor(deadline - performance.now()), 0)
 }
 
-/** Resolves with false if the promise is still pending after `limitMs`. The timer keeps the process alive. */
+/**
+ * Resolves with false if the promise is still pending after `limitMs`. The timer keeps the process
+ * alive.
+ */
 export function settlesWithin(limitMs: number, promise: Promise<unknown>): Promise<boolean> {
   let timer: Timer | undefined
   return new Promise<boolean>((resolve, reject) => {

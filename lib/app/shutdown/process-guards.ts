@@ -1,10 +1,14 @@
-/** Keeps a shutdown going when the same signal has ended the log's reader or a cluster's primary. */
+/**
+ * Keeps a shutdown going when the same signal has ended the log's reader or a cluster's primary.
+ */
 import type { Worker } from 'node:cluster'
 import { codeOf } from '../../core/base/kind.js'
 import { warnOnce } from '../api/warning.js'
 import { setImmediate, setTimeout } from '../../shell/time/real-time.js'
 
-/** A terminal and systemd signal all processes, but a worker may notice its primary's exit first. */
+/**
+ * A terminal and systemd signal all processes, but a worker may notice its primary's exit first.
+ */
 const OWN_SIGNAL_MS = 100
 
 /** Without a listener, each write to a broken pipe is an uncaught exception, even a warning. */

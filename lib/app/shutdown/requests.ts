@@ -1,4 +1,7 @@
-/** Tracks the running requests of a program's servers, and closes these servers without failing a request. */
+/**
+ * Tracks the running requests of a program's servers, and closes these servers without failing a
+ * request.
+ */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Http2Session } from 'node:http2'
@@ -12,8 +15,8 @@ import { endKeepAlive } from './keep-alive.js'
 import { Sockets } from './sockets.js'
 
 /**
- * What {@link gracefulShutdown} can close: a server of `node:http`, `node:https`, `node:http2` or `node:net`, or a function that
- * closes any other server. The function may return a promise.
+ * What {@link gracefulShutdown} can close: a server of `node:http`, `node:https`, `node:http2` or
+ * `node:net`, or a function that closes any other server. The function may return a promise.
  */
 export type Closable = Server | (() => unknown)
 
@@ -21,8 +24,8 @@ export type Closable = Server | (() => unknown)
 const REQUEST_START = 'http.server.request.start'
 
 /**
- * Idle connections stay open for this long after the last response. A busy client may have sent its next request
- * already, and that request would fail if the connection were closed at once.
+ * Idle connections stay open for this long after the last response. A busy client may have sent its
+ * next request already, and that request would fail if the connection were closed at once.
  */
 const IDLE_MS = 250
 
@@ -40,7 +43,10 @@ interface RequestsOptions {
 }
 
 export class Requests {
-  /** True if the program has named no server, so that each HTTP server is added with its first request. */
+  /**
+   * True if the program has named no server, so that each HTTP server is added with its first
+   * request.
+   */
   readonly #coversAll: boolean
   readonly #onlyAdded: boolean
   readonly #servers = new Set<Server>()
@@ -48,13 +54,19 @@ export class Requests {
   /** The newest unfinished response of each HTTP/1 connection. */
   readonly #responses = new Map<Socket, ServerResponse>()
   readonly #knownSockets = new WeakSet<Socket>()
-  /** HTTP/2 sessions, and from `close` on also the functions and the plain TCP servers that have not finished. */
+  /**
+   * HTTP/2 sessions, and from `close` on also the functions and the plain TCP servers that have not
+   * finished.
+   */
   readonly #others = new Set<Http2Session | Closable>()
   /** The servers that have stopped listening, and still have connections. */
   readonly #closing = new Set<Server>()
   /** Set with the option `closeSockets`. */
   readonly #sockets: Sockets | undefined
-  /** Resolves the promise of `close` or `idle`. It is set from the call of `close` on, and so also shows that the shutdown has begun. */
+  /**
+   * Resolves the promise of `close` or `idle`. It is set from the call of `close` on, and so also
+   * shows that the shutdown has begun.
+   */
   #onFinished: (() => void) | undefined
   #idleTimer: Timer | undefined
 
@@ -81,8 +93,9 @@ export class Requests {
   }
 
   /**
-   * Stops listening, and tells clients not to reuse their connections. Resolves when all requests have finished. It does
-   * not wait for upgraded connections such as WebSockets, because they do not end by themselves.
+   * Stops listening, and tells clients not to reuse their connections. Resolves when all requests
+   * have finished. It does not wait for upgraded connections such as WebSockets, because they do
+   * not end by themselves.
    *
    * @param onError Gets the error of a function that closes a server.
    */
@@ -103,7 +116,10 @@ export class Requests {
     })
   }
 
-  /** Resolves when no request is running. For requests that have arrived after the promise of `close` had resolved. */
+  /**
+   * Resolves when no request is running. For requests that have arrived after the promise of
+   * `close` had resolved.
+   */
   idle(): Promise<void> {
     return new Promise((resolve) => {
       this.#onFinished = resolve
@@ -111,7 +127,9 @@ export class Requests {
     })
   }
 
-  /** Destroys the remaining HTTP connections, so that they cannot block a framework's own `close`. */
+  /**
+   * Destroys the remaining HTTP connections, so that they cannot block a framework's own `close`.
+   */
   async destroy(): Promise<void> {
     for (const server of this.#servers)
       (server as { closeAllConnections?(): void }).closeAllConnections?.()
@@ -155,7 +173,10 @@ export class Requests {
     this.#onRequest(request, response)
   }
 
-  /** For `localhost`, Fastify hides a second server behind the one that it shows. Both have the same handler. */
+  /**
+   * For `localhost`, Fastify hides a second server behind the one that it shows. Both have the same
+   * handler.
+   */
   #sharesHandler(server: Server): boolean {
     const handlers = server.listeners('request')
     return [...this.#servers].some((known) =>
@@ -188,8 +209,8 @@ export class Requests {
   #stopListening(server: Server): void {
     this.#closing.add(server)
     if (!isHttp(server)) this.#others.add(server)
-    // Use the `close` of `net.Server`, because that of an HTTP server would also destroy idle connections. In other runtimes than
-    // Node, the server may not inherit from that class.
+    // Use the `close` of `net.Server`, because that of an HTTP server would also destroy idle
+    // connections. In other runtimes than Node, the server may not inherit from that class.
     const base = server instanceof Server ? Server.prototype : server
     base.close.call(server, () => {
       this.#closing.delete(server)
@@ -212,7 +233,8 @@ export class Requests {
     clearTimeout(this.#idleTimer)
     if (this.size > 0) return
     if (this.#closing.size === 0) return onFinished()
-    // If the thread was blocked, requests may be waiting in their sockets. Node reads them before it runs an immediate.
+    // If the thread was blocked, requests may be waiting in their sockets. Node reads them before
+    // it runs an immediate.
     const finishIfIdle = (): void => void (this.size === 0 && onFinished())
     this.#idleTimer = setTimeout(() => setImmediate(finishIfIdle), IDLE_MS)
   }
@@ -223,8 +245,9 @@ const isHttp2 = (server: Server): boolean => 'updateSettings' in server
 const isHttp1 = (server: Server): boolean => 'closeAllConnections' in server
 
 /**
- * Refuses a framework's application in place of a server. An Express application is a function, and would be mistaken for one that
- * closes a server. The `close` of Fastify or NestJS also closes the pools that jobs still need.
+ * Refuses a framework's application in place of a server. An Express application is a function, and
+ * would be mistaken for one that closes a server. The `close` of Fastify or NestJS also closes the
+ * pools that jobs still need.
  */
 function checkClosable(value: unknown): void {
   const isApplication = 'listen' in Object(value)

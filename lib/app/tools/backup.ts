@@ -20,8 +20,8 @@ interface ReplicaDirectory {
 }
 
 /**
- * The directory of each replica's files. The code that makes a handle calls `bindDirectory`. It is no
- * field, because a program may pass any object as a handle, and this layer is below the View.
+ * The directory of each replica's files. The code that makes a handle calls `bindDirectory`. It is
+ * no field, because a program may pass any object as a handle, and this layer is below the View.
  */
 const directories = new WeakMap<ReplicaHandle, ReplicaDirectory>()
 
@@ -35,20 +35,23 @@ export function directoryOf(replica: ReplicaHandle): ReplicaDirectory | undefine
 }
 
 /**
- * Writes a consistent backup of the whole state, at one zxid, into a file. The ensemble accepts writes meanwhile. The file gets
- * its name only when it is complete and on disk. It then replaces an older backup of that name, but never a file of another kind.
+ * Writes a consistent backup of the whole state, at one zxid, into a file. The ensemble accepts
+ * writes meanwhile. The file gets its name only when it is complete and on disk. It then replaces
+ * an older backup of that name, but never a file of another kind.
  *
- * The file contains all data, ACLs and password hashes. It is neither compressed nor encrypted, so only its owner may read it.
+ * The file contains all data, ACLs and password hashes. It is neither compressed nor encrypted, so
+ * only its owner may read it.
  *
- * @param from A session, whose own replica is read, or the directory of an ensemble. If no replica runs in the directory, the
- *   files of the replica with the newest log are read.
+ * @param from A session, whose own replica is read, or the directory of an ensemble. If no replica
+ *   runs in the directory, the files of the replica with the newest log are read.
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
  * @throws ZooKeeperError `UNIMPLEMENTED` if the session's replica is in memory.
  * @throws ZooKeeperError `STORAGE` if there is no database, the replica has not received the state
  *   of an ensemble yet, or a file cannot be read or written.
  * @throws ZooKeeperError `DAMAGED` if the database is damaged.
  * @throws ZooKeeperError `SLOT_TAKEN` if no replica answers, but a process has a database open.
- * @throws ZooKeeperError `CONNECTION_LOSS` if the replica stops answering, or does not catch up with the others.
+ * @throws ZooKeeperError `CONNECTION_LOSS` if the replica stops answering, or does not catch up
+ *   with the others.
  * @throws `signal.reason` if the signal is aborted.
  */
 export async function backup(
@@ -83,18 +86,20 @@ export async function backup(
 }
 
 /**
- * Creates a new ensemble from a backup: one database for each voter, in a directory that has no databases. The ensemble has all
- * znodes except the ephemeral ones, and no sessions. Its cluster id is new, so members of the old ensemble refuse it. The state
- * must fit into the memory of this process.
+ * Creates a new ensemble from a backup: one database for each voter, in a directory that has no
+ * databases. The ensemble has all znodes except the ephemeral ones, and no sessions. Its cluster id
+ * is new, so members of the old ensemble refuse it. The state must fit into the memory of this
+ * process.
  *
- * A failed call leaves no new database. If the process is killed meanwhile, no replica starts in the directory until the restore
- * is repeated.
+ * A failed call leaves no new database. If the process is killed meanwhile, no replica starts in
+ * the directory until the restore is repeated.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
  * @throws ZooKeeperError `NOT_EMPTY` if the directory contains an ensemble.
  * @throws ZooKeeperError `SLOT_TAKEN` if a running process uses the directory.
  * @throws ZooKeeperError `DAMAGED` if the file is not an intact backup.
- * @throws ZooKeeperError `NEWER_FORMAT` or `OLDER_FORMAT` if this release cannot read the format of the backup.
+ * @throws ZooKeeperError `NEWER_FORMAT` or `OLDER_FORMAT` if this release cannot read the format of
+ *   the backup.
  * @throws ZooKeeperError `STORAGE` if a file cannot be read or written.
  * @throws `signal.reason` if the signal is aborted.
  */
@@ -110,12 +115,13 @@ export async function restore(
 }
 
 /**
- * Verifies a backup: reads the whole file, and compares the digest of its state. Writes nothing. Of the options, only `signal` and
- * `onProgress` have an effect.
+ * Verifies a backup: reads the whole file, and compares the digest of its state. Writes nothing. Of
+ * the options, only `signal` and `onProgress` have an effect.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
  * @throws ZooKeeperError `DAMAGED` if the file is not an intact backup.
- * @throws ZooKeeperError `NEWER_FORMAT` or `OLDER_FORMAT` if this release cannot read the format of the backup.
+ * @throws ZooKeeperError `NEWER_FORMAT` or `OLDER_FORMAT` if this release cannot read the format of
+ *   the backup.
  * @throws ZooKeeperError `STORAGE` if the file cannot be read.
  * @throws `signal.reason` if the signal is aborted.
  */

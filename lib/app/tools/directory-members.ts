@@ -1,6 +1,7 @@
 /**
- * Queries the status of the other members of this process's directory. Also publishes this process's *application note*: a JSON
- * value that the replica's thread includes in its status, even while the application is blocked.
+ * Queries the status of the other members of this process's directory. Also publishes this
+ * process's *application note*: a JSON value that the replica's thread includes in its status, even
+ * while the application is blocked.
  */
 import { randomUUID } from 'node:crypto'
 import { openNoteChannel } from '../../shell/thread/application-note.js'
@@ -19,8 +20,8 @@ export interface DirectoryMember {
 }
 
 /**
- * Queries the status of each replica that runs in the directory of `replica`, including `replica` itself. Never rejects. A replica
- * in memory has no directory, and gets an empty list.
+ * Queries the status of each replica that runs in the directory of `replica`, including `replica`
+ * itself. Never rejects. A replica in memory has no directory, and gets an empty list.
  *
  * @param signal Stops waiting for the answers that are still missing.
  */

@@ -1,7 +1,8 @@
 /**
- * Swaps the databases of a directory for those that a recovery (recover.ts) has built. The old files are moved into a folder, and
- * none is deleted. During this *exchange*, a marker in `ensemble.json` keeps replicas from starting, and tells the next recovery
- * how to undo the exchange if it is interrupted.
+ * Swaps the databases of a directory for those that a recovery (recover.ts) has built. The old
+ * files are moved into a folder, and none is deleted. During this *exchange*, a marker in
+ * `ensemble.json` keeps replicas from starting, and tells the next recovery how to undo the
+ * exchange if it is interrupted.
  */
 import {
   chmodSync,
@@ -30,7 +31,10 @@ import { renameSync, syncDirectory } from '../../shell/platform/files.js'
 import { RESTORE_RECORD } from '../../shell/directory/settings-files.js'
 import { ignore } from '../api/ignored-errors.js'
 
-/** Matches a database file and its lock, write-ahead log and other side files: all begin with the replica's id. */
+/**
+ * Matches a database file and its lock, write-ahead log and other side files: all begin with the
+ * replica's id.
+ */
 const DATABASE = /^\d+\./
 /** The lock file that is held during the exchange. It is in the folder of the new files. */
 const LOCK = 'exchange.lock'
@@ -40,7 +44,8 @@ const LOCK = 'exchange.lock'
  * @param id  The survivor. The new files get the permissions of its database.
  * @param voter  The id of the new database.
  * @returns The folder that now contains the old files.
- * @throws ZooKeeperError `STORAGE` if an error cannot be undone. After any other error the directory is unchanged.
+ * @throws ZooKeeperError `STORAGE` if an error cannot be undone. After any other error the
+ *   directory is unchanged.
  */
 export function exchangeDatabases(dir: string, fresh: string, id: number, voter: number): string {
   for (const name of [...databaseFilesIn(fresh), RESTORE_RECORD])
@@ -60,7 +65,8 @@ export function exchangeDatabases(dir: string, fresh: string, id: number, voter:
     markIncomplete(dir, [voter], exchange)
     move(fresh, dir)
     renameSync(join(fresh, RESTORE_RECORD), join(dir, RESTORE_RECORD))
-    // Processes may still be configured with a `size` from before the recovery. Recording those sizes lets them join.
+    // Processes may still be configured with a `size` from before the recovery. Recording those
+    // sizes lets them join.
     const formerSizes = sizes.filter((size) => size !== 1)
     markComplete(dir, sizes.length > 0 ? 1 : undefined, formerSizes)
     return former
@@ -111,7 +117,9 @@ function move(from: string, to: string): void {
   for (const folder of [to, from]) syncDirectory(join(folder, RESTORE_RECORD))
 }
 
-/** Copies owner and permissions, so that all users who may open the old file may open the new one. */
+/**
+ * Copies owner and permissions, so that all users who may open the old file may open the new one.
+ */
 function copyPermissions(old: string, path: string): void {
   const { uid, gid, mode } = statSync(old)
   chmodSync(path, mode)

@@ -1,6 +1,6 @@
 /**
- * Reads the files of replicas that do not run: the contents of each database in a directory, and the replicated state
- * in it. It changes no file and starts no replica.
+ * Reads the files of replicas that do not run: the contents of each database in a directory, and
+ * the replicated state in it. It changes no file and starts no replica.
  */
 import { readdirSync, realpathSync } from 'node:fs'
 import { join } from 'node:path'
@@ -24,7 +24,10 @@ import { isInstance } from '../../shell/directory/instance-file.js'
 export interface InspectOptions {
   /** Inspect only the database of this replica. */
   readonly id?: number | undefined
-  /** Also load the snapshot, apply the whole log, and compare the digest of the state after each txn. */
+  /**
+   * Also load the snapshot, apply the whole log, and compare the digest of the state after each
+   * txn.
+   */
   readonly deep?: boolean | undefined
 }
 
@@ -35,14 +38,20 @@ export interface RegisteredVoter {
   readonly incarnation: number
 }
 
-/** The replicated state. This folder does not import the class from lib/core/tree, so the type comes from `loadTree`. */
+/**
+ * The replicated state. This folder does not import the class from lib/core/tree, so the type comes
+ * from `loadTree`.
+ */
 export type LoadedTree = ReturnType<typeof loadTree>
 
 /** The contents of one database. A zxid is epoch × 2³² + counter. */
 export interface DatabaseInspection {
   readonly id: number
   readonly path: string
-  /** A message, set if a living process has the database open. Only `id` and `path` are set besides it. */
+  /**
+   * A message, set if a living process has the database open. Only `id` and `path` are set besides
+   * it.
+   */
   readonly held?: string
   readonly bytes?: number
   readonly walBytes?: number
@@ -73,7 +82,9 @@ export interface RecoveredState {
   readonly id: number
   readonly path: string
   readonly tree: LoadedTree
-  /** All txns up to this zxid are decided. Later ones may be proposals that no other replica has. */
+  /**
+   * All txns up to this zxid are decided. Later ones may be proposals that no other replica has.
+   */
   readonly decided: Zxid
 }
 
@@ -112,8 +123,8 @@ export function recoverState(dir: string, id: number | undefined): Promise<Recov
 }
 
 /**
- * Chooses a database like `recoverState` and calls `read` with its contents. The contents are available only during
- * that call.
+ * Chooses a database like `recoverState` and calls `read` with its contents. The contents are
+ * available only during that call.
  *
  * @param copyDir Where the databases are copied to, instead of the temporary directory.
  * @throws ZooKeeperError like `recoverState`.
@@ -190,11 +201,11 @@ export function realDirectory(dir: string): string {
 }
 
 /**
- * Calls `use` with the contents of a database. If a running process has the database open, returns a message instead, and does not
- * open the files.
+ * Calls `use` with the contents of a database. If a running process has the database open, returns
+ * a message instead, and does not open the files.
  *
- * In a shared directory the socket is checked in addition to the lock, because a lock can vanish while its owner still runs
- * (probe.ts).
+ * In a shared directory the socket is checked in addition to the lock, because a lock can vanish
+ * while its owner still runs (probe.ts).
  */
 async function inspected<T>(
   file: DatabaseFile,
@@ -206,8 +217,8 @@ async function inspected<T>(
   if (socket !== undefined) {
     return `${path} is held by a living process, which answers on ${socket}`
   }
-  // This claim fails if this process itself has a replica in the directory. That protects the replica: opening and
-  // closing its files here would release its POSIX locks.
+  // This claim fails if this process itself has a replica in the directory. That protects the
+  // replica: opening and closing its files here would release its POSIX locks.
   const release = claimDirectory(dir)
   try {
     return inspectDatabase(path, lockPath, use, copyDir)
@@ -221,8 +232,8 @@ async function inspected<T>(
 }
 
 /**
- * Returns the address on which a living process answers. The socket is in the directory, or where an earlier release
- * keeps its sockets.
+ * Returns the address on which a living process answers. The socket is in the directory, or where
+ * an earlier release keeps its sockets.
  */
 async function answeringSocket({ id, dir }: DatabaseFile): Promise<string | undefined> {
   const name = `${id}.sock`
@@ -298,7 +309,10 @@ function treeOf({ meta, position, entries, snapshot, nextSnapshot }: Contents): 
   return tree
 }
 
-/** True if the database has neither a txn nor a snapshot, as after a start that has reached no leader. */
+/**
+ * True if the database has neither a txn nor a snapshot, as after a start that has reached no
+ * leader.
+ */
 export function isEmpty({ position, snapshot }: Contents): boolean {
   return position.last === 0 && snapshot === undefined
 }
@@ -317,8 +331,8 @@ export function checkHasState(dir: string, id: number, zxid: Zxid): void {
 }
 
 /**
- * Orders databases by how new their log is, like an election. A damaged database comes after those with data, but before an empty
- * one, which would otherwise hide the damage.
+ * Orders databases by how new their log is, like an election. A damaged database comes after those
+ * with data, but before an empty one, which would otherwise hide the damage.
  */
 function rankOf({ contents }: DatabaseFinding): readonly [number, number] {
   if (contents === undefined) return [-1, 0]
@@ -337,8 +351,9 @@ function intactContents({ path }: DatabaseFile, { checks, contents }: DatabaseFi
 }
 
 /**
- * Returns the last zxid that this log alone proves to be committed. A snapshot contains only committed txns. Before a leader
- * proposes anything in its epoch, a quorum has all earlier txns. And a replica that is the only voter commits by itself.
+ * Returns the last zxid that this log alone proves to be committed. A snapshot contains only
+ * committed txns. Before a leader proposes anything in its epoch, a quorum has all earlier txns.
+ * And a replica that is the only voter commits by itself.
  */
 export function decidedIn(contents: Contents): Zxid {
   const { position, entries, snapshot } = contents

@@ -1,7 +1,7 @@
 /**
- * Reads from the replicas that run in a directory, for tools. The reading process is not a member of the ensemble: it
- * has no session and no vote, and writes no files. ACLs are not checked, because access to the directory gives access
- * to all data.
+ * Reads from the replicas that run in a directory, for tools. The reading process is not a member
+ * of the ensemble: it has no session and no vote, and writes no files. ACLs are not checked,
+ * because access to the directory gives access to all data.
  */
 import { realpathSync } from 'node:fs'
 import { statusOf } from './write-backup.js'
@@ -25,8 +25,8 @@ export interface LiveState {
   /** Its newest txn when the connection was made; `undefined` if it had no readable state. */
   readonly zxid: Zxid | undefined
   /**
-   * The number of voters of the shared directory; `undefined` if the directory belongs to a member configured with
-   * `peers`.
+   * The number of voters of the shared directory; `undefined` if the directory belongs to a member
+   * configured with `peers`.
    */
   size(): number | undefined
   /** The status of each replica that answers, ascending by id. */

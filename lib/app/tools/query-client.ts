@@ -1,5 +1,6 @@
 /**
- * Sends queries to the running replicas of a directory. The process that asks need not be a member (query-message.ts).
+ * Sends queries to the running replicas of a directory. The process that asks need not be a member
+ * (query-message.ts).
  */
 import { readdirSync } from 'node:fs'
 import type { Socket } from 'node:net'
@@ -15,7 +16,10 @@ import { SharedDirectory } from '../../shell/directory/shared-directory.js'
 import { holderOf } from '../../shell/directory/slot-holder.js'
 import { connectTo, connectErrorOf } from '../../shell/platform/sockets.js'
 
-/** How long to wait for an answer. The time is long because a replica cannot answer while it writes to its disk. */
+/**
+ * How long to wait for an answer. The time is long because a replica cannot answer while it writes
+ * to its disk.
+ */
 export const TIMEOUT_MS_DEFAULT = 30_000
 /** A wait is reported after this time. */
 export const REPORT_AFTER_MS = 2000
@@ -24,7 +28,8 @@ const LINE_END = 0x0a
 /** The options for waiting on a running replica. */
 export interface Patience {
   /**
-   * The time in ms to wait for a replica to answer or to catch up. After that, the call rejects with `CONNECTION_LOSS`.
+   * The time in ms to wait for a replica to answer or to catch up. After that, the call rejects
+   * with `CONNECTION_LOSS`.
    *
    * @default 30000
    */
@@ -92,7 +97,10 @@ export class QueryClient {
     socket.once('close', () => this.#fail('the replica has closed the connection'))
   }
 
-  /** @throws ZooKeeperError CONNECTION_LOSS if the connection ends, or the replica stays silent or refuses. */
+  /**
+   * @throws ZooKeeperError CONNECTION_LOSS if the connection ends, or the replica stays silent or
+   *   refuses.
+   */
   async ask(query: Query): Promise<Answer> {
     if (this.#failure !== undefined) throw this.#failure
     const answer = await new Promise<Answer>((resolve, reject) => {
@@ -106,7 +114,8 @@ export class QueryClient {
   /**
    * Streams the bytes of a backup as they arrive, over a separate connection.
    *
-   * @throws ZooKeeperError CONNECTION_LOSS if the replica does not listen, times out, or refuses the backup.
+   * @throws ZooKeeperError CONNECTION_LOSS if the replica does not listen, times out, or refuses
+   *   the backup.
    */
   async *backup(): AsyncGenerator<Uint8Array> {
     const socket = await opened(this.#path)

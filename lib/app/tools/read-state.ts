@@ -1,6 +1,6 @@
 /**
- * Reads the files of a replica that is not running, for tools. Znodes have the same form as in a session's reads. ACLs
- * are not checked, because access to the files gives access to all data.
+ * Reads the files of a replica that is not running, for tools. Znodes have the same form as in a
+ * session's reads. ACLs are not checked, because access to the files gives access to all data.
  */
 import { inspectDirectory, recoverState } from './inspect.js'
 import type { DatabaseInspection, InspectOptions } from './inspect.js'
@@ -28,15 +28,15 @@ export interface StoredZnode {
   readonly stat: Stat
   readonly acl: readonly Acl[]
   /**
-   * When the leader deletes the znode by itself. 0: never. −1: it is a container. Otherwise: after this many ms without
-   * children and without a change of its data.
+   * When the leader deletes the znode by itself. 0: never. −1: it is a container. Otherwise: after
+   * this many ms without children and without a change of its data.
    */
   readonly retention: number
 }
 
 /**
- * The znodes in the files of a stopped replica. Reads throw ZooKeeperError `NO_NODE` for a missing znode, and TypeError
- * for an invalid path.
+ * The znodes in the files of a stopped replica. Reads throw ZooKeeperError `NO_NODE` for a missing
+ * znode, and TypeError for an invalid path.
  */
 export interface StoredState {
   /** Id of the replica whose files were read. */

@@ -1,7 +1,7 @@
 /**
- * Disaster recovery after a majority of the voters is permanently lost: creates a new ensemble with one voter from the files of
- * one surviving member, which may be an observer. Only an operator may decide this, because the survivor may lack acknowledged
- * writes.
+ * Disaster recovery after a majority of the voters is permanently lost: creates a new ensemble with
+ * one voter from the files of one surviving member, which may be an observer. Only an operator may
+ * decide this, because the survivor may lack acknowledged writes.
  */
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
@@ -37,19 +37,24 @@ export interface Recovery {
   readonly former: string
 }
 
-/** The id of the new ensemble's only voter in a shared directory, where the voters have the ids 1 to `size`. */
+/**
+ * The id of the new ensemble's only voter in a shared directory, where the voters have the ids 1 to
+ * `size`.
+ */
 const FIRST_SLOT = 1
 
 /**
  * @param id  Id of the surviving voter.
- * @param lost  Ids of the voters that are lost for good. They must be at least half of the voters, and must not include
- *   `id`.
+ * @param lost Ids of the voters that are lost for good. They must be at least half of the voters,
+ *   and must not include `id`.
  * @param afterToken  The greatest fencing token that was seen anywhere.
  * @throws ZooKeeperError `SLOT_TAKEN` if a living process uses the directory.
- * @throws ZooKeeperError `BAD_ARGUMENTS` if `lost` leaves a majority, or includes `id` or a non-voter.
+ * @throws ZooKeeperError `BAD_ARGUMENTS` if `lost` leaves a majority, or includes `id` or a
+ *   non-voter.
  * @throws The error of `backup` or `restore` if that step fails.
- * @throws ZooKeeperError `STORAGE` if the old files cannot be moved back after an error. The message names their
- *   folder, and no replica starts in the directory. After any other error the directory is unchanged.
+ * @throws ZooKeeperError `STORAGE` if the old files cannot be moved back after an error. The
+ *   message names their folder, and no replica starts in the directory. After any other error the
+ *   directory is unchanged.
  */
 export async function recover(
   dir: string,
@@ -73,7 +78,8 @@ export async function recover(
   checkSurvivor(found, id, dir)
   checkLoss(found.voters ?? [], id, lost)
   checkStopped(real)
-  // The new database is built in a folder of its own. If this process is killed meanwhile, the old files are unchanged.
+  // The new database is built in a folder of its own. If this process is killed meanwhile, the old
+  // files are unchanged.
   const fresh = mkdtempSync(join(dir, FRESH_PREFIX))
   try {
     const file = join(fresh, 'backup')

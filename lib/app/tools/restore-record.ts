@@ -1,9 +1,11 @@
 /**
- * The file `restored.json` records the epoch with which a restored or recovered ensemble has started in a directory. A later
- * restore or recovery of the same data starts with a greater epoch, so that fencing tokens are not repeated. It also searches the
- * neighbouring directories for such files, because operators rename the old directory first.
+ * The file `restored.json` records the epoch with which a restored or recovered ensemble has
+ * started in a directory. A later restore or recovery of the same data starts with a greater epoch,
+ * so that fencing tokens are not repeated. It also searches the neighbouring directories for such
+ * files, because operators rename the old directory first.
  *
- * Ensembles that descend from the same data are a *family*: their cluster ids have the same last digits.
+ * Ensembles that descend from the same data are a *family*: their cluster ids have the same last
+ * digits.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { closeSync, readdirSync, statSync, writeFileSync } from 'node:fs'
@@ -40,7 +42,10 @@ export function recordRestore(dir: string, clusterId: string, epoch: Epoch, sour
   }
 }
 
-/** Returns the state from which the ensemble `clusterId` was restored into `dir`, if the record has it. */
+/**
+ * Returns the state from which the ensemble `clusterId` was restored into `dir`, if the record has
+ * it.
+ */
 export function recordedSource(dir: string, clusterId: string): Source | undefined {
   try {
     const record = JSON.parse(readText(join(dir, RESTORE_RECORD))) as Record<string, unknown>
@@ -51,7 +56,10 @@ export function recordedSource(dir: string, clusterId: string): Source | undefin
   }
 }
 
-/** Returns the greatest recorded epoch of the family in `dir`, and in the directories in it and beside it; else 0. */
+/**
+ * Returns the greatest recorded epoch of the family in `dir`, and in the directories in it and
+ * beside it; else 0.
+ */
 export function recordedEpochNear(dir: string, clusterId: string): Epoch {
   const family = familyOf(clusterId)
   let greatest = 0

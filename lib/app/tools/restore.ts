@@ -38,13 +38,14 @@ const SLICES_PER_WRITE = 16
 /** The options of `restore` and `checkBackup`. */
 export interface RestoreOptions {
   /**
-   * The ids of the new ensemble's voters, from 1 to 65535, in ascending order. For a shared directory, pass 1 to its `size`. The
-   * default is the voters of the old ensemble, or `[1]` for a backup of instances with `discover`.
+   * The ids of the new ensemble's voters, from 1 to 65535, in ascending order. For a shared
+   * directory, pass 1 to its `size`. The default is the voters of the old ensemble, or `[1]` for a
+   * backup of instances with `discover`.
    */
   readonly voterIds?: readonly number[] | undefined
   /**
-   * The greatest fencing token that any other system has seen. All tokens of the new ensemble will be greater. Without this
-   * option, they start from an estimate that is based on the backup's age.
+   * The greatest fencing token that any other system has seen. All tokens of the new ensemble will
+   * be greater. Without this option, they start from an estimate that is based on the backup's age.
    */
   readonly afterToken?: Zxid | undefined
   /** Called with the number of bytes that were read so far, and the size of the backup in bytes. */
@@ -61,7 +62,10 @@ export interface Restored extends CheckedBackup {
   readonly clusterId: string
   /** The ids of the new ensemble's voters. The directory has a database for each. */
   readonly voterIds: readonly number[]
-  /** All fencing tokens of the new ensemble are greater than this number. `restore` always sets it; it is optional only for mocks. */
+  /**
+   * All fencing tokens of the new ensemble are greater than this number. `restore` always sets it;
+   * it is optional only for mocks.
+   */
   readonly tokensAbove?: Unchecked
 }
 
@@ -91,8 +95,8 @@ export async function checkBackup(file: string, options: RestoreOptions): Promis
 }
 
 /**
- * Creates a database for each voter in a directory without an ensemble. The new ensemble has its own id, so members of
- * the old one refuse it. A failure leaves no new database.
+ * Creates a database for each voter in a directory without an ensemble. The new ensemble has its
+ * own id, so members of the old one refuse it. A failure leaves no new database.
  *
  * @throws ZooKeeperError NOT_EMPTY if `dir` contains a database already.
  * @throws ZooKeeperError SLOT_TAKEN if a running process uses `dir`.
@@ -111,8 +115,8 @@ export async function restoreBackup(
   const release = claimDirectory(real)
   try {
     checkUnused(real)
-    // A backup of instances (option `discover`) is restored with one voter. An instance takes that directory over, and the others
-    // join it.
+    // A backup of instances (option `discover`) is restored with one voter. An instance takes that
+    // directory over, and the others join it.
     const areInstances = checked.origin.voterIds.some((id) => id >= INSTANCE_ID_MIN)
     const voterIds = options.voterIds ?? (areInstances ? [1] : checked.origin.voterIds)
     const { clusterId: formerId, time } = checked.origin
@@ -138,8 +142,8 @@ export async function restoreBackup(
 }
 
 /**
- * For `autoRestore`: restores with the cluster id and epoch that the archive's claim already names. The caller must hold
- * `claimDirectory` for `dir`.
+ * For `autoRestore`: restores with the cluster id and epoch that the archive's claim already names.
+ * The caller must hold `claimDirectory` for `dir`.
  */
 export async function restoreAs(
   file: string,
@@ -156,7 +160,10 @@ export async function restoreAs(
   )
 }
 
-/** Throws NOT_EMPTY if the directory contains a database, unless an interrupted restore left that database. */
+/**
+ * Throws NOT_EMPTY if the directory contains a database, unless an interrupted restore left that
+ * database.
+ */
 function checkEmpty(dir: string): void {
   checkNoRecovery(dir)
   const incomplete = incompleteIn(dir)
@@ -169,7 +176,10 @@ function checkEmpty(dir: string): void {
   throw new ZooKeeperError('NOT_EMPTY', message)
 }
 
-/** Throws if a replica still runs in `dir`. Even if its database was deleted, that replica holds its lock. */
+/**
+ * Throws if a replica still runs in `dir`. Even if its database was deleted, that replica holds its
+ * lock.
+ */
 function checkUnused(dir: string): void {
   if (!hasLiveProcess(dir)) return
   throw new ZooKeeperError(
@@ -192,8 +202,8 @@ interface NewDatabase {
 }
 
 /**
- * Writes the databases. Meanwhile the directory is marked as incomplete, so that no replica starts on partly written
- * data. The files of an interrupted restore are replaced.
+ * Writes the databases. Meanwhile the directory is marked as incomplete, so that no replica starts
+ * on partly written data. The files of an interrupted restore are replaced.
  */
 async function writeDatabases(
   dir: string,
@@ -207,7 +217,8 @@ async function writeDatabases(
   const databases: NewDatabase[] = []
   try {
     for (const lock of locks.values()) lock.acquire()
-    // A replica may have created a database since the first check. With the locks held, that cannot happen again.
+    // A replica may have created a database since the first check. With the locks held, that cannot
+    // happen again.
     checkEmpty(dir)
     try {
       markIncomplete(dir, ids)
@@ -215,8 +226,8 @@ async function writeDatabases(
       for (const id of voterIds) databases.push(createDatabase(dir, id, voterIds, locks.get(id)))
       await fill(databases, tree, ensemble, signal)
       recordRestore(dir, ensemble.clusterId, ensemble.epoch, ensemble.source)
-      // Voters with the ids 1 to N can share the directory. N is then recorded as its size, so that a process with
-      // another `size` option is refused.
+      // Voters with the ids 1 to N can share the directory. N is then recorded as its size, so that
+      // a process with another `size` option is refused.
       const areSlots = voterIds.every((id) => id <= voterIds.length)
       markComplete(dir, areSlots ? voterIds.length : undefined)
     } catch (error) {
@@ -277,7 +288,10 @@ async function fill(
   }
 }
 
-/** Throws if the write-ahead log still exists. Closing merges that log into the database, unless the disk is full. */
+/**
+ * Throws if the write-ahead log still exists. Closing merges that log into the database, unless the
+ * disk is full.
+ */
 function checkWalMerged(path: string): void {
   if (!existsSync(walPathOf(path))) return
   throw new ZooKeeperError(

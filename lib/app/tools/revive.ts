@@ -1,6 +1,6 @@
 /**
- * `vivarium revive`: asks the running replicas of a surviving instance to become the only voter of their ensemble, after a
- * majority is permanently lost.
+ * `vivarium revive`: asks the running replicas of a surviving instance to become the only voter of
+ * their ensemble, after a majority is permanently lost.
  */
 import { realpathSync } from 'node:fs'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -15,7 +15,10 @@ export interface Revived {
   readonly refusals: readonly string[]
 }
 
-/** @throws ZooKeeperError CONNECTION_LOSS if no replica of the directory runs, or one does not answer. */
+/**
+ * @throws ZooKeeperError CONNECTION_LOSS if no replica of the directory runs, or one does not
+ *   answer.
+ */
 export async function revive(dir: string, waitOptions: Patience): Promise<Revived> {
   const live = await LiveDirectory.open(realpathSync(dir), waitOptions)
   try {

@@ -1,6 +1,6 @@
 /**
- * Writes the state of a directory's replicas into one file. It reads from a running replica or, if none runs, from the
- * files.
+ * Writes the state of a directory's replicas into one file. It reads from a running replica or, if
+ * none runs, from the files.
  */
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
@@ -21,13 +21,16 @@ const POLL_MS = 20
 /** The options of `backup`. */
 export interface BackupOptions extends Patience {
   /**
-   * The id of the replica to read. By default a replica is preferred that is not the leader. Ignored for a session, whose own
-   * replica is always read.
+   * The id of the replica to read. By default a replica is preferred that is not the leader.
+   * Ignored for a session, whose own replica is always read.
    */
   readonly id?: number | undefined
   /** Aborts the backup, which then rejects with `signal.reason` and leaves no partial file. */
   readonly signal?: AbortSignal | undefined
-  /** Called with the number of bytes written so far. Not called if the backup is made from the files of a stopped replica. */
+  /**
+   * Called with the number of bytes written so far. Not called if the backup is made from the files
+   * of a stopped replica.
+   */
   readonly onProgress?: ((bytes: number) => void) | undefined
 }
 
@@ -38,20 +41,22 @@ export interface Backup extends WrittenBackup {
   /** True if the state comes from the files of a replica that was not running. */
   readonly isStopped: boolean
   /**
-   * All transactions up to this zxid are known to be committed. It is less than `zxid` only for a stopped replica, whose log may
-   * end with transactions that were never committed.
+   * All transactions up to this zxid are known to be committed. It is less than `zxid` only for a
+   * stopped replica, whose log may end with transactions that were never committed.
    */
   readonly decided: Zxid
 }
 
 /**
- * Writes a backup. If replicas run, it contains everything that was committed in this directory before the call. A
- * failure leaves no partial file.
+ * Writes a backup. If replicas run, it contains everything that was committed in this directory
+ * before the call. A failure leaves no partial file.
  *
- * @throws ZooKeeperError STORAGE if `dir` has no readable database with data, or the backup cannot be written completely.
+ * @throws ZooKeeperError STORAGE if `dir` has no readable database with data, or the backup cannot
+ *   be written completely.
  * @throws ZooKeeperError SLOT_TAKEN if a living process holds a database but accepts no queries.
  * @throws ZooKeeperError DAMAGED if the stopped replica's database is damaged.
- * @throws ZooKeeperError CONNECTION_LOSS if the running replica does not answer, or does not catch up in time.
+ * @throws ZooKeeperError CONNECTION_LOSS if the running replica does not answer, or does not catch
+ *   up in time.
  * @throws `signal.reason` if the signal aborts.
  */
 export async function backupDirectory(
@@ -97,7 +102,8 @@ export function originOf(file: string): BackupOrigin {
 }
 
 /**
- * Chooses a running replica, and waits until it has everything that any replica of the directory has committed.
+ * Chooses a running replica, and waits until it has everything that any replica of the directory
+ * has committed.
  *
  * @returns `undefined` if no replica runs, or if `id` names one that does not run.
  */
@@ -144,7 +150,10 @@ async function catchUp(
   }
 }
 
-/** Asks a replica for its status. Returns `undefined` while it loads its database, or if it has just ended. */
+/**
+ * Asks a replica for its status. Returns `undefined` while it loads its database, or if it has just
+ * ended.
+ */
 export async function statusOf(client: QueryClient): Promise<StatusAnswer | undefined> {
   try {
     const answer = await client.ask({ ask: 'status' })
@@ -155,7 +164,10 @@ export async function statusOf(client: QueryClient): Promise<StatusAnswer | unde
   }
 }
 
-/** The replica with the highest rank is read. The leader ranks below followers and observers, because it has the most work. */
+/**
+ * The replica with the highest rank is read. The leader ranks below followers and observers,
+ * because it has the most work.
+ */
 function rankOf(status: StatusAnswer | undefined): number {
   if (status?.state === undefined) return 0
   if (!status.established) return 1

@@ -1,4 +1,7 @@
-/** Counts the open gateways of each replica. A gateway serves its clients without a session of its own process. */
+/**
+ * Counts the open gateways of each replica. A gateway serves its clients without a session of its
+ * own process.
+ */
 import type { ReplicaHandle } from '../session/session.js'
 import { viewOf } from './gateway-sessions.js'
 

@@ -1,7 +1,8 @@
 /**
- * The session of a gateway's client at this View. The View includes the session in a heartbeat only if the client has
- * sent something, so the session of a silent client expires. Results are delivered by callbacks and not by promises,
- * because a connection must send answers and events in the order of their txns.
+ * The session of a gateway's client at this View. The View includes the session in a heartbeat only
+ * if the client has sent something, so the session of a silent client expires. Results are
+ * delivered by callbacks and not by promises, because a connection must send answers and events in
+ * the order of their txns.
  */
 import { assert } from '../../core/base/assert.js'
 import { PATH_BYTES_MAX, REMOTE_WATCH_BYTES_MAX } from '../../core/base/limits.js'
@@ -42,7 +43,9 @@ export class RemoteCore implements ViewSession, RemoteSession {
   readonly #host: SessionHost
   readonly #queue: RequestQueue
   readonly #watcher: Watcher
-  /** `undefined` after the connection has ended. The client then gets no more answers and events. */
+  /**
+   * `undefined` after the connection has ended. The client then gets no more answers and events.
+   */
   #client: RemoteClient | undefined
   #id: SessionId = 0
   #attached: Zxid = 0
@@ -55,8 +58,8 @@ export class RemoteCore implements ViewSession, RemoteSession {
   #watchBytes = 0
 
   /**
-   * @param readOnlyId  The client's session id, for a session that only reads. Such a session is unknown to the
-   *   ensemble.
+   * @param readOnlyId The client's session id, for a session that only reads. Such a session is
+   *   unknown to the ensemble.
    */
   constructor(
     host: SessionHost,
@@ -203,8 +206,8 @@ export class RemoteCore implements ViewSession, RemoteSession {
   }
 
   /**
-   * Adds a new watch to `#watchBytes`. Fired watches are never subtracted, so a sum over the limit is recomputed from
-   * the remaining watches before the new watch is refused.
+   * Adds a new watch to `#watchBytes`. Fired watches are never subtracted, so a sum over the limit
+   * is recomputed from the remaining watches before the new watch is refused.
    */
   #countWatch(path: string): void {
     this.#watchBytes += WATCH_BYTES + path.length
@@ -254,8 +257,8 @@ export class RemoteCore implements ViewSession, RemoteSession {
   }
 
   /**
-   * Ends the connection if the state may be wrong. Without a leader the connection stays: a client may read old state,
-   * but never wrong state.
+   * Ends the connection if the state may be wrong. Without a leader the connection stays: a client
+   * may read old state, but never wrong state.
    */
   failReads(): void {
     if (this.#host.isDiverged) this.#leave('failed')
@@ -269,7 +272,10 @@ export class RemoteCore implements ViewSession, RemoteSession {
     this.#leave(why === 'expired' && this.#closing ? 'closed' : why)
   }
 
-  /** Called when the replica closes. Ends only the connection, so the client can resume its session elsewhere. */
+  /**
+   * Called when the replica closes. Ends only the connection, so the client can resume its session
+   * elsewhere.
+   */
   close(): Promise<void> {
     this.#leave('failed')
     return Promise.resolve()

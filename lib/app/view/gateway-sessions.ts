@@ -78,7 +78,8 @@ class ViewRemoteSessions implements RemoteSessions {
   }
 
   async catchUp(): Promise<void> {
-    // Opening a session is a txn. When it is applied here, everything that was committed before is applied too.
+    // Opening a session is a txn. When it is applied here, everything that was committed before is
+    // applied too.
     const session = await this.open(SESSION_TIMEOUT_MS_MIN, NOBODY)
     session.request({ kind: 'closeSession' }, () => undefined)
   }
@@ -114,7 +115,10 @@ class ViewRemoteSessions implements RemoteSessions {
   }
 }
 
-/** Compares in constant time, so that the time does not tell how many bytes of a guessed password are right. */
+/**
+ * Compares in constant time, so that the time does not tell how many bytes of a guessed password
+ * are right.
+ */
 function isSame(left: Uint8Array, right: Uint8Array): boolean {
   return left.length === right.length && timingSafeEqual(left, right)
 }

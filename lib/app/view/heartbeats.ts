@@ -1,6 +1,6 @@
 /**
- * The heartbeat of a View, and its only timer. One heartbeat message covers all sessions. The timer also fires when the
- * first lease ends, so that its session can report the lapse.
+ * The heartbeat of a View, and its only timer. One heartbeat message covers all sessions. The timer
+ * also fires when the first lease ends, so that its session can report the lapse.
  */
 import type { SessionId } from '../../core/protocol/request.js'
 import type { SessionReport } from '../../core/replica/message.js'
@@ -11,7 +11,10 @@ import type { ViewSession } from '../session/lifecycle/session-host.js'
 
 type Beat = (heartbeat: number, sessions: readonly SessionId[]) => void
 
-/** Above this number, a new session's first heartbeat leaves out the other sessions. Otherwise opening n sessions would cost O(n²). */
+/**
+ * Above this number, a new session's first heartbeat leaves out the other sessions. Otherwise
+ * opening n sessions would cost O(n²).
+ */
 const FEW_SESSIONS = 32
 
 export class Heartbeats {
@@ -40,8 +43,8 @@ export class Heartbeats {
   }
 
   /**
-   * Requests a heartbeat before the next interval, for example for a new leader. `tickIfDue` sends one heartbeat for
-   * any number of these calls.
+   * Requests a heartbeat before the next interval, for example for a new leader. `tickIfDue` sends
+   * one heartbeat for any number of these calls.
    */
   sendSoon(): void {
     this.#isDue = true

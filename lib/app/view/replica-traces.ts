@@ -1,9 +1,11 @@
 /**
- * The channels `vivarium:election`, `vivarium:snapshot` and `vivarium:fsync` of `node:diagnostics_channel`. The
- * replica's thread measures the durations, and the application's thread publishes them.
+ * The channels `vivarium:election`, `vivarium:snapshot` and `vivarium:fsync` of
+ * `node:diagnostics_channel`. The replica's thread measures the durations, and the application's
+ * thread publishes them.
  *
- * The replica reports only the kinds of events that have subscribers. The View checks for subscribers at intervals, so
- * the first events after a subscription may be missed. A replica starts with the kinds that have subscribers then.
+ * The replica reports only the kinds of events that have subscribers. The View checks for
+ * subscribers at intervals, so the first events after a subscription may be missed. A replica
+ * starts with the kinds that have subscribers then.
  */
 import { channel } from 'node:diagnostics_channel'
 import type {
@@ -22,19 +24,26 @@ const CHANNELS = {
 const KINDS: readonly TraceKind[] = ['election', 'snapshot', 'fsync']
 
 /**
- * A message of the diagnostics channel `vivarium:election`. It covers the time from the loss of a leader, or from the start, until
- * a leader serves this replica. The first messages after a subscription may be missed, so subscribe before `join`.
+ * A message of the diagnostics channel `vivarium:election`. It covers the time from the loss of a
+ * leader, or from the start, until a leader serves this replica. The first messages after a
+ * subscription may be missed, so subscribe before `join`.
  */
 export type ElectionMessage = Omit<ElectionTrace, 'kind'> & {
   /** The id of the replica that reports the event. */
   readonly replica: number
 }
-/** A message of the diagnostics channel `vivarium:snapshot`: the replica has taken, sent or received a whole snapshot. */
+/**
+ * A message of the diagnostics channel `vivarium:snapshot`: the replica has taken, sent or received
+ * a whole snapshot.
+ */
 export type SnapshotMessage = Omit<SnapshotTrace, 'kind'> & {
   /** The id of the replica that reports the event. */
   readonly replica: number
 }
-/** A message of the diagnostics channel `vivarium:fsync`: the replica has written one transaction to its disk. */
+/**
+ * A message of the diagnostics channel `vivarium:fsync`: the replica has written one transaction to
+ * its disk.
+ */
 export type FsyncMessage = Omit<FsyncTrace, 'kind'> & {
   /** The id of the replica that reports the event. */
   readonly replica: number
@@ -52,7 +61,10 @@ export class ReplicaTraces {
     this.#reportedKinds = reportedKinds
   }
 
-  /** @returns The kinds that the replica must report from now on; `undefined` if they have not changed. */
+  /**
+   * @returns The kinds that the replica must report from now on; `undefined` if they have not
+   *   changed.
+   */
   change(): readonly TraceKind[] | undefined {
     const isSame = KINDS.every(
       (kind) => CHANNELS[kind].hasSubscribers === this.#reportedKinds.includes(kind),

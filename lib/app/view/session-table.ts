@@ -1,6 +1,7 @@
 /**
- * Holds the open and the requested sessions of one View, and updates them after each committed txn or snapshot. A txn
- * first settles its request, then opens a created or attached session, then ends the closed sessions.
+ * Holds the open and the requested sessions of one View, and updates them after each committed txn
+ * or snapshot. A txn first settles its request, then opens a created or attached session, then ends
+ * the closed sessions.
  */
 import { assert } from '../../core/base/assert.js'
 import type { Request, SessionId, SessionOrigin } from '../../core/protocol/request.js'
@@ -33,7 +34,10 @@ export class ViewSessions {
     return this.#identity
   }
 
-  /** The sessions that may be reading. With `readOnly`, the application reads before its session is committed. */
+  /**
+   * The sessions that may be reading. With `readOnly`, the application reads before its session is
+   * committed.
+   */
   readers(): ViewSession[] {
     return [...this.own.values(), ...this.requested.local()]
   }
@@ -43,7 +47,9 @@ export class ViewSessions {
     return this.own.size + this.requested.size
   }
 
-  /** The number of unsettled requests, plus the number of sessions that callers are waiting to open. */
+  /**
+   * The number of unsettled requests, plus the number of sessions that callers are waiting to open.
+   */
   get pending(): number {
     let pending = this.requested.awaited
     for (const core of this.own.values()) pending += core.pending
@@ -51,8 +57,8 @@ export class ViewSessions {
   }
 
   identify({ replica, incarnationKey, view }: ViewIdentity): void {
-    // A new `incarnationKey` means that the replica has reopened its database and lost the pending requests for
-    // sessions, so they must be sent again.
+    // A new `incarnationKey` means that the replica has reopened its database and lost the pending
+    // requests for sessions, so they must be sent again.
     if (this.#identity !== undefined && this.#identity.incarnationKey !== incarnationKey) {
       this.requested.resend()
     }
@@ -64,7 +70,9 @@ export class ViewSessions {
     else if (this.own.get(core.id) === core) this.own.delete(core.id)
   }
 
-  /** Updates the sessions for a txn. Call it after the txn is applied and its watches have fired. */
+  /**
+   * Updates the sessions for a txn. Call it after the txn is applied and its watches have fired.
+   */
   onTxn({ zxid, txn: { origin, body } }: Positioned, applied: Applied): void {
     if (origin !== undefined && applied.outcome !== undefined) {
       this.own.get(origin.session)?.onOutcome(origin.cxid, applied.outcome)
@@ -72,16 +80,16 @@ export class ViewSessions {
     if (body.kind === 'createSession') this.#onOpened(zxid, body.origin, zxid)
     if (body.kind === 'attachSession') this.#attached(body.session, body.origin, zxid)
     for (const id of applied.closed) {
-      // The unsettled requests were not applied, and never will be, because their session has ended. So the error is
-      // SESSION_EXPIRED and not OUTCOME_UNKNOWN.
+      // The unsettled requests were not applied, and never will be, because their session has
+      // ended. So the error is SESSION_EXPIRED and not OUTCOME_UNKNOWN.
       this.own.get(id)?.end('expired', EXPIRED, refusalError(EXPIRED))
       this.requested.lost(id, refusalError(EXPIRED))
     }
   }
 
   /**
-   * Updates the open and the requested sessions from the session table of a snapshot, because the View has missed the
-   * txns that the snapshot covers.
+   * Updates the open and the requested sessions from the session table of a snapshot, because the
+   * View has missed the txns that the snapshot covers.
    */
   onSnapshot({ sessions }: Tree): void {
     for (const core of this.own.values()) {
@@ -90,7 +98,8 @@ export class ViewSessions {
         const unknown = outcomeUnknown(
           'the session expired before this replica learned the outcome',
         )
-        // The cause tells recipes that their watches have not seen the last txns of the session one by one.
+        // The cause tells recipes that their watches have not seen the last txns of the session one
+        // by one.
         core.end('expired', { ...EXPIRED, cause: unknown }, unknown)
       } else if (record.attached === core.attached) {
         core.onRecord(record)

@@ -1,4 +1,6 @@
-/** Builds the results of `status()` and `metrics()`, and the error of a replica that has stopped. */
+/**
+ * Builds the results of `status()` and `metrics()`, and the error of a replica that has stopped.
+ */
 import { ERRNO } from '../../core/protocol/error-code.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -82,7 +84,10 @@ export function statusOf(
   }
 }
 
-/** Returns the status of a replica that has stopped permanently. Resets its role, leader, links and peer progress. */
+/**
+ * Returns the status of a replica that has stopped permanently. Resets its role, leader, links and
+ * peer progress.
+ */
 export function stopped(last: ReplicaStatus): ReplicaStatus {
   const peers = last.peers.map(({ id, voter }) => ({
     ...UNKNOWN_PEER,
@@ -103,7 +108,9 @@ export function stopped(last: ReplicaStatus): ReplicaStatus {
   }
 }
 
-/** Returns the status of a replica whose thread does not answer. Its last report is no longer true. */
+/**
+ * Returns the status of a replica whose thread does not answer. Its last report is no longer true.
+ */
 export function silent<Last extends Status | ReplicaStatus>(last: Last): Last {
   const waitingFor = 'the thread of this replica, which does not answer (its disk may hang)'
   return { ...last, role: 'looking', leader: undefined, established: false, waitingFor }
@@ -152,7 +159,10 @@ function ephemeralsOf({ tree }: LocalState): number {
   return ephemerals
 }
 
-/** Makes an error from the code that the replica's thread has sent. An unknown code is a defect of the library. */
+/**
+ * Makes an error from the code that the replica's thread has sent. An unknown code is a defect of
+ * the library.
+ */
 export function failureCause(code: string, reason: string): Error {
   return Object.hasOwn(ERRNO, code)
     ? new ZooKeeperError(code as ErrorCode, reason)

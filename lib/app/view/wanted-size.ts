@@ -1,6 +1,6 @@
 /**
- * Tells a replica's thread that its shared directory is being resized. The thread then runs replicas in the free slots
- * that the change needs.
+ * Tells a replica's thread that its shared directory is being resized. The thread then runs
+ * replicas in the free slots that the change needs.
  */
 import type { ViewChannel } from '../../shell/thread/view-channel.js'
 

@@ -1,6 +1,6 @@
 /**
- * The whole state in this thread's memory, for tools that show it to operators. ACLs are not checked here. A tool that
- * shows more than paths must read the znodes through a session.
+ * The whole state in this thread's memory, for tools that show it to operators. ACLs are not
+ * checked here. A tool that shows more than paths must read the znodes through a session.
  */
 import type { Retention } from '../../core/protocol/retention.js'
 import type { SessionId, SessionOrigin } from '../../core/protocol/request.js'
@@ -48,7 +48,10 @@ export interface WholeState {
   readonly znodes: Znodes<ZnodeEntry>
 }
 
-/** Returns the rule by which the leader deletes the znode automatically, such as a TTL; `undefined` if there is no such znode. */
+/**
+ * Returns the rule by which the leader deletes the znode automatically, such as a TTL; `undefined`
+ * if there is no such znode.
+ */
 export function retentionAt(replica: ReplicaHandle, path: string): Retention | undefined {
   const znode = viewOf(replica)?.localState.tree.get(path)
   return znode && retentionOf(znode)

@@ -1,7 +1,7 @@
 /**
- * `vivarium backup` writes the state of a directory's replicas to a file. `vivarium restore` creates a new ensemble from such a
- * file, or only verifies the file (`--check`). The work is done in app/tools/backup.ts; this file parses the flags and prints the
- * results.
+ * `vivarium backup` writes the state of a directory's replicas to a file. `vivarium restore`
+ * creates a new ensemble from such a file, or only verifies the file (`--check`). The work is done
+ * in app/tools/backup.ts; this file parses the flags and prints the results.
  */
 import type { CheckedBackup } from '../../app/tools/restore.js'
 import { backup, checkBackup, restore } from '../../app/tools/backup.js'
@@ -21,7 +21,10 @@ const NO_SERVER =
   'there is no backup over --connect, because ZooKeeper’s protocol has no consistent snapshot: ' +
   'run vivarium backup --dir DIRECTORY FILE on the machine of a member (vivarium export can read a server)'
 
-/** The digest (the hash of the state after a backup's last txn) is printed with this many hexadecimal digits. */
+/**
+ * The digest (the hash of the state after a backup's last txn) is printed with this many
+ * hexadecimal digits.
+ */
 const DIGEST_DIGITS = 13
 
 export async function writeBackup(
@@ -57,7 +60,10 @@ export async function writeBackup(
   })
 }
 
-/** Runs `work` with a signal that SIGINT or SIGTERM aborts. After an abort, `work` must clean up and reject. */
+/**
+ * Runs `work` with a signal that SIGINT or SIGTERM aborts. After an abort, `work` must clean up and
+ * reject.
+ */
 async function unlessInterrupted(
   work: (signal: AbortSignal, progress: Progress) => Promise<void>,
 ): Promise<ExitCode> {
@@ -111,7 +117,10 @@ export async function restoreBackup(
   })
 }
 
-/** Returns the voter ids from `--voters` or `--size`. `undefined` means: keep the voters that the backup lists. */
+/**
+ * Returns the voter ids from `--voters` or `--size`. `undefined` means: keep the voters that the
+ * backup lists.
+ */
 function votersIn(flags: Flags): readonly number[] | undefined {
   const [size, voters] = [flagValue(flags, 'size'), flagValue(flags, 'voters')]
   if (size !== undefined && voters !== undefined)
@@ -150,8 +159,8 @@ const PROGRESS_INTERVAL_MS = 200
 const MIB = 1024 * 1024
 
 /**
- * Shows the progress of long work on a terminal: one line on standard error, which is replaced again and again and
- * removed at the end.
+ * Shows the progress of long work on a terminal: one line on standard error, which is replaced
+ * again and again and removed at the end.
  */
 class Progress {
   readonly #isShown: boolean

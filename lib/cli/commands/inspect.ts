@@ -1,6 +1,7 @@
 /**
- * `vivarium inspect`: reports on the databases of stopped replicas: their log, snapshots, epochs and integrity checks. The exit
- * code is 1 if a check fails, or if a database was not read because a running process has it open (`held`).
+ * `vivarium inspect`: reports on the databases of stopped replicas: their log, snapshots, epochs
+ * and integrity checks. The exit code is 1 if a check fails, or if a database was not read because
+ * a running process has it open (`held`).
  */
 import type { DatabaseInspection } from '../../app/tools/inspect.js'
 import { indented, parseInteger, isSet, flagValue } from '../command.js'

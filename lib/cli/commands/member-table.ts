@@ -1,6 +1,7 @@
 /**
- * Builds the table of an ensemble's members for `vivarium status --dir` and `vivarium top`. The data comes from a `LiveState`:
- * connections to the replicas that are running in a directory. A replica is *silent* if its process exists but does not answer.
+ * Builds the table of an ensemble's members for `vivarium status --dir` and `vivarium top`. The
+ * data comes from a `LiveState`: connections to the replicas that are running in a directory. A
+ * replica is *silent* if its process exists but does not answer.
  */
 import { existsSync } from 'node:fs'
 import { openLiveState } from '../../app/tools/live-state.js'
@@ -14,8 +15,9 @@ export interface MemberState {
   /** The id of the member, or the address of a server. */
   readonly member: string
   /**
-   * `leader`, `follower`, `observer`, `looking` … A member that does not run in this directory has `elsewhere` if it is
-   * connected, and `no link` otherwise. One that runs here but is silent has `no answer`.
+   * `leader`, `follower`, `observer`, `looking` … A member that does not run in this directory has
+   * `elsewhere` if it is connected, and `no link` otherwise. One that runs here but is silent has
+   * `no answer`.
    */
   readonly mode: string
   /** The newest txn of the member. */
@@ -39,7 +41,8 @@ const MODES = {
 /**
  * Connects to the replicas that are running in a directory.
  *
- * @throws An error with the code `CONNECTION_LOSS` if no replica of the directory runs, or none answers in time.
+ * @throws An error with the code `CONNECTION_LOSS` if no replica of the directory runs, or none
+ *   answers in time.
  */
 export async function connectToReplicas(dir: string, wait: WaitOptions): Promise<LiveState> {
   const live = existsSync(dir) ? await openLiveState(dir, undefined, wait) : undefined
@@ -48,7 +51,10 @@ export async function connectToReplicas(dir: string, wait: WaitOptions): Promise
   throw new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
 }
 
-/** Returns the replicas that run in this directory, and the other members that they know, ordered by id. */
+/**
+ * Returns the replicas that run in this directory, and the other members that they know, ordered by
+ * id.
+ */
 export function membersOf(
   statuses: readonly LiveStatus[],
   silent: ReturnType<LiveState['silent']>,
@@ -75,7 +81,10 @@ export function membersOf(
   })
 }
 
-/** Ranks a replica's status by how much it knows about the other members. The leader's status ranks highest. */
+/**
+ * Ranks a replica's status by how much it knows about the other members. The leader's status ranks
+ * highest.
+ */
 function rankOf({ role, established }: LiveStatus): number {
   return role === 'leading' ? 2 : established ? 1 : 0
 }

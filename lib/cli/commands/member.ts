@@ -1,7 +1,7 @@
 /**
- * `vivarium member list|add|remove|size`: shows or changes the voters, the members of the ensemble that elect the leader and form
- * its quorum. Changes use ZooKeeper's `reconfig` request, except `size` with `--dir`, which joins the ensemble and calls
- * `reconfigure`.
+ * `vivarium member list|add|remove|size`: shows or changes the voters, the members of the ensemble
+ * that elect the leader and form its quorum. Changes use ZooKeeper's `reconfig` request, except
+ * `size` with `--dir`, which joins the ensemble and calls `reconfigure`.
  */
 import {
   CONFIG_PATH,
@@ -98,8 +98,9 @@ async function list(flags: Flags, output: Output): Promise<readonly ListedVoter[
 }
 
 /**
- * Returns the voters that the replicas were started with. `/zookeeper/config` lists the voters only after the first
- * reconfiguration. The files of stopped replicas contain only ids, so the addresses are then empty.
+ * Returns the voters that the replicas were started with. `/zookeeper/config` lists the voters only
+ * after the first reconfiguration. The files of stopped replicas contain only ids, so the addresses
+ * are then empty.
  */
 async function initialVoters(dir: string, flags: Flags): Promise<readonly ListedVoter[]> {
   const live = await openLiveState(dir, undefined, waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS))
@@ -131,8 +132,9 @@ async function change(
   flags: Flags,
   { joiningServers, leavingServers, newMembers }: Change,
 ): Promise<readonly ListedVoter[]> {
-  // With `--dir`, the request goes through a gateway in this process, which sends nothing while it waits for a member. The
-  // session timeout is raised to `--timeout`, so that this silence does not count as a lost connection.
+  // With `--dir`, the request goes through a gateway in this process, which sends nothing while it
+  // waits for a member. The session timeout is raised to `--timeout`, so that this silence does not
+  // count as a lost connection.
   const sessionMs =
     flags['dir'] === undefined ? undefined : waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS).timeout
   const remote = await openRemote(flags, undefined, sessionMs)
@@ -162,8 +164,8 @@ function idOf(arg: string): string {
 }
 
 /**
- * Converts `4=tcp://10.0.0.4:2888` to a line of ZooKeeper's configuration. `;2181` at the end is the port for clients.
- * ZooKeeper's own notation, `4=10.0.0.4:2888:3888`, is passed on.
+ * Converts `4=tcp://10.0.0.4:2888` to a line of ZooKeeper's configuration. `;2181` at the end is
+ * the port for clients. ZooKeeper's own notation, `4=10.0.0.4:2888:3888`, is passed on.
  */
 function serverLineOf(arg: string): string {
   const own = parseServer(`server.${arg.replace(/^server\./, '')}`)

@@ -1,6 +1,6 @@
 /**
- * `vivarium ls`, `get` and `stat`, which read znodes from a server or a directory. Also has the functions with which `rm`,
- * `export` and `import` traverse a subtree.
+ * `vivarium ls`, `get` and `stat`, which read znodes from a server or a directory. Also has the
+ * functions with which `rm`, `export` and `import` traverse a subtree.
  */
 import type { WireStat } from '../../shell/jute/records.js'
 import { joinPath } from '../../core/protocol/path.js'
@@ -87,7 +87,8 @@ async function* list(reader: ZnodeReader, path: string, withStat: boolean): Asyn
 /**
  * Iterates over the znode and its subtree, parents first. Skips znodes that are deleted meanwhile.
  *
- * @param onDenied Called for a descendant whose ACL forbids the read. Without this callback, the iteration fails there.
+ * @param onDenied Called for a descendant whose ACL forbids the read. Without this callback, the
+ *   iteration fails there.
  */
 export async function* walk(
   reader: ZnodeReader,
@@ -122,7 +123,8 @@ async function* walkBelow(
 /**
  * Awaits a read, and tolerates a missing znode.
  *
- * @returns `undefined` if the znode does not exist, or if its ACL forbids the read and `onDenied` is given.
+ * @returns `undefined` if the znode does not exist, or if its ACL forbids the read and `onDenied`
+ *   is given.
  */
 export async function ignoreMissing<T>(
   read: Promise<T>,

@@ -1,6 +1,6 @@
 /**
- * `vivarium recover`: disaster recovery after a majority of the voters is permanently lost. It turns the files of one stopped,
- * surviving voter into a new ensemble (app/tools/recover.ts).
+ * `vivarium recover`: disaster recovery after a majority of the voters is permanently lost. It
+ * turns the files of one stopped, surviving voter into a new ensemble (app/tools/recover.ts).
  */
 import { recover } from '../../app/tools/recover.js'
 import { afterTokenOf } from '../after-token.js'

@@ -1,6 +1,7 @@
 /**
- * `vivarium revive`: makes a running instance the only voter, after a majority of the voters is permanently lost. *Instances* are
- * identical processes that discover each other and choose their voters by themselves. The work is done in app/tools/revive.ts.
+ * `vivarium revive`: makes a running instance the only voter, after a majority of the voters is
+ * permanently lost. *Instances* are identical processes that discover each other and choose their
+ * voters by themselves. The work is done in app/tools/revive.ts.
  */
 import { existsSync } from 'node:fs'
 import { revive } from '../../app/tools/revive.js'

@@ -1,6 +1,7 @@
 /**
- * `vivarium status`: shows the state of each server in `--connect`, or of the replicas in `--dir`. Servers are queried with
- * ZooKeeper's four-letter words `srvr` and `mntr`. The exit code is 0 if all of them serve, 3 if none answers, and 1 otherwise.
+ * `vivarium status`: shows the state of each server in `--connect`, or of the replicas in `--dir`.
+ * Servers are queried with ZooKeeper's four-letter words `srvr` and `mntr`. The exit code is 0 if
+ * all of them serve, 3 if none answers, and 1 otherwise.
  */
 import { readArchiveReport } from '../../app/archive/archive-report.js'
 import type { ArchiveReport } from '../../app/archive/archive-report.js'
@@ -18,7 +19,10 @@ import { REPLY_TIMEOUT_MS, NOTE_AFTER_MS, waitOptionsOf } from '../timeouts.js'
 
 interface ServerStatus {
   readonly server: string
-  /** `leader`, `follower`, `standalone` …; `not serving`, `no answer`, or `unknown` for an unexpected answer. */
+  /**
+   * `leader`, `follower`, `standalone` …; `not serving`, `no answer`, or `unknown` for an
+   * unexpected answer.
+   */
   readonly mode: string
   readonly zxid?: string | undefined
   readonly znodes?: number | undefined
@@ -142,7 +146,10 @@ function statusWithoutMode(server: string, answer: string): ServerStatus {
   }
 }
 
-/** Returns the answer to `mntr` as `metrics`; an empty object if the server does not allow `mntr`, as is usual. */
+/**
+ * Returns the answer to `mntr` as `metrics`; an empty object if the server does not allow `mntr`,
+ * as is usual.
+ */
 async function metricsOf(
   server: Server,
   timeoutMs: number,
@@ -175,8 +182,8 @@ function textOfAll(found: readonly ServerStatus[], withMetrics: boolean): string
 const ANSWER_BYTES_MAX = 16 * 1024 * 1024
 
 /**
- * Sends one of ZooKeeper's four-letter words. Resolves with the whole answer, when the server has closed the
- * connection.
+ * Sends one of ZooKeeper's four-letter words. Resolves with the whole answer, when the server has
+ * closed the connection.
  *
  * @throws Failure if the connection fails, or the answer is empty, too long or late.
  */
@@ -200,10 +207,11 @@ function sendFourLetterWord(
       chunks.push(chunk)
       if (bytes > ANSWER_BYTES_MAX) fail('BAD_ANSWER', 'the answer is too long')
     })
-    // `on` and not `once`, because a TLS socket may have several errors. After some of them it stays open.
+    // `on` and not `once`, because a TLS socket may have several errors. After some of them it
+    // stays open.
     socket.on('error', (error: NodeJS.ErrnoException) => {
-      // If the server has sent an answer, an error is ignored: the server may close the connection before it has read
-      // all bytes.
+      // If the server has sent an answer, an error is ignored: the server may close the connection
+      // before it has read all bytes.
       if (bytes === 0) fail(error.code ?? 'FAILED', error.message)
       else socket.destroy()
     })

@@ -1,4 +1,6 @@
-/** `vivarium top`: shows the members and the writes per second, and refreshes them at an interval. */
+/**
+ * `vivarium top`: shows the members and the writes per second, and refreshes them at an interval.
+ */
 import { epochOf } from '../../core/protocol/zxid.js'
 import { onAbort } from '../../app/api/abort.js'
 import { isSet, flagValue } from '../command.js'
@@ -15,7 +17,10 @@ import { parseDuration } from '../times.js'
 import { REPLY_TIMEOUT_MS, waitOptionsOf } from '../timeouts.js'
 import type { WaitOptions } from '../timeouts.js'
 
-/** The modes that mean that a server did not answer, or that its answer was not in ZooKeeper's format. */
+/**
+ * The modes that mean that a server did not answer, or that its answer was not in ZooKeeper's
+ * format.
+ */
 const SILENT_MODES: readonly string[] = ['no answer', 'unknown']
 
 interface Source {
@@ -85,7 +90,8 @@ async function directorySource(dir: string, wait: WaitOptions): Promise<Source> 
   return {
     members: async () => {
       const members = membersOf(await live.statuses(), live.silent())
-      // The connection to a replica that did not answer has been closed. Reconnect, to notice when its process resumes.
+      // The connection to a replica that did not answer has been closed. Reconnect, to notice when
+      // its process resumes.
       if (live.silent().length > 0) {
         live.close()
         live = await connectToReplicas(dir, wait)
@@ -102,8 +108,8 @@ async function sampleOf(source: Source): Promise<Sample> {
 }
 
 /**
- * Returns the writes per second between two samples. Each write increases the newest zxid by one. Returns `null` if the
- * epoch has changed in between.
+ * Returns the writes per second between two samples. Each write increases the newest zxid by one.
+ * Returns `null` if the epoch has changed in between.
  */
 function rateOf(before: Sample, now: Sample): number | null {
   const [from, to] = [before, now].map(({ members }) => {

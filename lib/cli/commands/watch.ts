@@ -1,4 +1,7 @@
-/** `vivarium watch`: prints the events of a znode. If the connection is lost, it continues at another server. */
+/**
+ * `vivarium watch`: prints the events of a znode. If the connection is lost, it continues at
+ * another server.
+ */
 import { reasonOf } from '../../core/base/kind.js'
 import type { Notification } from '../../shell/jute/replies.js'
 import { checkPath } from '../../app/api/arguments.js'
@@ -25,7 +28,8 @@ export async function watch(
   const enough = new Promise<void>((resolve) => {
     onEnough = resolve
   })
-  // `onEvent` may use `remote`, which is declared below, because events arrive only after the watch is set.
+  // `onEvent` may use `remote`, which is declared below, because events arrive only after the watch
+  // is set.
   const onEvent = (event: Notification): void => {
     if (seen >= count || event.type === 'None') return
     seen += 1
@@ -52,8 +56,8 @@ export async function watch(
 }
 
 /**
- * Validates the path before the command connects. A server accepts any text as the path of a watch, and would never send an event
- * for an invalid path.
+ * Validates the path before the command connects. A server accepts any text as the path of a watch,
+ * and would never send an event for an invalid path.
  */
 function checkWatched(path: string): void {
   try {

@@ -1,6 +1,7 @@
 /**
- * `vivarium create`, `set` and `rm`. They send requests of ZooKeeper's protocol to a server or, with `--dir`, to a gateway in
- * this process. `Remote.toServer` and `toUser` add and remove the chroot of `--connect`.
+ * `vivarium create`, `set` and `rm`. They send requests of ZooKeeper's protocol to a server or,
+ * with `--dir`, to a gateway in this process. `Remote.toServer` and `toUser` add and remove the
+ * chroot of `--connect`.
  */
 import { parentOf } from '../../core/protocol/path.js'
 import { CREATE_FLAGS } from '../../shell/jute/opcodes.js'
@@ -23,8 +24,8 @@ import { statJson, statText } from '../znode-text.js'
 /** The number of deletions that are sent at once. */
 const DELETE_BATCH_SIZE = 256
 /**
- * The limit for standard input. It is far above Vivarium's limit for a znode, because Apache ZooKeeper's `jute.maxbuffer` may be
- * higher.
+ * The limit for standard input. It is far above Vivarium's limit for a znode, because Apache
+ * ZooKeeper's `jute.maxbuffer` may be higher.
  */
 const INPUT_BYTES_MAX: number = 64 * 2 ** 20
 
@@ -35,8 +36,8 @@ export async function create(
 ): Promise<ExitCode> {
   const mode = createFlagsOf(cliFlags)
   const data = text === undefined ? undefined : await dataOf(text)
-  // With the option `hold`, signals are handled before the znode is created, so that an early signal still closes the
-  // session and leaves no ephemeral behind.
+  // With the option `hold`, signals are handled before the znode is created, so that an early
+  // signal still closes the session and leaves no ephemeral behind.
   const interruption = isSet(cliFlags, 'hold') ? new Interruption() : undefined
   const remote = await openRemote(cliFlags)
   try {
@@ -144,7 +145,8 @@ export async function set(
 }
 
 /**
- * Warns if data that is not JSON was written to `/settings/NAME`, where `shared.settings(NAME)` expects JSON.
+ * Warns if data that is not JSON was written to `/settings/NAME`, where `shared.settings(NAME)`
+ * expects JSON.
  *
  * @param paths The znode's path with and without the chroot.
  */
@@ -180,7 +182,10 @@ export async function rm(
   })
 }
 
-/** Deletes a subtree, children before their parents. The requests of one connection take effect in order. */
+/**
+ * Deletes a subtree, children before their parents. The requests of one connection take effect in
+ * order.
+ */
 async function removeAll(remote: Remote, path: string): Promise<number> {
   const paths: string[] = []
   for await (const each of walk(remote, path)) paths.push(each.path)

@@ -1,7 +1,8 @@
 /**
- * Lets the commands that speak ZooKeeper's protocol work with `--dir`. This process joins the ensemble that runs in the
- * directory, and starts a private gateway (a server for ZooKeeper's protocol) on its own replica. The command connects to that
- * gateway through in-memory sockets. The gateway has no port, so no other process can use it.
+ * Lets the commands that speak ZooKeeper's protocol work with `--dir`. This process joins the
+ * ensemble that runs in the directory, and starts a private gateway (a server for ZooKeeper's
+ * protocol) on its own replica. The command connects to that gateway through in-memory sockets. The
+ * gateway has no port, so no other process can use it.
  */
 import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
@@ -19,7 +20,10 @@ import type { Flags } from '../command.js'
 import { joinWithoutVote } from './directory-session.js'
 
 export interface DirectoryGateway {
-  /** The credential of the superuser, because access to the directory gives access to all data anyway. */
+  /**
+   * The credential of the superuser, because access to the directory gives access to all data
+   * anyway.
+   */
   readonly credential: Credential
   readonly network: Network
   close(): Promise<void>
@@ -63,11 +67,15 @@ function socketPair(): readonly [Socket, Socket] {
   const [near, far] = [new SocketEnd(), new SocketEnd()]
   near.other = far
   far.other = near
-  // The casts are safe, because the client and the gateway use only streams' methods and `setNoDelay`.
+  // The casts are safe, because the client and the gateway use only streams' methods and
+  // `setNoDelay`.
   return [near as Duplex as Socket, far as Duplex as Socket]
 }
 
-/** One end of an in-memory connection. As with a real socket, the other end receives the data in a later tick of the event loop. */
+/**
+ * One end of an in-memory connection. As with a real socket, the other end receives the data in a
+ * later tick of the event loop.
+ */
 class SocketEnd extends Duplex {
   other: SocketEnd | undefined
   #isEnded: boolean = false

@@ -1,6 +1,6 @@
 /**
- * The `ZnodeReader` for `--dir`. If a replica is running in the directory, it is queried. Otherwise the database of a stopped
- * replica is read, whose newest txns may never have been committed.
+ * The `ZnodeReader` for `--dir`. If a replica is running in the directory, it is queried. Otherwise
+ * the database of a stopped replica is read, whose newest txns may never have been committed.
  */
 import { existsSync } from 'node:fs'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
@@ -57,8 +57,8 @@ export async function openDirectory(
 }
 
 /**
- * Reports a running replica that does not answer as `SLOT_TAKEN`: it still has its database open, so reading the files is no
- * fallback.
+ * Reports a running replica that does not answer as `SLOT_TAKEN`: it still has its database open,
+ * so reading the files is no fallback.
  */
 function throwSlotTaken(error: unknown): never {
   if (codeOf(error) !== 'CONNECTION_LOSS') throw error

@@ -1,11 +1,14 @@
 /**
- * Opens a session for a command with `--dir`: this process joins the ensemble that runs in the directory.
+ * Opens a session for a command with `--dir`: this process joins the ensemble that runs in the
+ * directory.
  *
- * The directory is either *shared* by the processes of an ensemble on one machine, or belongs to one member of an ensemble that
- * may span machines, such as a *listed* member (one that is configured with `id` and `peers`).
+ * The directory is either *shared* by the processes of an ensemble on one machine, or belongs to
+ * one member of an ensemble that may span machines, such as a *listed* member (one that is
+ * configured with `id` and `peers`).
  *
- * The process normally joins as an observer, which does not vote. In a shared directory, it may instead take a voter's *slot* (a replica
- * id with its files) that no process holds. A *visitor* never does that.
+ * The process normally joins as an observer, which does not vote. In a shared directory, it may
+ * instead take a voter's *slot* (a replica id with its files) that no process holds. A *visitor*
+ * never does that.
  */
 import { CONFIG_PATH, votersIn } from '../../core/protocol/voter-list.js'
 import { joinWith } from '../../app/join/join.js'
@@ -27,11 +30,12 @@ const CHECK_MS = 100
 type SessionOptions = Pick<JoinOptions, 'superDigest' | 'resume'>
 
 /**
- * Joins the ensemble. In a shared directory, this process may take over the slot of a missing voter while it runs; next to a
- * listed member it never does. If there is later no leader for the duration of `--timeout`, the session is closed, and its
- * pending writes reject.
+ * Joins the ensemble. In a shared directory, this process may take over the slot of a missing voter
+ * while it runs; next to a listed member it never does. If there is later no leader for the
+ * duration of `--timeout`, the session is closed, and its pending writes reject.
  *
- * @throws Failure if no replica runs there, if an option is missing or wrong, or if no leader opens the session in time.
+ * @throws Failure if no replica runs there, if an option is missing or wrong, or if no leader opens
+ *   the session in time.
  */
 export async function joinDirectory(dir: string, flags: Flags): Promise<Session> {
   const session = await joinRunningService(dir, flags, false)
@@ -40,9 +44,11 @@ export async function joinDirectory(dir: string, flags: Flags): Promise<Session>
 }
 
 /**
- * Joins the ensemble as a process that never votes, in either kind of directory. The session stays open while there is no leader.
+ * Joins the ensemble as a process that never votes, in either kind of directory. The session stays
+ * open while there is no leader.
  *
- * @throws Failure if no replica runs there, if an option is missing or wrong, or if no leader opens the session in time.
+ * @throws Failure if no replica runs there, if an option is missing or wrong, or if no leader opens
+ *   the session in time.
  */
 export function joinWithoutVote(
   dir: string,
@@ -69,10 +75,12 @@ async function joinRunningService(
   }
   let timer: NodeJS.Timeout | undefined
   try {
-    // The number of voters of a shared directory; `undefined` if the directory belongs to a listed member.
+    // The number of voters of a shared directory; `undefined` if the directory belongs to a listed
+    // member.
     const size = live.size()
     const isVisitor = neverVotes || size === undefined
-    // Read the current voters. A replica that has no tree yet cannot answer, and then only its configured peers are used.
+    // Read the current voters. A replica that has no tree yet cannot answer, and then only its
+    // configured peers are used.
     const voters = size === undefined ? await live.znode(CONFIG_PATH).then(votersIn, () => []) : []
     const options = joinOptionsFor(dir, size, await live.statuses(), voters, flags)
     // If this process is root, it continues as the owner of the replica's files.
@@ -104,7 +112,8 @@ export function closeWithoutLeader(session: Session, { timeout, onWait }: WaitOp
   let leaderlessMs = 0
   const timer = setInterval(() => {
     const { established, waitingFor = 'a leader' } = session.replica.status()
-    // Count timer ticks instead of elapsed time, so that suspending this process does not close its session.
+    // Count timer ticks instead of elapsed time, so that suspending this process does not close its
+    // session.
     leaderlessMs = established ? 0 : leaderlessMs + CHECK_MS
     if (leaderlessMs === NOTE_AFTER_MS) onWait(waitingFor)
     if (leaderlessMs >= timeout) void session.close({ timeout: 0 })

@@ -1,4 +1,6 @@
-/** Chooses the source from which a command reads znodes, and loads only the code for that source. */
+/**
+ * Chooses the source from which a command reads znodes, and loads only the code for that source.
+ */
 import { flagValue } from '../command.js'
 import type { Flags } from '../command.js'
 import { usageFailure } from '../failure.js'
@@ -7,8 +9,8 @@ import { DIRECTORY_TIMEOUT_MS, waitOptionsOf } from '../timeouts.js'
 import type { ZnodeReader } from './znode-reader.js'
 
 /**
- * Opens the server or directory that the options name. Prints a note if it reads the files of a stopped replica whose
- * last txns may not be committed.
+ * Opens the server or directory that the options name. Prints a note if it reads the files of a
+ * stopped replica whose last txns may not be committed.
  */
 export async function openReader(flags: Flags, output: Output): Promise<ZnodeReader> {
   const dir = flagValue(flags, 'dir')

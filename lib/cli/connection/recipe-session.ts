@@ -1,6 +1,7 @@
 /**
- * Opens the session for the commands that use the library's recipes (queues, stores and so on). With `--dir`, this process joins
- * the ensemble as a non-voting replica. With `--connect`, it is a client of a server.
+ * Opens the session for the commands that use the library's recipes (queues, stores and so on).
+ * With `--dir`, this process joins the ensemble as a non-voting replica. With `--connect`, it is a
+ * client of a server.
  */
 import { randomBytes } from 'node:crypto'
 import { digestIdentity } from '../../app/api/auth.js'
@@ -19,10 +20,11 @@ import { directoryOf, openRoute, routeOf } from './remote.js'
 const UNFINISHED = 'An action that had begun may be done in part'
 
 /**
- * Opens a session, runs `work`, and closes the session. `--timeout` limits the duration of an outage and not that of the work,
- * because processing a long queue can take long.
+ * Opens a session, runs `work`, and closes the session. `--timeout` limits the duration of an
+ * outage and not that of the work, because processing a long queue can take long.
  *
- * @param work Its signal is aborted by an outage that exceeds `--timeout`, by SIGINT and by SIGTERM.
+ * @param work Its signal is aborted by an outage that exceeds `--timeout`, by SIGINT and by
+ *   SIGTERM.
  */
 export async function withSession(
   flags: Flags,
@@ -60,8 +62,8 @@ export async function withSession(
 }
 
 /**
- * Joins the directory's ensemble and authenticates as the superuser, because access to the directory gives access to all data
- * anyway.
+ * Joins the directory's ensemble and authenticates as the superuser, because access to the
+ * directory gives access to all data anyway.
  */
 async function joinAsSuperuser(dir: string, flags: Flags): Promise<Coordinator> {
   const { joinWithoutVote } = await import('./directory-session.js')
@@ -74,8 +76,8 @@ async function joinAsSuperuser(dir: string, flags: Flags): Promise<Coordinator> 
 
 async function connect(flags: Flags, wait: WaitOptions): Promise<Coordinator> {
   const route = await routeOf(flags)
-  // The library's client would retry forever. So probe first with a session that fails at once for a wrong address, credential or
-  // chroot.
+  // The library's client would retry forever. So probe first with a session that fails at once for
+  // a wrong address, credential or chroot.
   const probe = await openRoute(wait, route)
   try {
     if (route.chroot !== '') await probe.stat('/')

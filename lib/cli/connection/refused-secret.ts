@@ -1,23 +1,26 @@
 /**
- * Detects that a command with `--dir` has the wrong secret for the ensemble. A member closes such a connection without giving a
- * reason, but counts it in its status. So this file polls that counter of the directory's running replicas while the command
- * tries to join.
+ * Detects that a command with `--dir` has the wrong secret for the ensemble. A member closes such a
+ * connection without giving a reason, but counts it in its status. So this file polls that counter
+ * of the directory's running replicas while the command tries to join.
  */
 import { promises as timers } from 'node:timers'
 import type { LiveState } from '../../app/tools/live-state.js'
 
 const CHECK_MS = 100
 /**
- * Even a correct secret can cause a few refusals at each member: up to two secrets are tried, each in up to three normalized
- * forms.
+ * Even a correct secret can cause a few refusals at each member: up to two secrets are tried, each
+ * in up to three normalized forms.
  */
 const REFUSALS_MIN = 10
-/** The refusals may be caused by another process. So this process gets at least this many polling intervals to connect. */
+/**
+ * The refusals may be caused by another process. So this process gets at least this many polling
+ * intervals to connect.
+ */
 const CHECKS_MIN = 10
 
 /**
- * Resolves with true once a member has counted enough refusals; with false as soon as this process is connected, or the signal is
- * aborted.
+ * Resolves with true once a member has counted enough refusals; with false as soon as this process
+ * is connected, or the signal is aborted.
  */
 export async function isSecretRefused(
   live: LiveState,

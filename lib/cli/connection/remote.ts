@@ -1,7 +1,7 @@
 /**
- * Opens a `Remote`: a session of ZooKeeper's protocol at the first server in `--connect` that accepts it. With `--dir`, the
- * server is a gateway inside this process (directory-gateway.ts). The paths that the user gives are relative to the chroot of the
- * connect string.
+ * Opens a `Remote`: a session of ZooKeeper's protocol at the first server in `--connect` that
+ * accepts it. With `--dir`, the server is a gateway inside this process (directory-gateway.ts). The
+ * paths that the user gives are relative to the chroot of the connect string.
  */
 import type { ConnectString } from '../../client/link/connect-string.js'
 import type { Credential } from '../../client/link/link.js'
@@ -143,8 +143,8 @@ function read<Kind extends 'exists' | 'getData' | 'getChildren2'>(
 }
 
 /**
- * Parses `--auth SCHEME:AUTH`, as in ZooKeeper's shell. The scheme is not validated here, because a server may have custom
- * schemes.
+ * Parses `--auth SCHEME:AUTH`, as in ZooKeeper's shell. The scheme is not validated here, because a
+ * server may have custom schemes.
  */
 function credentialOf(text: string): Credential {
   const colon = text.indexOf(':')
@@ -154,8 +154,8 @@ function credentialOf(text: string): Credential {
 }
 
 /**
- * Adds a hint to `AUTH_FAILED`. If the user forgot `digest:`, the server takes the user name for the scheme, and refuses it
- * without a reason.
+ * Adds a hint to `AUTH_FAILED`. If the user forgot `digest:`, the server takes the user name for
+ * the scheme, and refuses it without a reason.
  */
 function withSchemeHint(error: unknown, credentials: readonly Credential[] = []): unknown {
   const { exitCode, code, message } = failureOf(error)

@@ -1,7 +1,7 @@
 /**
- * A minimal ZooKeeper client for one command: a promise API over `Link`, the client library's connection to a list of servers.
- * The session fails when its first connection is lost, unless the command has called `keepAlive`. Errors keep the server's own
- * codes and numbers.
+ * A minimal ZooKeeper client for one command: a promise API over `Link`, the client library's
+ * connection to a list of servers. The session fails when its first connection is lost, unless the
+ * command has called `keepAlive`. Errors keep the server's own codes and numbers.
  */
 import { ClientError, connectionLoss, refusalOf } from '../../client/link/client-error.js'
 import { LINK_CLOCK } from '../../client/link/network.js'
@@ -33,7 +33,10 @@ export interface ServerSessionOptions extends Pick<
   readonly onEvent?: ((event: Notification) => void) | undefined
 }
 
-/** An answer whose header has no error code. This includes a failed multi, whose error is in its results. */
+/**
+ * An answer whose header has no error code. This includes a failed multi, whose error is in its
+ * results.
+ */
 export interface Answer<Kind extends RequestKind> extends ReplyHeader {
   readonly body: ReplyBodyOf<Kind>
 }
@@ -105,8 +108,8 @@ export class ServerSession {
 
   /**
    * @throws ClientError with the server's code if the server refuses the request.
-   * @throws ClientError `CONNECTION_LOSS` without a connection, or if it ends before the answer. The request may then
-   *   have taken effect.
+   * @throws ClientError `CONNECTION_LOSS` without a connection, or if it ends before the answer.
+   *   The request may then have taken effect.
    */
   request<R extends UserRequest>(request: R): Promise<Answer<R['kind']>> {
     return new Promise((resolve, reject) => {
@@ -136,8 +139,9 @@ export class ServerSession {
   }
 
   /**
-   * Turns on failover: from now on, the session reconnects after a lost connection. Never resolves. Rejects when a server refuses
-   * the session, or when none has accepted it for a whole session timeout.
+   * Turns on failover: from now on, the session reconnects after a lost connection. Never resolves.
+   * Rejects when a server refuses the session, or when none has accepted it for a whole session
+   * timeout.
    *
    * @param onReconnected Called after each reconnection.
    */
@@ -155,7 +159,10 @@ export class ServerSession {
     this.#link.move()
   }
 
-  /** Resolves when the server has ended the session or the connection is lost, at the latest after `timeoutMs`. */
+  /**
+   * Resolves when the server has ended the session or the connection is lost, at the latest after
+   * `timeoutMs`.
+   */
   async close(): Promise<void> {
     const link = this.#link
     this.#isKeptAlive = false
@@ -178,9 +185,10 @@ export class ServerSession {
   }
 
   /**
-   * Decides whether to retry after a failed connection attempt. If a server is running but turns clients away, there is probably
-   * a leader election. Elections are short, so all servers are retried until the deadline. If no server is running, a command
-   * that has no session yet fails at once.
+   * Decides whether to retry after a failed connection attempt. If a server is running but turns
+   * clients away, there is probably a leader election. Elections are short, so all servers are
+   * retried until the deadline. If no server is running, a command that has no session yet fails at
+   * once.
    */
   #onUnreachable(error: ClientError): void {
     const isLate = now().mono + RETRY_DELAY_MS > this.#deadlineMono

@@ -1,4 +1,7 @@
-/** Reads the flags `--connect` and `--tls-…`, and opens sockets to those servers. TLS is used if `--tls-ca` is given. */
+/**
+ * Reads the flags `--connect` and `--tls-…`, and opens sockets to those servers. TLS is used if
+ * `--tls-ca` is given.
+ */
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
@@ -13,8 +16,8 @@ import { connectStringOf } from '../connect-string.js'
 import { usageFailure } from '../failure.js'
 
 /**
- * The PEM blocks that each flag takes from its file. One file may contain both certificates and a key, and be given for several
- * flags.
+ * The PEM blocks that each flag takes from its file. One file may contain both certificates and a
+ * key, and be given for several flags.
  */
 const OWN_BLOCKS: Readonly<Record<string, RegExp>> = {
   'tls-ca': /-----BEGIN [A-Z\d ]*CERTIFICATE-----[^-]*-----END [^-]*-----/g,
@@ -27,12 +30,17 @@ export interface Targets extends ConnectString {
   readonly tls: ClientTls | undefined
 }
 
-/** @throws Failure for a wrong connect string, or for TLS files that are missing or cannot be used. */
+/**
+ * @throws Failure for a wrong connect string, or for TLS files that are missing or cannot be used.
+ */
 export function targetsOf(flags: Flags): Targets {
   return { ...connectStringOf(flags), tls: tlsOf(flags) }
 }
 
-/** @param onOpen Called when data may be sent. With TLS, that is when the server has shown a valid certificate. */
+/**
+ * @param onOpen Called when data may be sent. With TLS, that is when the server has shown a valid
+ *   certificate.
+ */
 export function openSocket(
   host: string,
   port: number,
@@ -63,7 +71,10 @@ function tlsOf(flags: Flags): ClientTls | undefined {
   }
 }
 
-/** Reads a PEM file. The library is given the text and not the path, because it would read the path twice, which fails for a pipe. */
+/**
+ * Reads a PEM file. The library is given the text and not the path, because it would read the path
+ * twice, which fails for a pipe.
+ */
 function readPem(name: string, path: string): string {
   let text: string
   try {

@@ -1,4 +1,7 @@
-/** The interface through which commands read znodes, from either a server (`--connect`) or a directory of replicas (`--dir`). */
+/**
+ * The interface through which commands read znodes, from either a server (`--connect`) or a
+ * directory of replicas (`--dir`).
+ */
 import type { WireAcl, WireStat } from '../../shell/jute/records.js'
 
 /** Reads znodes. The promises reject with ZooKeeperError `NO_NODE`, `NO_AUTH` … */
@@ -18,8 +21,8 @@ export interface ZnodeReader {
 export interface ZnodeSettings {
   readonly acl: readonly WireAcl[]
   /**
-   * 0 for an ordinary znode, −1 for a container, otherwise the time to live in ms. Absent if the znode is read from a
-   * server, because ZooKeeper's protocol does not report this value.
+   * 0 for an ordinary znode, −1 for a container, otherwise the time to live in ms. Absent if the
+   * znode is read from a server, because ZooKeeper's protocol does not report this value.
    */
   readonly retention?: number
 }

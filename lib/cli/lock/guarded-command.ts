@@ -1,10 +1,10 @@
 /**
- * Runs the user's command for `vivarium lock`, and makes sure that it does not outlive the lease: the time until which the lock
- * is certain to be held (lock-lease.ts).
+ * Runs the user's command for `vivarium lock`, and makes sure that it does not outlive the lease:
+ * the time until which the lock is certain to be held (lock-lease.ts).
  *
- * The command is started by a watchdog process, the *guard* (lock-guard.ts). Both the guard and this process kill the command
- * when the lease expires, so the guarantee holds even if one of the two is killed or suspended. This file is the parent's side of
- * that pair.
+ * The command is started by a watchdog process, the *guard* (lock-guard.ts). Both the guard and
+ * this process kill the command when the lease expires, so the guarantee holds even if one of the
+ * two is killed or suspended. This file is the parent's side of that pair.
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -25,7 +25,9 @@ export interface RunMessage {
   readonly graceMs: number
 }
 
-/** An IPC message to the guard: start the command, move the end of the lease, or forward a signal. */
+/**
+ * An IPC message to the guard: start the command, move the end of the lease, or forward a signal.
+ */
 export type GuardMessage =
   | RunMessage
   | { readonly kind: 'lease'; readonly end: Moment }
@@ -61,7 +63,8 @@ export class GuardedCommand {
   constructor(message: RunMessage, onLingering: () => void) {
     this.#leaseEnd = message.end
     this.#guard = fork(new URL('lock-guard.bundle.cjs', import.meta.url), [], {
-      // In a session of its own, the guard gets no signals from the terminal or for this process's group.
+      // In a session of its own, the guard gets no signals from the terminal or for this process's
+      // group.
       detached: true,
       execArgv: ownFileFlags(),
       ...realUser(),
@@ -84,7 +87,10 @@ export class GuardedCommand {
     this.#send({ kind: 'lease', end })
   }
 
-  /** Sends the signal to all processes of the command. `then` is called once the message to the guard has been written. */
+  /**
+   * Sends the signal to all processes of the command. `then` is called once the message to the
+   * guard has been written.
+   */
   signal(signal: NodeJS.Signals, then?: () => void): void {
     this.#send({ kind: 'signal', signal }, then)
   }
@@ -98,7 +104,8 @@ export class GuardedCommand {
     if (this.#outcome !== undefined) return
     this.#outcome = outcome
     this.#processes?.signal('SIGKILL')
-    // Also expire the guard's lease, because the guard may have started the command without having reported its pid yet.
+    // Also expire the guard's lease, because the guard may have started the command without having
+    // reported its pid yet.
     this.extend({ mono: 0, wall: 0 })
   }
 
@@ -113,7 +120,10 @@ export class GuardedCommand {
     this.kill(reason)
   }
 
-  /** Polls until the outcome is known and no process of the command is left. Kills the command if the lease expires. */
+  /**
+   * Polls until the outcome is known and no process of the command is left. Kills the command if
+   * the lease expires.
+   */
   async #watch(): Promise<Outcome> {
     for (;;) {
       await timers.setTimeout(CHECK_MS)

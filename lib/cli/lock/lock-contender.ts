@@ -1,10 +1,10 @@
 /**
- * ZooKeeper's lock recipe for `vivarium lock`, written with plain protocol requests. Each contender creates an ephemeral
- * sequential znode and watches its predecessor; the first in the wait queue holds the lock. The znodes are those of the library's
- * `Lock`, so the two exclude each other.
+ * ZooKeeper's lock recipe for `vivarium lock`, written with plain protocol requests. Each contender
+ * creates an ephemeral sequential znode and watches its predecessor; the first in the wait queue
+ * holds the lock. The znodes are those of the library's `Lock`, so the two exclude each other.
  *
- * If this process dies, its session lasts until the session timeout. That gives the watchdog (lock-guard.ts) time to kill the
- * command.
+ * If this process dies, its session lasts until the session timeout. That gives the watchdog
+ * (lock-guard.ts) time to kill the command.
  */
 import { CREATE_FLAGS, WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
@@ -26,7 +26,10 @@ const OPEN = parseAcl(OPEN_ACL_TEXT)
 export interface LockPosition {
   /** The fencing token: the czxid of the contender's znode. */
   readonly token: string
-  /** The names of the contenders before this one, the holder first. Empty if this one holds the lock. */
+  /**
+   * The names of the contenders before this one, the holder first. Empty if this one holds the
+   * lock.
+   */
   readonly before: readonly string[]
 }
 
@@ -34,7 +37,10 @@ export class LockContender {
   readonly #path: string
   /** The path of this contender's znode. */
   #ownPath: string | undefined
-  /** True once a create request was sent. If the reply was lost, the znode may exist, so a retry looks for it first. */
+  /**
+   * True once a create request was sent. If the reply was lost, the znode may exist, so a retry
+   * looks for it first.
+   */
   #hasSentCreate: boolean = false
   #isFirst: boolean = false
 
@@ -43,10 +49,12 @@ export class LockContender {
   }
 
   /**
-   * Joins the wait queue if necessary, sends one heartbeat, and watches this contender's znode and its predecessor. The heartbeat
-   * is a multi with one `check`, because a multi goes through the quorum like a write. Can be retried after a lost connection.
+   * Joins the wait queue if necessary, sends one heartbeat, and watches this contender's znode and
+   * its predecessor. The heartbeat is a multi with one `check`, because a multi goes through the
+   * quorum like a write. Can be retried after a lost connection.
    *
-   * @throws ClientError `NO_NODE` if the contender's znode was deleted, or another error of a request.
+   * @throws ClientError `NO_NODE` if the contender's znode was deleted, or another error of a
+   *   request.
    */
   async poll(client: ServerSession): Promise<LockPosition> {
     this.#ownPath ??= await this.#enqueue(client)
@@ -76,8 +84,8 @@ export class LockContender {
   }
 
   /**
-   * Creates this contender's znode. If Apache ZooKeeper's 32-bit sequence counter is exhausted, deletes the znode and retries
-   * once.
+   * Creates this contender's znode. If Apache ZooKeeper's 32-bit sequence counter is exhausted,
+   * deletes the znode and retries once.
    */
   async #enqueue(client: ServerSession, isRetry: boolean = false): Promise<string> {
     const label = `${client.id}-${LABEL.lock}`
@@ -127,7 +135,10 @@ async function watchZnode(client: ServerSession, path: string): Promise<string |
   }
 }
 
-/** Missing parents become containers, which the ensemble deletes when they are empty. Returns the new path. */
+/**
+ * Missing parents become containers, which the ensemble deletes when they are empty. Returns the
+ * new path.
+ */
 async function createWithParents(
   client: ServerSession,
   path: string,

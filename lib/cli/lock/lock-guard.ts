@@ -1,7 +1,8 @@
 /**
- * The guard: a watchdog process between `vivarium lock` and the user's command. It starts the command, and terminates it before
- * the lease expires (the time until which the lock is certain to be held). So the command does not outlive the lock even if
- * `vivarium` is killed or suspended. guarded-command.ts forks this file, and sends it each extension of the lease over IPC.
+ * The guard: a watchdog process between `vivarium lock` and the user's command. It starts the
+ * command, and terminates it before the lease expires (the time until which the lock is certain to
+ * be held). So the command does not outlive the lock even if `vivarium` is killed or suspended.
+ * guarded-command.ts forks this file, and sends it each extension of the lease over IPC.
  */
 import { spawn } from 'node:child_process'
 import { constants } from 'node:os'
@@ -35,7 +36,8 @@ class Guard {
   }
 
   signal(signal: NodeJS.Signals): void {
-    // Check the lease first, so that SIGCONT cannot resume a suspended command after the lease has expired.
+    // Check the lease first, so that SIGCONT cannot resume a suspended command after the lease has
+    // expired.
     this.#check()
     this.#processes.signal(signal)
   }
@@ -48,7 +50,10 @@ class Guard {
     if (msUntil(this.#leaseEnd) > 0) this.#processes.signal('SIGTERM')
   }
 
-  /** Called when the command exits. Reports the outcome once the last of its processes has exited too. */
+  /**
+   * Called when the command exits. Reports the outcome once the last of its processes has exited
+   * too.
+   */
   onExit(exitCode: number, isFirst: boolean = true): void {
     if (this.#processes.isRunning) {
       if (isFirst && !this.#isTerminating) report({ kind: 'lingering' })
@@ -88,7 +93,10 @@ function run(order: RunMessage): void {
   }
 }
 
-/** Sends a message to `vivarium`. If that process has exited, the callback receives the error, so the guard does not crash. */
+/**
+ * Sends a message to `vivarium`. If that process has exited, the callback receives the error, so
+ * the guard does not crash.
+ */
 function report(message: GuardReport, then: () => void = () => undefined): void {
   process.send?.(message, then)
 }
@@ -99,7 +107,8 @@ function finish(message: GuardReport): void {
 
 // With this name, the guard survives when all processes named `node` or `vivarium` are killed.
 process.title = 'lock-guard'
-// A service manager sends such signals to all processes at once. The guard ignores them, because it must be the last to exit.
+// A service manager sends such signals to all processes at once. The guard ignores them, because it
+// must be the last to exit.
 for (const signal of ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2']) {
   process.on(signal, () => undefined)
 }

@@ -1,10 +1,12 @@
 /**
- * Computes the lease of `vivarium lock`: the time until which its session, and so its lock, is certain not to expire.
+ * Computes the lease of `vivarium lock`: the time until which its session, and so its lock, is
+ * certain not to expire.
  *
- * A reply to a ping proves nothing, because a single server sends it, even one that is cut off from the leader. So a heartbeat is
- * a write, which a quorum must commit. That is still not enough: a server tells the leader which sessions are alive separately
- * from their writes, at least four times per session timeout. So a heartbeat extends the lease only once three later heartbeats,
- * a twelfth of the timeout apart, have been committed.
+ * A reply to a ping proves nothing, because a single server sends it, even one that is cut off from
+ * the leader. So a heartbeat is a write, which a quorum must commit. That is still not enough: a
+ * server tells the leader which sessions are alive separately from their writes, at least four
+ * times per session timeout. So a heartbeat extends the lease only once three later heartbeats, a
+ * twelfth of the timeout apart, have been committed.
  */
 import { leaseMarginMs } from '../../app/api/lease.js'
 import type { Moment } from '../../app/api/lease.js'
@@ -20,8 +22,8 @@ export function now(): Moment {
 }
 
 /**
- * Returns the ms until `end`, by whichever clock is closer to it. The monotonic clock alone stands still while a machine is
- * suspended.
+ * Returns the ms until `end`, by whichever clock is closer to it. The monotonic clock alone stands
+ * still while a machine is suspended.
  */
 export function msUntil(end: Moment, at: Moment = now()): number {
   return Math.min(end.mono - at.mono, end.wall - at.wall)
@@ -35,7 +37,10 @@ export class LockLease {
   readonly intervalMs: number
   readonly graceMs: number
   readonly #lengthMs: number
-  /** The start of the lease: the send time of the newest heartbeat that enough later ones have followed. */
+  /**
+   * The start of the lease: the send time of the newest heartbeat that enough later ones have
+   * followed.
+   */
   #leaseStart: Moment
   /** The send times of the committed heartbeats after `#leaseStart`. */
   readonly #later: Moment[] = []
@@ -58,7 +63,10 @@ export class LockLease {
     return (this.#later.at(-1) ?? this.#leaseStart).mono + this.intervalMs
   }
 
-  /** Records that the heartbeat sent at `sent` was committed. A heartbeat that was sent before it was due is ignored. */
+  /**
+   * Records that the heartbeat sent at `sent` was committed. A heartbeat that was sent before it
+   * was due is ignored.
+   */
   confirm(sent: Moment): void {
     if (sent.mono < this.dueMono) return
     this.#later.push(sent)

@@ -1,9 +1,12 @@
 /**
- * `vivarium lock`: runs a command while holding a distributed lock, like flock(1). This file coordinates three parts:
+ * `vivarium lock`: runs a command while holding a distributed lock, like flock(1). This file
+ * coordinates three parts:
  *
  * - `LockContender` waits for the lock and sends heartbeats.
- * - `LockLease` computes from those heartbeats the lease: the time until which the lock is certain to be held.
- * - `GuardedCommand` runs the command under a watchdog process (the guard), and kills it if the lease expires.
+ * - `LockLease` computes from those heartbeats the lease: the time until which the lock is certain
+ *   to be held.
+ * - `GuardedCommand` runs the command under a watchdog process (the guard), and kills it if the
+ *   lease expires.
  */
 import { constants } from 'node:os'
 import { promises as timers } from 'node:timers'
@@ -28,7 +31,10 @@ const CANCEL_SIGNALS = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'] as const
 const FORWARDED_SIGNALS = ['SIGUSR1', 'SIGUSR2', 'SIGWINCH', 'SIGCONT'] as const
 const SIGNALS = [...CANCEL_SIGNALS, ...FORWARDED_SIGNALS, 'SIGTSTP'] as const
 
-/** If a heartbeat takes longer than this many heartbeat intervals, the client switches to another server, which may be faster. */
+/**
+ * If a heartbeat takes longer than this many heartbeat intervals, the client switches to another
+ * server, which may be faster.
+ */
 const ANSWER_INTERVALS_MAX = 2
 
 interface LockRequest {
@@ -60,8 +66,8 @@ export async function lock(
   }
   const timeoutText = flagValue(flags, 'session-timeout') ?? '20000'
   const sessionTimeoutMs = parseDuration('--session-timeout', timeoutText)
-  // Accessing `process.stderr` also opens the stream. If it were opened later, a pipe shared with the command would become
-  // non-blocking.
+  // Accessing `process.stderr` also opens the stream. If it were opened later, a pipe shared with
+  // the command would become non-blocking.
   process.stderr.on('error', () => undefined)
   // The callback may use `run`, because events arrive only after a watch is set.
   const remote = await openRemote(flags, () => run.wake(), sessionTimeoutMs)
@@ -76,7 +82,10 @@ class LockRun {
   readonly #contender: LockContender
   readonly #lease: LockLease
   readonly #waitsUntilMono: number
-  /** Aborted to cut short the sleep between two heartbeats, when the lock must be checked again at once. */
+  /**
+   * Aborted to cut short the sleep between two heartbeats, when the lock must be checked again at
+   * once.
+   */
   #wakeUp = new AbortController()
   #onInterrupt: ((exitCode: number) => void) | undefined
   #onOutcome: ((outcome: Outcome) => void) | undefined
@@ -119,8 +128,8 @@ class LockRun {
   }
 
   /**
-   * Handles the loss of the session or of the lock's znode. Another process may hold the lock already, so the command gets no
-   * grace period.
+   * Handles the loss of the session or of the lock's znode. Another process may hold the lock
+   * already, so the command gets no grace period.
    */
   #onLoss(error: unknown): Promise<Outcome> {
     if (this.#command === undefined) throw error
@@ -129,8 +138,8 @@ class LockRun {
   }
 
   /**
-   * Sends heartbeats until the run is over, and starts the command once the lock is acquired. It resolves only after the exit
-   * code has been decided elsewhere, so its own result is never used.
+   * Sends heartbeats until the run is over, and starts the command once the lock is acquired. It
+   * resolves only after the exit code has been decided elsewhere, so its own result is never used.
    */
   async #contend(): Promise<number> {
     while (!this.#isOver) {
@@ -148,13 +157,19 @@ class LockRun {
     return EXIT.ok
   }
 
-  /** The deadline of `--wait` on the monotonic clock; Infinity if it has passed, or if the command is running. */
+  /**
+   * The deadline of `--wait` on the monotonic clock; Infinity if it has passed, or if the command
+   * is running.
+   */
   get #nextDeadlineMono(): number {
     const isAhead = this.#command === undefined && this.#waitsUntilMono > now().mono
     return isAhead ? this.#waitsUntilMono : Infinity
   }
 
-  /** Sends one heartbeat, and returns the position in the wait queue; `undefined` if the connection was lost. */
+  /**
+   * Sends one heartbeat, and returns the position in the wait queue; `undefined` if the connection
+   * was lost.
+   */
   async #poll(): Promise<LockPosition | undefined> {
     const { client } = this.#remote
     const timer = setTimeout(
@@ -178,7 +193,8 @@ class LockRun {
     const { end, graceMs } = this.#lease
     if (this.#command !== undefined) this.#command.extend(end)
     else if (before.length > 0) this.#onHeldByOther(before)
-    // After a time without a connection, the lease is too short for a start. Further heartbeats extend it.
+    // After a time without a connection, the lease is too short for a start. Further heartbeats
+    // extend it.
     else if (msUntil(end) > 3 * graceMs) this.#start(token)
   }
 
@@ -206,8 +222,8 @@ class LockRun {
   readonly #onSignal = (signal: (typeof SIGNALS)[number]): void => {
     const command = this.#command
     if (signal === 'SIGTSTP') {
-      // Ctrl-Z suspends the command and this process. The guard keeps running, and kills the command if the lease expires
-      // meanwhile.
+      // Ctrl-Z suspends the command and this process. The guard keeps running, and kills the
+      // command if the lease expires meanwhile.
       if (command === undefined) stopThisProcess()
       else command.signal('SIGSTOP', stopThisProcess)
     } else if (command !== undefined) command.signal(signal)

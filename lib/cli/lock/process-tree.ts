@@ -1,6 +1,7 @@
 /**
- * Finds and signals all processes of the command that `vivarium lock` runs. The command has a Unix session of its own. On Linux,
- * its processes are those of that session and their descendants. Without /proc, they are those of its process group.
+ * Finds and signals all processes of the command that `vivarium lock` runs. The command has a Unix
+ * session of its own. On Linux, its processes are those of that session and their descendants.
+ * Without /proc, they are those of its process group.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { codeOf } from '../../core/base/kind.js'
@@ -19,8 +20,8 @@ const FIELD = { state: 0, parent: 1, group: 2, session: 3, threads: 17, startTim
 export class ProcessTree {
   readonly #leader: number
   /**
-   * The start times of the processes found so far, by pid. They keep a process tracked after its parent exits, and detect reused
-   * pids.
+   * The start times of the processes found so far, by pid. They keep a process tracked after its
+   * parent exits, and detect reused pids.
    */
   #known: ReadonlyMap<number, string> = new Map()
 
@@ -83,7 +84,8 @@ function rowsOf(pid: string): readonly ProcessRow[] {
     return []
   }
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
-  // Skip zombies. The thread count is checked too, because a process also has the state Z if only its main thread has exited.
+  // Skip zombies. The thread count is checked too, because a process also has the state Z if only
+  // its main thread has exited.
   if (/^[ZX]$/.test(fields[FIELD.state] ?? '') && Number(fields[FIELD.threads]) <= 1) return []
   return [
     {

@@ -1,6 +1,6 @@
 /**
- * `vivarium convert`: converts the snapshot and transaction logs of Apache ZooKeeper to a backup that `vivarium restore` can
- * load.
+ * `vivarium convert`: converts the snapshot and transaction logs of Apache ZooKeeper to a backup
+ * that `vivarium restore` can load.
  */
 import { convert } from '../../app/convert/convert.js'
 import { isSet, flagValue } from '../command.js'
@@ -35,7 +35,7 @@ export function convertFiles(
       ['voters', made.voterIds.join(', ')],
     ])
   })
-  // If ZooKeeper's own checksum of the tree does not match, txns may be missing. Fail, so that a script does not restore that
-  // state.
+  // If ZooKeeper's own checksum of the tree does not match, txns may be missing. Fail, so that a
+  // script does not restore that state.
   return made.zooKeeperDigest === 'different' ? EXIT.refused : EXIT.ok
 }

@@ -1,6 +1,7 @@
 /**
- * The file format of `vivarium export` and `import`: JSON Lines, with one znode in each line. `ExportLine` is a line as it is
- * written, and `WantedZnode` is a line after parsing and validation. Errors name the file and the line number.
+ * The file format of `vivarium export` and `import`: JSON Lines, with one znode in each line.
+ * `ExportLine` is a line as it is written, and `WantedZnode` is a line after parsing and
+ * validation. Errors name the file and the line number.
  */
 import { reasonOf } from '../../core/base/kind.js'
 import { REQUEST_BYTES_MAX } from '../../core/base/limits.js'
@@ -15,7 +16,10 @@ import type { QuotaLine } from './quota-znodes.js'
 import { linesOf } from '../text-lines.js'
 import type { Chunks } from '../text-lines.js'
 
-/** The counters of a znode. A line omits each counter that an import reaches anyway by creating the znode and its children. */
+/**
+ * The counters of a znode. A line omits each counter that an import reaches anyway by creating the
+ * znode and its children.
+ */
 export interface Counters {
   readonly version?: number | undefined
   readonly aclVersion?: number | undefined
@@ -29,15 +33,23 @@ export interface ExportLine extends Counters {
   /** The data as UTF-8 text. If the znode has no data, this field and `base64` are absent. */
   readonly data?: string
   readonly base64?: string
-  /** The ACL, in the form of `vivarium create --acl`. If it is absent, everybody may do everything. */
+  /**
+   * The ACL, in the form of `vivarium create --acl`. If it is absent, everybody may do everything.
+   */
   readonly acl?: readonly string[]
   readonly container?: boolean
   /** The time to live in ms. */
   readonly ttl?: number
-  /** True for an implicit parent: a znode that a recipe created only to hold its znodes, and that is deleted when it is empty. */
+  /**
+   * True for an implicit parent: a znode that a recipe created only to hold its znodes, and that is
+   * deleted when it is empty.
+   */
   readonly scaffold?: boolean
   readonly quota?: QuotaLine | undefined
-  /** For a delayed item of a queue: when it is due, in ms since 1970. For a timed pause: when it ends. */
+  /**
+   * For a delayed item of a queue: when it is due, in ms since 1970. For a timed pause: when it
+   * ends.
+   */
   readonly due?: number | undefined
 }
 
@@ -60,13 +72,14 @@ const LIMITS = ['count', 'bytes', 'hardCount', 'hardBytes']
 /** JSON needs up to six bytes for one byte of data. One more MiB is for the other fields. */
 const LINE_BYTES_MAX = 6 * REQUEST_BYTES_MAX + 1024 * 1024
 /**
- * The maximum number of JSON values in a line, estimated from its brackets and commas. A parsed value takes far more memory than
- * its text.
+ * The maximum number of JSON values in a line, estimated from its brackets and commas. A parsed
+ * value takes far more memory than its text.
  */
 const VALUES_MAX = 10_000
 /**
- * Matches a name that ends in a sequence number: ten digits with at least two leading zeros. If another digit precedes them, six
- * zeros are required, because the digits might be the end of a hash.
+ * Matches a name that ends in a sequence number: ten digits with at least two leading zeros. If
+ * another digit precedes them, six zeros are required, because the digits might be the end of a
+ * hash.
  */
 const SEQUENTIAL = /(?:(?<!\d)00\d{8}|000000\d{4})$/
 /** A message shows at most this many characters of the input. */

@@ -1,7 +1,7 @@
 /**
- * `vivarium export`: prints a subtree as JSON Lines, one line for each znode, parents first. export-format.ts defines the fields,
- * and `vivarium import` reads them. Ephemeral znodes and `/zookeeper` are omitted. `--plain` also omits versions, sequence
- * counters, quotas and due times.
+ * `vivarium export`: prints a subtree as JSON Lines, one line for each znode, parents first.
+ * export-format.ts defines the fields, and `vivarium import` reads them. Ephemeral znodes and
+ * `/zookeeper` are omitted. `--plain` also omits versions, sequence counters, quotas and due times.
  */
 import { isUtf8 } from 'node:buffer'
 import type { WireStat } from '../../shell/jute/records.js'
@@ -48,7 +48,10 @@ interface Content {
   readonly listing: Listing
   readonly fields: Omit<ExportLine, 'path'>
   readonly stat: WireStat
-  /** True for a parent that a recipe created only to hold its znodes, and that is deleted when it is empty. */
+  /**
+   * True for a parent that a recipe created only to hold its znodes, and that is deleted when it is
+   * empty.
+   */
   readonly isImplicitParent: boolean
 }
 
@@ -133,9 +136,10 @@ class Export {
   }
 
   /**
-   * Reads a consistent snapshot of the children of a key-value store or a rate limiter. These znodes are immutable, but a
-   * compaction replaces them, even while the application does not write. If that happens during the read, the znodes that remain
-   * of the listing lack the older keys, so the read is retried.
+   * Reads a consistent snapshot of the children of a key-value store or a rate limiter. These
+   * znodes are immutable, but a compaction replaces them, even while the application does not
+   * write. If that happens during the read, the znodes that remain of the listing lack the older
+   * keys, so the read is retried.
    *
    * @returns `undefined` for any other znode, or if no attempt succeeds.
    */
@@ -232,14 +236,17 @@ class Export {
   }
 }
 
-/** True for the name of a znode that holds keys of a store or a rate limiter, as opposed to its compaction lock. */
+/**
+ * True for the name of a znode that holds keys of a store or a rate limiter, as opposed to its
+ * compaction lock.
+ */
 function hasKeys(name: string): boolean {
   return (parseZnodeName(name)?.role ?? 'lock') !== 'lock'
 }
 
 /**
- * Returns the versions and the sequence counter. Omits each one that an import reaches anyway by creating the znode and its
- * children.
+ * Returns the versions and the sequence counter. Omits each one that an import reaches anyway by
+ * creating the znode and its children.
  */
 function countersOf(
   { version, aversion }: WireStat,

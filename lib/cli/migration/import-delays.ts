@@ -1,9 +1,10 @@
 /**
  * Preserves the due times of a queue's delayed items across `vivarium import`.
  *
- * The name of an item's znode contains its delay, which counts from the znode's creation. Importing the name unchanged would
- * restart the delay. So the import is planned with the names from the file, and each item is renamed to its remaining delay just
- * before its create request is sent. A timed pause of a queue stores its duration as its data, which is replaced by the remaining
+ * The name of an item's znode contains its delay, which counts from the znode's creation. Importing
+ * the name unchanged would restart the delay. So the import is planned with the names from the
+ * file, and each item is renamed to its remaining delay just before its create request is sent. A
+ * timed pause of a queue stores its duration as its data, which is replaced by the remaining
  * duration in the same way. *Target* means the ensemble that is imported into.
  */
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
@@ -24,8 +25,8 @@ export class ImportedDelays {
   #last = { folder: '', due: 0, restMs: 0 }
 
   /**
-   * Returns the lines with the remaining duration in each timed pause. Drops a pause that is over, or that would shorten one in
-   * the target.
+   * Returns the lines with the remaining duration in each timed pause. Drops a pause that is over,
+   * or that would shorten one in the target.
    */
   async withRemainingPauses(reader: ZnodeReader, lines: readonly Line[]): Promise<readonly Line[]> {
     const kept: Line[] = []
@@ -34,8 +35,8 @@ export class ImportedDelays {
       if (wanted.due === undefined || !isTimedPause(path)) kept.push(line)
       else if (wanted.due > Math.max(Date.now(), await fetchPauseEnd(reader, path))) {
         this.#pauseEnds.set(path, wanted.due)
-        // Do not restore the version and the sequence counter: no queue reads them, and each write to raise the version would
-        // restart the pause.
+        // Do not restore the version and the sequence counter: no queue reads them, and each write
+        // to raise the version would restart the pause.
         const rest = { data: pauseUntil(wanted.due), version: undefined, sequence: undefined }
         kept.push({ path, wanted: { ...wanted, ...rest } })
       }
@@ -44,8 +45,8 @@ export class ImportedDelays {
   }
 
   /**
-   * Finds the items that the target already has, whatever delay is in their names, so that a second import does not duplicate
-   * them.
+   * Finds the items that the target already has, whatever delay is in their names, so that a second
+   * import does not duplicate them.
    */
   async find(reader: ZnodeReader, lines: readonly Line[]): Promise<void> {
     const delayed = lines.filter(({ path, wanted }) => wanted.due !== undefined && isDelayed(path))
@@ -66,13 +67,19 @@ export class ImportedDelays {
     }
   }
 
-  /** Maps a path in the file to its path in the target. A new item keeps its path until `withRemainingDelay` has renamed it. */
+  /**
+   * Maps a path in the file to its path in the target. A new item keeps its path until
+   * `withRemainingDelay` has renamed it.
+   */
   pathOf(path: string): string {
     if (this.#paths.size === 0 || path === '/') return path
     return this.#paths.get(path) ?? joinPath(this.pathOf(parentOf(path)), nameOf(path))
   }
 
-  /** Rewrites a request's paths, or the duration of a pause. The result depends on the clock, so call this right before sending. */
+  /**
+   * Rewrites a request's paths, or the duration of a pause. The result depends on the clock, so
+   * call this right before sending.
+   */
   withRemainingDelay(request: Write): Write {
     const moved = <T extends { path: string }>(one: T): T => ({
       ...one,
@@ -90,8 +97,8 @@ export class ImportedDelays {
   }
 
   /**
-   * Returns an item's remaining delay. It is never shorter than that of the preceding item, because requests differ in latency,
-   * and a shorter delay could make the item due before its predecessor.
+   * Returns an item's remaining delay. It is never shorter than that of the preceding item, because
+   * requests differ in latency, and a shorter delay could make the item due before its predecessor.
    */
   #remainingMs(folder: string, due: number): number {
     const last = this.#last
@@ -102,8 +109,8 @@ export class ImportedDelays {
 }
 
 /**
- * Returns when the target's timed pause ends, or 0 if there is none. If its ACL forbids the read, import-scan.ts reports that
- * later.
+ * Returns when the target's timed pause ends, or 0 if there is none. If its ACL forbids the read,
+ * import-scan.ts reports that later.
  */
 async function fetchPauseEnd(reader: ZnodeReader, path: string): Promise<number> {
   const found = await ignoreMissing(reader.data(path), () => undefined)
@@ -114,7 +121,10 @@ function pauseUntil(end: number): Uint8Array {
   return Buffer.from(String(Math.max(end - Date.now(), 0)))
 }
 
-/** Compares the data, because the target's own queue may have given the same sequence number to a different item. */
+/**
+ * Compares the data, because the target's own queue may have given the same sequence number to a
+ * different item.
+ */
 async function isSameItem(
   reader: ZnodeReader,
   path: string,

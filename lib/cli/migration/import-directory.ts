@@ -1,7 +1,7 @@
 /**
- * The `ImportTarget` for `vivarium import --dir`: joins the ensemble that runs in the directory as an observer, and writes to it
- * directly. All permission checks return true: it writes as the superuser, because access to the directory gives access to all
- * data anyway.
+ * The `ImportTarget` for `vivarium import --dir`: joins the ensemble that runs in the directory as
+ * an observer, and writes to it directly. All permission checks return true: it writes as the
+ * superuser, because access to the directory gives access to all data anyway.
  */
 import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { WireAcl } from '../../shell/jute/records.js'
@@ -37,8 +37,9 @@ export class DirectoryTarget implements ImportTarget {
   }
 
   /**
-   * Opens the kind of session that a gateway opens for a ZooKeeper client, because it accepts the same requests as a server.
-   * Since no gateway is in between, the writes survive a leader election, and there is no limit on the frame size.
+   * Opens the kind of session that a gateway opens for a ZooKeeper client, because it accepts the
+   * same requests as a server. Since no gateway is in between, the writes survive a leader
+   * election, and there is no limit on the frame size.
    */
   async open(): Promise<void> {
     const session = await joinDirectory(this.#dir, this.#given)

@@ -1,7 +1,8 @@
 /**
- * Plans all writes of `vivarium import`. The input is the scan (import-scan.ts), which pairs each line of the file (`wanted`)
- * with the existing znode (`found`). The output is an ordered list of steps; import-znode.ts plans those of a single znode. Every
- * failure that can be predicted is thrown here, before the first write.
+ * Plans all writes of `vivarium import`. The input is the scan (import-scan.ts), which pairs each
+ * line of the file (`wanted`) with the existing znode (`found`). The output is an ordered list of
+ * steps; import-znode.ts plans those of a single znode. Every failure that can be predicted is
+ * thrown here, before the first write.
  */
 import { ACL_BYTES_MAX, ACL_ENTRIES_MAX, MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
 import { OPEN_ACL, PERMS } from '../../core/protocol/acl.js'
@@ -20,14 +21,15 @@ import { truncate } from './export-format.js'
 import type { ZnodeReader } from '../connection/znode-reader.js'
 
 /**
- * A longer ACL is rejected without asking the server. Up to this length, the request that probes it fits every server's size
- * limit.
+ * A longer ACL is rejected without asking the server. Up to this length, the request that probes it
+ * fits every server's size limit.
  */
 const ACL_LENGTH_MAX = 16 * ACL_BYTES_MAX
 
 /**
- * Returns the steps in the order of execution. A subtree is finished before the next one begins, so that no container or TTL
- * znode stays empty long enough to be deleted. Quotas come last, so that they do not reject the import's own writes.
+ * Returns the steps in the order of execution. A subtree is finished before the next one begins, so
+ * that no container or TTL znode stays empty long enough to be deleted. Quotas come last, so that
+ * they do not reject the import's own writes.
  *
  * @throws Failure with the file name and number of a line that the target would reject.
  */
@@ -38,8 +40,8 @@ export async function planImport(
 ): Promise<readonly Step[]> {
   const { target } = context
   const all = [...scan.all.values()]
-  // All ACLs are checked first, because planning may add a temporary identity to the session. An entry with the scheme `auth`
-  // would then be accepted, and would stand for that identity.
+  // All ACLs are checked first, because planning may add a temporary identity to the session. An
+  // entry with the scheme `auth` would then be accepted, and would stand for that identity.
   for (const batch of chunksOf(all)) await allInOrder(batch.map((znode) => checkAcl(target, znode)))
   for (const batch of chunksOf(scan.roots))
     await allInOrder(batch.map((znode) => checkRoot(target, znode)))

@@ -1,9 +1,10 @@
 /**
  * Builds the write requests of `vivarium import`.
  *
- * ZooKeeper's protocol cannot set a znode's version, ACL version or sequence counter. So the import *raises* each counter by
- * repeating a write that increments it, where possible in multis that have no other visible effect on the tree. That works with
- * every release of Vivarium, and with Apache ZooKeeper.
+ * ZooKeeper's protocol cannot set a znode's version, ACL version or sequence counter. So the import
+ * *raises* each counter by repeating a write that increments it, where possible in multis that have
+ * no other visible effect on the tree. That works with every release of Vivarium, and with Apache
+ * ZooKeeper.
  */
 import { randomBytes } from 'node:crypto'
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
@@ -25,12 +26,18 @@ export type Write =
 /** Generates the requests that make one change. The first request is the largest. */
 export type Requests = () => Iterable<Write>
 
-/** Larger data is not put into a multi, because it may nearly reach the size limit of a request by itself. */
+/**
+ * Larger data is not put into a multi, because it may nearly reach the size limit of a request by
+ * itself.
+ */
 export const LARGE_BYTES: number = 256 * 1024
 const MULTI_BYTES = 64 * 1024
 /** The bytes of an operation besides its path. */
 const OPERATION_BYTES = 50
-/** The name of the temporary child that is created and deleted to raise its parent's sequence counter. */
+/**
+ * The name of the temporary child that is created and deleted to raise its parent's sequence
+ * counter.
+ */
 const TEMPORARY_CHILD = `import-${randomBytes(4).toString('hex')}`
 
 const writer = new JuteWriter()
@@ -53,7 +60,10 @@ export function createRequest(
   return { kind: 'createTTL', path, data, acl, flags: persistentTTL, ttl: retention }
 }
 
-/** Raises the version from `from` by `count`. The last operation of each multi writes `data`, so that no reader sees other data. */
+/**
+ * Raises the version from `from` by `count`. The last operation of each multi writes `data`, so
+ * that no reader sees other data.
+ */
 export function versionRequests(
   path: string,
   data: Uint8Array | undefined,
@@ -91,8 +101,8 @@ export function sequenceRequests(parent: string, count: number): Requests {
 }
 
 /**
- * Raises the ACL version by setting the ACL `count` times. All requests but the last repeat `before`, because the final `acl` may
- * forbid further changes.
+ * Raises the ACL version by setting the ACL `count` times. All requests but the last repeat
+ * `before`, because the final `acl` may forbid further changes.
  */
 export function aclRequests(
   path: string,

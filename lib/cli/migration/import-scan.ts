@@ -1,7 +1,7 @@
 /**
- * The read-only first phase of `vivarium import`. It maps each line of the file to a path in the target (the ensemble that is
- * imported into), reads the znode that exists there, and checks that each new znode can have its parent. import-plan.ts uses the
- * result.
+ * The read-only first phase of `vivarium import`. It maps each line of the file to a path in the
+ * target (the ensemble that is imported into), reads the znode that exists there, and checks that
+ * each new znode can have its parent. import-plan.ts uses the result.
  */
 import type { WireAcl, WireStat } from '../../shell/jute/records.js'
 import { parentOf } from '../../core/protocol/path.js'
@@ -18,13 +18,16 @@ export interface FoundZnode {
   readonly hasSameData: boolean
   readonly acl: readonly WireAcl[]
   /**
-   * Whether the znode is persistent, a container or has a TTL. `undefined` if it was read from a server, which does not report
-   * this.
+   * Whether the znode is persistent, a container or has a TTL. `undefined` if it was read from a
+   * server, which does not report this.
    */
   readonly retention: Retention | undefined
 }
 
-/** One znode of the import: what the file asks for (`wanted`), and what exists in the target (`found`). */
+/**
+ * One znode of the import: what the file asks for (`wanted`), and what exists in the target
+ * (`found`).
+ */
 export interface ImportZnode {
   /** The absolute path in the target, including the chroot. */
   readonly path: string
@@ -37,20 +40,28 @@ export interface ImportZnode {
 export interface Scan {
   /** All znodes in the order of the file. */
   readonly all: ReadonlyMap<string, ImportZnode>
-  /** The znodes whose parents are not in the file, sorted by depth, so that ancestors come first. */
+  /**
+   * The znodes whose parents are not in the file, sorted by depth, so that ancestors come first.
+   */
   readonly roots: readonly ImportZnode[]
 }
 
 export type Line = Pick<ImportZnode, 'path' | 'wanted'>
 
-/** Finds the delayed items of queues, which may have other paths in the target than in the file (import-delays.ts). */
+/**
+ * Finds the delayed items of queues, which may have other paths in the target than in the file
+ * (import-delays.ts).
+ */
 interface DelayedPaths {
   withRemainingPauses(reader: ZnodeReader, lines: readonly Line[]): Promise<readonly Line[]>
   find(reader: ZnodeReader, lines: readonly Line[]): Promise<void>
   pathOf(path: string): string
 }
 
-/** @throws Failure with the file name and line number of the first znode that cannot be read, or cannot exist. */
+/**
+ * @throws Failure with the file name and line number of the first znode that cannot be read, or
+ *   cannot exist.
+ */
 export async function scanTarget(
   reader: ZnodeReader,
   root: string,
@@ -85,7 +96,10 @@ export async function scanTarget(
   return { all, roots: roots.sort((a, b) => a.path.split('/').length - b.path.split('/').length) }
 }
 
-/** Like `Promise.all`, but rejects with the first error in the order of the array, and not with the one that happens first. */
+/**
+ * Like `Promise.all`, but rejects with the first error in the order of the array, and not with the
+ * one that happens first.
+ */
 export async function allInOrder<T>(promises: readonly Promise<T>[]): Promise<readonly T[]> {
   return (await Promise.allSettled(promises)).map((result) => {
     if (result.status === 'rejected') throw result.reason

@@ -1,6 +1,7 @@
 /**
- * The target of `vivarium import`: the ensemble to which it writes. This file has the interface, and its implementations for a
- * server and for a dry run. import-directory.ts has the one for `--dir`.
+ * The target of `vivarium import`: the ensemble to which it writes. This file has the interface,
+ * and its implementations for a server and for a dry run. import-directory.ts has the one for
+ * `--dir`.
  */
 import { randomBytes } from 'node:crypto'
 import { assert } from '../../core/base/assert.js'
@@ -16,25 +17,34 @@ import { failureOf } from '../failure.js'
 import { bytesOf } from './import-requests.js'
 import type { Write } from './import-requests.js'
 
-/** The `accepts…` and `isAllowed…` methods let the planner predict failures. They change nothing, and can be called before `open`. */
+/**
+ * The `accepts…` and `isAllowed…` methods let the planner predict failures. They change nothing,
+ * and can be called before `open`.
+ */
 export interface ImportTarget {
   open(): Promise<void>
-  /** Requests take effect in the order of the calls. Rejects with a coded error, also for a multi that fails. */
+  /**
+   * Requests take effect in the order of the calls. Rejects with a coded error, also for a multi
+   * that fails.
+   */
   send(request: Write): Promise<void>
   acceptsAcl(acl: readonly WireAcl[]): Promise<boolean>
   acceptsTtl(): Promise<boolean>
   /** If the result is false, the target cannot be used any more. */
   acceptsRequestSize(bytes: number): Promise<boolean>
-  /** True if this user has the permission `perm` on an existing znode. `acl` is the znode's ACL, or empty if it is not known. */
+  /**
+   * True if this user has the permission `perm` on an existing znode. `acl` is the znode's ACL, or
+   * empty if it is not known.
+   */
   isAllowedAt(path: string, acl: readonly WireAcl[], perm: number): Promise<boolean>
   /**
-   * True if `acl` would give this user the permission `perm`. `parent` is an existing znode under which the user may create
-   * znodes.
+   * True if `acl` would give this user the permission `perm`. `parent` is an existing znode under
+   * which the user may create znodes.
    */
   isAllowedByAcl(acl: readonly WireAcl[], perm: number, parent: string): Promise<boolean>
   /**
-   * Returns an entry for a temporary ACL that lets this user write. If possible, the entry also matches a later import by the
-   * same user.
+   * Returns an entry for a temporary ACL that lets this user write. If possible, the entry also
+   * matches a later import by the same user.
    *
    * @param isPublic True if the znode's final ACL lets everybody read it.
    */
@@ -42,7 +52,10 @@ export interface ImportTarget {
   close(): Promise<void>
 }
 
-/** For a dry run, whose user may have no permission to write. It asks no server, and allows everything. */
+/**
+ * For a dry run, whose user may have no permission to write. It asks no server, and allows
+ * everything.
+ */
 export const DRY_RUN_TARGET: ImportTarget = {
   open: async () => undefined,
   send: async () => assert(false, 'a dry run must not write'),
@@ -55,14 +68,18 @@ export const DRY_RUN_TARGET: ImportTarget = {
   close: async () => undefined,
 }
 
-/** An expected version that makes a request fail: a znode reaches it only after four billion changes. */
+/**
+ * An expected version that makes a request fail: a znode reaches it only after four billion
+ * changes.
+ */
 const WRONG_VERSION = -2
 /** Every server accepts requests of this size. */
 const SMALL_REQUEST_BYTES = 4096
 
 /**
- * ZooKeeper's protocol does not report a server's limits, its ACL schemes or all identities of a client. So this class probes: it
- * sends requests that are certain to fail, and draws its conclusion from the error code.
+ * ZooKeeper's protocol does not report a server's limits, its ACL schemes or all identities of a
+ * client. So this class probes: it sends requests that are certain to fail, and draws its
+ * conclusion from the error code.
  */
 export class ServerTarget implements ImportTarget {
   readonly #client: ServerSession
@@ -122,8 +139,9 @@ export class ServerTarget implements ImportTarget {
 
   async isAllowedByAcl(acl: readonly WireAcl[], perm: number, parent: string): Promise<boolean> {
     if (isForEverybody(acl, perm)) return true
-    // A multi cannot exercise every permission. So the probe creates a znode on which exactly the entries that have `perm` may
-    // write, and then writes with a wrong version. BAD_VERSION means that the permission check has passed.
+    // A multi cannot exercise every permission. So the probe creates a znode on which exactly the
+    // entries that have `perm` may write, and then writes with a wrong version. BAD_VERSION means
+    // that the permission check has passed.
     const entries = acl.map((entry) => ({
       ...entry,
       perms: (entry.perms & perm) === 0 ? 0 : PERMS.WRITE,
@@ -142,8 +160,8 @@ export class ServerTarget implements ImportTarget {
     const proved = { perms: PERMS.ALL, scheme: 'auth', id: '' }
     if (await this.acceptsAcl([proved])) return proved
     if (isPublic) return { perms: PERMS.ALL, scheme: 'world', id: 'anyone' }
-    // The user has no identity, and an entry for everybody would reveal the data. So the session authenticates with a random
-    // password.
+    // The user has no identity, and an entry for everybody would reveal the data. So the session
+    // authenticates with a random password.
     const auth = `import:${randomBytes(16).toString('hex')}`
     await (this.#temporaryIdentity ??= this.#client.addAuth({ scheme: 'digest', auth }))
     return proved
@@ -164,8 +182,8 @@ export class ServerTarget implements ImportTarget {
   }
 
   /**
-   * A create request whose parent does not exist. A server checks the size, the create mode and the ACL before it looks for the
-   * parent.
+   * A create request whose parent does not exist. A server checks the size, the create mode and the
+   * ACL before it looks for the parent.
    */
   #orphanCreate(): Write & { readonly kind: 'create' } {
     return { kind: 'create', path: `/${this.#unused}/x`, data: undefined, acl: OPEN_ACL, flags: 0 }

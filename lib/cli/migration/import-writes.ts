@@ -1,6 +1,7 @@
 /**
- * The last phase of `vivarium import`: sends the requests of the planned steps in pipelined batches. It stops after the first
- * batch with an error, and reports every change that was or may have been made, so that the user knows the state after a failure.
+ * The last phase of `vivarium import`: sends the requests of the planned steps in pipelined
+ * batches. It stops after the first batch with an error, and reports every change that was or may
+ * have been made, so that the user knows the state after a failure.
  */
 import { EXIT, Failure, failureOf } from '../failure.js'
 import type { Write } from './import-requests.js'
@@ -9,7 +10,10 @@ import { isOutcomeUnknown } from './import-target.js'
 import type { ImportTarget } from './import-target.js'
 import type { Step } from './import-znode.js'
 
-/** The limits of one batch. Each operation of a multi counts as one operation, and so does any other request. */
+/**
+ * The limits of one batch. Each operation of a multi counts as one operation, and so does any other
+ * request.
+ */
 const BATCH_OPERATIONS_MAX = 2000
 const BATCH_REQUESTS_MAX = 256
 const BATCH_BYTES_MAX = 4 * 1024 * 1024
@@ -19,7 +23,10 @@ export interface Report {
   made(step: Step): void
   /** A request of the step got no reply, so it may or may not have taken effect. */
   unknown(step: Step): void
-  /** The import has stopped while this znode still has a temporary ACL, which allows more than the ACL in the file. */
+  /**
+   * The import has stopped while this znode still has a temporary ACL, which allows more than the
+   * ACL in the file.
+   */
   temporaryAclLeft(znode: ImportZnode): void
 }
 
@@ -28,7 +35,10 @@ interface Sent {
   readonly request: Write
 }
 
-/** @throws Failure with the file name and line number of the first step that failed, or with the code `INTERRUPTED`. */
+/**
+ * @throws Failure with the file name and line number of the first step that failed, or with the
+ *   code `INTERRUPTED`.
+ */
 export async function writeSteps(
   send: ImportTarget['send'],
   steps: readonly Step[],
@@ -86,8 +96,8 @@ function* batchesOf(steps: readonly Step[]): Generator<readonly Sent[]> {
 }
 
 /**
- * True if the step must start a new batch. An ACL is replaced only after the steps of its subtree have succeeded, because the new
- * ACL could prevent a second import from retrying them.
+ * True if the step must start a new batch. An ACL is replaced only after the steps of its subtree
+ * have succeeded, because the new ACL could prevent a second import from retrying them.
  */
 function mustWait(step: Step, previous: Step | undefined): boolean {
   if (step.replacesAcl !== true || previous === undefined || previous === step) return false

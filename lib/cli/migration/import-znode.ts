@@ -1,11 +1,12 @@
 /**
- * Plans the steps of `vivarium import` that make one znode (`found`) match its line in the file (`wanted`). Two things complicate
- * that:
+ * Plans the steps of `vivarium import` that make one znode (`found`) match its line in the file
+ * (`wanted`). Two things complicate that:
  *
- * - No request sets a version, an ACL version or a sequence counter. Each of these counters is *raised* by repeating a write that
- *   increments it (import-requests.ts).
- * - The old or the new ACL may forbid those writes, or the creation of children. So the steps are put in an order that the ACLs
- *   allow, and a new znode gets a temporary, more permissive ACL if necessary.
+ * - No request sets a version, an ACL version or a sequence counter. Each of these counters is
+ *   *raised* by repeating a write that increments it (import-requests.ts).
+ * - The old or the new ACL may forbid those writes, or the creation of children. So the steps are
+ *   put in an order that the ACLs allow, and a new znode gets a temporary, more permissive ACL if
+ *   necessary.
  */
 import { ACL_ENTRIES_MAX } from '../../core/base/limits.js'
 import type { WireAcl } from '../../shell/jute/records.js'
@@ -53,9 +54,15 @@ export interface PlanContext {
   readonly raiseMax: number
   /** `--raise-existing`: true if the counters of existing znodes are raised too. */
   readonly raisesExisting: boolean
-  /** True if a sequence counter that the file omits is inferred from the sequence numbers in the children's names. */
+  /**
+   * True if a sequence counter that the file omits is inferred from the sequence numbers in the
+   * children's names.
+   */
   readonly infers: boolean
-  /** Reports something in the file that the import cannot preserve. `what` completes the sentence "PATH does not keep …". */
+  /**
+   * Reports something in the file that the import cannot preserve. `what` completes the sentence
+   * "PATH does not keep …".
+   */
   lose(znode: ImportZnode, what: string): void
 }
 
@@ -66,9 +73,15 @@ interface Raises {
   readonly sequence: number
 }
 
-/** The largest raise of a sequence counter that is only inferred. A name may end in digits without being sequential. */
+/**
+ * The largest raise of a sequence counter that is only inferred. A name may end in digits without
+ * being sequential.
+ */
 const INFERRED_RAISE_MAX = 1_000_000
-/** Each increment of a large znode's version rewrites all its data. This limits the total bytes for one znode. */
+/**
+ * Each increment of a large znode's version rewrites all its data. This limits the total bytes for
+ * one znode.
+ */
 const REWRITTEN_BYTES_MAX = 2 ** 30
 const { READ, WRITE, CREATE, DELETE, ADMIN } = PERMS
 
@@ -146,8 +159,8 @@ async function planExisting(
       target.isAllowedByAcl(wanted.acl, perm, path)
     )
   }
-  // The ACL is set before the children are written if the new ACL allows those writes, and afterwards otherwise. The data is
-  // written first if the old ACL allows that, and last otherwise.
+  // The ACL is set before the children are written if the new ACL allows those writes, and
+  // afterwards otherwise. The data is written first if the old ACL allows that, and last otherwise.
   const isAclEarly = await every(childPerms(creates, raises.sequence), isAllowedLater)
   const writes = !hasSameData || raises.version > 0
   const isDataEarly = !writes || (await isAllowedNow(WRITE))
@@ -182,7 +195,8 @@ async function planExisting(
 }
 
 /**
- * Returns by how much each counter is raised. A counter that cannot be restored gets 0, and is reported as a loss.
+ * Returns by how much each counter is raised. A counter that cannot be restored gets 0, and is
+ * reported as a loss.
  *
  * @param reached The values that the counters reach without any raise.
  */
@@ -231,7 +245,10 @@ function unsigned(version: number): number {
   return version < 0 ? version + 2 ** 32 : version
 }
 
-/** Returns `count`, or 0 and reports a loss if that many increments of the version would rewrite too much data. */
+/**
+ * Returns `count`, or 0 and reports a loss if that many increments of the version would rewrite too
+ * much data.
+ */
 function limitRewrites(
   context: PlanContext,
   znode: ImportZnode,
@@ -246,8 +263,8 @@ function limitRewrites(
 }
 
 /**
- * Returns the retention (persistent, container or TTL) to create the znode with. An implicit parent of a recipe is stored as a
- * special TTL, so on a server without TTLs it becomes persistent.
+ * Returns the retention (persistent, container or TTL) to create the znode with. An implicit parent
+ * of a recipe is stored as a special TTL, so on a server without TTLs it becomes persistent.
  */
 async function retentionFor(context: PlanContext, znode: ImportZnode): Promise<number> {
   const { retention } = znode.wanted
@@ -264,7 +281,10 @@ async function retentionFor(context: PlanContext, znode: ImportZnode): Promise<n
   throw refusalAt(znode.wanted, 'UNIMPLEMENTED', message)
 }
 
-/** Reports a loss if the existing znode is ephemeral or has another retention than its line, because neither can be changed. */
+/**
+ * Reports a loss if the existing znode is ephemeral or has another retention than its line, because
+ * neither can be changed.
+ */
 function checkKind(
   context: PlanContext,
   znode: ImportZnode,
@@ -321,7 +341,10 @@ function aclSteps(
   return count > 0 ? [{ action: 'acl', znode, requests, raises: count - 1, replacesAcl }] : []
 }
 
-/** Returns the permissions needed to create `creates` children and to raise the sequence counter by `raise`. */
+/**
+ * Returns the permissions needed to create `creates` children and to raise the sequence counter by
+ * `raise`.
+ */
 function childPerms(creates: number, raise: number): readonly number[] {
   if (raise > 0) return [CREATE, DELETE]
   return creates > 0 ? [CREATE] : []

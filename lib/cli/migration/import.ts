@@ -1,10 +1,11 @@
 /**
- * `vivarium import`: creates and changes znodes, so that they match a file from `vivarium export`. It has four phases, and only
- * the last one writes: parse the file (export-format.ts), read what exists (import-scan.ts), plan the steps (import-plan.ts), and
- * send them (import-writes.ts).
+ * `vivarium import`: creates and changes znodes, so that they match a file from `vivarium export`.
+ * It has four phases, and only the last one writes: parse the file (export-format.ts), read what
+ * exists (import-scan.ts), plan the steps (import-plan.ts), and send them (import-writes.ts).
  *
- * Versions and sequence counters cannot be set directly, so they are *raised* by repeated writes. A *loss* is something in the
- * file that cannot be preserved. Each loss is printed as a note; with `--exact`, the import then writes nothing.
+ * Versions and sequence counters cannot be set directly, so they are *raised* by repeated writes. A
+ * *loss* is something in the file that cannot be preserved. Each loss is printed as a note; with
+ * `--exact`, the import then writes nothing.
  */
 import { createReadStream } from 'node:fs'
 import { KEPT, isCreatedAsImplicitParent } from '../../core/protocol/retention.js'
@@ -100,8 +101,8 @@ async function readLines(file: string): Promise<readonly WantedZnode[]> {
 }
 
 /**
- * For `--plain`: drops the counters, the quota and the due time, and turns an implicit parent of a recipe into a persistent
- * znode.
+ * For `--plain`: drops the counters, the quota and the due time, and turns an implicit parent of a
+ * recipe into a persistent znode.
  */
 function plain({ location, path, data, acl, retention }: WantedZnode): WantedZnode {
   return {
@@ -114,8 +115,8 @@ function plain({ location, path, data, acl, retention }: WantedZnode): WantedZno
 }
 
 /**
- * An ACL of the scheme `auth` means the identities of the writer. With `--dir` the user has no identity, so such an ACL
- * is refused.
+ * An ACL of the scheme `auth` means the identities of the writer. With `--dir` the user has no
+ * identity, so such an ACL is refused.
  */
 function checkIdentities(wanted: readonly WantedZnode[]): void {
   const found = wanted.find(({ acl }) => acl.some(({ scheme }) => scheme === 'auth'))

@@ -1,6 +1,6 @@
 /**
- * Reads and writes quotas for `vivarium export` and `import`. As in ZooKeeper, the quota of `/a` is stored in two znodes below
- * `/zookeeper/quota/a`: `zookeeper_limits` and `zookeeper_stats`.
+ * Reads and writes quotas for `vivarium export` and `import`. As in ZooKeeper, the quota of `/a` is
+ * stored in two znodes below `/zookeeper/quota/a`: `zookeeper_limits` and `zookeeper_stats`.
  */
 import type { WriteOperation } from '../../shell/jute/operations.js'
 import { OPEN_ACL } from '../../core/protocol/acl.js'
@@ -18,8 +18,9 @@ const NO_USAGE = Buffer.from('count=0,bytes=0')
 
 export interface QuotaLine extends QuotaLimits {
   /**
-   * True if the library's `setQuota` has set the quota. Its hard limits then apply even without the option `enforceQuota`.
-   * `undefined` if the quota was read from a server, which does not report this.
+   * True if the library's `setQuota` has set the quota. Its hard limits then apply even without the
+   * option `enforceQuota`. `undefined` if the quota was read from a server, which does not report
+   * this.
    */
   readonly enforced?: boolean | undefined
 }
@@ -45,8 +46,9 @@ export async function readQuotas(reader: ZnodeReader): Promise<QuotaZnodes> {
       ignoreMissing(reader.settings(stats)),
     ])
     if (limits === undefined) continue
-    // An enforced quota is marked by an empty `zookeeper_stats`. Only a directory reader sees that stored data, because a server
-    // returns the usage instead. A directory reader is recognized by the fact that it reports `retention`.
+    // An enforced quota is marked by an empty `zookeeper_stats`. Only a directory reader sees that
+    // stored data, because a server returns the usage instead. A directory reader is recognized by
+    // the fact that it reports `retention`.
     const enforced = settings?.retention === undefined ? undefined : usage?.dataLength === 0
     quotas.set(parent.slice(QUOTA_PATH.length), { ...limitsOfData(limits.data), enforced })
   }
@@ -61,7 +63,8 @@ export function isSameQuota(wanted: QuotaLine, found: QuotaLine | undefined): bo
 /**
  * Returns the operations of a multi that sets the quota of `root`.
  *
- * @param paths The existing znodes below `/zookeeper/quota`. The paths that the operations create are added to this set.
+ * @param paths The existing znodes below `/zookeeper/quota`. The paths that the operations create
+ *   are added to this set.
  */
 export function quotaOperations(
   root: string,

@@ -1,9 +1,10 @@
 /**
- * Recipes such as queues and stores derive state from the timestamps and zxids of their znodes, which `vivarium import` cannot
- * set. This file tells `export` and `import` what depends on them:
+ * Recipes such as queues and stores derive state from the timestamps and zxids of their znodes,
+ * which `vivarium import` cannot set. This file tells `export` and `import` what depends on them:
  *
  * - The order of a queue's items is preserved as the order of the exported lines.
- * - The end of an item's delay or of a queue's timed pause is preserved as the field `due` (import-delays.ts).
+ * - The end of an item's delay or of a queue's timed pause is preserved as the field `due`
+ *   (import-delays.ts).
  * - Everything else is lost, and `timesLostIn` describes it for the user.
  */
 import { nameOf, parentOf } from '../../core/protocol/path.js'
@@ -46,8 +47,8 @@ export function isTimedPause(path: string): boolean {
 }
 
 /**
- * Returns when a timed pause ends, in ms since 1970; `undefined` for any other znode, or if hand-written data gives no valid
- * time.
+ * Returns when a timed pause ends, in ms since 1970; `undefined` for any other znode, or if
+ * hand-written data gives no valid time.
  */
 export function pauseDueOf({ path, stat }: Znode, data = ''): number | undefined {
   const due = isTimedPause(path) ? pauseEndOf(Buffer.from(data), Number(stat.mtime)) : -1
@@ -55,8 +56,8 @@ export function pauseDueOf({ path, stat }: Znode, data = ''): number | undefined
 }
 
 /**
- * Sorts siblings into the order in which an import must create them: a queue's znodes by creation, and then its delayed items by
- * due time. Other znodes keep their order.
+ * Sorts siblings into the order in which an import must create them: a queue's znodes by creation,
+ * and then its delayed items by due time. Other znodes keep their order.
  */
 export function inQueueOrder<T extends Znode>(siblings: readonly T[]): T[] {
   const ranked = siblings.map((znode) => {
@@ -70,7 +71,10 @@ export function inQueueOrder<T extends Znode>(siblings: readonly T[]): T[] {
   return ranked.sort((a, b) => a.due - b.due || a.zxid - b.zxid).map(({ znode }) => znode)
 }
 
-/** True if a queue orders this znode by creation: a dead letter, or an item or an index entry (of an id or key) below `temporary`. */
+/**
+ * True if a queue orders this znode by creation: a dead letter, or an item or an index entry (of an
+ * id or key) below `temporary`.
+ */
 function isOrderedByCreation(path: string): boolean {
   if (nameOf(parentOf(path)) !== TEMPORARY_ITEMS) return isDeadLetter(path)
   return isMarker(nameOf(path)) || itemAt(path) !== undefined
@@ -80,7 +84,10 @@ function isDeadLetter(path: string): boolean {
   return nameOf(path).startsWith(ITEM_PREFIX) && nameOf(parentOf(path)) === DEAD_LETTERS
 }
 
-/** Describes what a recipe loses because the newly created children of this znode get new timestamps. */
+/**
+ * Describes what a recipe loses because the newly created children of this znode get new
+ * timestamps.
+ */
 export function timesLostIn({ children }: ImportZnode): Set<string> {
   const created = children.filter(({ found }) => found === undefined)
   const losses = new Set(created.flatMap((child) => timeLostBy(child) ?? []))
@@ -103,8 +110,9 @@ function timeLostBy({ path, wanted: { due, version = 0, data } }: ImportZnode): 
 }
 
 /**
- * Detects an export of release 0.3.0, which sorted items and index entries by name instead of by creation. Their names end in
- * `<zxid>.<count>`, and in such a file the counts of one producer do not always ascend.
+ * Detects an export of release 0.3.0, which sorted items and index entries by name instead of by
+ * creation. Their names end in `<zxid>.<count>`, and in such a file the counts of one producer do
+ * not always ascend.
  */
 function isOutOfOrder(siblings: readonly ImportZnode[]): boolean {
   const counts = new Map<string, number>()

@@ -1,6 +1,7 @@
 /**
- * Resolves the PATH argument of `vivarium export` and `import`. These commands connect without the chroot of `--connect` and
- * prepend it themselves, because quotas are stored below `/zookeeper`, outside any chroot.
+ * Resolves the PATH argument of `vivarium export` and `import`. These commands connect without the
+ * chroot of `--connect` and prepend it themselves, because quotas are stored below `/zookeeper`,
+ * outside any chroot.
  */
 import type { WireStat } from '../../shell/jute/records.js'
 import { checkPath } from '../../app/api/arguments.js'
@@ -26,12 +27,13 @@ export function subtreeOf(flags: Flags, path: string): Subtree {
 }
 
 /**
- * Returns the sequence counter of a znode: the number that its next sequential child gets, which is the number of children ever
- * created.
+ * Returns the sequence counter of a znode: the number that its next sequential child gets, which is
+ * the number of children ever created.
  */
 export function sequenceOf({ cversion, numChildren }: WireStat): number {
-  // cversion is creations plus deletions, and numChildren is creations minus deletions. So their sum is twice the creations. In
-  // ZooKeeper's protocol, cversion is a signed 32-bit integer, which can overflow.
+  // cversion is creations plus deletions, and numChildren is creations minus deletions. So their
+  // sum is twice the creations. In ZooKeeper's protocol, cversion is a signed 32-bit integer, which
+  // can overflow.
   const twice = cversion + numChildren
   // The built-in znodes do not count as created, so the root of a new tree has the cversion −1.
   return (twice < 0 ? twice + 2 ** 32 : twice) / 2

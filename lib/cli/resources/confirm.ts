@@ -1,6 +1,6 @@
 /**
- * Asks the user for confirmation before `vivarium queue`, `store` or `settings` deletes data. Without a terminal, `--yes` is
- * required.
+ * Asks the user for confirmation before `vivarium queue`, `store` or `settings` deletes data.
+ * Without a terminal, `--yes` is required.
  */
 import { createInterface } from 'node:readline'
 import { isSet } from '../command.js'
@@ -8,8 +8,8 @@ import { EXIT, Failure, usageFailure } from '../failure.js'
 import type { Resource } from './dispatch.js'
 
 /**
- * @param details Lines that the user must see before the deletion, also with `--yes`. With `--json` and `--yes`, the
- *   caller puts them into its result.
+ * @param details Lines that the user must see before the deletion, also with `--yes`. With `--json`
+ *   and `--yes`, the caller puts them into its result.
  * @throws Failure unless the user agrees, or has given `--yes`.
  */
 export async function confirmDeletion(

@@ -1,7 +1,8 @@
 /**
- * The common part of `vivarium queue|schedule|store|limit|settings [NAME [ACTION]]`. It validates the arguments, opens a session,
- * finds the resource with that name, and calls the action. A *resource* is a named object that a program gets from `open`, as in
- * `shared.queue(NAME)`. Each of the five commands is a `ResourceType` in a file of this folder.
+ * The common part of `vivarium queue|schedule|store|limit|settings [NAME [ACTION]]`. It validates
+ * the arguments, opens a session, finds the resource with that name, and calls the action. A
+ * *resource* is a named object that a program gets from `open`, as in `shared.queue(NAME)`. Each of
+ * the five commands is a `ResourceType` in a file of this folder.
  */
 import { storedTextOf } from '../../admin/shown-text.js'
 import { decodeName } from '../../app/api/names.js'
@@ -21,7 +22,10 @@ import type { OutputRecord } from './records.js'
 /** The message for an unknown name shows this many known ones. */
 const NAMES_MAX = 10
 
-/** One queue, schedule, store, rate limiter or set of settings, with everything that an action needs to work on it. */
+/**
+ * One queue, schedule, store, rate limiter or set of settings, with everything that an action needs
+ * to work on it.
+ */
 export interface Resource {
   readonly name: string
   readonly path: string
@@ -32,7 +36,10 @@ export interface Resource {
 }
 
 interface Action {
-  /** The placeholders of the action's arguments. `a|b` allows only these values. If the last is `JSON`, that argument is parsed. */
+  /**
+   * The placeholders of the action's arguments. `a|b` allows only these values. If the last is
+   * `JSON`, that argument is parsed.
+   */
   readonly positionals?: readonly string[]
   /** The flags that the action accepts. */
   readonly options?: readonly string[]
@@ -126,7 +133,10 @@ function actionOf({ noun, actions }: ResourceType, verb: string, found: readonly
   return action
 }
 
-/** Prints one row for each resource. A resource that cannot be read gets its error code, so that it does not hide the others. */
+/**
+ * Prints one row for each resource. A resource that cannot be read gets its error code, so that it
+ * does not hide the others.
+ */
 async function listAll(
   resourceType: ResourceType,
   all: readonly Resource[],
@@ -165,7 +175,8 @@ function nameIn(child: string): string {
   try {
     return decodeName(child)
   } catch {
-    // The znode's name is the hash of a very long name, or the znode was not created through `open`.
+    // The znode's name is the hash of a very long name, or the znode was not created through
+    // `open`.
     return child
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Groups the error messages of a queue's items for `vivarium queue`, and matches them against `--error`. Messages are in one
- * group if they have the same *pattern*: the message with `*` for each word that varies, such as an id (admin/error-pattern.ts).
+ * Groups the error messages of a queue's items for `vivarium queue`, and matches them against
+ * `--error`. Messages are in one group if they have the same *pattern*: the message with `*` for
+ * each word that varies, such as an id (admin/error-pattern.ts).
  */
 import { GroupPatterns, fitsPattern, oldPatternOf, patternOf } from '../../admin/error-pattern.js'
 import { escaped } from '../../core/base/brief.js'
@@ -8,7 +9,10 @@ import { excerpt } from './records.js'
 
 /** Table cells are truncated to this many characters. */
 export const CELL_LENGTH = 60
-/** Release 0.4.0 truncated a group's error to this many characters. Scripts may still pass that text to `--error`. */
+/**
+ * Release 0.4.0 truncated a group's error to this many characters. Scripts may still pass that text
+ * to `--error`.
+ */
 const OLD_LINE_LENGTH = 200
 
 export type ErrorGroup = {
@@ -19,7 +23,10 @@ export type ErrorGroup = {
 }
 
 export class ErrorGroups {
-  /** The groups by pattern, before similar patterns are merged. `order` tells which group received an error last. */
+  /**
+   * The groups by pattern, before similar patterns are merged. `order` tells which group received
+   * an error last.
+   */
   readonly #byPattern = new Map<string, ErrorGroup & { readonly order: number }>()
   readonly #patterns = new GroupPatterns()
   #added = 0
@@ -50,13 +57,13 @@ export class ErrorGroups {
   }
 
   /**
-   * True if `error` matches `text`, a value of `--error`: the error contains the text, or this release or 0.4.0 displays the
-   * error as that text. If the text contains `*`, all errors must have been added first, because the groups decide what `*` can
-   * match.
+   * True if `error` matches `text`, a value of `--error`: the error contains the text, or this
+   * release or 0.4.0 displays the error as that text. If the text contains `*`, all errors must
+   * have been added first, because the groups decide what `*` can match.
    */
   matches(error: string, text: string): boolean {
-    // A text that looks like an HTTP status is compared with the statuses in the error: `404` must not match `HTTP 503 for order
-    // 404`.
+    // A text that looks like an HTTP status is compared with the statuses in the error: `404` must
+    // not match `HTTP 503 for order 404`.
     const statuses = /^[3-5]\d\d$/.test(text) ? oldPatternOf(error).match(/\d+/g) : null
     if (statuses !== null) return statuses.includes(text)
     const line = escaped(error)
@@ -69,7 +76,10 @@ export class ErrorGroups {
   }
 }
 
-/** Like `includes`, but a number matches only as a whole word. Otherwise `503` would also match `order-15030`. */
+/**
+ * Like `includes`, but a number matches only as a whole word. Otherwise `503` would also match
+ * `order-15030`.
+ */
 function contains(whole: string, text: string): boolean {
   for (let at = whole.indexOf(text); at >= 0; at = whole.indexOf(text, at + 1)) {
     const before = /^\d/.test(text) ? whole.charAt(at - 1) : ''

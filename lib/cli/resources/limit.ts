@@ -1,7 +1,7 @@
 /**
- * `vivarium limit`: lists, shows and resets the keys of a rate limiter (`shared.limit(NAME)`). dispatch.ts parses the arguments
- * and calls these actions. The allowed rate is an option of the program and is not stored, so the command shows the points used,
- * not those remaining.
+ * `vivarium limit`: lists, shows and resets the keys of a rate limiter (`shared.limit(NAME)`).
+ * dispatch.ts parses the arguments and calls these actions. The allowed rate is an option of the
+ * program and is not stored, so the command shows the points used, not those remaining.
  */
 import { storedTextOf } from '../../admin/shown-text.js'
 import { ANY_RATE, RateLimiter } from '../../recipes/limits/rate-limiter.js'
@@ -31,7 +31,10 @@ export const LIMIT: ResourceType = {
   },
 }
 
-/** Opens the limiter with `ANY_RATE`, a placeholder for the unknown rate. `peek` and `reset` work with any rate. */
+/**
+ * Opens the limiter with `ANY_RATE`, a placeholder for the unknown rate. `peek` and `reset` work
+ * with any rate.
+ */
 function limiterOf({ session, path }: Resource): Promise<RateLimiter> {
   return new RateLimiter(session, path, ANY_RATE).ready()
 }
@@ -41,7 +44,10 @@ function usageOf(limiter: RateLimiter, key: string): Usage {
   return { key, used: ANY_RATE.limit - remaining, resetAfterMs: Math.ceil(resetAfter) }
 }
 
-/** Looks up a key as the user typed it, which may be the escaped form that an earlier command printed. */
+/**
+ * Looks up a key as the user typed it, which may be the escaped form that an earlier command
+ * printed.
+ */
 async function usageOfArgument(limiter: RateLimiter, shown: string): Promise<Usage> {
   return usageOf(limiter, await storedTextOf(shown, (key) => usageOf(limiter, key).used > 0))
 }

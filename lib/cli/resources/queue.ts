@@ -1,7 +1,7 @@
 /**
- * `vivarium queue`: inspects and manages a job queue (`shared.queue(NAME)`) through the library's `Queue`. dispatch.ts parses the
- * arguments and calls these actions. `--error` and `--id` filter the items. A *dead letter* is an item that is no longer retried
- * automatically.
+ * `vivarium queue`: inspects and manages a job queue (`shared.queue(NAME)`) through the library's
+ * `Queue`. dispatch.ts parses the arguments and calls these actions. `--error` and `--id` filter
+ * the items. A *dead letter* is an item that is no longer retried automatically.
  */
 import { errorLinesOf } from '../../admin/error-pattern.js'
 import type { ErrorLine } from '../../admin/error-pattern.js'
@@ -133,8 +133,8 @@ async function retry(resource: Resource): Promise<void> {
 }
 
 /**
- * Deletes only the items that the confirmation prompt has counted. With `--yes` and no filter, items that arrived since are
- * deleted too, but never one with an error that was not shown.
+ * Deletes only the items that the confirmation prompt has counted. With `--yes` and no filter,
+ * items that arrived since are deleted too, but never one with an error that was not shown.
  */
 async function clear(resource: Resource, state: Exclude<QueueState, 'running'>): Promise<void> {
   const { name, flags, output, signal } = resource
@@ -178,7 +178,10 @@ async function itemFilterOf(resource: Resource, state: QueueState): Promise<Item
   return { texts, ids, groups: needsGroups ? await groupsOf(resource, state) : new ErrorGroups() }
 }
 
-/** Resolves an id as the user typed it, which may be the escaped form that an earlier command printed. */
+/**
+ * Resolves an id as the user typed it, which may be the escaped form that an earlier command
+ * printed.
+ */
 function storedIdOf(resource: Resource, shown: string): Promise<string> {
   const exists = async (id: string): Promise<boolean> =>
     id.length <= KEY_UNITS_MAX && (await queueOf(resource).get(id)) !== undefined

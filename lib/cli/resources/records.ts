@@ -1,6 +1,7 @@
 /**
- * Prints the records and lists of `vivarium queue`, `schedule`, `store`, `limit` and `settings`, as JSON or as text tables. In
- * text, control characters are escaped, so that a stored value cannot inject a line of output.
+ * Prints the records and lists of `vivarium queue`, `schedule`, `store`, `limit` and `settings`, as
+ * JSON or as text tables. In text, control characters are escaped, so that a stored value cannot
+ * inject a line of output.
  */
 import { types } from 'node:util'
 import { escaped } from '../../core/base/brief.js'
@@ -12,7 +13,10 @@ import { timeText } from '../times.js'
 
 const TERMINAL_ROWS = 50
 
-/** One record. In text output, the field `value` is formatted as JSON, and fields that are `undefined` are omitted. */
+/**
+ * One record. In text output, the field `value` is formatted as JSON, and fields that are
+ * `undefined` are omitted.
+ */
 export type OutputRecord = Readonly<Record<string, unknown>>
 
 export function printRecord(output: Output, record: OutputRecord): void {
@@ -63,7 +67,9 @@ export async function printList<T>(
   if (seen > count) output.note(`these are the first ${count}; a greater --count shows more`)
 }
 
-/** Truncates a text to `length`, and escapes it so that it is one line without control characters. */
+/**
+ * Truncates a text to `length`, and escapes it so that it is one line without control characters.
+ */
 export function excerpt(text: string, length: number): string {
   return escaped(text.length > length ? `${text.slice(0, length).replace(/\p{Cs}$/u, '')}…` : text)
 }

@@ -1,6 +1,7 @@
 /**
- * `vivarium schedule`: shows the state and the last run of a cron schedule (`shared.schedule(NAME)`), or asks the processes that
- * run the schedule for an extra run. dispatch.ts parses the arguments and calls these actions.
+ * `vivarium schedule`: shows the state and the last run of a cron schedule
+ * (`shared.schedule(NAME)`), or asks the processes that run the schedule for an extra run.
+ * dispatch.ts parses the arguments and calls these actions.
  */
 import { fetchScheduleState, requestRun } from '../../recipes/jobs/schedule-state.js'
 import type { ScheduleState } from '../../recipes/jobs/schedule-state.js'

@@ -1,6 +1,7 @@
 /**
- * `vivarium settings`: shows, replaces or resets the JSON value behind `shared.settings(NAME)`, which is stored in one znode.
- * While nothing is stored, a program uses its own initial value. dispatch.ts parses the arguments and calls these actions.
+ * `vivarium settings`: shows, replaces or resets the JSON value behind `shared.settings(NAME)`,
+ * which is stored in one znode. While nothing is stored, a program uses its own initial value.
+ * dispatch.ts parses the arguments and calls these actions.
  */
 import { fetchZnode } from '../../recipes/common/reads.js'
 import { Config } from '../../recipes/state/config.js'
@@ -25,7 +26,8 @@ export const SETTINGS: ResourceType = {
 }
 
 /**
- * @param isShown True if the value will be printed. The user is then warned about integers that were rounded.
+ * @param isShown True if the value will be printed. The user is then warned about integers that
+ *   were rounded.
  * @returns `undefined` if no value is stored.
  */
 async function read(
@@ -63,7 +65,8 @@ async function set(
   _word: string,
   value: unknown,
 ): Promise<void> {
-  // Accept any value and ignore the event `invalid`, so that an invalid stored value can be replaced.
+  // Accept any value and ignore the event `invalid`, so that an invalid stored value can be
+  // replaced.
   const config = new Config(session, path, { validate: (each) => each }).on(
     'invalid',
     () => undefined,

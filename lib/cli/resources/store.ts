@@ -1,6 +1,7 @@
 /**
- * `vivarium store`: lists, reads, sets and deletes the keys of a key-value store (`shared.store(NAME)`) through the library's
- * `Store`. dispatch.ts parses the arguments and calls these actions.
+ * `vivarium store`: lists, reads, sets and deletes the keys of a key-value store
+ * (`shared.store(NAME)`) through the library's `Store`. dispatch.ts parses the arguments and calls
+ * these actions.
  */
 import { storedTextOf } from '../../admin/shown-text.js'
 import { Store } from '../../recipes/store/store.js'
@@ -30,7 +31,10 @@ function storeOf({ session, path }: Resource): Promise<Store> {
   return new Store(session, path).ready()
 }
 
-/** Resolves a key as the user typed it, which may be the escaped form that an earlier command printed. */
+/**
+ * Resolves a key as the user typed it, which may be the escaped form that an earlier command
+ * printed.
+ */
 async function storedKeyOf(resource: Resource, shown: string): Promise<string> {
   const store = await storeOf(resource)
   return storedTextOf(shown, (key) => store.has(key))
@@ -64,7 +68,8 @@ async function set(resource: Resource, key: string, value: unknown): Promise<voi
     throw usageFailure(`--ttl ${text}: expected a number of ms`)
   const store = await storeOf(resource)
   const isNew = !store.has(key)
-  // Unlike `set`, `update` keeps the key's expiry. The store's default `ttl` is an option of the program, and is unknown here.
+  // Unlike `set`, `update` keeps the key's expiry. The store's default `ttl` is an option of the
+  // program, and is unknown here.
   await store.update(key, () => value, { ttl: text === undefined ? undefined : Number(text) })
   output.result({ name, key, created: isNew }, () => `${isNew ? 'created' : 'changed'} 1 key\n`)
   if (isNew && text === undefined) output.note('without --ttl, a new key never expires')

@@ -1,6 +1,7 @@
 /**
- * Reads the small files that configure `vivarium serve`: settings, secrets, tokens and passwords. It tolerates what editors add,
- * such as a byte order mark or a final line break. The `notes` in its results are warnings for the user.
+ * Reads the small files that configure `vivarium serve`: settings, secrets, tokens and passwords.
+ * It tolerates what editors add, such as a byte order mark or a final line break. The `notes` in
+ * its results are warnings for the user.
  */
 import { createPrivateKey } from 'node:crypto'
 import { closeSync, openSync, readSync, statSync } from 'node:fs'
@@ -33,8 +34,9 @@ export function readText(path: string): string {
 }
 
 /**
- * Reads the secret that the members of an ensemble share. Returns the raw bytes: with the internal option `isSecretFromFile`,
- * `join` normalizes the encoding and the whitespace itself (app/join/secret.ts).
+ * Reads the secret that the members of an ensemble share. Returns the raw bytes: with the internal
+ * option `isSecretFromFile`, `join` normalizes the encoding and the whitespace itself
+ * (app/join/secret.ts).
  */
 export function readSecret(path: string | undefined): Secret {
   if (path === undefined) return { secret: undefined, notes: [] }
@@ -43,7 +45,10 @@ export function readSecret(path: string | undefined): Secret {
   return { secret, notes: notesOnAccess(path) }
 }
 
-/** Reads the passphrase of the private key in `keyPath`. Surrounding whitespace is kept only if the key can be decrypted with it. */
+/**
+ * Reads the passphrase of the private key in `keyPath`. Surrounding whitespace is kept only if the
+ * key can be decrypted with it.
+ */
 export function readPassphrase(path: string, keyPath: string): string {
   const bytes = readBytes(path)
   const [plain, whole] = [tidyText(bytes), withoutLastBreak(bytes)]
@@ -87,7 +92,9 @@ export function notesOnAccess(path: string): string[] {
   return isOpen ? [`${path} can be read by other users`] : []
 }
 
-/** Reads no more than the limit, because a pipe or a device has no size that could be checked first. */
+/**
+ * Reads no more than the limit, because a pipe or a device has no size that could be checked first.
+ */
 function readBytes(path: string): Buffer {
   const bytes = Buffer.allocUnsafe(FILE_MIB_MAX * 2 ** 20 + 1)
   let length = 0

@@ -1,6 +1,6 @@
 /**
- * Reads the `VIVARIUM_*` environment variables of `open` that also apply to `vivarium serve` (those for automatic backups), and
- * warns about those that are set but have no effect.
+ * Reads the `VIVARIUM_*` environment variables of `open` that also apply to `vivarium serve` (those
+ * for automatic backups), and warns about those that are set but have no effect.
  */
 import { Variables } from '../../open/variables.js'
 import type { JoinOptions } from '../../app/join/join-options.js'
@@ -8,8 +8,8 @@ import type { JoinOptions } from '../../app/join/join-options.js'
 type Values = Readonly<Record<string, string | undefined>>
 
 /**
- * The options whose variables cause a warning. Those that configure a client are not listed, because an application and its
- * server often share one environment file.
+ * The options whose variables cause a warning. Those that configure a client are not listed,
+ * because an application and its server often share one environment file.
  */
 const IGNORED =
   'acceptSecret advertise dir discover founders id listen name peers secret size voters zone'

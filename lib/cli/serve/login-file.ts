@@ -1,6 +1,6 @@
 /**
- * Parses Java's login configuration (JAAS), in which ZooKeeper's servers have the passwords of their clients. It has
- * sections such as:
+ * Parses Java's login configuration (JAAS), in which ZooKeeper's servers have the passwords of
+ * their clients. It has sections such as:
  *
  *     Server {
  *       org.apache.zookeeper.server.auth.DigestLoginModule required
@@ -21,8 +21,8 @@ interface Token {
 /**
  * Returns the passwords of one section by user name.
  *
- * @throws Failure if the syntax is invalid, or the section is missing, has no users or names an unsupported login
- *   module. The message contains no password.
+ * @throws Failure if the syntax is invalid, or the section is missing, has no users or names an
+ *   unsupported login module. The message contains no password.
  */
 export function parseLoginFile(text: string, section: string): Record<string, string> {
   const tokens = new Tokens(text.replaceAll(/\r\n?/g, '\n'))
@@ -99,7 +99,8 @@ class Tokens {
     const token = this.#tokens[this.#at]
     if (token === undefined || (!token.isQuoted && /^[{}=;]$/.test(token.text)))
       throw usageFailure(`line ${this.line}: ${key} has no value`)
-    // Java would replace `${name}` by a system property. Vivarium has no such properties, so it refuses the value.
+    // Java would replace `${name}` by a system property. Vivarium has no such properties, so it
+    // refuses the value.
     if (token.text.includes('${'))
       throw usageFailure(
         `line ${token.line}: ${key}: \${…} refers to a Java system property, which vivarium cannot read; write the value itself`,
@@ -110,8 +111,8 @@ class Tokens {
 }
 
 /**
- * Matches one token, like Java's StreamTokenizer: whitespace, a comment of one line, a quoted string, a word, or one of
- * `{}=;`.
+ * Matches one token, like Java's StreamTokenizer: whitespace, a comment of one line, a quoted
+ * string, a word, or one of `{}=;`.
  */
 const TOKEN = /\s+|\/[^\n]*|"((?:[^"\\\n]|\\.)*)"|'((?:[^'\\\n]|\\.)*)'|([\w$.*-]+)|([{}=;])/y
 const BLOCK_COMMENT = /\/\*[^]*?\*\//y
@@ -121,7 +122,8 @@ function tokensOf(text: string): Token[] {
   const lastCommentEnd = text.lastIndexOf('*/')
   let line = 1
   for (let at = 0; at < text.length;) {
-    // Without the second check, each of many unclosed comments would be searched to the end of the text.
+    // Without the second check, each of many unclosed comments would be searched to the end of the
+    // text.
     const pattern = text.startsWith('/*', at) && at + 2 <= lastCommentEnd ? BLOCK_COMMENT : TOKEN
     pattern.lastIndex = at
     const match = pattern.exec(text)

@@ -1,8 +1,9 @@
 /**
- * Parses Java's property files (`java.util.Properties.load`). ZooKeeper's configuration has this syntax.
+ * Parses Java's property files (`java.util.Properties.load`). ZooKeeper's configuration has this
+ * syntax.
  *
- * The file is read as UTF-8 and not as Latin-1. Most such files are ASCII; other characters usually occur only in names
- * of directories. The file may begin with a byte order mark.
+ * The file is read as UTF-8 and not as Latin-1. Most such files are ASCII; other characters usually
+ * occur only in names of directories. The file may begin with a byte order mark.
  */
 import { usageFailure } from '../failure.js'
 
@@ -40,7 +41,8 @@ function logicalLines(text: string): LogicalLine[] {
   let open: LogicalLine | undefined
   for (const [index, natural] of text.split(/\r\n|\r|\n/).entries()) {
     const rest = natural.replace(/^[ \t\f]+/, '')
-    // As in Java, a line that consists of a backslash continues nothing. So a comment after it stays a comment.
+    // As in Java, a line that consists of a backslash continues nothing. So a comment after it
+    // stays a comment.
     if (open?.text === '') open = undefined
     if (open === undefined && (rest === '' || rest.startsWith('#') || rest.startsWith('!')))
       continue
@@ -70,7 +72,10 @@ function keyEnd(line: string): number {
   return line.length
 }
 
-/** Returns the index at which the value starts. After the key, it skips blanks and at most one `=` or `:`. */
+/**
+ * Returns the index at which the value starts. After the key, it skips blanks and at most one `=`
+ * or `:`.
+ */
 function valueStart(line: string, end: number): number {
   return end + (/^[ \t\f]*[=:]?[ \t\f]*/.exec(line.slice(end))?.[0].length ?? 0)
 }

@@ -1,7 +1,7 @@
 /**
- * Validates the security settings of a zoo.cfg: the keys that restrict access or turn on encryption. An operator relies on them,
- * so none may be silently ignored: `vivarium serve` either applies the value or refuses to start. A key is also recognized if its
- * letter case is wrong.
+ * Validates the security settings of a zoo.cfg: the keys that restrict access or turn on
+ * encryption. An operator relies on them, so none may be silently ignored: `vivarium serve` either
+ * applies the value or refuses to start. A key is also recognized if its letter case is wrong.
  */
 import { usageFailure } from '../failure.js'
 import type { Property } from './properties.js'
@@ -19,7 +19,10 @@ const SUPPORTED_KEYS: readonly string[] = [
 
 interface Rule {
   readonly keys: RegExp
-  /** The values that are accepted, because vivarium already behaves as they ask. Default: only `false`. */
+  /**
+   * The values that are accepted, because vivarium already behaves as they ask. Default: only
+   * `false`.
+   */
   readonly accepted?: RegExp
   /** The reason that the error message gives for any other value. */
   readonly why: string
@@ -47,7 +50,8 @@ const RULES: readonly Rule[] = [
     accepted: /^true$/i,
     why: 'members always check that a certificate is for the host of its member',
   },
-  // Both values are accepted, because only clients use this key: a server does not check its clients' host names.
+  // Both values are accepted, because only clients use this key: a server does not check its
+  // clients' host names.
   {
     keys: /^ssl\.hostnameVerification$/i,
     accepted: /^(true|false)$/i,
@@ -109,10 +113,12 @@ export function isSecurityKey(key: string): boolean {
   return SUPPORTED_KEYS.includes(key) || RULES.some(({ keys }) => keys.test(key))
 }
 
-/** Returns why the setting is rejected; `undefined` if it is accepted or is not a security setting. */
+/**
+ * Returns why the setting is rejected; `undefined` if it is accepted or is not a security setting.
+ */
 function rejectionReason({ key, value }: Property): string | undefined {
-  // Removes invisible characters, which a key copied from a web page may contain. Also removes the prefix `zookeeper.`,
-  // which the key has as a Java system property.
+  // Removes invisible characters, which a key copied from a web page may contain. Also removes the
+  // prefix `zookeeper.`, which the key has as a Java system property.
   const name = key.replaceAll(/\p{Cf}/gu, '').replace(/^zookeeper\./i, '')
   const supported = SUPPORTED_KEYS.find((each) => each.toLowerCase() === name.toLowerCase())
   if (supported !== undefined)

@@ -1,7 +1,8 @@
 /**
- * Computes the configuration of `vivarium serve` from its flags, or from ZooKeeper's zoo.cfg together with flags. The result, a
- * `ServePlan`, has the options of `join` (which starts the replica), of the gateway (the server for ZooKeeper's clients) and of
- * the admin HTTP server, and warnings for the user. This file reads configuration files, but opens no replica or socket.
+ * Computes the configuration of `vivarium serve` from its flags, or from ZooKeeper's zoo.cfg
+ * together with flags. The result, a `ServePlan`, has the options of `join` (which starts the
+ * replica), of the gateway (the server for ZooKeeper's clients) and of the admin HTTP server, and
+ * warnings for the user. This file reads configuration files, but opens no replica or socket.
  */
 import { existsSync } from 'node:fs'
 import { join as joinPaths } from 'node:path'
@@ -43,8 +44,8 @@ export interface ServePlan {
 }
 
 /**
- * The interval between two searches for empty container znodes to delete, as in ZooKeeper. It is long, because a client
- * may leave its container empty for a moment.
+ * The interval between two searches for empty container znodes to delete, as in ZooKeeper. It is
+ * long, because a client may leave its container empty for a moment.
  */
 const CONTAINER_INTERVAL_MS = 60_000
 
@@ -120,7 +121,10 @@ export function planFromFlags(flags: ServeFlags): ServePlan {
   }
 }
 
-/** @throws Failure if the file cannot be read, a setting or option is invalid, or an option contradicts the file. */
+/**
+ * @throws Failure if the file cannot be read, a setting or option is invalid, or an option
+ *   contradicts the file.
+ */
 export function planFromZooCfg(path: string, flags: ServeFlags): ServePlan {
   const text = readText(path)
   try {
@@ -199,7 +203,10 @@ function secretsOf(
   return { secret, acceptSecret: second.secret, notes: [...notes, ...second.notes] }
 }
 
-/** Flags may supply the directory and the members only if zoo.cfg lacks them. A conflicting value is probably a mistake. */
+/**
+ * Flags may supply the directory and the members only if zoo.cfg lacks them. A conflicting value is
+ * probably a mistake.
+ */
 function checkExclusions({ dataDir, servers }: ZooCfg, flags: ServeFlags): void {
   if (flags.dir !== undefined && flags.dir !== dataDir)
     throw usageFailure(`--dir and dataDir=${dataDir} exclude each other`)
@@ -257,7 +264,10 @@ function membersOf(own: ServerLine, { servers, listensEverywhere }: ZooCfg): Mem
   return { id: own.id, listen, peers, observer, servers: servers.flatMap(listedOf) }
 }
 
-/** Converts a `server.N` line to its entry in `/zookeeper/config`. The result is empty if the line cannot be represented there. */
+/**
+ * Converts a `server.N` line to its entry in `/zookeeper/config`. The result is empty if the line
+ * cannot be represented there.
+ */
 function listedOf(server: ServerLine): ListedServer[] {
   const { id, electionPort, clientPort = 0, clientAddress = '0.0.0.0', role } = server
   const client = clientPort === 0 ? undefined : `${bracketed(clientAddress)}:${clientPort}`
@@ -366,7 +376,9 @@ function gatewayFlags(flags: ServeFlags): GatewayOptions {
   }
 }
 
-/** Returns the options for `--max-state-mib` and `--strict-addresses`, which the leader enforces. */
+/**
+ * Returns the options for `--max-state-mib` and `--strict-addresses`, which the leader enforces.
+ */
 function leaderRulesOf(flags: ServeFlags): Pick<JoinOptions, 'maxStateBytes' | 'strictAddresses'> {
   const { 'max-state-mib': mib, 'strict-addresses': strictAddresses } = flags
   return {
@@ -408,7 +420,10 @@ function timeoutsOf(
   }
 }
 
-/** Parses `ID=ADDRESS,…`. After a TCP address, `;PORT` or `;HOST:PORT` says where that member serves clients. */
+/**
+ * Parses `ID=ADDRESS,…`. After a TCP address, `;PORT` or `;HOST:PORT` says where that member serves
+ * clients.
+ */
 function peersOf(text: string): ListedServer[] {
   return text.split(',').map((part) => {
     const [, id, address, client] = PEER.exec(part.trim()) ?? []

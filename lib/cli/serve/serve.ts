@@ -1,9 +1,11 @@
 /**
- * `vivarium serve`: runs a standalone server in the foreground until SIGINT or SIGTERM. It consists of a replica, a gateway
- * (which serves ZooKeeper's clients) and optionally an admin HTTP server. serve-plan.ts computes their options.
+ * `vivarium serve`: runs a standalone server in the foreground until SIGINT or SIGTERM. It consists
+ * of a replica, a gateway (which serves ZooKeeper's clients) and optionally an admin HTTP server.
+ * serve-plan.ts computes their options.
  *
- * The gateway opens as soon as the replica has read its files, so that it answers ZooKeeper's four-letter words even without a
- * leader. Once clients can be served, one line is printed on standard output.
+ * The gateway opens as soon as the replica has read its files, so that it answers ZooKeeper's
+ * four-letter words even without a leader. Once clients can be served, one line is printed on
+ * standard output.
  */
 import type { Gateway } from '../../gateway/gateway.js'
 import { checkOptions } from '../../gateway/options.js'
@@ -27,8 +29,8 @@ import { parseDuration } from '../times.js'
 const NOTE_AFTER_MS = 3000
 
 /**
- * The longest wait at shutdown for this command's own session to close. Without a quorum the close cannot finish.
- * Giving up early is harmless, because the session owns no znodes.
+ * The longest wait at shutdown for this command's own session to close. Without a quorum the close
+ * cannot finish. Giving up early is harmless, because the session owns no znodes.
  */
 const CLOSE_MS_MAX = 200
 
@@ -67,8 +69,8 @@ async function run(
 ): Promise<ExitCode> {
   // The import is awaited later, so the gateway's module loads while the replica reads its files.
   const loading = import('../../gateway/index.js')
-  // With `readOnly`, `join` resolves when the files are read. The gateway is then open while the replica waits for the
-  // other members.
+  // With `readOnly`, `join` resolves when the files are read. The gateway is then open while the
+  // replica waits for the other members.
   const options = {
     ...plan.join,
     ...archiveOptionsIn(process.env),
@@ -118,8 +120,8 @@ async function startAdminServer(
 }
 
 /**
- * Prints one line once the replica serves clients, and a note for each disk error that it retries. Resolves when the
- * command is interrupted. Rejects when the replica fails.
+ * Prints one line once the replica serves clients, and a note for each disk error that it retries.
+ * Resolves when the command is interrupted. Rejects when the replica fails.
  */
 function serveUntilInterrupted(
   session: Session,
@@ -138,14 +140,16 @@ function serveUntilInterrupted(
   return new Promise<void>((resolve, reject) => {
     let hasPrinted = false
     const check = (current: Session): void => {
-      // `connected` means that the txn that opened this session was applied here, and so were all earlier txns.
+      // `connected` means that the txn that opened this session was applied here, and so were all
+      // earlier txns.
       if (current.state !== 'connected' || hasPrinted) return
       hasPrinted = true
       clearTimeout(timer)
       printReady(session, port, plan, output)
     }
     const fail = (cause: unknown): void => reject(replica.status().error ?? cause)
-    // Only an open session learns that the replica has failed. So when the session expires, its successor is monitored instead.
+    // Only an open session learns that the replica has failed. So when the session expires, its
+    // successor is monitored instead.
     const follow = (current: Session): void => {
       current.on('state', () => check(current))
       current.nextSession().then(follow, fail)
@@ -197,7 +201,8 @@ const HINTS: ReadonlyMap<string, string> = new Map([
 ])
 
 /**
- * Adds advice to an error. The messages of the library are for programmers, and users of the command need other advice.
+ * Adds advice to an error. The messages of the library are for programmers, and users of the
+ * command need other advice.
  */
 function withHint(error: unknown): unknown {
   const { exitCode, code, message } = failureOf(error)

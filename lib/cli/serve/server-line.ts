@@ -1,5 +1,6 @@
 /**
- * Parses the line of one member in ZooKeeper's configuration: `server.N=host:port:port[:role][;[address:]clientport]`.
+ * Parses the line of one member in ZooKeeper's configuration:
+ * `server.N=host:port:port[:role][;[address:]clientport]`.
  */
 import { usageFailure } from '../failure.js'
 

@@ -1,4 +1,7 @@
-/** Typed access to the values of a zoo.cfg (a Java property file) by key. Errors name the key, the value and the line. */
+/**
+ * Typed access to the values of a zoo.cfg (a Java property file) by key. Errors name the key, the
+ * value and the line.
+ */
 import { usageFailure } from '../failure.js'
 import type { Failure } from '../failure.js'
 import type { Property } from './properties.js'

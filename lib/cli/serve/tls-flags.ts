@@ -1,4 +1,7 @@
-/** Converts the `--tls-…` flags of `vivarium serve` to TLS options, for the connections between members and for those of clients. */
+/**
+ * Converts the `--tls-…` flags of `vivarium serve` to TLS options, for the connections between
+ * members and for those of clients.
+ */
 import type { TlsOptions } from '../../shell/tls/credentials.js'
 import type { MemberTlsOptions } from '../../app/join/join-options.js'
 import { usageFailure } from '../failure.js'
@@ -13,7 +16,10 @@ export interface TlsFlags {
   readonly 'tls-allow-plain'?: boolean | undefined
 }
 
-/** @throws Failure if TLS is used without `--tls-ca`, because members always check each other's certificates. */
+/**
+ * @throws Failure if TLS is used without `--tls-ca`, because members always check each other's
+ *   certificates.
+ */
 export function memberTls(flags: TlsFlags): MemberTlsOptions | undefined {
   const tls = tlsOf(flags)
   if (tls === undefined) return undefined
@@ -33,10 +39,12 @@ export function clientTls(flags: TlsFlags): TlsOptions | undefined {
 }
 
 /**
- * Combines the flags with the TLS settings of a zoo.cfg (`keys`). Each flag overrides or supplies one setting. But `--tls-cert`
- * together with `--tls-key` overrides all settings, unless zoo.cfg names a trust store and lacks only the key store.
+ * Combines the flags with the TLS settings of a zoo.cfg (`keys`). Each flag overrides or supplies
+ * one setting. But `--tls-cert` together with `--tls-key` overrides all settings, unless zoo.cfg
+ * names a trust store and lacks only the key store.
  *
- * @throws Failure if flags and settings together are incomplete. The returned `members` throws in the same case.
+ * @throws Failure if flags and settings together are incomplete. The returned `members` throws in
+ *   the same case.
  */
 export function mergeTlsWithZooCfg(
   flags: TlsFlags,

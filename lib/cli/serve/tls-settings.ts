@@ -1,9 +1,9 @@
 /**
- * Reads the TLS settings of a zoo.cfg: `secureClientPort` and `ssl.*` for clients, `sslQuorum` and `ssl.quorum.*` for
- * members.
+ * Reads the TLS settings of a zoo.cfg: `secureClientPort` and `ssl.*` for clients, `sslQuorum` and
+ * `ssl.quorum.*` for members.
  *
- * ZooKeeper reads key stores in several formats. Vivarium reads only PEM files. For other formats, the error message
- * contains a command that converts the file.
+ * ZooKeeper reads key stores in several formats. Vivarium reads only PEM files. For other formats,
+ * the error message contains a command that converts the file.
  *
  * @see org.apache.zookeeper.common.X509Util
  */
@@ -18,17 +18,26 @@ export interface TlsSettings {
   readonly secureAddress: string | undefined
   /** `client.portUnification`: true if `clientPort` accepts clients both with and without TLS. */
   readonly isPortUnified: boolean
-  /** Returns the files that `ssl.*` names. @throws Failure if these settings are incomplete or invalid. */
+  /**
+   * Returns the files that `ssl.*` names. @throws Failure if these settings are incomplete or
+   * invalid.
+   */
   readonly clients: (overrides?: TlsOverrides) => TlsOptions
   /**
-   * Returns the files that `ssl.quorum.*` names. The field is `undefined` if members do not use TLS.
+   * Returns the files that `ssl.quorum.*` names. The field is `undefined` if members do not use
+   * TLS.
    *
    * @throws Failure if these settings are incomplete or invalid.
    */
   readonly members: ((overrides?: TlsOverrides) => MemberTlsOptions) | undefined
-  /** True if zoo.cfg names a trust store (the CA certificates) but no key store (the server's own certificate). */
+  /**
+   * True if zoo.cfg names a trust store (the CA certificates) but no key store (the server's own
+   * certificate).
+   */
   hasOnlyTrustStore(prefix: Prefix): boolean
-  /** One warning for each key store that zoo.cfg names without turning on the TLS that would use it. */
+  /**
+   * One warning for each key store that zoo.cfg names without turning on the TLS that would use it.
+   */
   readonly warnings: readonly string[]
 }
 
@@ -50,7 +59,10 @@ type Prefix = 'ssl.' | 'ssl.quorum.'
 const PARTS = ['location', 'password', 'passwordPath', 'type']
 const STORES = ['keyStore', 'trustStore']
 
-/** The keys of zoo.cfg that this file reads. security-settings.ts validates the other keys that concern TLS. */
+/**
+ * The keys of zoo.cfg that this file reads. security-settings.ts validates the other keys that
+ * concern TLS.
+ */
 export const TLS_KEYS: readonly string[] = [
   'secureClientPort',
   'secureClientPortAddress',
@@ -105,7 +117,10 @@ export function tlsSettingsOf(
   }
 }
 
-/** Returns the TLS options from the keys with this prefix. If the result has no `ca`, peers need no certificate. */
+/**
+ * Returns the TLS options from the keys with this prefix. If the result has no `ca`, peers need no
+ * certificate.
+ */
 function storesOf(
   settings: Settings,
   prefix: Prefix,
@@ -129,7 +144,10 @@ function storesOf(
   return { ...own, ca, ...(crl === undefined ? {} : { crl }) }
 }
 
-/** Returns the path of a store. @throws Failure if the path is not set, or the store's type is not PEM. */
+/**
+ * Returns the path of a store. @throws Failure if the path is not set, or the store's type is not
+ * PEM.
+ */
 function locationOf(settings: Settings, prefix: Prefix, store: 'keyStore' | 'trustStore'): string {
   const key = `${prefix}${store}.location`
   const path = settings.text(key)

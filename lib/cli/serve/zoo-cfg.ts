@@ -1,6 +1,6 @@
 /**
- * Parses ZooKeeper's configuration file `zoo.cfg` with ZooKeeper's checks. Finds the keys that have no effect in
- * vivarium. serve-plan.ts uses the result.
+ * Parses ZooKeeper's configuration file `zoo.cfg` with ZooKeeper's checks. Finds the keys that have
+ * no effect in vivarium. serve-plan.ts uses the result.
  *
  * This file does no I/O. If the configuration names a second file, `readFile` reads it.
  *
@@ -29,24 +29,38 @@ export interface ZooCfg {
   readonly maxClientCnxns: number | undefined
   /** `jute.maxbuffer`: the limit for one frame in bytes. */
   readonly frameBytesMax: number | undefined
-  /** `znode.container.checkIntervalMs`: the interval in ms between two searches for empty containers. */
+  /**
+   * `znode.container.checkIntervalMs`: the interval in ms between two searches for empty
+   * containers.
+   */
   readonly containerIntervalMs: number | undefined
   readonly fourLetterWords: readonly string[]
   readonly superDigest: string | undefined
   readonly enforceQuota: boolean
-  /** `readonlymode.enabled`: true if clients that ask for read-only mode may read without a leader. */
+  /**
+   * `readonlymode.enabled`: true if clients that ask for read-only mode may read without a leader.
+   */
   readonly readOnly: boolean
-  /** A client must authenticate with one of these schemes. Empty if no authentication is required. */
+  /**
+   * A client must authenticate with one of these schemes. Empty if no authentication is required.
+   */
   readonly requiredAuth: readonly string[]
-  /** `vivarium.loginFile`: the JAAS file with the passwords for SASL logins. This key exists only in vivarium. */
+  /**
+   * `vivarium.loginFile`: the JAAS file with the passwords for SASL logins. This key exists only in
+   * vivarium.
+   */
   readonly loginFile: string | undefined
   readonly loginSection: string
-  /** The line of zoo.cfg that turns on SASL and so requires `loginFile`. Error messages quote it. */
+  /**
+   * The line of zoo.cfg that turns on SASL and so requires `loginFile`. Error messages quote it.
+   */
   readonly saslLine: string | undefined
   readonly tls: TlsSettings
   /** The file with the secret that all members share. This key exists only in vivarium. */
   readonly secretFile: string | undefined
-  /** `quorumListenOnAllIPs`: true if a voter listens for other members on all addresses of its host. */
+  /**
+   * `quorumListenOnAllIPs`: true if a voter listens for other members on all addresses of its host.
+   */
   readonly listensEverywhere: boolean
   /** The members, ascending by id; empty for a single server. */
   readonly servers: readonly ServerLine[]
@@ -59,7 +73,10 @@ export interface FlagFallbacks {
   readonly dataDir?: string | undefined
   readonly clientPort?: number | undefined
   readonly requiredAuth?: readonly string[] | undefined
-  /** True if `--session-timeout` overrides both the minimum and the maximum. Those of the file may then contradict each other. */
+  /**
+   * True if `--session-timeout` overrides both the minimum and the maximum. Those of the file may
+   * then contradict each other.
+   */
   readonly hasTimeouts?: boolean
   /** Default: `readFile`. */
   readonly readPassphrase?: ReadPassphrase
@@ -108,7 +125,8 @@ const EXPLAINED: Readonly<Record<string, string>> = {
 
 /**
  * @param readFile  Reads a file that `dynamicConfigFile` or a `keyStore.passwordPath` key names.
- * @throws Failure if a setting is missing, invalid or unsupported. The message names the line or the key.
+ * @throws Failure if a setting is missing, invalid or unsupported. The message names the line or
+ *   the key.
  */
 export function parseZooCfg(
   text: string,
@@ -206,7 +224,8 @@ function requiredAuthOf(settings: Settings, fallbacks: FlagFallbacks): readonly 
 }
 
 /**
- * Returns the servers in the file. If the file names a dynamic configuration file, returns the servers listed there.
+ * Returns the servers in the file. If the file names a dynamic configuration file, returns the
+ * servers listed there.
  */
 function serversOf(
   properties: readonly Property[],
@@ -247,8 +266,8 @@ function withLineNumber<T>(line: number, parse: () => T): T {
 }
 
 /**
- * Checks that `initLimit` and `syncLimit` are set for an ensemble, as ZooKeeper does. Refuses an `electionAlg` other
- * than 3.
+ * Checks that `initLimit` and `syncLimit` are set for an ensemble, as ZooKeeper does. Refuses an
+ * `electionAlg` other than 3.
  */
 function checkLimits(settings: Settings, servers: readonly ServerLine[]): void {
   for (const name of ['initLimit', 'syncLimit']) {

@@ -1,4 +1,6 @@
-/** `vivarium reload` and `vivarium scale`: send a request to `vivarium start`, and show its answers. */
+/**
+ * `vivarium reload` and `vivarium scale`: send a request to `vivarium start`, and show its answers.
+ */
 import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { connectToPrimaries } from '../../cluster/control-socket.js'

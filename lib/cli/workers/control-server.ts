@@ -22,8 +22,8 @@ export interface Service {
 }
 
 /**
- * Answers requests until the signal is aborted. Replicas put a deleted directory back, so the socket
- * comes back too. Without a socket, as on a read-only file system, the workers still run.
+ * Answers requests until the signal is aborted. Replicas put a deleted directory back, so the
+ * socket comes back too. Without a socket, as on a read-only file system, the workers still run.
  */
 export async function serveControl(
   service: Service,

@@ -20,7 +20,9 @@ import { progressListener, workerCountText } from './progress.js'
 import { stopSignal } from './stop-signal.js'
 
 const UPTIME_MS_MIN = 3000
-/** Crashes in a row often come from bad jobs or requests, and a long backoff would close the port. */
+/**
+ * Crashes in a row often come from bad jobs or requests, and a long backoff would close the port.
+ */
 const RESTART_DELAY_MS_MAX = 50
 /** A directory admits 255 processes. That leaves room for an overlap, and for commands. */
 const DEFAULT_WORKERS_MAX = 250
@@ -91,7 +93,9 @@ function optionsOf(flags: Flags): Omit<OpenWorkersOptions, 'exec'> {
   }
 }
 
-/** @param release The real path of `cwd` at the start. A link further up counts once it has changed. */
+/**
+ * @param release The real path of `cwd` at the start. A link further up counts once it has changed.
+ */
 function dataInReleaseWarnings(cwd: string, release: string, dir: string): string[] {
   const isLink = lstatSync(cwd, { throwIfNoEntry: false })?.isSymbolicLink() === true
   if (!isInside(release, dir) || (!isLink && realPathOf(cwd) === release)) return []

@@ -23,7 +23,8 @@ export function stopSignal(): AbortSignal {
     for (const worker of Object.values(cluster.workers ?? {})) worker?.process.kill('SIGKILL')
     process.exit(EXIT.interrupted)
   })
-  // npm passes SIGTERM on to the shell of its script. Debian's shell dies without passing it further.
+  // npm passes SIGTERM on to the shell of its script. Debian's shell dies without passing it
+  // further.
   if (isForegroundScript(process.env['npm_lifecycle_script'] ?? '')) {
     const { ppid } = process
     setInterval(() => process.ppid === ppid || stop(), PARENT_CHECK_MS).unref()

@@ -1,6 +1,7 @@
 /**
- * Keeps a persistent watch at the server for each area (areas.ts) of a client's copy of the tree, and retries a watch that a
- * server has refused. Until a retry succeeds, the area is polled instead.
+ * Keeps a persistent watch at the server for each area (areas.ts) of a client's copy of the tree,
+ * and retries a watch that a server has refused. Until a retry succeeds, the area is polled
+ * instead.
  */
 import { warn } from '../../app/api/warning.js'
 import { WATCH_MODES } from '../../app/session/state/mirror.js'
@@ -12,10 +13,16 @@ import type { Area } from './areas.js'
 
 /** The pause after a refusal. A server refuses when the session has too many watches. */
 const RETRY_MS = 1000
-/** A server under load throttles single requests. The client warns only after this many refusals in a row. */
+/**
+ * A server under load throttles single requests. The client warns only after this many refusals in
+ * a row.
+ */
 const THROTTLED_MAX = 5
 
-/** The reference-counted watches of one session. A watch is in place before each later request, also on later connections. */
+/**
+ * The reference-counted watches of one session. A watch is in place before each later request, also
+ * on later connections.
+ */
 export interface SessionWatches {
   /** @param done Called with 0 or the server's error. After an error the watch is not counted. */
   add(path: string, mode: WatchMode, done: (err: number) => void): void
@@ -32,7 +39,9 @@ export class AreaWatches {
   #timer: TimerHandle
   /** How often each area was refused in a row. */
   readonly #retries = new WeakMap<Area, number>()
-  /** The refused areas that have got their watches since the latest round of reads (round.ts) began. */
+  /**
+   * The refused areas that have got their watches since the latest round of reads (round.ts) began.
+   */
   readonly #confirmed = new Set<Area>()
   #hasWarned = false
 
@@ -82,7 +91,10 @@ export class AreaWatches {
     this.#timer = undefined
   }
 
-  /** A round in progress may have begun before the watch was set, so the area counts as refused until the next round. */
+  /**
+   * A round in progress may have begun before the watch was set, so the area counts as refused
+   * until the next round.
+   */
   #onConfirmed(area: Area): void {
     this.#retries.delete(area)
     if (!this.refused.has(area)) return

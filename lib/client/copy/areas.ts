@@ -1,6 +1,7 @@
 /**
- * An *area* is a part of the tree that a client caches in its copy (copy.ts): a path and an extent, such as one znode, its
- * children or its subtree. Areas may overlap. This file indexes them by path, and tells how much of a given znode they need.
+ * An *area* is a part of the tree that a client caches in its copy (copy.ts): a path and an extent,
+ * such as one znode, its children or its subtree. Areas may overlap. This file indexes them by
+ * path, and tells how much of a given znode they need.
  */
 import { parentOf } from '../../core/protocol/path.js'
 import type { Extent, MirrorListener } from '../../app/session/state/mirror.js'
@@ -17,12 +18,16 @@ export const NEED = {
 } as const
 
 /**
- * `new`: no round has begun to read the area. `stale`: it must be read again, because events may have been missed.
- * `reading`: the present round reads all of it. `following`: events tell which of its znodes must be read.
+ * `new`: no round has begun to read the area. `stale`: it must be read again, because events may
+ * have been missed. `reading`: the present round reads all of it. `following`: events tell which of
+ * its znodes must be read.
  */
 export type Phase = 'new' | 'stale' | 'reading' | 'following'
 
-/** One area, shared by all mirrors (subscriptions of recipes, see app/session/state/mirror.ts) with the same path and extent. */
+/**
+ * One area, shared by all mirrors (subscriptions of recipes, see app/session/state/mirror.ts) with
+ * the same path and extent.
+ */
 export class Area {
   readonly path: string
   readonly extent: Extent
@@ -104,7 +109,10 @@ export class Areas {
     return parentArea !== undefined && filter(parentArea) ? NEED.name : NEED.nothing
   }
 
-  /** True if no area needs more of this parent's children than their names. A long listing then needs no work for each path. */
+  /**
+   * True if no area needs more of this parent's children than their names. A long listing then
+   * needs no work for each path.
+   */
   needsOnlyNames(parentPath: string): boolean {
     return !this.#below.has(parentPath) && !this.isInSubtree(parentPath, isAny)
   }
@@ -116,7 +124,9 @@ export class Areas {
     }
   }
 
-  /** Returns the areas that cover the path: first those at the path, then those at its ancestors. */
+  /**
+   * Returns the areas that cover the path: first those at the path, then those at its ancestors.
+   */
   around(path: string): Area[] {
     const areas = [...this.at(path)]
     for (let at = path, depth = 1; at !== '/'; depth++) {

@@ -1,14 +1,18 @@
 /**
- * Decides after each round of reads (round.ts) whether a client's copy of an *atomic subtree* is a consistent snapshot: the
- * state at one moment between two txns. Such a subtree is called *exact*. The copy is consistent in two cases:
+ * Decides after each round of reads (round.ts) whether a client's copy of an *atomic subtree* is a
+ * consistent snapshot: the state at one moment between two txns. Such a subtree is called *exact*.
+ * The copy is consistent in two cases:
  *
- * - Each znode that an event has named was read after that event. The copy then shows the moment of the round's last answer.
- * - The round began at an answer, so between two txns, and none of its answers shows a later change. The copy then
- *   shows the moment of that beginning.
+ * - Each znode that an event has named was read after that event. The copy then shows the moment of
+ *   the round's last answer.
+ * - The round began at an answer, so between two txns, and none of its answers shows a later
+ *   change. The copy then shows the moment of that beginning.
  *
- * Both cases rely on events. If a server has refused the watch, each znode must also be as it was at the round's first answer.
+ * Both cases rely on events. If a server has refused the watch, each znode must also be as it was
+ * at the round's first answer.
  *
- * Steady writes to many znodes can prevent both cases. Every second round then reads all those znodes in one atomic request.
+ * Steady writes to many znodes can prevent both cases. Every second round then reads all those
+ * znodes in one atomic request.
  */
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
 import type { Area, Areas } from './areas.js'
@@ -16,7 +20,10 @@ import type { CopiedTree } from './copied-tree.js'
 import type { PendingChanges } from './pending-changes.js'
 import type { Round } from './round.js'
 
-/** The limits for the paths in one request, and for the known data in its answer. Apache ZooKeeper accepts requests below 1 MiB. */
+/**
+ * The limits for the paths in one request, and for the known data in its answer. Apache ZooKeeper
+ * accepts requests below 1 MiB.
+ */
 const PATH_BYTES_MAX = 256 * 1024
 const DATA_BYTES_MAX = 8 * 1024 * 1024
 
@@ -65,7 +72,8 @@ export class Consistency {
    * Call this before the update.
    *
    * @param later The events that came during the round.
-   * @param isUnreported True if the area lacks its watch, and that path may have changed during the round.
+   * @param isUnreported True if the area lacks its watch, and that path may have changed during the
+   *   round.
    * @returns The areas that have become exact.
    */
   onDone(

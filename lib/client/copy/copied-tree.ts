@@ -1,6 +1,6 @@
 /**
- * The znodes of a client's copy (copy.ts), as its readers see them. New data enters only through an update (update.ts), which
- * applies the results of one round of reads at once.
+ * The znodes of a client's copy (copy.ts), as its readers see them. New data enters only through an
+ * update (update.ts), which applies the results of one round of reads at once.
  */
 import { joinPath, parentOf } from '../../core/protocol/path.js'
 import type { AnySessionId, Stat as StatOf } from '../../core/protocol/stat.js'
@@ -34,10 +34,16 @@ export interface FoundZnode {
 export type Found = FoundZnode | 'missing' | 'hidden'
 
 export class CopiedTree {
-  /** Grows with each update that changes a znode. It is at least the zxid of each change that the copy shows. */
+  /**
+   * Grows with each update that changes a znode. It is at least the zxid of each change that the
+   * copy shows.
+   */
   lastZxid = 0
   readonly znodes: Map<string, CopiedZnode> = new Map()
-  /** For each listed parent: the expected counts, computed from its listing and the events since then. */
+  /**
+   * For each listed parent: the expected counts, computed from its listing and the events since
+   * then.
+   */
   readonly counted: Map<string, Pick<WireStat, 'cversion' | 'numChildren'>> = new Map()
   readonly #areas: Areas
 
@@ -54,8 +60,8 @@ export class CopiedTree {
   /**
    * @param shown The path for error messages.
    * @returns `undefined` if the znode does not exist.
-   * @throws ZooKeeperError `NO_AUTH` if the znode is hidden; `CONNECTION_LOSS` while it is being loaded;
-   *   `UNIMPLEMENTED` if no mirror covers it.
+   * @throws ZooKeeperError `NO_AUTH` if the znode is hidden; `CONNECTION_LOSS` while it is being
+   *   loaded; `UNIMPLEMENTED` if no mirror covers it.
    */
   find(path: string, shown: string): ReadableZnode | undefined {
     const znode = this.znodes.get(path)
@@ -106,7 +112,10 @@ export class CopiedTree {
     return false
   }
 
-  /** Evicts the znodes that only this area has needed. The area must already have been removed from `Areas`. */
+  /**
+   * Evicts the znodes that only this area has needed. The area must already have been removed from
+   * `Areas`.
+   */
   prune({ path: root, isSubtree }: Area): void {
     const waiting = [root]
     for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {

@@ -1,6 +1,6 @@
 /**
- * Synchronous reads and mirrors of a client's copy (copy.ts), for one session object. Translates between the paths of that
- * object's namespace and the paths of the whole tree.
+ * Synchronous reads and mirrors of a client's copy (copy.ts), for one session object. Translates
+ * between the paths of that object's namespace and the paths of the whole tree.
  */
 import type { AnySessionId, Stat } from '../../core/protocol/stat.js'
 import type { WatchEvent } from '../../core/protocol/watch-event.js'

@@ -1,33 +1,41 @@
 /**
- * A client's local state: a cache, the *copy*, of the parts of the tree to which recipes subscribe. A subscription is a
- * *mirror* (app/session/state/mirror.ts), and the part that it covers is an *area* (areas.ts).
+ * A client's local state: a cache, the *copy*, of the parts of the tree to which recipes subscribe.
+ * A subscription is a *mirror* (app/session/state/mirror.ts), and the part that it covers is an
+ * *area* (areas.ts).
  *
- * Persistent watches name the znodes that have changed. A *round* reads them (round.ts), and an *update* shows all its
- * results at once (update.ts). The next round reads what has changed meanwhile. Like a snapshot of a replica, an update
- * can skip states, and its events come from the difference.
+ * Persistent watches name the znodes that have changed. A *round* reads them (round.ts), and an
+ * *update* shows all its results at once (update.ts). The next round reads what has changed
+ * meanwhile. Like a snapshot of a replica, an update can skip states, and its events come from the
+ * difference.
  *
  * Guarantees:
  *
  * 1. Each znode shows a state that it has had, and never an older one than before.
- * 2. After an update, every znode is at least as new as the beginning of the round. A znode is newer only if it has
- *    changed during the round. So the copy can show a change of one znode before an earlier change of another.
- * 3. A round reads only what was known when it began, and what its listings find. So no stream of writes keeps it from
- *    ending. `whenCurrent` waits for two rounds at most, if the connection lasts.
- * 4. While `isExact` is true, the names and data of an atomic subtree are those of one moment between two txns
- *    (consistency.ts). It turns true when the writes to that subtree pause for a round trip. It also does so under steady
- *    writes that only create znodes, or that only change up to 1,000 znodes.
+ * 2. After an update, every znode is at least as new as the beginning of the round. A znode is
+ *    newer only if it has changed during the round. So the copy can show a change of one znode
+ *    before an earlier change of another.
+ * 3. A round reads only what was known when it began, and what its listings find. So no stream of
+ *    writes keeps it from ending. `whenCurrent` waits for two rounds at most, if the connection
+ *    lasts.
+ * 4. While `isExact` is true, the names and data of an atomic subtree are those of one moment
+ *    between two txns (consistency.ts). It turns true when the writes to that subtree pause for a
+ *    round trip. It also does so under steady writes that only create znodes, or that only change
+ *    up to 1,000 znodes.
  * 5. A znode keeps its `Stat` object until it changes, also across connections and sessions.
- * 6. A parent's children are listed once. Then their names follow from events. Its `numChildren` is always the number of names
- *    in the copy, and its `cversion` grows whenever they change. `cversion` and `pzxid` are the server's once the
- *    writes pause.
- * 7. Events fire after the update, deletions first. A znode that was deleted and created again has both events. One
- *    that was created and deleted between two reads has none. All events of an update have the same `zxid`, which is
- *    greater than that of all earlier events. It need not be the zxid of a txn.
- * 8. Without a connection the copy stays readable. Each new connection reads all of it again, because a server need not
- *    repeat the events of persistent watches. The differences fire events.
- * 9. A znode that the session may not read is listed by its parent, and reading it throws `NO_AUTH`. No event tells of
- *    a new ACL, and a server may withhold the events of a hidden znode. Such a change shows when the znode or its parent
- *    is read next, or after `invalidate` or `invalidateAll`.
+ * 6. A parent's children are listed once. Then their names follow from events. Its `numChildren` is
+ *    always the number of names in the copy, and its `cversion` grows whenever they change.
+ *    `cversion` and `pzxid` are the server's once the writes pause.
+ * 7. Events fire after the update, deletions first. A znode that was deleted and created again has
+ *    both events. One that was created and deleted between two reads has none. All events of an
+ *    update have the same `zxid`, which is greater than that of all earlier events. It need not be
+ *    the zxid of a txn.
+ * 8. Without a connection the copy stays readable. Each new connection reads all of it again,
+ *    because a server need not repeat the events of persistent watches. The differences fire
+ *    events.
+ * 9. A znode that the session may not read is listed by its parent, and reading it throws
+ *    `NO_AUTH`. No event tells of a new ACL, and a server may withhold the events of a hidden
+ *    znode. Such a change shows when the znode or its parent is read next, or after `invalidate` or
+ *    `invalidateAll`.
  */
 import { Fifo } from '../../core/base/fifo.js'
 import { ERRNO } from '../../core/protocol/error-code.js'
@@ -107,8 +115,9 @@ export class Copy {
   }
 
   /**
-   * Calls `callback` when the copy shows all changes whose events came before this call, and all mirrors that exist now
-   * are loaded. That may be at once. The callbacks keep their order, come after the events, and must not throw.
+   * Calls `callback` when the copy shows all changes whose events came before this call, and all
+   * mirrors that exist now are loaded. That may be at once. The callbacks keep their order, come
+   * after the events, and must not throw.
    */
   whenCurrent(callback: () => void): void {
     for (const area of this.#watches.refused) this.#invalidateArea(area)
@@ -127,7 +136,10 @@ export class Copy {
     this.#mark(path, SELF)
   }
 
-  /** Reads everything again. Call this when the session has a new identity, which ACLs may treat differently. */
+  /**
+   * Reads everything again. Call this when the session has a new identity, which ACLs may treat
+   * differently.
+   */
   invalidateAll(): void {
     for (const area of this.#areas.all) this.#invalidateArea(area)
   }
@@ -226,7 +238,10 @@ export class Copy {
     })
   }
 
-  /** @param isBetweenTxns True if the latest message of the server was an answer, so that no txn's events have arrived only in part. */
+  /**
+   * @param isBetweenTxns True if the latest message of the server was an answer, so that no txn's
+   *   events have arrived only in part.
+   */
   #begin(isBetweenTxns: boolean): void {
     if (this.#round !== undefined) return
     if (!this.#hasWork) return this.#callWaiting()
@@ -305,7 +320,10 @@ export class Copy {
   }
 }
 
-/** Many reads in one request can exceed `maxRequestBytes`. Reports that as a refusal, so that the round sends them one by one. */
+/**
+ * Many reads in one request can exceed `maxRequestBytes`. Reports that as a refusal, so that the
+ * round sends them one by one.
+ */
 function sendOrRefuse(source: Source, ...[request, receiver]: Parameters<Send>): void {
   try {
     source.send(request, receiver)

@@ -1,4 +1,7 @@
-/** The changes that watch events have reported since a round of reads (round.ts) began. The next round reads these znodes. */
+/**
+ * The changes that watch events have reported since a round of reads (round.ts) began. The next
+ * round reads these znodes.
+ */
 
 /** The znode itself has changed. */
 export const SELF = 1

@@ -1,9 +1,10 @@
 /**
- * One *round*: a batch of reads that refreshes a client's copy (copy.ts). A round reads the znodes that had changed when it
- * began, and every znode of the areas (areas.ts) that are new or stale.
+ * One *round*: a batch of reads that refreshes a client's copy (copy.ts). A round reads the znodes
+ * that had changed when it began, and every znode of the areas (areas.ts) that are new or stale.
  *
- * An answer shows every change whose event came before it on the wire. So a znode is up to date at its answer, also if
- * it has changed again since the request. A parent is listed again only if the events do not explain its `cversion`.
+ * An answer shows every change whose event came before it on the wire. So a znode is up to date at
+ * its answer, also if it has changed again since the request. A parent is listed again only if the
+ * events do not explain its `cversion`.
  */
 import { Fifo } from '../../core/base/fifo.js'
 import { ERRNO } from '../../core/protocol/error-code.js'
@@ -189,7 +190,10 @@ export class Round {
     this.#timers.add(timer)
   }
 
-  /** @returns false if the server has refused the read for another reason than the state of the znode. */
+  /**
+   * @returns false if the server has refused the read for another reason than the state of the
+   *   znode.
+   */
   #onResult(
     path: string,
     result: OperationResult | undefined,
@@ -257,8 +261,8 @@ export class Round {
 }
 
 /**
- * True if the events of a parent account for its stat, so that no new listing is needed. Once a parent has used its last
- * sequence number, Apache ZooKeeper counts only the present children.
+ * True if the events of a parent account for its stat, so that no new listing is needed. Once a
+ * parent has used its last sequence number, Apache ZooKeeper counts only the present children.
  */
 function isExplained(
   stat: WireStat,

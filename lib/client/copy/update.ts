@@ -1,6 +1,7 @@
 /**
- * Applies the results of one round of reads (round.ts) to a client's copy (copy.ts), and computes the watch events from the
- * difference. A *listed parent* is a znode whose children's names the copy keeps.
+ * Applies the results of one round of reads (round.ts) to a client's copy (copy.ts), and computes
+ * the watch events from the difference. A *listed parent* is a znode whose children's names the
+ * copy keeps.
  */
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { isSameData, isSameZnode } from '../../core/protocol/stat.js'
@@ -55,7 +56,8 @@ export class Update {
    * Applies the results. If a stat is not exact yet, marks its znode for the next round.
    *
    * @param names The children that were created or deleted before the round began.
-   * @returns The deletions, children before their parents, and then the other changes in the order of their zxids.
+   * @returns The deletions, children before their parents, and then the other changes in the order
+   *   of their zxids.
    */
   apply(names: ReadonlyMap<string, NameChange>): Change[] {
     for (const path of this.#found.keys()) {
@@ -108,7 +110,10 @@ export class Update {
     if (found !== 'hidden' && found.names !== undefined) this.#putListing(path, znode, found.names)
   }
 
-  /** Applies a listing. For a child that was read in this round, the child's own answer takes precedence. */
+  /**
+   * Applies a listing. For a child that was read in this round, the child's own answer takes
+   * precedence.
+   */
   #putListing(parentPath: string, znode: CopiedZnode, names: readonly string[]): void {
     if (!this.#isListedParent(parentPath)) return
     const listed = new Set(names)
@@ -175,7 +180,9 @@ export class Update {
     this.#touched.set(parentPath, touched)
   }
 
-  /** Returns the listed parents whose children have changed in a way that this update does not show. */
+  /**
+   * Returns the listed parents whose children have changed in a way that this update does not show.
+   */
   #unsettledParents(): Set<string> {
     const { names, unread } = this.#later
     const parentPaths = new Set<string>()
@@ -187,7 +194,10 @@ export class Update {
     return parentPaths
   }
 
-  /** Stores the stat. A listed parent's stat is adjusted to the names in the copy, because it may have been read at another moment. */
+  /**
+   * Stores the stat. A listed parent's stat is adjusted to the names in the copy, because it may
+   * have been read at another moment.
+   */
   #putStat(path: string, { before, read, changes }: Touched, isUnsettled: boolean): void {
     const znode = this.#tree.znodes.get(path)
     let stat = read ?? before
@@ -208,7 +218,10 @@ export class Update {
       this.parents.push({ path, isNamed: changes > 0 })
   }
 
-  /** A path that no loaded area covers has no change to report, because no reader has seen it before. */
+  /**
+   * A path that no loaded area covers has no change to report, because no reader has seen it
+   * before.
+   */
   #report(kind: Change['kind'], path: string, at: number): void {
     if (this.#areas.needOf(path, isLoaded) === NEED.nothing) return
     const parent = parentOf(path)
@@ -247,7 +260,9 @@ const TYPES = {
 
 export type Report = readonly [Area, MirrorListener, WatchEvent]
 
-/** Decides which mirrors get which events. Call this before the areas of the round count as loaded. */
+/**
+ * Decides which mirrors get which events. Call this before the areas of the round count as loaded.
+ */
 export function reportUpdate(
   areas: Areas,
   changes: readonly Change[],

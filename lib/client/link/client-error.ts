@@ -1,4 +1,6 @@
-/** The errors of a client's link: failures of a connection, and error codes in a server's answers. */
+/**
+ * The errors of a client's link: failures of a connection, and error codes in a server's answers.
+ */
 import { errorName, WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { WireErrorName } from '../../shell/jute/opcodes.js'
 import type { ClientRequest } from '../../shell/jute/requests.js'
@@ -7,8 +9,8 @@ import type { ClientRequest } from '../../shell/jute/requests.js'
 type ClientErrorCode = WireErrorName | 'UNKNOWN_ERROR'
 
 /**
- * `CONNECTION_LOSS`: the connection has ended, or there never was one. A request may have taken effect.
- * `SESSION_EXPIRED`: the session has ended. Any other code is the answer of the server.
+ * `CONNECTION_LOSS`: the connection has ended, or there never was one. A request may have taken
+ * effect. `SESSION_EXPIRED`: the session has ended. Any other code is the answer of the server.
  */
 export class ClientError extends Error {
   override readonly name = 'ClientError'

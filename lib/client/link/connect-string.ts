@@ -1,4 +1,7 @@
-/** Reads ZooKeeper's connect string, `host:port,host:port/chroot`, for `connect` and for the command `vivarium`. */
+/**
+ * Reads ZooKeeper's connect string, `host:port,host:port/chroot`, for `connect` and for the command
+ * `vivarium`.
+ */
 import { badArguments, describe } from '../../app/api/arguments.js'
 import { validatePath } from '../../core/protocol/path.js'
 
@@ -19,11 +22,14 @@ export interface ConnectString {
 const PORT_DEFAULT = 2181
 const PORT_MAX = 65_535
 const SERVER = /^(?:\[([\da-f:.]+(?:%[\w.-]*)?)\]|([^[\]:]+))(?::\s*(\d+))?$/i
-/** Node's resolver drops the three invisible characters, and reads the three wide full stops as dots. */
+/**
+ * Node's resolver drops the three invisible characters, and reads the three wide full stops as
+ * dots.
+ */
 const HOST = /^[\p{L}\p{M}\p{N}_.:%\u00ad\u200b\u2060\u3002\uff0e\uff61-]{1,255}$/u
 /**
- * Detects a server after the chroot. A chroot may contain a comma, so the text after a comma counts as a server only if it has a
- * port or repeats the chroot.
+ * Detects a server after the chroot. A chroot may contain a comma, so the text after a comma counts
+ * as a server only if it has a port or repeats the chroot.
  */
 const SERVER_IN_CHROOT = /,[^/]*:\d+\s*(?:[/,]|$)|^(\/[^,]*?)\/?\s*,[^/]+\1\/?\s*(?:,|$)/
 

@@ -1,6 +1,7 @@
 /**
- * One connection to one server, which may be vivarium or Apache ZooKeeper. Requests are sent and answered in the order
- * of the calls, and they are pipelined. link.ts continues a session on further connections.
+ * One connection to one server, which may be vivarium or Apache ZooKeeper. Requests are sent and
+ * answered in the order of the calls, and they are pipelined. link.ts continues a session on
+ * further connections.
  */
 import { Fifo } from '../../core/base/fifo.js'
 import { DATA_BYTES_MAX } from '../../core/base/limits.js'
@@ -30,7 +31,10 @@ import type { OperationResult } from '../../shell/jute/results.js'
 
 export type Sendable = Exclude<ClientRequest, { kind: 'unknown' }>
 
-/** The callback for the answer, which is `undefined` if the connection has ended first. The request may then have taken effect. */
+/**
+ * The callback for the answer, which is `undefined` if the connection has ended first. The request
+ * may then have taken effect.
+ */
 export type Receiver = (reply: Reply | undefined) => void
 
 export type Silence = 'half' | 'two thirds'
@@ -44,7 +48,10 @@ export interface ConnectionOptions {
   readonly timeoutMs: number
   /** After this fraction of the session timeout, a silent connection is dropped. */
   readonly silence: Silence
-  /** Default: 64 MiB, because lists of children may be long. A `multiRead` may get that much for each of its listings. */
+  /**
+   * Default: 64 MiB, because lists of children may be long. A `multiRead` may get that much for
+   * each of its listings.
+   */
   readonly replyBytesMax?: number | undefined
   /** The xid before the first one. Default: 0. */
   readonly xid?: number | undefined
@@ -53,12 +60,16 @@ export interface ConnectionOptions {
 export interface ConnectionListener {
   /** The server has confirmed the session. */
   onOpen(session: ConnectResponse): void
-  /** Called before the receiver. This method may end the connection, and the receiver then gets `undefined`. */
+  /**
+   * Called before the receiver. This method may end the connection, and the receiver then gets
+   * `undefined`.
+   */
   onReply(request: Sendable, reply: Reply): void
   /** An event comes before the answers that the server has sent after it. */
   onEvent(event: Notification): void
   /**
-   * Called once. `failAll` calls the receivers of the unanswered requests. The listener must call `failAll` before it returns.
+   * Called once. `failAll` calls the receivers of the unanswered requests. The listener must call
+   * `failAll` before it returns.
    */
   onEnd(reason: ClientError, failAll: () => void): void
 }
@@ -75,7 +86,10 @@ const XID_MAX = 0x7fff_ffff
 const LENGTH_BYTES = 4
 /** The longest interval between pings, because routers drop connections that are idle for long. */
 const PING_MS_MAX = 10_000
-/** After a blocked event loop, timers run before sockets are read. So a deadline gets this much more time, once. */
+/**
+ * After a blocked event loop, timers run before sockets are read. So a deadline gets this much more
+ * time, once.
+ */
 const LAST_READ_MS = 10
 const PING: Sendable = { kind: 'ping' }
 /** The requests whose answers can have any size. */
@@ -90,7 +104,10 @@ export class Connection implements ChannelListener {
   readonly #splitter: FrameSplitter
   readonly #writer: JuteWriter = new JuteWriter()
   readonly #pending = new Fifo<Pending>()
-  /** Pings and credentials have fixed xids. Each kind is answered in its order, but may overtake other requests. */
+  /**
+   * Pings and credentials have fixed xids. Each kind is answered in its order, but may overtake
+   * other requests.
+   */
   readonly #unnumbered: Pending[] = []
   /** The granted session timeout; 0 until the server has confirmed the session. */
   #timeoutMs: number = 0
@@ -104,7 +121,10 @@ export class Connection implements ChannelListener {
   #isOverdue: boolean = false
   #isFlushScheduled: boolean = false
   #isEnded: boolean = false
-  /** True once the server has agreed to the extension for large messages (shell/jute/large-messages.ts). */
+  /**
+   * True once the server has agreed to the extension for large messages
+   * (shell/jute/large-messages.ts).
+   */
   #hasLargeMessages: boolean = false
   /** The pages that have come for the next answer. */
   #pages: ReceivedPages | undefined
@@ -133,11 +153,12 @@ export class Connection implements ChannelListener {
   }
 
   /**
-   * Sends a request in a microtask, together with the others that are made until then. Call it only between `onOpen`
-   * and `onEnd`. If it throws, nothing was sent.
+   * Sends a request in a microtask, together with the others that are made until then. Call it only
+   * between `onOpen` and `onEnd`. If it throws, nothing was sent.
    *
    * @returns The size of the request in bytes.
-   * @throws ZooKeeperError `BAD_ARGUMENTS` if the request has more than `bytesMax`. A server would close the connection.
+   * @throws ZooKeeperError `BAD_ARGUMENTS` if the request has more than `bytesMax`. A server would
+   *   close the connection.
    * @throws RangeError if a number does not fit its field.
    */
   send(request: Sendable, receiver: Receiver, bytesMax: number = Infinity): number {
@@ -211,7 +232,10 @@ export class Connection implements ChannelListener {
     }
   }
 
-  /** The size limit for the next answer. Each listing of a `multiRead` gets the full limit, as it would in a request of its own. */
+  /**
+   * The size limit for the next answer. Each listing of a `multiRead` gets the full limit, as it
+   * would in a request of its own.
+   */
   get #replyBytesMax(): number {
     const { replyBytesMax = REPLY_BYTES_MAX_DEFAULT } = this.#options
     const request = this.#pending.first?.request
@@ -220,7 +244,10 @@ export class Connection implements ChannelListener {
     return replyBytesMax * Math.max(listings.length, 1)
   }
 
-  /** Fails a read whose answer is too large with `BAD_ARGUMENTS`, as a gateway does. A retry would break each later connection. */
+  /**
+   * Fails a read whose answer is too large with `BAD_ARGUMENTS`, as a gateway does. A retry would
+   * break each later connection.
+   */
   #refuseLongRead(): void {
     const pending = this.#pending.first
     if (pending === undefined || !LONG_READS.has(pending.request.kind)) return
@@ -302,9 +329,9 @@ export class Connection implements ChannelListener {
   }
 
   /**
-   * The time at which the connection counts as dead. The server must have been silent for the fraction `silence` of the session
-   * timeout, and an answer must have been outstanding for a quarter of that timeout. So a pause of this process does not count
-   * against the server.
+   * The time at which the connection counts as dead. The server must have been silent for the
+   * fraction `silence` of the session timeout, and an answer must have been outstanding for a
+   * quarter of that timeout. So a pause of this process does not count against the server.
    */
   get #deadlineMono(): number {
     if (this.#timeoutMs === 0) return -Infinity
@@ -340,7 +367,10 @@ function tooLarge(request: Sendable, bytes: number, bytesMax: number): ZooKeeper
   return new ZooKeeperError('BAD_ARGUMENTS', message, { path })
 }
 
-/** @throws JuteError if the results in an answer do not belong to the operations of its request. Later code relies on that. */
+/**
+ * @throws JuteError if the results in an answer do not belong to the operations of its request.
+ *   Later code relies on that.
+ */
 function checkResults(request: ClientRequest, { body }: Reply): void {
   if (body === undefined || !('results' in body) || !('operations' in request)) return
   const { results } = body
@@ -363,7 +393,10 @@ const TLS_STARTS = ['\u0015\u0003', '\u0016\u0003']
 /** A Redis error, such as `-ERR`, `-NOAUTH` or `-DENIED`. */
 const REDIS_START = /^-[A-Z]{3}$/
 
-/** Recognizes another protocol than ZooKeeper's by the first four bytes of an answer, and returns the text for an error. */
+/**
+ * Recognizes another protocol than ZooKeeper's by the first four bytes of an answer, and returns
+ * the text for an error.
+ */
 function otherProtocol(start: string): string | undefined {
   if (start === 'HTTP') return `the server answers in HTTP. ${WRONG_PORT}`
   if (REDIS_START.test(start)) return `the server answers like Redis. ${WRONG_PORT}`

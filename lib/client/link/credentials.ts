@@ -1,4 +1,7 @@
-/** The credentials of a session. A server knows them only for one connection, so each connection gets all of them. */
+/**
+ * The credentials of a session. A server knows them only for one connection, so each connection
+ * gets all of them.
+ */
 import type { AuthRequest } from '../../shell/jute/requests.js'
 import { refusalOf } from './client-error.js'
 import type { ClientError } from './client-error.js'
@@ -12,7 +15,10 @@ import { withIdentity } from '../../app/api/auth.js'
 export interface Credential {
   /** The authentication scheme, such as `'digest'`. */
   readonly scheme: string
-  /** The secret that the scheme expects. For `digest` it is `user:password`, with the password in plain text. */
+  /**
+   * The secret that the scheme expects. For `digest` it is `user:password`, with the password in
+   * plain text.
+   */
   readonly auth: string | Uint8Array
 }
 

@@ -1,7 +1,7 @@
 /**
- * A *link* is one session of ZooKeeper's protocol, across any number of connections (connection.ts). It reconnects, and restores
- * credentials and watches, until the session ends or is closed. It never retries a caller's request: session/pipeline.ts does
- * that.
+ * A *link* is one session of ZooKeeper's protocol, across any number of connections
+ * (connection.ts). It reconnects, and restores credentials and watches, until the session ends or
+ * is closed. It never retries a caller's request: session/pipeline.ts does that.
  */
 import { assert } from '../../core/base/assert.js'
 import type { Moment } from '../../app/api/lease.js'
@@ -35,7 +35,10 @@ export type { Credential, Receiver }
 /** The requests that users may send. The link itself sends pings and credentials. */
 export type UserRequest = Exclude<Sendable, { kind: 'ping' | 'auth' }>
 
-/** The timers of `clock` must keep the process running, because there is no socket between two attempts. */
+/**
+ * The timers of `clock` must keep the process running, because there is no socket between two
+ * attempts.
+ */
 export interface LinkOptions extends RotationOptions {
   /** The requested session timeout. */
   readonly sessionTimeoutMs: number
@@ -47,7 +50,10 @@ export interface LinkOptions extends RotationOptions {
   readonly openingMs?: number | undefined
   /** After this fraction of the session timeout, a silent connection is dropped. Default: half. */
   readonly silence?: Silence | undefined
-  /** The session counts as expired when no server was heard for this long. Default: 4/3 of the session timeout. */
+  /**
+   * The session counts as expired when no server was heard for this long. Default: 4/3 of the
+   * session timeout.
+   */
   readonly expiryMs?: number | undefined
 }
 
@@ -58,22 +64,28 @@ export interface LinkListener {
   /** Called after `onConnected`, and after the receivers of all unanswered requests. */
   onDisconnected(reason: ClientError): void
   /**
-   * The last call. `onDisconnected` does not precede it if the server has told the reason on an open connection.
-   * `refused`: a server has refused the credentials or the watches.
+   * The last call. `onDisconnected` does not precede it if the server has told the reason on an
+   * open connection. `refused`: a server has refused the credentials or the watches.
    */
   onEnd(why: 'expired' | 'refused', error: ClientError): void
   /** Events about changes during a reconnection come before `onConnected`. */
   onEvent(event: Notification): void
   /**
-   * The ensemble does not expire the session before `timeoutMs` has passed since `sent`. The first call comes before
-   * the first `onConnected`. Without this method, the link sends only pings.
+   * The ensemble does not expire the session before `timeoutMs` has passed since `sent`. The first
+   * call comes before the first `onConnected`. Without this method, the link sends only pings.
    */
   onLease?(sent: Moment): void
   /** Called before the receiver. Only this method may throw: a `JuteError` ends the connection. */
   checkReply?(reply: Reply): void
-  /** False for an ephemeral of the session that needs no lease, because no lock or other ownership depends on it. Default: true. */
+  /**
+   * False for an ephemeral of the session that needs no lease, because no lock or other ownership
+   * depends on it. Default: true.
+   */
   needsLease?(path: string): boolean
-  /** A server has granted a shorter `timeoutMs`. The shorter value also applies to the earlier calls of `onLease`. */
+  /**
+   * A server has granted a shorter `timeoutMs`. The shorter value also applies to the earlier calls
+   * of `onLease`.
+   */
   onShorterTimeout?(): void
   /** An attempt has failed at every address of this server. */
   onUnreachable?(server: Server, error: ClientError): void
@@ -106,7 +118,10 @@ export class Link {
   #password: Uint8Array = NO_PASSWORD
   #timeoutMs: number
   #lastZxid: Long = 0
-  /** All events up to this zxid have arrived. The value does not advance until a new connection has all watches. */
+  /**
+   * All events up to this zxid have arrived. The value does not advance until a new connection has
+   * all watches.
+   */
   #watchedZxid: Long = 0
   /** `open`: the server has confirmed the session, but not yet all credentials and watches. */
   #phase: 'seeking' | 'open' | 'connected' | 'ended' = 'seeking'
@@ -137,7 +152,10 @@ export class Link {
     return this.#sessionId
   }
 
-  /** The shortest session timeout that a server has granted. Apache ZooKeeper's servers can differ in their limits. */
+  /**
+   * The shortest session timeout that a server has granted. Apache ZooKeeper's servers can differ
+   * in their limits.
+   */
   get timeoutMs(): number {
     return this.#timeoutMs
   }
@@ -156,7 +174,10 @@ export class Link {
     return this.#lastError
   }
 
-  /** What the server of the latest connection has reported about itself. Only a link with `onLease` asks for that. */
+  /**
+   * What the server of the latest connection has reported about itself. Only a link with `onLease`
+   * asks for that.
+   */
   get server(): ServerKind {
     return this.#renewal?.server ?? ZOOKEEPER
   }
@@ -166,9 +187,9 @@ export class Link {
   }
 
   /**
-   * Call it only while `isConnected`. Receivers and events are called synchronously, in the order of the wire. The
-   * bytes in a reply are a part of the received chunk. A read with `watch: true` is counted in `watches`. If the call
-   * throws, nothing was sent.
+   * Call it only while `isConnected`. Receivers and events are called synchronously, in the order
+   * of the wire. The bytes in a reply are a part of the received chunk. A read with `watch: true`
+   * is counted in `watches`. If the call throws, nothing was sent.
    *
    * @returns The size of the request in bytes.
    * @throws ZooKeeperError `BAD_ARGUMENTS` if the request has more than `requestBytesMax`.
@@ -183,10 +204,12 @@ export class Link {
   }
 
   /**
-   * Proves an identity for all later requests, on this connection and on each later one. A server closes the connection
-   * when it refuses a credential. The session then continues without that credential.
+   * Proves an identity for all later requests, on this connection and on each later one. A server
+   * closes the connection when it refuses a credential. The session then continues without that
+   * credential.
    *
-   * @throws ClientError `AUTH_FAILED` if a server refuses it, or `CONNECTION_LOSS` if the link ends first.
+   * @throws ClientError `AUTH_FAILED` if a server refuses it, or `CONNECTION_LOSS` if the link ends
+   *   first.
    */
   addAuth(credential: Credential): Promise<void> {
     if (this.#phase === 'ended') return Promise.reject(connectionLoss('the session has ended'))
@@ -196,7 +219,10 @@ export class Link {
     )
   }
 
-  /** The options for another link to the address to which this link is connected. Call it only while `isConnected`. */
+  /**
+   * The options for another link to the address to which this link is connected. Call it only while
+   * `isConnected`.
+   */
   optionsForSameServer(): LinkOptions {
     const [target, { network }] = [this.#target, this.#options]
     assert(target !== undefined, 'a link must have dialled to name its server')
@@ -214,8 +240,9 @@ export class Link {
   }
 
   /**
-   * Ends the session after the requests that were sent. Without a connection, it first looks for a server. Resolves
-   * when that is done or `timeoutMs` has passed. With 0 it sends nothing, and the session lasts until it expires.
+   * Ends the session after the requests that were sent. Without a connection, it first looks for a
+   * server. Resolves when that is done or `timeoutMs` has passed. With 0 it sends nothing, and the
+   * session lasts until it expires.
    */
   close(timeoutMs: number): Promise<void> {
     const { clock } = this.#options
@@ -243,8 +270,8 @@ export class Link {
   }
 
   /**
-   * The timeout for one attempt to connect: short enough for two more attempts after a silent server. A session that does not
-   * exist yet gets more time.
+   * The timeout for one attempt to connect: short enough for two more attempts after a silent
+   * server. A session that does not exist yet gets more time.
    */
   get #attemptMs(): number {
     const { openingMs, servers } = this.#options
@@ -320,7 +347,8 @@ export class Link {
     }
     // What a refusal means depends on the kind of the server, which the first renewal finds out.
     this.#watches.sendAdditions()
-    // The ping is answered after the first renewal, so the session is `alive` by the time it is reported as connected.
+    // The ping is answered after the first renewal, so the session is `alive` by the time it is
+    // reported as connected.
     if (this.#listener?.onLease !== undefined) send({ kind: 'ping' })
     awaited -= 1
     if (awaited === 0) this.#onReady()
@@ -360,8 +388,9 @@ export class Link {
   }
 
   /**
-   * Only an answer proves that all events up to its zxid have arrived, because the events of a multi share theirs.
-   * Without an answer, a gateway would send the event of a persistent watch again after a reconnection, so the link pings.
+   * Only an answer proves that all events up to its zxid have arrived, because the events of a
+   * multi share theirs. Without an answer, a gateway would send the event of a persistent watch
+   * again after a reconnection, so the link pings.
    */
   #onEvent(connection: Connection, event: Notification): void {
     const isPersistent = this.#watches.fire(event)

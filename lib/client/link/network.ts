@@ -1,4 +1,7 @@
-/** The network interface through which a client reaches its servers, and its TCP implementation. Simulations supply their own. */
+/**
+ * The network interface through which a client reaches its servers, and its TCP implementation.
+ * Simulations supply their own.
+ */
 import type { LookupAddress } from 'node:dns'
 import { connect, isIP } from 'node:net'
 import type { Socket } from 'node:net'
@@ -9,11 +12,15 @@ import { systemClock } from '../../shell/time/system-clock.js'
 import type { Server } from './connect-string.js'
 
 /**
- * The TLS settings of a client, for the option `tls` of `connect`. Each of `ca`, `cert`, `key` and `crl` is the path of a PEM
- * file, or the PEM text itself. A server's certificate must be valid for its host in the connect string.
+ * The TLS settings of a client, for the option `tls` of `connect`. Each of `ca`, `cert`, `key` and
+ * `crl` is the path of a PEM file, or the PEM text itself. A server's certificate must be valid for
+ * its host in the connect string.
  */
 export interface ClientTlsOptions {
-  /** The certificate authorities (CAs) that issue the servers' certificates. By default, the client trusts those of Node.js. */
+  /**
+   * The certificate authorities (CAs) that issue the servers' certificates. By default, the client
+   * trusts those of Node.js.
+   */
   readonly ca?: string | Uint8Array | undefined
   /** The client's certificate, for servers that require mutual TLS. It needs `key`. */
   readonly cert?: string | Uint8Array | undefined
@@ -21,7 +28,10 @@ export interface ClientTlsOptions {
   readonly key?: string | Uint8Array | undefined
   /** The password of the key, if the key is encrypted. */
   readonly passphrase?: string | undefined
-  /** Certificate revocation lists (CRLs), one for each certificate authority up to the root. Needs `ca`. */
+  /**
+   * Certificate revocation lists (CRLs), one for each certificate authority up to the root. Needs
+   * `ca`.
+   */
   readonly crl?: string | Uint8Array | undefined
 }
 
@@ -47,9 +57,14 @@ export interface ChannelListener {
 }
 
 export interface Network {
-  /** The message for a connection that the server has closed, if the network knows more about it. */
+  /**
+   * The message for a connection that the server has closed, if the network knows more about it.
+   */
   readonly closedText?: string
-  /** Finds all addresses of a host. It may call `done` before it returns, and need not call it once `isWaiting` is false. */
+  /**
+   * Finds all addresses of a host. It may call `done` before it returns, and need not call it once
+   * `isWaiting` is false.
+   */
   resolve(
     host: string,
     done: (found: readonly string[] | Error) => void,
@@ -58,7 +73,10 @@ export interface Network {
   dial(target: Target, listener: ChannelListener): Channel
 }
 
-/** The machine's clock. Its timers keep the process running, because there is no socket between two attempts to connect. */
+/**
+ * The machine's clock. Its timers keep the process running, because there is no socket between two
+ * attempts to connect.
+ */
 export const LINK_CLOCK: Clock = {
   ...systemClock,
   setTimer: (delayMs, fire) => setTimeout(fire, delayMs),
@@ -66,7 +84,10 @@ export const LINK_CLOCK: Clock = {
 
 const RECEIVED_BYTES = 64 * 1024
 
-/** All sockets read into this buffer. A stream would allocate one for each read, which costs more than a copy. */
+/**
+ * All sockets read into this buffer. A stream would allocate one for each read, which costs more
+ * than a copy.
+ */
 let received: Buffer | undefined
 
 export const TCP: Network = {

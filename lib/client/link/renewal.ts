@@ -1,15 +1,18 @@
 /**
- * Renews a session's *lease*, the time until which the leader will not expire the session, over one connection. Every request
- * counts as a heartbeat. An answered ping proves nothing, because a server that is cut off from its leader still answers.
- * A renewal must prove two things: a heartbeat has reached the leader, and that leader had
- * a quorum afterwards. A later leader begins with the full timeout.
+ * Renews a session's *lease*, the time until which the leader will not expire the session, over one
+ * connection. Every request counts as a heartbeat. An answered ping proves nothing, because a
+ * server that is cut off from its leader still answers. A renewal must prove two things: a
+ * heartbeat has reached the leader, and that leader had a quorum afterwards. A later leader begins
+ * with the full timeout.
  *
  * - A gateway knows the lease that a quorum has confirmed, and reports its age. That costs no txn.
- * - Apache ZooKeeper reports heartbeats to the leader apart from requests, within `REPORT`. A `sync` after that time
- *   follows the report to the leader. A txn of the client after that `sync` proves the quorum.
- * - The txn of another client proves it too, but only at a follower. A leader answers a `sync` before its proposals are
- *   committed, so a deposed one can still show old txns. The protocol does not tell the role of a server. So only a
- *   session without ephemerals relies on the txns of others. Many such clients cost no more txns than a few.
+ * - Apache ZooKeeper reports heartbeats to the leader apart from requests, within `REPORT`. A
+ *   `sync` after that time follows the report to the leader. A txn of the client after that `sync`
+ *   proves the quorum.
+ * - The txn of another client proves it too, but only at a follower. A leader answers a `sync`
+ *   before its proposals are committed, so a deposed one can still show old txns. The protocol does
+ *   not tell the role of a server. So only a session without ephemerals relies on the txns of
+ *   others. Many such clients cost no more txns than a few.
  * - At an older gateway a `sync` is a txn itself. So the client writes one txn in each round.
  */
 import type { Moment } from '../../app/api/lease.js'
@@ -22,11 +25,14 @@ import type { Connection, Sendable } from './connection.js'
 
 // The following times are fractions of the session timeout.
 
-/** The interval between two lease requests to a gateway, whose own heartbeats are at most a sixth of the timeout apart. */
+/**
+ * The interval between two lease requests to a gateway, whose own heartbeats are at most a sixth of
+ * the timeout apart.
+ */
 const LEASE_INTERVAL = 0.22
 /**
- * The longest time until a server reports a heartbeat to the leader. Apache's leader asks twice in a tick, and by default the
- * shortest timeout is two ticks.
+ * The longest time until a server reports a heartbeat to the leader. Apache's leader asks twice in
+ * a tick, and by default the shortest timeout is two ticks.
  */
 const REPORT = 0.28
 /** How long a client of Apache ZooKeeper waits for the txn of another client. */
@@ -35,7 +41,10 @@ const LISTEN = 0.04
 const TXN_PAUSE = 0.12
 
 const LEASE: Sendable = { kind: 'getData', path: LEASE_PATH, watch: false }
-/** Detects the kind of server: Apache ZooKeeper treats the empty path as the root, and every gateway answers `NO_NODE`. */
+/**
+ * Detects the kind of server: Apache ZooKeeper treats the empty path as the root, and every gateway
+ * answers `NO_NODE`.
+ */
 const EMPTY_PATH: Sendable = { kind: 'exists', path: '', watch: false }
 const PING: Sendable = { kind: 'ping' }
 const SYNC: Sendable = { kind: 'sync', path: '/' }
@@ -79,7 +88,8 @@ export class Renewal {
   }
 
   /**
-   * Starts the renewals. A handshake is a heartbeat that goes to the leader at once. For a new session it is also a txn.
+   * Starts the renewals. A handshake is a heartbeat that goes to the leader at once. For a new
+   * session it is also a txn.
    *
    * @param handshakeAt A moment before the handshake.
    */
@@ -115,10 +125,14 @@ export class Renewal {
     if (ageMs !== Infinity) this.#options.confirm({ mono: mono - ageMs, wall: wall - ageMs })
   }
 
-  /** @param heartbeatAt The time at which the client sent a request that the server has just answered. */
+  /**
+   * @param heartbeatAt The time at which the client sent a request that the server has just
+   *   answered.
+   */
   #syncRound(heartbeatAt: Moment): void {
     this.#after(REPORT, SYNC, (first) => {
-      // The server sent its report before it got the first answer. So the second `sync` cannot overtake the report.
+      // The server sent its report before it got the first answer. So the second `sync` cannot
+      // overtake the report.
       this.#after(LISTEN, SYNC, (second, sent) => {
         this.#syncRound(sent)
         if (first.err !== 0 || second.err !== 0) return
@@ -161,7 +175,8 @@ export class Renewal {
     const { clock, connection } = this.#options
     const sent = { mono: clock.mono(), wall: clock.wall() }
     connection.send(request, (reply) => {
-      // Retries a throttled request. Otherwise a live session would lose its locks because a server is under load.
+      // Retries a throttled request. Otherwise a live session would lose its locks because a server
+      // is under load.
       const mayRepeat = (request === SYNC || request === CHECK) && !this.server.isGateway
       if (mayRepeat && reply?.err === WIRE_ERROR.THROTTLED_OP) this.#ask(request, then)
       else if (reply !== undefined) then(reply, sent)
@@ -173,10 +188,15 @@ function leaseIn({ body }: Reply): LeaseAnswer | undefined {
   return body?.kind === 'getData' ? decodeLease(body.data) : undefined
 }
 
-/** A long list of ephemerals is read less often: one renewal round is skipped for every this many paths. */
+/**
+ * A long list of ephemerals is read less often: one renewal round is skipped for every this many
+ * paths.
+ */
 const PATHS_PER_ROUND = 64
 
-/** Tells whether a session may own an ephemeral znode, and so whether anything depends on its lease. */
+/**
+ * Tells whether a session may own an ephemeral znode, and so whether anything depends on its lease.
+ */
 export class Ephemerals {
   readonly #counts: (path: string) => boolean
   /** True if a create was sent after the latest read. */
@@ -200,8 +220,8 @@ export class Ephemerals {
   }
 
   /**
-   * Asks the server whether all ephemerals are gone. Call this after sending a txn of the session, so that the server is up to
-   * date.
+   * Asks the server whether all ephemerals are gone. Call this after sending a txn of the session,
+   * so that the server is up to date.
    */
   review(connection: Connection): void {
     if (!this.mayExist || this.#roundsToSkip-- > 0) return

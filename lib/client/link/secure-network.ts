@@ -1,4 +1,7 @@
-/** Connections with TLS. The certificate of a server must be valid for the host in the connect string. */
+/**
+ * Connections with TLS. The certificate of a server must be valid for the host in the connect
+ * string.
+ */
 import { isIP } from 'node:net'
 import { checkServerIdentity, connect } from 'node:tls'
 import type { PeerCertificate, SecureContextOptions, TLSSocket } from 'node:tls'

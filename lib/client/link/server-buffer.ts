@@ -1,6 +1,7 @@
 /**
- * Finds out how large the servers' jute.maxbuffer is. Apache ZooKeeper does not report it, but closes the connection at a larger
- * request. So each probe has a session of its own. One server is enough, because ZooKeeper requires the same setting on all.
+ * Finds out how large the servers' jute.maxbuffer is. Apache ZooKeeper does not report it, but
+ * closes the connection at a larger request. So each probe has a session of its own. One server is
+ * enough, because ZooKeeper requires the same setting on all.
  */
 import { Log } from '../../app/api/log.js'
 import { Link } from './link.js'
@@ -10,7 +11,10 @@ const log = new Log('client')
 
 type Outcome = 'taken' | 'refused' | 'unreachable'
 
-/** How long the result of a failed probe is cached. Each refused probe leaves a warning in the server's log. */
+/**
+ * How long the result of a failed probe is cached. Each refused probe leaves a warning in the
+ * server's log.
+ */
 const CACHED_MS = { refused: 60_000, unreachable: 1000 } as const
 const CLOSE_MS = 2000
 
@@ -25,13 +29,17 @@ export class ServerBuffer {
     this.bytes = link.requestBytesMax
   }
 
-  /** Begins a probe, which may raise `bytes`. Returns `undefined` if `maxRequestBytes` or a recent probe rules the wanted size out. */
+  /**
+   * Begins a probe, which may raise `bytes`. Returns `undefined` if `maxRequestBytes` or a recent
+   * probe rules the wanted size out.
+   */
   probe(wantedBytes: number): Promise<void> | undefined {
     const options = this.#link.optionsForSameServer()
     const { clock, requestBytesMax } = options
     const endBytes = clock.mono() < this.#failure.untilMono ? this.#failure.bytes : Infinity
     if (requestBytesMax !== undefined || wantedBytes >= endBytes) return undefined
-    // Most servers have the default, which one probe shows. A greater buffer is found by doubling and bisection.
+    // Most servers have the default, which one probe shows. A greater buffer is found by doubling
+    // and bisection.
     const isDefault = this.bytes === this.#link.requestBytesMax
     const stepBytes = isDefault ? 0 : Math.min(this.bytes, (endBytes - this.bytes) / 2)
     const bytes = Math.max(wantedBytes, this.bytes + Math.floor(stepBytes))

@@ -1,6 +1,6 @@
 /**
- * Chooses the address for each attempt to connect, round-robin. After each round over all servers it waits, with exponential
- * backoff.
+ * Chooses the address for each attempt to connect, round-robin. After each round over all servers
+ * it waits, with exponential backoff.
  */
 import type { Random } from '../../core/base/random.js'
 import { assert } from '../../core/base/assert.js'
@@ -17,9 +17,14 @@ export interface RotationOptions {
   readonly servers: readonly Server[]
   readonly network: Network
   readonly clock: Clock
-  /** Shuffles the servers and adds jitter to the backoff. Without it, the servers are tried in their order. */
+  /**
+   * Shuffles the servers and adds jitter to the backoff. Without it, the servers are tried in their
+   * order.
+   */
   readonly random?: Pick<Random, 'next'> | undefined
-  /** The longest pause between two rounds. Default: a tenth of the session timeout, and at most 1 s. */
+  /**
+   * The longest pause between two rounds. Default: a tenth of the session timeout, and at most 1 s.
+   */
   readonly pauseMsMax?: number | undefined
 }
 
@@ -45,7 +50,10 @@ export class ServerRotation {
   #timer: TimerHandle
   /** Identifies the lookup whose result is awaited. */
   #lookup: object | undefined
-  /** The latest DNS lookup of each server. A lookup stays queued after its timeout, so that other slow names cannot starve it. */
+  /**
+   * The latest DNS lookup of each server. A lookup stays queued after its timeout, so that other
+   * slow names cannot starve it.
+   */
   readonly #latest = new Map<Server, object>()
 
   constructor(options: RotationOptions, listener: RotationListener) {

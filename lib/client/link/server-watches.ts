@@ -1,10 +1,10 @@
 /**
- * The watches that a session has at its server. They are reference-counted, because several users may want the same watch, and they
- * are set again on each new connection.
+ * The watches that a session has at its server. They are reference-counted, because several users
+ * may want the same watch, and they are set again on each new connection.
  *
- * Before Apache ZooKeeper 3.9, a path has one mode, and each new watch replaces it. So a path only ever gets a stronger
- * mode, which then also serves the weaker watches, and it is removed when nobody wants any watch there. As a result, there may be
- * events that nobody wants.
+ * Before Apache ZooKeeper 3.9, a path has one mode, and each new watch replaces it. So a path only
+ * ever gets a stronger mode, which then also serves the weaker watches, and it is removed when
+ * nobody wants any watch there. As a result, there may be events that nobody wants.
  */
 import { parentOf } from '../../core/protocol/path.js'
 import type { Long } from '../../shell/jute/long.js'
@@ -17,18 +17,23 @@ import type { SetWatches2Request, SetWatchesRequest } from '../../shell/jute/req
 
 export type PersistentMode = keyof typeof ADD_WATCH_MODE
 
-/** The interface for the users of a link. Events go to the link's listener, once each, however many users there are. */
+/**
+ * The interface for the users of a link. Events go to the link's listener, once each, however many
+ * users there are.
+ */
 export interface Watches {
   /**
-   * Adds one user of a persistent watch, also while there is no connection. Requests that are sent later find the watch set.
+   * Adds one user of a persistent watch, also while there is no connection. Requests that are sent
+   * later find the watch set.
    *
-   * @param done Called once, in the order of the answers: with 0 when a server has the watch, with the server's error,
-   *   or with `CONNECTION_LOSS` if the link has ended. After an error the user is not counted.
+   * @param done Called once, in the order of the answers: with 0 when a server has the watch, with
+   *   the server's error, or with `CONNECTION_LOSS` if the link has ended. After an error the user
+   *   is not counted.
    */
   add(path: string, mode: PersistentMode, done?: (err: number) => void): void
   /**
-   * Removes one user. Each answered read with `watch: true` counts as a user of a one-shot watch, until an event fires
-   * that watch. `exists` and `getData` set `data`.
+   * Removes one user. Each answered read with `watch: true` counts as a user of a one-shot watch,
+   * until an event fires that watch. `exists` and `getData` set `data`.
    */
   remove(path: string, mode: PersistentMode | 'data' | 'child'): void
 }
@@ -62,7 +67,10 @@ export class ServerWatches implements Watches {
   readonly #requestBytesMax: number
   readonly #onEvent: (event: Notification) => void
   #connection: Connection | undefined
-  /** The path of the last event, if that was a `NodeChildrenChanged` that `fire` derived from a child's event. */
+  /**
+   * The path of the last event, if that was a `NodeChildrenChanged` that `fire` derived from a
+   * child's event.
+   */
   #derived: string | undefined
   #isEnded: boolean = false
 
@@ -120,7 +128,8 @@ export class ServerWatches implements Watches {
     if (isRepeated) return false
     const isPersistent = this.#deliver(event)
     if ((type !== 'NodeCreated' && type !== 'NodeDeleted') || path === '/') return isPersistent
-    // The recursive mode has no events about children, but it may have replaced a watch that wants them.
+    // The recursive mode has no events about children, but it may have replaced a watch that wants
+    // them.
     const parent = parentOf(path)
     const above = this.#paths.get(parent)
     if (above?.mode !== 'persistentRecursive' || above.child + above.persistent === 0)
@@ -141,7 +150,10 @@ export class ServerWatches implements Watches {
     this.#connection = connection
   }
 
-  /** Call this after `restore`, and before any other `add`. Sends the watches that no server has confirmed yet. */
+  /**
+   * Call this after `restore`, and before any other `add`. Sends the watches that no server has
+   * confirmed yet.
+   */
   sendAdditions(): void {
     for (const addition of this.#additions) this.#sendAddition(addition)
   }
@@ -227,7 +239,10 @@ export class ServerWatches implements Watches {
   }
 }
 
-/** Before Apache ZooKeeper 3.9, a later watch replaces an earlier one. So the strongest kinds are sent last. */
+/**
+ * Before Apache ZooKeeper 3.9, a later watch replaces an earlier one. So the strongest kinds are
+ * sent last.
+ */
 const KINDS = ['data', 'exist', 'child', 'persistent', 'recursive'] as const
 /** A server closes the connection if a request is too large. */
 const PATHS_BYTES_MAX = 128 * 1024
@@ -237,7 +252,10 @@ const FIXED_BYTES = 36
 
 export type WatchLists = Readonly<Record<(typeof KINDS)[number], string[]>>
 
-/** Returns the requests that set a session's watches on a new connection. The server then reports the changes after `since`. */
+/**
+ * Returns the requests that set a session's watches on a new connection. The server then reports
+ * the changes after `since`.
+ */
 export function setWatchesRequests(
   all: WatchLists,
   since: Long,

@@ -1,7 +1,8 @@
 /**
- * One session of a client. The base class `SessionCore` has the request queue, the lease and the states. This class connects
- * them with a link (link/link.ts), which talks to the servers. The inherited `id` only orders the sessions of this thread; the
- * id that the ensemble knows is `sessionId`.
+ * One session of a client. The base class `SessionCore` has the request queue, the lease and the
+ * states. This class connects them with a link (link/link.ts), which talks to the servers. The
+ * inherited `id` only orders the sessions of this thread; the id that the ensemble knows is
+ * `sessionId`.
  */
 import type { OutcomeResult } from '../../core/protocol/request.js'
 import type { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -33,14 +34,20 @@ import { connectionLoss, Pipeline } from './pipeline.js'
 import { isReceipt } from '../../shell/jute/extensions.js'
 import { checkNumbers, codeOfErr } from './wire.js'
 
-/** The client warns only after it has reached no server for this long, so that the restart of a server causes no warning. */
+/**
+ * The client warns only after it has reached no server for this long, so that the restart of a
+ * server causes no warning.
+ */
 const WARN_AFTER_MS = 2000
 
 export interface Read<T> {
   /** The session's method, for tracing. */
   readonly operation: string
   readonly request: UserRequest
-  /** Converts the reply to the call's result. It runs in order with other answers and with watch events, and may throw. */
+  /**
+   * Converts the reply to the call's result. It runs in order with other answers and with watch
+   * events, and may throw.
+   */
   readonly convert: (reply: Reply) => T
 }
 
@@ -133,7 +140,10 @@ export class ClientCore extends SessionCore implements HostedSession {
     })
   }
 
-  /** Queues a read behind the session's earlier requests. Without a connection it waits while the lease lasts. */
+  /**
+   * Queues a read behind the session's earlier requests. Without a connection it waits while the
+   * lease lasts.
+   */
   ask<T>(
     read: Read<T>,
     signal: AbortSignal | undefined,
@@ -161,7 +171,10 @@ export class ClientCore extends SessionCore implements HostedSession {
     warn(`this client reaches no server: ${[...this.#failures.values()].join('; ')}`)
   }
 
-  /** Ends the session. The pipeline rejects the writes whose outcome is unknown, and all other requests reject with `refusal`. */
+  /**
+   * Ends the session. The pipeline rejects the writes whose outcome is unknown, and all other
+   * requests reject with `refusal`.
+   */
   override end(why: SessionEnd, refusal: Refusal): void {
     if (this.#isEnded) return
     this.#isEnded = true
@@ -199,7 +212,10 @@ export class ClientCore extends SessionCore implements HostedSession {
     this.#review()
   }
 
-  /** A server that reports no limit may be an older member of the same ensemble. So the last known limit is kept. */
+  /**
+   * A server that reports no limit may be an older member of the same ensemble. So the last known
+   * limit is kept.
+   */
   #updateLimits(): void {
     this.#host.stateLimitBytes = this.#link.server.stateLimitBytes ?? this.#host.stateLimitBytes
     this.#host.oldestProtocol = this.#link.server.oldestProtocol ?? this.#host.oldestProtocol

@@ -1,6 +1,7 @@
 /**
- * The state that the successive sessions of one client share across expiries: settings, watches and the cached znodes
- * (copy/copy.ts). For these sessions it has the role that a View has for the sessions of a replica.
+ * The state that the successive sessions of one client share across expiries: settings, watches and
+ * the cached znodes (copy/copy.ts). For these sessions it has the role that a View has for the
+ * sessions of a replica.
  */
 import { BlockMeter } from '../../app/session/lifecycle/block-meter.js'
 import { Jobs } from '../../app/session/lifecycle/jobs.js'
@@ -30,7 +31,10 @@ export interface HostedSession extends ViewSession {
   flushLater(): void
 }
 
-/** A logical clock that orders the openings of sessions and other events. It belongs to the thread, because recipes compare different clients. */
+/**
+ * A logical clock that orders the openings of sessions and other events. It belongs to the thread,
+ * because recipes compare different clients.
+ */
 let position = 1
 
 export function nextPosition(): number {
@@ -39,7 +43,8 @@ export function nextPosition(): number {
 }
 
 /**
- * Clients with the same list of servers share a context, so the thread owns the table. The outer key is the clock, which tells the processes of a simulation apart.
+ * Clients with the same list of servers share a context, so the thread owns the table. The outer
+ * key is the clock, which tells the processes of a simulation apart.
  */
 const contexts = new WeakMap<Clock, Map<string, Context>>()
 
@@ -63,7 +68,10 @@ export class ClientHost implements SessionHost {
   readonly context: Context
   readonly seen: SeenState
   readonly postponedWrites: Set<() => void> = new Set()
-  /** The clients that recipes have opened through this one. They end with it, as the sessions of a replica do. */
+  /**
+   * The clients that recipes have opened through this one. They end with it, as the sessions of a
+   * replica do.
+   */
   readonly dependants: Set<SessionChain> = new Set()
   readonly isDiverged = false
   readonly isReadOnly = false

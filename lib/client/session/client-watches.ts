@@ -1,10 +1,11 @@
 /**
- * The watches that the application has set on a client. This table tells the link which watches the server must have, and turns the
- * server's events into those of the watchers.
+ * The watches that the application has set on a client. This table tells the link which watches the
+ * server must have, and turns the server's events into those of the watchers.
  *
- * Apache ZooKeeper does not repeat what a persistent watch has missed between two connections, and no server does so
- * between two sessions. So the client reads the watched znodes, and reports their changes with `missed: true`. It does
- * not search a subtree: a recursive watch always gets one such `NodeChildrenChanged` for its root.
+ * Apache ZooKeeper does not repeat what a persistent watch has missed between two connections, and
+ * no server does so between two sessions. So the client reads the watched znodes, and reports their
+ * changes with `missed: true`. It does not search a subtree: a recursive watch always gets one such
+ * `NodeChildrenChanged` for its root.
  */
 import { WATCH_BYTES_MAX } from '../../core/base/limits.js'
 import type { Stat } from '../../core/protocol/stat.js'
@@ -75,7 +76,8 @@ export class ClientWatches extends WatchTable<Watcher> {
     )
     super.remove(path, kind, watcher)
     for (const one of kinds) {
-      // While an event is on its way to this table, the link's one-shot watch may already be that of a later read.
+      // While an event is on its way to this table, the link's one-shot watch may already be that
+      // of a later read.
       const isPersistent = one !== 'data' && one !== 'child'
       if (isPersistent || this.#session?.inFlight.isCaughtUp === true)
         this.#session?.link.watches.remove(path, one)
@@ -104,7 +106,8 @@ export class ClientWatches extends WatchTable<Watcher> {
   onEvent({ type, path, zxid: told }: Notification): void {
     const { link, inFlight } = this.#session!
     const zxid = Number(told < 0 ? link.lastZxid : told)
-    // After a reconnection, a gateway reports a deletion for each missing znode that may have existed.
+    // After a reconnection, a gateway reports a deletion for each missing znode that may have
+    // existed.
     const isGuess = type === 'NodeDeleted' && !link.isConnected
     inFlight.inOrder(() => {
       if (isGuess && this.#absent.has(path) && this.watchersOf(path, 'data').length === 0) return
@@ -123,7 +126,10 @@ export class ClientWatches extends WatchTable<Watcher> {
     this.#gap ??= { since: Number(this.#session!.link.lastZxid), isNewSession: false }
   }
 
-  /** Reports the missed changes. Call this before the session's requests are sent. The events then come before their answers. */
+  /**
+   * Reports the missed changes. Call this before the session's requests are sent. The events then
+   * come before their answers.
+   */
   onConnected(): void {
     const { link, inFlight } = this.#session!
     const gap = this.#gap
@@ -163,7 +169,8 @@ export class ClientWatches extends WatchTable<Watcher> {
       if (err !== WIRE_ERROR.THROTTLED_OP || link.server.isGateway)
         return warn(`${serverError(`the watch on ${path}`, err).message}, so it gets no events`)
       if (this.watchersOf(path, mode).length === 0) return
-      // Later requests have overtaken the watch. A forced reconnection reports the changes that the watch has missed.
+      // Later requests have overtaken the watch. A forced reconnection reports the changes that the
+      // watch has missed.
       this.#addPersistent(path, mode)
       link.move()
     })

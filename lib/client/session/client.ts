@@ -1,6 +1,6 @@
 /**
- * The session object of a client, or a namespace of it. `Coordinator` has the writes and the lifecycle methods.
- * This class has the reads, which go to a server in order with the writes.
+ * The session object of a client, or a namespace of it. `Coordinator` has the writes and the
+ * lifecycle methods. This class has the reads, which go to a server in order with the writes.
  */
 import { codeOf } from '../../core/base/kind.js'
 import type { Acl, Identity } from '../../core/protocol/acl.js'
@@ -49,47 +49,57 @@ import * as walks from './walks.js'
 import { serverError } from './wire.js'
 
 /**
- * For `createPath`: a client has no tree in which to look for parents. ZooKeeper's protocol also does not tell whether a znode
- * is an implicit parent (one that a recipe has created, and that the leader deletes when it is empty).
+ * For `createPath`: a client has no tree in which to look for parents. ZooKeeper's protocol also
+ * does not tell whether a znode is an implicit parent (one that a recipe has created, and that the
+ * leader deletes when it is empty).
  */
 const NO_HINTS: TreeHints = { has: () => false, keep: () => true }
 
 /**
- * A session at a gateway or at Apache ZooKeeper, as {@link connect} returns it. It has the asynchronous znode methods of a
- * replica's session, and recipes accept it in the same way. Each read is a round trip to a server, so there are no synchronous
- * reads such as `getDataSync`.
+ * A session at a gateway or at Apache ZooKeeper, as {@link connect} returns it. It has the
+ * asynchronous znode methods of a replica's session, and recipes accept it in the same way. Each
+ * read is a round trip to a server, so there are no synchronous reads such as `getDataSync`.
  *
- * If the connection breaks, the client reconnects to another server, and keeps its session, ephemeral znodes and locks. A write
- * that was in flight rejects with `OUTCOME_UNKNOWN` and is not retried, unless it was made by a recipe or through `patient`. The
- * session expires if no server answers for 4/3 of the session timeout, or if the event loop is blocked for the timeout.
+ * If the connection breaks, the client reconnects to another server, and keeps its session,
+ * ephemeral znodes and locks. A write that was in flight rejects with `OUTCOME_UNKNOWN` and is not
+ * retried, unless it was made by a recipe or through `patient`. The session expires if no server
+ * answers for 4/3 of the session timeout, or if the event loop is blocked for the timeout.
  *
  * An open client keeps the process running until `close()`.
  *
  * Other differences from a replica's session:
  * - There is no `replica`, and no option `readOnly`. `id` and `stat.ephemeralOwner` can be bigints.
- * - `deleteRecursive`, `setQuota` and `removeQuota` read first, so await them before a call that relies on them. `addAuth` can also
- *   apply to earlier calls that are still queued. `whoAmI` lists only identities of the scheme `digest`.
+ * - `deleteRecursive`, `setQuota` and `removeQuota` read first, so await them before a call that
+ *   relies on them. `addAuth` can also apply to earlier calls that are still queued. `whoAmI` lists
+ *   only identities of the scheme `digest`.
  * - A server closes the connection when it refuses a credential.
- * - A watch is set only when the server has answered. Await `addWatch`, or any call after `watch`, before another process makes the
- *   change.
- * - A parent that a recipe has created is deleted when it is empty, even if your program has created a child in it. So create your own
- *   parents first.
- * - A request, including a whole multi, is limited by the option `maxRequestBytes`. Its default is slightly too small for 1 MiB of data.
- * - The response to one read may have 64 MiB, and that to a `multiRead` at a gateway 16 MiB. A larger one rejects with
- *   `BAD_ARGUMENTS`. A gateway sends longer lists of children in pages, which still show one moment.
- * - Before Apache ZooKeeper 3.9, `event.zxid` is the last zxid that the client has seen. Before 3.7.2 and 3.8.2, a create in a plain
- *   multi returns no stat, so the client reads the znode. If it is gone by then, `ctime` and `mtime` come from the client's clock.
+ * - A watch is set only when the server has answered. Await `addWatch`, or any call after `watch`,
+ *   before another process makes the change.
+ * - A parent that a recipe has created is deleted when it is empty, even if your program has
+ *   created a child in it. So create your own parents first.
+ * - A request, including a whole multi, is limited by the option `maxRequestBytes`. Its default is
+ *   slightly too small for 1 MiB of data.
+ * - The response to one read may have 64 MiB, and that to a `multiRead` at a gateway 16 MiB. A
+ *   larger one rejects with `BAD_ARGUMENTS`. A gateway sends longer lists of children in pages,
+ *   which still show one moment.
+ * - Before Apache ZooKeeper 3.9, `event.zxid` is the last zxid that the client has seen. Before
+ *   3.7.2 and 3.8.2, a create in a plain multi returns no stat, so the client reads the znode. If
+ *   it is gone by then, `ctime` and `mtime` come from the client's clock.
  *
- * If the response to a write through `patient` is lost, and another process changes the znode before the client is back, the write
- * still resolves with its exact zxid and time. But servers keep no history, so other parts of the result can be inexact:
- * - If a new sequential znode was deleted, or you may not read it or its parent, its name ends with `??????????`, unless its
- *   neighbours leave only one number.
- * - If the znode was set again after your `setData` with version −1, `version` is the greatest possible one below the present version.
- * - If the znode was deleted after your `setData`, `czxid`, `ctime` and the counts of children are 0. After version −1, `version` is 1.
+ * If the response to a write through `patient` is lost, and another process changes the znode
+ * before the client is back, the write still resolves with its exact zxid and time. But servers
+ * keep no history, so other parts of the result can be inexact:
+ * - If a new sequential znode was deleted, or you may not read it or its parent, its name ends with
+ *   `??????????`, unless its neighbours leave only one number.
+ * - If the znode was set again after your `setData` with version −1, `version` is the greatest
+ *   possible one below the present version.
+ * - If the znode was deleted after your `setData`, `czxid`, `ctime` and the counts of children
+ *   are 0. After version −1, `version` is 1.
  * - If its children or its ACL have changed, those fields of the stat show the present state.
  *
- * In TypeScript, {@link Coordinator} is the type for both kinds of session. Recipes pass on the type that they get, so `new Lock(zk,
- * path)` is a `Lock<Client>`. If you name one type argument, name both, as in `Config<Settings, Client>`.
+ * In TypeScript, {@link Coordinator} is the type for both kinds of session. Recipes pass on the
+ * type that they get, so `new Lock(zk, path)` is a `Lock<Client>`. If you name one type argument,
+ * name both, as in `Config<Settings, Client>`.
  */
 export class Client extends Coordinator {
   readonly #host: ClientHost
@@ -109,8 +119,9 @@ export class Client extends Coordinator {
   }
 
   /**
-   * The session id. It is a bigint if a number cannot hold it, as at Apache ZooKeeper, so do not pass it to `JSON.stringify`
-   * unconverted. With the option `resume`, it is 0 between two sessions.
+   * The session id. It is a bigint if a number cannot hold it, as at Apache ZooKeeper, so do not
+   * pass it to `JSON.stringify` unconverted. With the option `resume`, it is 0 between two
+   * sessions.
    */
   get id(): AnySessionId {
     return this.#core.sessionId
@@ -194,13 +205,13 @@ export class Client extends Coordinator {
   }
 
   /**
-   * Authenticates with a further credential, and resolves when a server has accepted it. The client keeps the credential in
-   * memory for later connections and sessions.
+   * Authenticates with a further credential, and resolves when a server has accepted it. The client
+   * keeps the credential in memory for later connections and sessions.
    *
    * @param scheme The authentication scheme, such as `'digest'`.
    * @param auth For `digest`, `user:password`.
-   * @throws ZooKeeperError `AUTH_FAILED` if the credential is refused. A server then closes the connection, but the client
-   *   reconnects and the session stays open.
+   * @throws ZooKeeperError `AUTH_FAILED` if the credential is refused. A server then closes the
+   *   connection, but the client reconnects and the session stays open.
    */
   async addAuth(scheme: string, auth: string | Uint8Array): Promise<void> {
     this.#namespace.checkOpen()
@@ -241,13 +252,16 @@ export class Client extends Coordinator {
   }
 
   /**
-   * Reads the data and the stat of a znode from the server, in order with this session's writes. The data is a `Buffer`, unless
-   * the option `encoding` says otherwise. The option `watch` sets a one-shot watch.
+   * Reads the data and the stat of a znode from the server, in order with this session's writes.
+   * The data is a `Buffer`, unless the option `encoding` says otherwise. The option `watch` sets a
+   * one-shot watch.
    *
-   * The server can lag behind the leader. To see all writes that other sessions have completed, await `sync()` first.
+   * The server can lag behind the leader. To see all writes that other sessions have completed,
+   * await `sync()` first.
    *
-   * @throws ZooKeeperError `NO_NODE` if the znode does not exist, `NO_AUTH` if its ACL forbids the read, `BAD_DATA` if the data
-   *   cannot be decoded, or `CONNECTION_LOSS` if the connection is lost and the read cannot be retried.
+   * @throws ZooKeeperError `NO_NODE` if the znode does not exist, `NO_AUTH` if its ACL forbids the
+   *   read, `BAD_DATA` if the data cannot be decoded, or `CONNECTION_LOSS` if the connection is
+   *   lost and the read cannot be retried.
    */
   getData<E extends Encoding = 'buffer'>(
     path: string,
@@ -298,16 +312,18 @@ export class Client extends Coordinator {
   }
 
   /**
-   * Adds a persistent watch on a znode (`'persistent'`) or on its subtree (`'persistentRecursive'`), and resolves when the
-   * server has the watch. The watch sees all later writes of this session. Await the promise to be sure that it also sees the
-   * writes of other sessions.
+   * Adds a persistent watch on a znode (`'persistent'`) or on its subtree
+   * (`'persistentRecursive'`), and resolves when the server has the watch. The watch sees all later
+   * writes of this session. Await the promise to be sure that it also sees the writes of other
+   * sessions.
    *
-   * The watch can miss changes while the client reconnects. It then gets the differences that can be inferred: from a gateway as
-   * ordinary events, or else from the client with `missed: true`. A recursive watch always gets a `NodeChildrenChanged` with
-   * `missed: true` for its root: read the subtree again.
+   * The watch can miss changes while the client reconnects. It then gets the differences that can
+   * be inferred: from a gateway as ordinary events, or else from the client with `missed: true`. A
+   * recursive watch always gets a `NodeChildrenChanged` with `missed: true` for its root: read the
+   * subtree again.
    *
-   * @throws ZooKeeperError if the server refuses the watch, for example `OVERLOADED` if the session has too many watches at a
-   *   gateway.
+   * @throws ZooKeeperError if the server refuses the watch, for example `OVERLOADED` if the session
+   *   has too many watches at a gateway.
    */
   async addWatch(path: string, mode: WatchMode, listener: WatchListener): Promise<void> {
     const namespace = this.#namespace
@@ -356,7 +372,8 @@ function noSyncMethod(path: string): never {
   throw new ZooKeeperError('UNIMPLEMENTED', message, { path })
 }
 
-// The type of a client lacks these methods. A program in JavaScript gets an error that says what to use.
+// The type of a client lacks these methods. A program in JavaScript gets an error that says what to
+// use.
 for (const name of ['existsSync', 'getDataSync', 'getChildrenSync'])
   Object.defineProperty(Client.prototype, name, { value: noSyncMethod })
 

@@ -25,49 +25,56 @@ import { checkCredential } from '../link/credentials.js'
 /** The options of {@link connect}. */
 export interface ConnectOptions {
   /**
-   * The session timeout to request, in ms. The ephemeral znodes and locks of a killed process last until it has passed. The
-   * value is limited to the range from 500 ms to one day, and the servers may change it: the client's `timeout` has the actual
-   * value.
+   * The session timeout to request, in ms. The ephemeral znodes and locks of a killed process last
+   * until it has passed. The value is limited to the range from 500 ms to one day, and the servers
+   * may change it: the client's `timeout` has the actual value.
    *
    * @default 10000
    */
   readonly sessionTimeout?: number | undefined
   /**
-   * If true, the same client continues in a new session after its session has expired, as with the option `resume` of `join`.
-   * The ephemeral znodes and locks of the expired session are still lost.
+   * If true, the same client continues in a new session after its session has expired, as with the
+   * option `resume` of `join`. The ephemeral znodes and locks of the expired session are still
+   * lost.
    *
    * @default false
    */
   readonly resume?: boolean | undefined
   /**
-   * The credentials with which the client authenticates before its first request; by default none. A string is `user:password`
-   * for the scheme `digest`, without a scheme in front. The client keeps the credentials in memory for each new connection.
+   * The credentials with which the client authenticates before its first request; by default none.
+   * A string is `user:password` for the scheme `digest`, without a scheme in front. The client
+   * keeps the credentials in memory for each new connection.
    */
   readonly auth?: string | Credential | readonly (string | Credential)[] | undefined
   /**
-   * Encrypts the connections with TLS. `true` trusts the certificate authorities that Node.js trusts; an object names other
-   * authorities or a client certificate. A server's certificate must be valid for its host in the connect string.
+   * Encrypts the connections with TLS. `true` trusts the certificate authorities that Node.js
+   * trusts; an object names other authorities or a client certificate. A server's certificate must
+   * be valid for its host in the connect string.
    *
    * @default false
    */
   readonly tls?: boolean | ClientTlsOptions | undefined
   /**
-   * The servers' size limit for one request in bytes: ZooKeeper's `jute.maxbuffer`, or a gateway's `frameBytesMax`. At least 16
-   * KiB. Recipes split their batches to fit it. At Apache ZooKeeper it also limits the total length of the paths of a session's
-   * ephemeral znodes.
+   * The servers' size limit for one request in bytes: ZooKeeper's `jute.maxbuffer`, or a gateway's
+   * `frameBytesMax`. At least 16 KiB. Recipes split their batches to fit it. At Apache ZooKeeper it
+   * also limits the total length of the paths of a session's ephemeral znodes.
    *
-   * Without this option, a client that reaches that limit tries a larger request in a second session to detect a greater buffer, if
-   * `maxClientCnxns` allows another connection. A server that refuses it logs `Len error`. If the servers have a lower
+   * Without this option, a client that reaches that limit tries a larger request in a second
+   * session to detect a greater buffer, if `maxClientCnxns` allows another connection. A server
+   * that refuses it logs `Len error`. If the servers have a lower
    * `zookeeper.jute.maxbuffer.extrasize`, pass the mean of both settings.
    *
-   * A request above this option is not sent, and rejects with `DATA_TOO_LARGE`, except that a gateway accepts 128 KiB more when a queue
-   * moves a job. If the servers' real limit is lower, a request above that limit can break up to ten connections before it
-   * rejects.
+   * A request above this option is not sent, and rejects with `DATA_TOO_LARGE`, except that a
+   * gateway accepts 128 KiB more when a queue moves a job. If the servers' real limit is lower, a
+   * request above that limit can break up to ten connections before it rejects.
    *
    * @default 1048575 (1 MiB − 1)
    */
   readonly maxRequestBytes?: number | undefined
-  /** Aborts the wait for the first connection, which otherwise has no timeout. The signal has no effect afterwards. */
+  /**
+   * Aborts the wait for the first connection, which otherwise has no timeout. The signal has no
+   * effect afterwards.
+   */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -80,7 +87,10 @@ export interface Environment {
   readonly measureHeap?: typeof measureHeap
 }
 
-/** The client's own requests must fit: a read of the longest path, and the creation of receipts (receipts.ts). */
+/**
+ * The client's own requests must fit: a read of the longest path, and the creation of receipts
+ * (receipts.ts).
+ */
 const REQUEST_BYTES_MIN = 16 * 1024
 /** jute.maxbuffer is an int of Java. */
 const JUTE_BYTES_MAX = 2 ** 31 - 1
@@ -95,14 +105,17 @@ const OPTIONS: OptionSet<ConnectOptions> = {
 }
 
 /**
- * Connects to a Vivarium gateway or to Apache ZooKeeper 3.6 to 3.9, and opens a session. The process becomes a client: it stores
- * nothing, does not vote, loads no native code and starts no thread. The client keeps the process running until `close()`.
+ * Connects to a Vivarium gateway or to Apache ZooKeeper 3.6 to 3.9, and opens a session. The
+ * process becomes a client: it stores nothing, does not vote, loads no native code and starts no
+ * thread. The client keeps the process running until `close()`.
  *
- * `connect` retries the servers in random order until one answers, without a timeout. If none has answered after 2 s, a warning
- * names the error at each server. A short-lived program should pass `signal: AbortSignal.timeout(10_000)`.
+ * `connect` retries the servers in random order until one answers, without a timeout. If none has
+ * answered after 2 s, a warning names the error at each server. A short-lived program should pass
+ * `signal: AbortSignal.timeout(10_000)`.
  *
- * @param servers The connect string, `host:port,host:port/chroot`. The default port is 2181, and an IPv6 address needs brackets.
- *   A host name may have several addresses, and is looked up again in each round. The optional chroot is a prefix for all paths.
+ * @param servers The connect string, `host:port,host:port/chroot`. The default port is 2181, and an
+ *   IPv6 address needs brackets. A host name may have several addresses, and is looked up again in
+ *   each round. The optional chroot is a prefix for all paths.
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
  * @throws ZooKeeperError `AUTH_FAILED` if a server refuses a credential.
  * @throws `signal.reason` if the signal is aborted.
@@ -161,7 +174,8 @@ export async function connectIn(
 }
 
 /**
- * Returns the network for the option `tls`: a boolean, or `ClientTlsOptions`. The code for TLS is loaded only if it is needed.
+ * Returns the network for the option `tls`: a boolean, or `ClientTlsOptions`. The code for TLS is
+ * loaded only if it is needed.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if the option is wrong.
  */

@@ -1,9 +1,11 @@
 /**
- * Limits the ephemerals of a session at Apache ZooKeeper. The txn that ends a session lists their paths. A server writes that
- * txn at any size, but reads at most twice its jute.maxbuffer. After a larger one it cannot start again (ZOOKEEPER-4306).
+ * Limits the ephemerals of a session at Apache ZooKeeper. The txn that ends a session lists their
+ * paths. A server writes that txn at any size, but reads at most twice its jute.maxbuffer. After a
+ * larger one it cannot start again (ZOOKEEPER-4306).
  *
- * The count follows the session's writes. It is too high after a lost answer, or if another session has deleted an ephemeral.
- * So the server is asked for the paths before a write is refused. Without the option `maxRequestBytes`, its buffer is probed too.
+ * The count follows the session's writes. It is too high after a lost answer, or if another session
+ * has deleted an ephemeral. So the server is asked for the paths before a write is refused. Without
+ * the option `maxRequestBytes`, its buffer is probed too.
  */
 import type { Operation } from '../../core/protocol/request.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -18,7 +20,10 @@ import { failureOf, resultsOf } from './wire.js'
 /** The txn has a length before each path. */
 const LENGTH_BYTES = 4
 const SEQUENCE_BYTES = 10
-/** The bytes reserved for each receipt (receipts.ts), besides the chroot. They also cover the other 48 bytes of the txn. */
+/**
+ * The bytes reserved for each receipt (receipts.ts), besides the chroot. They also cover the other
+ * 48 bytes of the txn.
+ */
 const RECEIPT_BYTES = 256
 /** How long the server's list of ephemerals is cached, because the list is large. */
 const LISTED_MS = 1000
@@ -59,7 +64,10 @@ export class Ephemerals {
     return new ZooKeeperError('QUOTA_EXCEEDED', message)
   }
 
-  /** Counts a write that was sent. Returns a callback, if one is needed, for the write's answer (`undefined` if lost). */
+  /**
+   * Counts a write that was sent. Returns a callback, if one is needed, for the write's answer
+   * (`undefined` if lost).
+   */
   count(operations: readonly Operation[]): ((reply: Reply | undefined) => void) | undefined {
     if (this.#link.server.isGateway || operations.length === 0) return undefined
     const growth = this.#growthBy(operations)

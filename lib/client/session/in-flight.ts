@@ -1,9 +1,10 @@
 /**
- * The in-flight requests of a client's session: those that it has taken from its queue and not settled yet. They are settled in
- * the order of the calls, and a watch event is delivered after the answers that the server has sent before it.
+ * The in-flight requests of a client's session: those that it has taken from its queue and not
+ * settled yet. They are settled in the order of the calls, and a watch event is delivered after the
+ * answers that the server has sent before it.
  *
- * A request with backpressure (made through `zk.patient`, as recipes do) also waits until the client's cache of znodes, the
- * *copy* (copy/copy.ts), has caught up with its answer.
+ * A request with backpressure (made through `zk.patient`, as recipes do) also waits until the
+ * client's cache of znodes, the *copy* (copy/copy.ts), has caught up with its answer.
  */
 import { Fifo } from '../../core/base/fifo.js'
 import { REQUESTS_PER_SESSION_MAX } from '../../core/base/limits.js'
@@ -15,7 +16,9 @@ import type { Copy } from '../copy/copy.js'
 import type { UserRequest } from '../link/link.js'
 import type { Receipt } from './receipts.js'
 
-/** For the session's queue a read is a sync: it changes nothing, so it can be aborted or repeated. */
+/**
+ * For the session's queue a read is a sync: it changes nothing, so it can be aborted or repeated.
+ */
 export interface ReadBody extends SyncOperation {
   readonly read: UserRequest
 }
@@ -29,7 +32,10 @@ export interface InFlightRequest {
   readonly request: Submission<unknown>
   /** The request's position in the order of the session's requests. */
   readonly number: number
-  /** `lost`: the connection ended after the request was sent. `answered`: its outcome is being completed, or waits for the copy. */
+  /**
+   * `lost`: the connection ended after the request was sent. `answered`: its outcome is being
+   * completed, or waits for the copy.
+   */
   state: 'unsent' | 'sent' | 'lost' | 'answered' | 'done'
   receipt: Receipt | undefined
   /** Counts how often the request was sent. Only the latest answer counts. */
@@ -42,7 +48,10 @@ export interface InFlightRequest {
   isAlone?: boolean
   /** `undefined` for a request that was rejected without waiting for earlier requests. */
   outcome: Outcome | Error | undefined
-  /** Callbacks for the watch events that arrived after this request's answer, and before the next answer. */
+  /**
+   * Callbacks for the watch events that arrived after this request's answer, and before the next
+   * answer.
+   */
   events: (() => void)[] | undefined
 }
 
@@ -83,7 +92,10 @@ export class InFlightRequests {
     return this.#lastAnswered === undefined
   }
 
-  /** Returns the in-flight request at the cursor. If the cursor is at the end, takes the next request from the session's queue. */
+  /**
+   * Returns the in-flight request at the cursor. If the cursor is at the end, takes the next
+   * request from the session's queue.
+   */
   next(): InFlightRequest | undefined {
     if (this.cursor < this.#all.length) return this.#all.at(this.cursor)
     const request = this.#queue.takeNext(REQUESTS_PER_SESSION_MAX) as
@@ -148,10 +160,12 @@ export class InFlightRequests {
   }
 
   /**
-   * Settles the requests whose outcomes are known. The others stay in the queue, which the session's end empties.
+   * Settles the requests whose outcomes are known. The others stay in the queue, which the
+   * session's end empties.
    *
-   * A request with backpressure may still wait for the copy. If it resolved now, its caller would read an old state. So a sync or
-   * read counts as unanswered, and a write that resumes waits until the next session has read the copy.
+   * A request with backpressure may still wait for the copy. If it resolved now, its caller would
+   * read an old state. So a sync or read counts as unanswered, and a write that resumes waits until
+   * the next session has read the copy.
    */
   end(): void {
     const all = this.all
@@ -184,10 +198,16 @@ function settle({ request, outcome }: InFlightRequest): void {
   }
 }
 
-/** A recipe handles these errors by reading its copy and retrying. An ACL may have hidden the conflicting change from the copy. */
+/**
+ * A recipe handles these errors by reading its copy and retrying. An ACL may have hidden the
+ * conflicting change from the copy.
+ */
 const CONFLICTS: readonly string[] = ['NODE_EXISTS', 'NO_NODE', 'BAD_VERSION']
 
-/** Returns the path of a znode that may be stale in the copy after a write, although no event reports a change. */
+/**
+ * Returns the path of a znode that may be stale in the copy after a write, although no event
+ * reports a change.
+ */
 function stalePath(body: RequestBody, outcome: Outcome | Error): string | undefined {
   if (body.kind === 'setAcl') return body.path
   if (!('kind' in outcome) || outcome.kind !== 'error' || !CONFLICTS.includes(outcome.code))

@@ -1,11 +1,13 @@
 /**
- * Finds the results of writes that have taken effect, but whose answers were lost. A write's receipt (receipts.ts) gives the
- * zxid and the time. The rest comes from the current znodes, because ZooKeeper keeps no history. Two things can be unrecoverable:
+ * Finds the results of writes that have taken effect, but whose answers were lost. A write's
+ * receipt (receipts.ts) gives the zxid and the time. The rest comes from the current znodes,
+ * because ZooKeeper keeps no history. Two things can be unrecoverable:
  *
- * - The number of a sequential znode that was deleted meanwhile, unless its neighbours leave only one. The name then ends
- *   with `UNKNOWN_NUMBER`.
- * - The version from a `setData` without a condition, if others have set the znode since. The result then has the
- *   greatest possible version, which is less than the present one. Of a deleted znode, the stat has only zxid and time.
+ * - The number of a sequential znode that was deleted meanwhile, unless its neighbours leave only
+ *   one. The name then ends with `UNKNOWN_NUMBER`.
+ * - The version from a `setData` without a condition, if others have set the znode since. The
+ *   result then has the greatest possible version, which is less than the present one. Of a deleted
+ *   znode, the stat has only zxid and time.
  */
 import { joinPath, parentOf } from '../../core/protocol/path.js'
 import type {
@@ -48,7 +50,10 @@ interface Siblings {
 
 const DIGITS = 10
 const NUMBER = /^\d{10,}$/
-/** The znode of a lost write is at most this far behind the next sequence number. That is many minutes of creates. */
+/**
+ * The znode of a lost write is at most this far behind the next sequence number. That is many
+ * minutes of creates.
+ */
 const RECENT_NUMBERS = 2 ** 26
 const READS_AT_ONCE = 64
 
@@ -106,7 +111,8 @@ async function findStats(
 }
 
 /**
- * Infers the version that a `setData` has produced. Versions wrap around through the negative numbers.
+ * Infers the version that a `setData` has produced. Versions wrap around through the negative
+ * numbers.
  *
  * @param above The version from a later write; 0 if there is none.
  */
@@ -160,7 +166,10 @@ async function findNames(
   return names
 }
 
-/** Returns the numbers that the first create of `writes[0]` may have got. Each create in a parent takes one number. */
+/**
+ * Returns the numbers that the first create of `writes[0]` may have got. Each create in a parent
+ * takes one number.
+ */
 function rangeOf(
   { next, numbered }: Siblings,
   writes: readonly { readonly zxid: number; readonly creates: readonly unknown[] }[],
@@ -177,7 +186,10 @@ function rangeOf(
   return range
 }
 
-/** Returns the number of the first of a txn's creates in one parent; `undefined` if several are possible. */
+/**
+ * Returns the number of the first of a txn's creates in one parent; `undefined` if several are
+ * possible.
+ */
 async function firstNumber(
   link: Link,
   { numbered }: Siblings,
@@ -196,7 +208,8 @@ async function firstNumber(
   const possible = creates
     .map((_, at) => number - at)
     .filter((first) => left.every((child) => isAt(first, child)))
-  // A child that only looks sequential can make the range wrong, so the range merely narrows the choice.
+  // A child that only looks sequential can make the range wrong, so the range merely narrows the
+  // choice.
   const inRange = possible.filter((first) => first >= least && first <= most)
   const choice = inRange.length > 0 ? inRange : possible
   if (choice.length <= 1) return choice[0]
@@ -240,7 +253,10 @@ async function readSiblings(
   return { czxid, next, numbered }
 }
 
-/** A stat shows only the low bits of the next number. The high bits are in the name of a znode that a lost create has made. */
+/**
+ * A stat shows only the low bits of the next number. The high bits are in the name of a znode that
+ * a lost create has made.
+ */
 function withHighBits(
   shown: number,
   children: readonly string[],
@@ -263,12 +279,18 @@ async function exists(link: Link, path: string): Promise<Stat | undefined> {
   return statIn(await ask(link, { kind: 'exists', path, watch: false }))
 }
 
-/** Returns the parent's path. A digit is appended first, because the path of a sequential create may end with a slash. */
+/**
+ * Returns the parent's path. A digit is appended first, because the path of a sequential create may
+ * end with a slash.
+ */
 function parentOfCreate({ path }: CreateOperation): string {
   return parentOf(`${path}0`)
 }
 
-/** Returns the number below `next` with which the path ends, if any. A number has more than ten digits only if it needs them. */
+/**
+ * Returns the number below `next` with which the path ends, if any. A number has more than ten
+ * digits only if it needs them.
+ */
 function numberOf(path: string, next: number): number | undefined {
   for (let length = Math.max(String(next).length, DIGITS); length >= DIGITS; length--) {
     const digits = path.slice(-length)

@@ -1,15 +1,20 @@
 /**
- * Sends the requests of a client's session in their order, without waiting for answers, and decides which ones to retry.
- * A request is *plain*, or it has *backpressure*: it was made through `zk.patient`, as recipes do. If a connection breaks:
+ * Sends the requests of a client's session in their order, without waiting for answers, and decides
+ * which ones to retry. A request is *plain*, or it has *backpressure*: it was made through
+ * `zk.patient`, as recipes do. If a connection breaks:
  *
- * - A plain write that was sent rejects with `OUTCOME_UNKNOWN`. The plain writes that waited behind it are not sent,
- *   because they may rely on it.
- * - A write with backpressure has a receipt (receipts.ts). It gets its result if it took effect, and is sent again otherwise.
- * - A read or sync is sent again. A plain read rejects instead if it could then see a later write of its session.
- * - A server closes the connection at a request above its limit. So the retries of a large request are limited.
+ * - A plain write that was sent rejects with `OUTCOME_UNKNOWN`. The plain writes that waited behind
+ *   it are not sent, because they may rely on it.
+ * - A write with backpressure has a receipt (receipts.ts). It gets its result if it took effect,
+ *   and is sent again otherwise.
+ * - A read or sync is sent again. A plain read rejects instead if it could then see a later write
+ *   of its session.
+ * - A server closes the connection at a request above its limit. So the retries of a large request
+ *   are limited.
  *
- * If a server throttles a request with backpressure, it is retried after a pause. A plain request rejects with `OVERLOADED`, and
- * so does a write without a receipt that a later one may have overtaken.
+ * If a server throttles a request with backpressure, it is retried after a pause. A plain request
+ * rejects with `OVERLOADED`, and so does a write without a receipt that a later one may have
+ * overtaken.
  */
 import { reasonOf } from '../../core/base/kind.js'
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
@@ -56,7 +61,10 @@ const log = new Log('client')
 
 /** Every server accepts a request of this size. */
 const SMALL_BYTES = 4096
-/** A request counts as too large after this many broken connections, if no server has answered one of its size. */
+/**
+ * A request counts as too large after this many broken connections, if no server has answered one
+ * of its size.
+ */
 const BREAKS_MAX = 10
 /** The pause after a server has throttled a request. */
 const THROTTLED_MS = 50
@@ -66,7 +74,10 @@ export interface PipelineParts {
   readonly queue: RequestQueue
   readonly clock: Clock
   readonly chroot: string
-  /** The client's cache of znodes. Requests with backpressure settle only when the cache has caught up with their answers. */
+  /**
+   * The client's cache of znodes. Requests with backpressure settle only when the cache has caught
+   * up with their answers.
+   */
   readonly copy: Copy
   /** Called when the request that closes the session is next, and all others are settled. */
   readonly close: () => void
@@ -81,11 +92,20 @@ export class Pipeline {
   /** The number of unanswered writes with a receipt, and the receipt of the latest. */
   #unanswered = 0
   #latest: Receipt | undefined
-  /** The limit for `#unanswered`. It drops to 1 when a write is retried, because all later writes must be retried too. */
+  /**
+   * The limit for `#unanswered`. It drops to 1 when a write is retried, because all later writes
+   * must be retried too.
+   */
   #window: number = RECEIPTS_MAX
-  /** True while the unanswered writes were sent after a refused write. Nothing is sent until they are answered. */
+  /**
+   * True while the unanswered writes were sent after a refused write. Nothing is sent until they
+   * are answered.
+   */
   #isRewinding = false
-  /** True while the unanswered writes also follow a write that will be retried. That write may be the cause of their errors. */
+  /**
+   * True while the unanswered writes also follow a write that will be retried. That write may be
+   * the cause of their errors.
+   */
   #isBehindRepeat = false
   /** Counts the broken connections. */
   #losses = 0
@@ -171,7 +191,10 @@ export class Pipeline {
     }
   }
 
-  /** Settles the answered requests, and rejects the writes that may have taken effect. No other write has. */
+  /**
+   * Settles the answered requests, and rejects the writes that may have taken effect. No other
+   * write has.
+   */
   end(why: string): void {
     this.#losses += 1
     this.#isReady = false
@@ -217,8 +240,8 @@ export class Pipeline {
     }
     if (body.kind === 'sync') {
       const read = (body as Partial<ReadBody>).read ?? requestOf(body, this.#link)
-      // If an earlier write is sent again, so is the read, and the watch of its first try would be left at the server.
-      // The first unanswered write is rarely sent again.
+      // If an earlier write is sent again, so is the read, and the watch of its first try would be
+      // left at the server. The first unanswered write is rarely sent again.
       if ('watch' in read && read.watch && this.#unanswered > 1) return false
       return this.#transmit(pending, read)
     }
@@ -232,7 +255,8 @@ export class Pipeline {
     const receipt = fits ? this.#receipts.take(operations[0]?.path ?? '/') : 'none'
     if (receipt === 'later') return false
     if (receipt !== 'none') return this.#startWithReceipt(pending, operations!, receipt)
-    // After a lost answer, a write with a receipt could be sent again when this one has already taken effect.
+    // After a lost answer, a write with a receipt could be sent again when this one has already
+    // taken effect.
     return this.#unanswered === 0 && this.#transmit(pending, requestOf(body, this.#link))
   }
 
@@ -278,7 +302,8 @@ export class Pipeline {
     } catch (error) {
       if (!hasCheck) return this.#refuse(pending, reasonOf(error))
       ignore(error, 'send a write behind another', 'BAD_ARGUMENTS')
-      // The request may fit without the check, which it no longer needs once the earlier writes are answered.
+      // The request may fit without the check, which it no longer needs once the earlier writes are
+      // answered.
       pending.state = 'unsent'
       pending.tries -= 1
       pending.isAlone = true
@@ -393,7 +418,10 @@ export class Pipeline {
     this.send()
   }
 
-  /** Marks a request for a retry. Later reads must not see an older state than that request, so they are retried too. */
+  /**
+   * Marks a request for a retry. Later reads must not see an older state than that request, so they
+   * are retried too.
+   */
   #sendAgain(first: InFlightRequest): void {
     first.state = 'unsent'
     for (const pending of this.inFlight.all)
@@ -414,8 +442,8 @@ export class Pipeline {
   }
 
   /**
-   * Finds out whether the writes whose answers were lost took effect, by their receipts. No state of the pipeline changes unless
-   * all requests of this recovery are answered.
+   * Finds out whether the writes whose answers were lost took effect, by their receipts. No state
+   * of the pipeline changes unless all requests of this recovery are answered.
    */
   async #recover(lost: readonly InFlightRequest[], losses: number): Promise<void> {
     const verdicts = await Promise.all(lost.map(({ receipt }) => this.#receipts.fence(receipt!)))

@@ -1,4 +1,7 @@
-/** The reads of a client: each makes a request, and converts the answer to what a replica's session would return. */
+/**
+ * The reads of a client: each makes a request, and converts the answer to what a replica's session
+ * would return.
+ */
 import type { Acl } from '../../core/protocol/acl.js'
 import { ERRNO } from '../../core/protocol/error-code.js'
 import type { Stat } from '../../core/protocol/stat.js'
@@ -112,7 +115,10 @@ export function countDescendants(namespace: Namespace, shown: string): Read<numb
   return { operation: kind, request: { kind, path: namespace.toTreePath(shown) }, convert }
 }
 
-/** The protocol's `getChildren` returns no stat inside a `multiRead`. So each is followed by a `getData` of the same znode. */
+/**
+ * The protocol's `getChildren` returns no stat inside a `multiRead`. So each is followed by a
+ * `getData` of the same znode.
+ */
 export function multiRead(namespace: Namespace, given: readonly ReadOp[]): Read<ReadResult[]> {
   if (!Array.isArray(given))
     throw badArguments(`multiRead needs an array of reads, not ${describe(given)}`)

@@ -1,16 +1,18 @@
 /**
- * Receipts make it safe to retry a write: they tell whether the write took effect after its answer was lost.
- * A receipt is an empty ephemeral znode. A write is sent as a multi that also sets a receipt at its present version, v.
- * Each write in flight has its own receipt.
+ * Receipts make it safe to retry a write: they tell whether the write took effect after its answer
+ * was lost. A receipt is an empty ephemeral znode. A write is sent as a multi that also sets a
+ * receipt at its present version, v. Each write in flight has its own receipt.
  *
- * - After a lost answer, a *fence* sets the receipt twice, also on condition of version v. So either the write takes
- *   effect or the fence does, even if the write is still on its way through another server. Version v + 1 proves the
- *   write, and the receipt then has its zxid and its time. Version v + 2 proves the fence.
- * - A write also checks that the write before it has set its receipt, if the earlier write is still unanswered. So the writes
- *   that take effect are always the first ones. A refused write leaves no trace, and its error may get lost. It can be
- *   sent again only because no later write has taken effect.
- * - That check is the last operation. So a write behind a refused one still gets its own error, if it has one, and many
- *   refusals share a round trip.
+ * - After a lost answer, a *fence* sets the receipt twice, also on condition of version v. So
+ *   either the write takes effect or the fence does, even if the write is still on its way through
+ *   another server. Version v + 1 proves the write, and the receipt then has its zxid and its time.
+ *   Version v + 2 proves the fence.
+ * - A write also checks that the write before it has set its receipt, if the earlier write is still
+ *   unanswered. So the writes that take effect are always the first ones. A refused write leaves no
+ *   trace, and its error may get lost. It can be sent again only because no later write has taken
+ *   effect.
+ * - That check is the last operation. So a write behind a refused one still gets its own error, if
+ *   it has one, and many refusals share a round trip.
  */
 import { OPEN_ACL } from '../../core/protocol/acl.js'
 import { joinPath } from '../../core/protocol/path.js'
@@ -30,25 +32,37 @@ export interface Receipt {
 }
 
 /**
- * The fate of a write: the zxid and time of its txn if it took effect, or `void` if it never will. `unknown`: somebody has
- * changed or deleted its receipt, or the server has a defect.
+ * The fate of a write: the zxid and time of its txn if it took effect, or `void` if it never will.
+ * `unknown`: somebody has changed or deleted its receipt, or the server has a defect.
  */
 export type Verdict = Stamp | 'void' | 'unknown'
 
-/** The maximum number of receipts of a session, and so of its in-flight writes with backpressure (`zk.patient`). */
+/**
+ * The maximum number of receipts of a session, and so of its in-flight writes with backpressure
+ * (`zk.patient`).
+ */
 export const RECEIPTS_MAX = 32
 /** The operations that a receipt adds to a multi, at most. */
 export const RECEIPT_OPERATIONS = 2
 
 const RECEIPTS_MIN = 2
-/** The preferred parent of receipts. It exists on every server, everybody may create znodes in it, and no application lists it. */
+/**
+ * The preferred parent of receipts. It exists on every server, everybody may create znodes in it,
+ * and no application lists it.
+ */
 const DEFAULT_PARENT = '/zookeeper'
-/** A receipt is discarded at this version, because a version has 32 bits, and −1 would match any version. */
+/**
+ * A receipt is discarded at this version, because a version has 32 bits, and −1 would match any
+ * version.
+ */
 const VERSION_MAX = 2 ** 30
 /** The time after which a parent in which receipts could not be created is tried again. */
 const REFUSAL_MS = 10_000
 
-/** Returns the multi for a write: the setting of its receipt, its operations, and the check of the earlier receipt. */
+/**
+ * Returns the multi for a write: the setting of its receipt, its operations, and the check of the
+ * earlier receipt.
+ */
 export function withReceipt(
   operations: readonly WriteOperation[],
   own: Receipt,
@@ -74,7 +88,10 @@ export class Receipts {
   #count = 0
   /** The number in the name of the next receipt. */
   #number = 0
-  /** The receipts that are being created. A lost answer leaves them here, so that the next attempt has the same names. */
+  /**
+   * The receipts that are being created. A lost answer leaves them here, so that the next attempt
+   * has the same names.
+   */
   #wanted: { readonly parent: string; readonly paths: string[]; isAsked: boolean } | undefined
   #refusals = new Map<string, number>()
   #refusedMono = -Infinity
@@ -116,7 +133,8 @@ export class Receipts {
   }
 
   /**
-   * Makes sure that the write with this receipt can no longer take effect, and tells whether it has. Idempotent.
+   * Makes sure that the write with this receipt can no longer take effect, and tells whether it
+   * has. Idempotent.
    *
    * @throws `INTERRUPTED` if the fence needs another connection.
    */
@@ -146,8 +164,8 @@ export class Receipts {
   }
 
   /**
-   * Returns the candidate parents for receipts, because an ACL may forbid the first one. The parent of the written znode is
-   * avoided, because recipes list its children.
+   * Returns the candidate parents for receipts, because an ACL may forbid the first one. The parent
+   * of the written znode is avoided, because recipes list its children.
    */
   #parentsFor(path: string): string[] {
     const root = this.#chroot === '' ? '/' : this.#chroot

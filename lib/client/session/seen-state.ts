@@ -1,6 +1,7 @@
 /**
- * Warns if a new session begins in an older state than the client has seen. Servers refuse to continue a session in
- * such a state. But a new session has no past, so servers that have lost their data accept it.
+ * Warns if a new session begins in an older state than the client has seen. Servers refuse to
+ * continue a session in such a state. But a new session has no past, so servers that have lost
+ * their data accept it.
  */
 import { warn } from '../../app/api/warning.js'
 import { hexOfLong } from '../../shell/jute/long.js'
@@ -10,7 +11,10 @@ interface ZxidSource {
   readonly lastZxid: Long
 }
 
-/** What the client had seen before it asked for a session. Other sessions may see more while that one opens. */
+/**
+ * What the client had seen before it asked for a session. Other sessions may see more while that
+ * one opens.
+ */
 export interface Baseline {
   readonly zxid: Long
   readonly losses: number

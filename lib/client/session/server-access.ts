@@ -1,6 +1,7 @@
 /**
- * The `TreeAccess` of a client: the reads and writes of recipes that work differently without a local tree. Each read asks the
- * server, because caching the znode in a mirror would cost a watch, and a read after each write of another process.
+ * The `TreeAccess` of a client: the reads and writes of recipes that work differently without a
+ * local tree. Each read asks the server, because caching the znode in a mirror would cost a watch,
+ * and a read after each write of another process.
  */
 import { codeOf } from '../../core/base/kind.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
@@ -71,8 +72,8 @@ export class ServerAccess implements TreeAccess {
   }
 
   /**
-   * If the server refuses so large an answer, as gateways up to 0.4.0 do above 16 MiB, each znode is listed at a moment of
-   * its own, in the given order.
+   * If the server refuses so large an answer, as gateways up to 0.4.0 do above 16 MiB, each znode
+   * is listed at a moment of its own, in the given order.
    */
   async list(paths: readonly string[]): Promise<Listing[]> {
     const reads = paths.map((path) => op.getChildren(path))

@@ -1,6 +1,7 @@
 /**
- * Reads the stats of many znodes in one loop. A server answers one `multiRead` much faster than as many `exists` requests, but
- * that answer also has the data. So a client uses `multiRead` only if all znodes so far, and samples of the next ones, have little data.
+ * Reads the stats of many znodes in one loop. A server answers one `multiRead` much faster than as
+ * many `exists` requests, but that answer also has the data. So a client uses `multiRead` only if
+ * all znodes so far, and samples of the next ones, have little data.
  */
 import type { AnySessionId, Stat } from '../../core/protocol/stat.js'
 import { Deferred } from '../../app/api/deferred.js'

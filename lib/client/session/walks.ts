@@ -1,6 +1,6 @@
 /**
- * Recursive deletion and quotas on a client. These calls must first read several znodes from the server, whereas a replica looks
- * at its own tree.
+ * Recursive deletion and quotas on a client. These calls must first read several znodes from the
+ * server, whereas a replica looks at its own tree.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, parentOf } from '../../core/protocol/path.js'
@@ -19,7 +19,10 @@ import { resultsOf, serverError } from './wire.js'
 /** The number of deletions that are sent at once. */
 const BATCH_MAX = 1000
 
-/** Deletes children before their parents. Most znodes are leaves, so a znode is listed only if it cannot be deleted. */
+/**
+ * Deletes children before their parents. Most znodes are leaves, so a znode is listed only if it
+ * cannot be deleted.
+ */
 export async function deleteRecursive(
   namespace: Namespace,
   path: string,

@@ -1,4 +1,7 @@
-/** Converts the writes of a session to requests of ZooKeeper's protocol, and the answers to outcomes. */
+/**
+ * Converts the writes of a session to requests of ZooKeeper's protocol, and the answers to
+ * outcomes.
+ */
 import { InvariantError } from '../../core/base/assert.js'
 import { OPEN_ACL } from '../../core/protocol/acl.js'
 import { ERRNO, TXN_ERROR_CODES } from '../../core/protocol/error-code.js'
@@ -30,7 +33,10 @@ import { CHECK } from '../link/renewal.js'
 /** The zxid and the time of a txn. */
 export type Stamp = Pick<Stat, 'mzxid' | 'mtime'>
 
-/** The codes that prove that a write was refused. A server also reports its own failures as `RUNTIME_INCONSISTENCY`. */
+/**
+ * The codes that prove that a write was refused. A server also reports its own failures as
+ * `RUNTIME_INCONSISTENCY`.
+ */
 const DECIDED: ReadonlySet<string> = new Set(
   TXN_ERROR_CODES.filter((code) => code !== 'RUNTIME_INCONSISTENCY'),
 )
@@ -68,7 +74,8 @@ export function wireOperation(operation: Operation, link: Link): WriteOperation 
   const { path, data, acl = OPEN_ACL, ephemeral, sequential, retention = KEPT } = operation
   if (retention === KEPT)
     return { kind: 'create2', path, data, acl, flags: (ephemeral ? 1 : 0) + (sequential ? 2 : 0) }
-  // Apache ZooKeeper would keep an implicit parent, whose marker is a TTL of 34 years, for that long, or refuse it.
+  // Apache ZooKeeper would keep an implicit parent, whose marker is a TTL of 34 years, for that
+  // long, or refuse it.
   if (
     retention === CONTAINER ||
     (isCreatedAsImplicitParent(retention) && !sequential && !link.server.isGateway)
@@ -78,7 +85,9 @@ export function wireOperation(operation: Operation, link: Link): WriteOperation 
   return { kind: 'createTTL', path, data, acl, flags, ttl: retention }
 }
 
-/** @throws JuteError if a zxid or a time does not fit a number. That takes two million elections. */
+/**
+ * @throws JuteError if a zxid or a time does not fit a number. That takes two million elections.
+ */
 export function checkNumbers(reply: Reply): void {
   const { zxid, body } = reply
   if (typeof zxid === 'number' && hasNumbers(body) && resultsOf(reply).every(hasNumbers)) return
@@ -119,7 +128,9 @@ export function resultsOf({ body }: Reply): readonly WireResult[] {
   return body !== undefined && 'results' in body ? body.results : []
 }
 
-/** Returns the error of a request, and for a multi the index of the operation that has caused it. */
+/**
+ * Returns the error of a request, and for a multi the index of the operation that has caused it.
+ */
 export function failureOf(reply: Reply): { err: number; index: number | undefined } | undefined {
   if (reply.err !== 0) return { err: reply.err, index: undefined }
   const results = resultsOf(reply)
@@ -129,7 +140,10 @@ export function failureOf(reply: Reply): { err: number; index: number | undefine
   return { err: failed?.kind === 'error' ? failed.err : ERRNO.RUNTIME_INCONSISTENCY, index }
 }
 
-/** Returns the outcome of a refused write, or an error if no replica would refuse a write for that reason. */
+/**
+ * Returns the outcome of a refused write, or an error if no replica would refuse a write for that
+ * reason.
+ */
 export function refusedOutcome(
   body: RequestBody,
   err: number,
@@ -169,7 +183,10 @@ export function singleResult({ body }: Reply): OutcomeResult {
   return { kind: body.kind === 'setACL' ? 'setAcl' : 'setData', stat }
 }
 
-/** @param stamp Gives a create its stat, which Apache ZooKeeper omits in a multi before 3.7.2 and 3.8.2. */
+/**
+ * @param stamp Gives a create its stat, which Apache ZooKeeper omits in a multi before 3.7.2 and
+ *   3.8.2.
+ */
 export function multiResults(
   operations: readonly Operation[],
   results: readonly WireResult[],
@@ -207,7 +224,10 @@ export function ask(link: Link, request: UserRequest): Promise<Reply> {
   })
 }
 
-/** Like `link.send`, but retries a request that the server throttles. Later requests can then overtake it. */
+/**
+ * Like `link.send`, but retries a request that the server throttles. Later requests can then
+ * overtake it.
+ */
 export function sendWithRetry(link: Link, request: UserRequest, receiver: Receiver): void {
   if (!link.isConnected) return receiver(undefined)
   link.send(request, (reply) => {
@@ -217,8 +237,8 @@ export function sendWithRetry(link: Link, request: UserRequest, receiver: Receiv
 }
 
 /**
- * True if the server has dropped the request because of its load, as Apache ZooKeeper may do with any request. A gateway
- * has that error only for a session with too many watches.
+ * True if the server has dropped the request because of its load, as Apache ZooKeeper may do with
+ * any request. A gateway has that error only for a session with too many watches.
  */
 export function isThrottled(link: Link, request: UserRequest, err: number | undefined): boolean {
   const setsWatch = 'watch' in request && request.watch

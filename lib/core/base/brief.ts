@@ -4,7 +4,10 @@
 const LINE_UNITS_MAX = 9000
 const KEPT_UNITS = 300
 
-/** Shortens each overlong line of a message. Its beginning names the place and its end the reason, so both stay. */
+/**
+ * Shortens each overlong line of a message. Its beginning names the place and its end the reason,
+ * so both stay.
+ */
 export function brief(message: string): string {
   return message.length <= LINE_UNITS_MAX ? message : message.split('\n').map(shortened).join('\n')
 }
@@ -18,7 +21,10 @@ function shortened(line: string): string {
 /** Control characters, and the marks that reverse the direction of text. */
 const CONTROLS = /[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu
 
-/** Shows control characters as escapes, so that a user's text cannot steer a terminal or forge a line of a log. */
+/**
+ * Shows control characters as escapes, so that a user's text cannot steer a terminal or forge a
+ * line of a log.
+ */
 export function escaped(text: string): string {
   return text.replaceAll(CONTROLS, (control) =>
     control === '\n' ? '\\n' : `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`,

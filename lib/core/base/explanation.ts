@@ -1,11 +1,15 @@
 /**
- * Describes an error that the application has thrown, as text. The message alone often says nothing: `fetch` has the reason in `cause`,
- * an `AggregateError` has it in `errors`, and some libraries throw plain objects.
+ * Describes an error that the application has thrown, as text. The message alone often says
+ * nothing: `fetch` has the reason in `cause`, an `AggregateError` has it in `errors`, and some
+ * libraries throw plain objects.
  */
 
 /** The greatest length of an explanation, in UTF-16 code units. */
 const TEXT_UNITS_MAX = 10_000
-/** The greatest length of a text inside the thrown value, so that a long one leaves room for the others. */
+/**
+ * The greatest length of a text inside the thrown value, so that a long one leaves room for the
+ * others.
+ */
 const INNER_UNITS_MAX = 1000
 const DEPTH_MAX = 8
 /** The number of entries that are shown of one list or object. */
@@ -14,8 +18,8 @@ const ENTRIES_MAX = 20
 const OBJECTS_MAX = 100
 
 /**
- * Returns the message of a thrown value, followed by its `code`, `errors` and `cause` unless the message contains them.
- * A value without a message is shown with its properties. Never throws.
+ * Returns the message of a thrown value, followed by its `code`, `errors` and `cause` unless the
+ * message contains them. A value without a message is shown with its properties. Never throws.
  */
 export function explain(thrown: unknown): string {
   return cut(textOf(thrown, 0, new Set()), TEXT_UNITS_MAX)

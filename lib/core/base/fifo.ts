@@ -1,7 +1,13 @@
-/** `shift` leaves empty cells in the array. They are removed when there are this many and they make up half of it. */
+/**
+ * `shift` leaves empty cells in the array. They are removed when there are this many and they make
+ * up half of it.
+ */
 const TAKEN_MIN = 64
 
-/** A first-in, first-out queue. `shift` takes amortized constant time, unlike `Array.shift` on a long array. */
+/**
+ * A first-in, first-out queue. `shift` takes amortized constant time, unlike `Array.shift` on a
+ * long array.
+ */
 export class Fifo<T> {
   #items: (T | undefined)[] = []
   #taken = 0

@@ -1,9 +1,10 @@
 /**
- * A binary heap: the smallest value comes first, and of equal values the one pushed first. Simulations need that stable
- * order to replay exactly. The same value may be pushed several times.
+ * A binary heap: the smallest value comes first, and of equal values the one pushed first.
+ * Simulations need that stable order to replay exactly. The same value may be pushed several times.
  *
- * Unlike `SlotHeap`, it can remove only its first value. It is not built on that class, because tracking each value's position
- * would make it much slower, and every event of a simulation passes through it.
+ * Unlike `SlotHeap`, it can remove only its first value. It is not built on that class, because
+ * tracking each value's position would make it much slower, and every event of a simulation passes
+ * through it.
  */
 
 interface HeapItem<T> {
@@ -17,7 +18,9 @@ export class Heap<T> {
   readonly #entries: HeapItem<T>[] = []
   #pushed: number = 0
 
-  /** @param compare Negative if `left` comes first, as for `Array.sort`; must not change over time. */
+  /**
+   * @param compare Negative if `left` comes first, as for `Array.sort`; must not change over time.
+   */
   constructor(compare: (left: T, right: T) => number) {
     this.#compare = compare
   }

@@ -1,4 +1,7 @@
-/** A `SlotHeap` of distinct keys, each with a number. A map finds a key's entry, so the caller need not store its position. */
+/**
+ * A `SlotHeap` of distinct keys, each with a number. A map finds a key's entry, so the caller need
+ * not store its position.
+ */
 import { SlotHeap } from './slot-heap.js'
 import type { Slotted } from './slot-heap.js'
 

@@ -1,6 +1,6 @@
 /**
- * Checks the kind of values from outside without `instanceof`. Jest and jsdom give tests their own globals, and a
- * program may contain two copies of this package.
+ * Checks the kind of values from outside without `instanceof`. Jest and jsdom give tests their own
+ * globals, and a program may contain two copies of this package.
  */
 export function isBytes(value: unknown): value is Uint8Array {
   if (!ArrayBuffer.isView(value) || !(Symbol.toStringTag in value)) return false
@@ -24,8 +24,9 @@ export function codeOf(thrown: unknown): string | undefined {
 }
 
 /**
- * True if `value` has the property `mark`. Classes that applications check with `instanceof` use it. Every copy of the
- * package gives their instances the same mark, so an instance made by another copy is recognized.
+ * True if `value` has the property `mark`. Classes that applications check with `instanceof` use
+ * it. Every copy of the package gives their instances the same mark, so an instance made by another
+ * copy is recognized.
  */
 export function isMarked(value: unknown, mark: symbol): boolean {
   return typeof value === 'object' && value !== null && mark in value

@@ -1,4 +1,7 @@
-/** All limits of the system. At a limit the caller gets a coded error, or has to wait. Memory does not grow further. */
+/**
+ * All limits of the system. At a limit the caller gets a coded error, or has to wait. Memory does
+ * not grow further.
+ */
 import { assert } from './assert.js'
 
 const KIB = 1024
@@ -8,41 +11,62 @@ const MIB = 1024 * KIB
 export const DATA_BYTES_MAX: number = MIB
 /** Bytes (UTF-8) of one path. */
 export const PATH_BYTES_MAX: number = 4 * KIB
-/** Longest key of a store or a limiter, id or key of a queue's item, and name of `open`, in UTF-16 code units. */
+/**
+ * Longest key of a store or a limiter, id or key of a queue's item, and name of `open`, in UTF-16
+ * code units.
+ */
 export const KEY_UNITS_MAX = 1024
 /**
- * Total length of the paths of one session's ephemerals. It is limited because the txn that closes the session lists
- * them.
+ * Total length of the paths of one session's ephemerals. It is limited because the txn that closes
+ * the session lists them.
  */
 export const EPHEMERAL_BYTES_MAX: number = 4 * MIB
 /** Operations of one multi. */
 export const MULTI_OPERATIONS_MAX = 1000
 /** Bytes of data, paths and ACLs in one request, a multi's operations together. */
 export const REQUEST_BYTES_MAX: number = 4 * MIB
-/** Maximum entries of one ACL, after entries of the scheme `auth` were replaced by the session's identities. */
+/**
+ * Maximum entries of one ACL, after entries of the scheme `auth` were replaced by the session's
+ * identities.
+ */
 export const ACL_ENTRIES_MAX = 128
-/** Maximum bytes of one ACL, with entries of the scheme `auth` expanded. It applies to each create of a multi. */
+/**
+ * Maximum bytes of one ACL, with entries of the scheme `auth` expanded. It applies to each create
+ * of a multi.
+ */
 export const ACL_BYTES_MAX: number = 8 * KIB
 /** Maximum length of one ACL identity, in UTF-16 code units. */
 export const IDENTITY_UNITS_MAX = 256
 /** Interval between a leader's checks of TTL znodes and, by default, of containers. */
 export const CLEANER_INTERVAL_MS = 1000
-/** Expired znodes that a leader deletes in one batch. Each new container or TTL znode allows one deletion more. */
+/**
+ * Expired znodes that a leader deletes in one batch. Each new container or TTL znode allows one
+ * deletion more.
+ */
 export const CLEANED_MAX = 64
-/** A new leader examines at most this many of the already existing containers and TTL znodes in one check. */
+/**
+ * A new leader examines at most this many of the already existing containers and TTL znodes in one
+ * check.
+ */
 export const CLEANER_EXAMINED_MAX = 20_000
 /** The lowest value of the option `maxStateBytes`. */
 export const STATE_BYTES_MIN: number = 64 * KIB
 /** The default limit on the state is never below this, however little memory there is. */
 export const STATE_BYTES_DEFAULT_MIN: number = 8 * MIB
-/** Bytes by which temporary znodes, such as those of locks and elections, may grow a state that has reached its limit. */
+/**
+ * Bytes by which temporary znodes, such as those of locks and elections, may grow a state that has
+ * reached its limit.
+ */
 export const STATE_RESERVE_BYTES: number = 2 * MIB
 /**
- * The part of `STATE_RESERVE_BYTES` for writes that replace a persistent znode, as when a queue's item becomes a dead
- * letter. They get only a part, because their bytes stay in use.
+ * The part of `STATE_RESERVE_BYTES` for writes that replace a persistent znode, as when a queue's
+ * item becomes a dead letter. They get only a part, because their bytes stay in use.
  */
 export const REPLACING_RESERVE_BYTES: number = 1.25 * MIB
-/** Bytes of the state without its data, in a heap of any size. More znodes would exceed the 2²⁴ entries of a `Map`. */
+/**
+ * Bytes of the state without its data, in a heap of any size. More znodes would exceed the 2²⁴
+ * entries of a `Map`.
+ */
 export const STATE_HEAP_BYTES_MAX: number = 9 * 1024 * MIB
 /** Bytes of buffers that a tree may keep although it uses less than half of each. */
 export const SPARSE_BYTES_MAX: number = 2 * MIB
@@ -50,13 +74,17 @@ export const SPARSE_BYTES_MAX: number = 2 * MIB
 export const IDENTITIES_MAX = 64
 
 /**
- * The greatest length in bytes of the path of a Unix socket. Node.js 20 silently cuts a path after 107 bytes (103 on
- * macOS). Two peers whose paths have the same beginning would then share one socket.
+ * The greatest length in bytes of the path of a Unix socket. Node.js 20 silently cuts a path after
+ * 107 bytes (103 on macOS). Two peers whose paths have the same beginning would then share one
+ * socket.
  */
 export const SOCKET_PATH_BYTES_MAX = 100
 /** Bytes of the password of a remote session, as in ZooKeeper. */
 export const PASSWORD_BYTES = 16
-/** Unanswered requests of one session. Also limits the request outcomes that are stored for the session. */
+/**
+ * Unanswered requests of one session. Also limits the request outcomes that are stored for the
+ * session.
+ */
 export const REQUESTS_PER_SESSION_MAX = 16_384
 /** Bytes of unanswered requests of one View. */
 export const REQUEST_BYTES_IN_FLIGHT_MAX: number = 64 * MIB
@@ -71,51 +99,78 @@ export const PROPOSAL_BYTES_MAX: number = MIB
 /** Bytes of proposals that were sent to one learner and not acknowledged yet. */
 export const LEARNER_WINDOW_BYTES: number = 16 * MIB
 /**
- * Bytes of txns that a leader may hold back to send them as one batch. A larger batch would save nothing, and block its
- * receiver for longer.
+ * Bytes of txns that a leader may hold back to send them as one batch. A larger batch would save
+ * nothing, and block its receiver for longer.
  */
 export const PACED_BYTES_MAX: number = 64 * 1024
 /** Bytes of txns that an observer collects for one transaction on its disk. */
 export const UNSTORED_BYTES_MAX: number = 256 * 1024
-/** Smaller requests of other sessions may overtake a request of at least this size on the way to the leader. */
+/**
+ * Smaller requests of other sessions may overtake a request of at least this size on the way to the
+ * leader.
+ */
 export const LARGE_REQUEST_BYTES: number = 16 * KIB
 /** Guests of one replica, which are connected members that are not in its list of peers. */
 export const GUESTS_MAX = 255
 /** Bytes that may wait to be sent on one link. Above this limit, the link is closed. */
 export const LINK_QUEUE_BYTES_MAX: number = 512 * MIB
 /**
- * Bytes that were sent to one View and not confirmed by it yet. Above this limit, the View gets its txns later, from
- * the log.
+ * Bytes that were sent to one View and not confirmed by it yet. Above this limit, the View gets its
+ * txns later, from the log.
  */
 export const VIEW_CREDIT_BYTES: number = 8 * MIB
 /**
- * Batches that were sent to one View and not handled by it yet. Above this limit, the View gets no traces and fewer
- * status reports.
+ * Batches that were sent to one View and not handled by it yet. Above this limit, the View gets no
+ * traces and fewer status reports.
  */
 export const VIEW_BATCHES_MAX = 4096
-/** Unread batches of a starting View. Above this limit, its replica pauses loading while the View makes progress. */
+/**
+ * Unread batches of a starting View. Above this limit, its replica pauses loading while the View
+ * makes progress.
+ */
 export const PRELOADED_BATCHES_MAX = 16
-/** Undecided proposals of a leader. Above this limit, requests wait until a quorum has acknowledged older ones. */
+/**
+ * Undecided proposals of a leader. Above this limit, requests wait until a quorum has acknowledged
+ * older ones.
+ */
 export const OUTSTANDING_PROPOSALS_MAX = 8192
 /** Bytes of one slice of a snapshot. */
 export const SNAPSHOT_SLICE_BYTES: number = 256 * KIB
-/** A starting replica drops a larger state when a leader's snapshot begins to arrive, so that it does not hold both. */
+/**
+ * A starting replica drops a larger state when a leader's snapshot begins to arrive, so that it
+ * does not hold both.
+ */
 export const REPLACED_BYTES_MAX: number = 8 * MIB
 /** Bytes of log after which a snapshot is taken (more if the tree is large). */
 export const LOG_BYTES_BEFORE_SNAPSHOT: number = 16 * MIB
 /** Upper limit of {@link LOG_BYTES_BEFORE_SNAPSHOT} for a large tree. */
 export const LOG_BYTES_BEFORE_SNAPSHOT_MAX: number = 32 * MIB
-/** Bytes of log at which a leader stops proposing, until a snapshot makes it possible to trim the log. */
+/**
+ * Bytes of log at which a leader stops proposing, until a snapshot makes it possible to trim the
+ * log.
+ */
 export const LOG_BYTES_MAX: number = 128 * MIB
-/** Bytes of log kept for one slow receiver of a snapshot. Above this limit, the receiver must begin again. */
+/**
+ * Bytes of log kept for one slow receiver of a snapshot. Above this limit, the receiver must begin
+ * again.
+ */
 export const LOG_BYTES_PINNED_MAX: number = 96 * MIB
-/** Bytes of log kept from before a snapshot, so that a member that was away for a short time needs no snapshot. */
+/**
+ * Bytes of log kept from before a snapshot, so that a member that was away for a short time needs
+ * no snapshot.
+ */
 export const LOG_BYTES_RETAINED: number = 4 * MIB
-/** A learner sends the last zxid of at most this many epochs, so that the leader finds where their logs diverge. */
+/**
+ * A learner sends the last zxid of at most this many epochs, so that the leader finds where their
+ * logs diverge.
+ */
 export const EPOCH_ENDS_MAX = 1024
 /** Approximate bytes of memory for one remote session's watches. */
 export const REMOTE_WATCH_BYTES_MAX: number = 16 * MIB
-/** The watches of one View may take the heap that the state leaves free, but at least and at most this many bytes. */
+/**
+ * The watches of one View may take the heap that the state leaves free, but at least and at most
+ * this many bytes.
+ */
 export const WATCH_BYTES_MIN: number = 8 * MIB
 export const WATCH_BYTES_MAX: number = 4096 * MIB
 /** Sessions of one View reserved for its own process; remote clients cannot use them. */

@@ -1,13 +1,16 @@
 /**
- * The names of an options interface at run time, in a form that the compiler compares with the interface.
+ * The names of an options interface at run time, in a form that the compiler compares with the
+ * interface.
  *
- * A set such as `const PAUSE_OPTIONS: OptionSet<PauseOptions> = { ...TIMEOUT_OPTIONS, duration: true }` does not compile if
- * it lacks a member of the interface, or if it has a name that the interface lacks.
+ * A set such as `const PAUSE_OPTIONS: OptionSet<PauseOptions> = { ...TIMEOUT_OPTIONS, duration:
+ * true }` does not compile if it lacks a member of the interface, or if it has a name that the
+ * interface lacks.
  */
 
 /**
- * This key exists only in types. The compiler reports an extra name only where it is written in an object literal. With this
- * key it also reports one that comes from another set, by a spread or as an argument.
+ * This key exists only in types. The compiler reports an extra name only where it is written in an
+ * object literal. With this key it also reports one that comes from another set, by a spread or as
+ * an argument.
  */
 declare const NAMES: unique symbol
 
@@ -16,7 +19,10 @@ type NameSet<Name extends string> = Readonly<Record<Name, true>> & { readonly [N
 /** An object with the value `true` for each member of `Options`, and with no other member. */
 export type OptionSet<Options> = NameSet<Extract<keyof Options, string>>
 
-/** The parameter type of a check with a fixed set: it refuses a type `Given` that has more options than `Known`. */
+/**
+ * The parameter type of a check with a fixed set: it refuses a type `Given` that has more options
+ * than `Known`.
+ */
 export type Only<Given, Known> = Given & Record<Exclude<keyof Given, keyof Known | symbol>, never>
 
 /** Returns the names in the order in which the set declares them. */

@@ -1,7 +1,7 @@
 /**
- * Seeded random numbers. The deterministic (I/O-free) code and the simulator use no other randomness, so that a run can
- * be repeated exactly from its seed. The generator is sfc32. Do not use it for secrets: all numbers follow from the
- * seed.
+ * Seeded random numbers. The deterministic (I/O-free) code and the simulator use no other
+ * randomness, so that a run can be repeated exactly from its seed. The generator is sfc32. Do not
+ * use it for secrets: all numbers follow from the seed.
  */
 import { assert } from './assert.js'
 
@@ -9,8 +9,9 @@ const WARM_UP_ROUNDS = 12
 const UINT32_RANGE = 0x1_0000_0000
 
 /**
- * One stream of numbers. The same seed and the same calls give the same numbers on every machine. Each component uses
- * its own `fork`, so that an additional call in one component does not change the numbers of another.
+ * One stream of numbers. The same seed and the same calls give the same numbers on every machine.
+ * Each component uses its own `fork`, so that an additional call in one component does not change
+ * the numbers of another.
  */
 export class Random {
   readonly #seed: number
@@ -26,8 +27,8 @@ export class Random {
     this.#a = mix(seed | 0)
     this.#b = mix(this.#a ^ Math.floor(seed / UINT32_RANGE))
     this.#c = mix(this.#b ^ 0x9e37_79b9)
-    // The first outputs of sfc32 still depend visibly on the seed. Without these rounds, similar seeds would start with
-    // similar numbers.
+    // The first outputs of sfc32 still depend visibly on the seed. Without these rounds, similar
+    // seeds would start with similar numbers.
     for (let round = 0; round < WARM_UP_ROUNDS; round++) this.uint32()
   }
 
@@ -73,8 +74,8 @@ export class Random {
   }
 
   /**
-   * An independent stream that depends only on this one's seed and on the name, not on the number of draws. The same
-   * name always gives the same stream from its beginning.
+   * An independent stream that depends only on this one's seed and on the name, not on the number
+   * of draws. The same name always gives the same stream from its beginning.
    */
   fork(name: string): Random {
     let low = mix(this.#seed | 0)

@@ -1,6 +1,7 @@
 /**
- * A binary heap whose values store their own position. So it deletes any value in O(log size), and takes one pointer for
- * each. A value can be in one such heap at a time. Equal values come in no particular order.
+ * A binary heap whose values store their own position. So it deletes any value in O(log size), and
+ * takes one pointer for each. A value can be in one such heap at a time. Equal values come in no
+ * particular order.
  *
  * `KeyedHeap` adds a lookup by key to this class. Use `Heap` if equal values must keep their order.
  */

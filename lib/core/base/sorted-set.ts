@@ -1,6 +1,6 @@
 /**
- * A set that gives its smallest value first, and of equal values the one added first. Every operation takes amortized
- * O(log size). Memory follows the size.
+ * A set that gives its smallest value first, and of equal values the one added first. Every
+ * operation takes amortized O(log size). Memory follows the size.
  */
 import { Heap } from './heap.js'
 
@@ -13,7 +13,9 @@ export class SortedSet<T> {
   /** Also has values that were deleted since. */
   #heap: Heap<T>
 
-  /** @param compare Negative if `left` comes first, as for `Array.sort`; must not change over time. */
+  /**
+   * @param compare Negative if `left` comes first, as for `Array.sort`; must not change over time.
+   */
   constructor(compare: (left: T, right: T) => number) {
     this.#compare = compare
     this.#heap = new Heap(compare)

@@ -1,4 +1,7 @@
-/** A token bucket: events pass at once while they are rare, and once per interval under sustained demand. */
+/**
+ * A token bucket: events pass at once while they are rare, and once per interval under sustained
+ * demand.
+ */
 
 /** After a quiet time, this many events in a row may happen at once. */
 export const BURST_EVENTS = 16

@@ -1,8 +1,8 @@
 /** Access control lists: the permissions on a znode. Data only; core/tree/access.ts checks them. */
 
 /**
- * The permission bits of an {@link Acl}, with ZooKeeper's values. Combine them with `|`, as in `PERMS.READ | PERMS.WRITE`. Children
- * do not inherit the permissions of their parent.
+ * The permission bits of an {@link Acl}, with ZooKeeper's values. Combine them with `|`, as in
+ * `PERMS.READ | PERMS.WRITE`. Children do not inherit the permissions of their parent.
  */
 export const PERMS = {
   /** Allows reading the znode's data and listing its children. */
@@ -11,7 +11,10 @@ export const PERMS = {
   WRITE: 2,
   /** Allows creating children of the znode. */
   CREATE: 4,
-  /** Allows deleting children of the znode. To delete the znode itself, you need this permission on its parent. */
+  /**
+   * Allows deleting children of the znode. To delete the znode itself, you need this permission on
+   * its parent.
+   */
   DELETE: 8,
   /** Allows setting the znode's ACL. */
   ADMIN: 16,
@@ -20,16 +23,19 @@ export const PERMS = {
 } as const
 
 /**
- * One identity of a client: a scheme and an id. Examples are `digest` with `user:hash`, `ip` with an address, and
- * `world` with `anyone`.
+ * One identity of a client: a scheme and an id. Examples are `digest` with `user:hash`, `ip` with
+ * an address, and `world` with `anyone`.
  */
 export interface Identity {
   /**
-   * How the identity is established: `world`, `digest`, `ip`, `sasl` or `x509`. In an ACL that you pass to a write, `auth` stands
-   * for the identities that your session has proved.
+   * How the identity is established: `world`, `digest`, `ip`, `sasl` or `x509`. In an ACL that you
+   * pass to a write, `auth` stands for the identities that your session has proved.
    */
   readonly scheme: string
-  /** The identity within its scheme, such as `anyone`, `user:hash` or `10.0.0.0/8`. At most 256 UTF-16 code units in an ACL. */
+  /**
+   * The identity within its scheme, such as `anyone`, `user:hash` or `10.0.0.0/8`. At most 256
+   * UTF-16 code units in an ACL.
+   */
   readonly id: string
 }
 
@@ -39,15 +45,19 @@ export const AUTH_SCHEMES: readonly string[] = ['ip', 'digest', 'sasl', 'x509']
 /**
  * One entry of a znode's access control list (ACL): the permissions that one identity has.
  *
- * A list can have at most 128 entries and 8 KiB. A write rejects with `INVALID_ACL` if its list is empty, has an unknown scheme or
- * an invalid id, or uses `auth` although the session has proved no identity.
+ * A list can have at most 128 entries and 8 KiB. A write rejects with `INVALID_ACL` if its list is
+ * empty, has an unknown scheme or an invalid id, or uses `auth` although the session has proved no
+ * identity.
  */
 export interface Acl extends Identity {
   /** The granted permissions: {@link PERMS} bits, combined with `|`. */
   readonly perms: number
 }
 
-/** The ACL that allows everything to everybody. A znode that is created without an ACL gets this very object. */
+/**
+ * The ACL that allows everything to everybody. A znode that is created without an ACL gets this
+ * very object.
+ */
 export const OPEN_ACL: readonly Acl[] = Object.freeze([
   Object.freeze({ perms: PERMS.ALL, scheme: 'world', id: 'anyone' }),
 ])
@@ -56,8 +66,8 @@ export const OPEN_ACL: readonly Acl[] = Object.freeze([
 export const NO_AUTH: readonly Identity[] = Object.freeze([])
 
 /**
- * Marks a request that may exceed the quotas set by ZooKeeper's tools. It is a property of the request, not an
- * identity. But it is sent among the identities, because members of every release accept that field. No access control
- * list can name it.
+ * Marks a request that may exceed the quotas set by ZooKeeper's tools. It is a property of the
+ * request, not an identity. But it is sent among the identities, because members of every release
+ * accept that field. No access control list can name it.
  */
 export const QUOTA_EXEMPT: Identity = Object.freeze({ scheme: 'quota', id: 'exempt' })

@@ -1,7 +1,7 @@
 /**
- * The error codes of refused changes of the voters. A refusal is a txn, and members of 0.1.0 cannot read the
- * newer codes. So the log contains an older code instead. A voter change never fails with that older code for any other
- * reason, so `refusalOf` can map it back.
+ * The error codes of refused changes of the voters. A refusal is a txn, and members of 0.1.0 cannot
+ * read the newer codes. So the log contains an older code instead. A voter change never fails with
+ * that older code for any other reason, so `refusalOf` can map it back.
  */
 import type { ErrorCode, TxnErrorCode } from './error-code.js'
 
@@ -24,7 +24,10 @@ export function loggedCodeOf(refusal: ChangeRefusal): TxnErrorCode {
   return LOGGED.get(refusal) ?? (refusal as TxnErrorCode)
 }
 
-/** Converts the code that the log stores for a refused voter change to the code that the caller gets. */
+/**
+ * Converts the code that the log stores for a refused voter change to the code that the caller
+ * gets.
+ */
 export function refusalOf(logged: TxnErrorCode): ErrorCode {
   return REFUSALS.get(logged) ?? logged
 }

@@ -1,5 +1,6 @@
 /**
- * The identity of a member of the ensemble, as proved in the handshake of a link and recorded in the replicated state.
+ * The identity of a member of the ensemble, as proved in the handshake of a link and recorded in
+ * the replicated state.
  */
 
 /** A process on Linux. No other process ever has the same identity. */
@@ -18,8 +19,8 @@ export interface Incarnation {
   /** A counter in the database that increases each time the database is opened. */
   readonly incarnation: number
   /**
-   * A random uint32, drawn when the database is opened. It tells apart two copies of one database file, which can have
-   * the same `incarnation`.
+   * A random uint32, drawn when the database is opened. It tells apart two copies of one database
+   * file, which can have the same `incarnation`.
    */
   readonly incarnationKey: number
 }
@@ -36,37 +37,49 @@ export interface Member extends Incarnation {
   readonly voterIds: readonly number[]
   readonly role: 'voter' | 'observer'
   /**
-   * True if the database holds no txn and no snapshot. If it has a cluster id, that comes from an unfinished first
-   * start and may be replaced.
+   * True if the database holds no txn and no snapshot. If it has a cluster id, that comes from an
+   * unfinished first start and may be replaced.
    */
   readonly empty: boolean
-  /** The process that runs this member; `undefined` if it cannot be identified, as on systems other than Linux. */
+  /**
+   * The process that runs this member; `undefined` if it cannot be identified, as on systems other
+   * than Linux.
+   */
   readonly process: ProcessIdentity | undefined
   /**
-   * The address at which peers can dial this member if it is not in their lists: `tcp://host:port` or `unix:/path`.
-   * `undefined` in a shared directory, where the address follows from the id.
+   * The address at which peers can dial this member if it is not in their lists: `tcp://host:port`
+   * or `unix:/path`. `undefined` in a shared directory, where the address follows from the id.
    */
   readonly address: string | undefined
   /**
-   * Set if this replica's own process has ended and another process runs it: the id of that process's replica.
+   * Set if this replica's own process has ended and another process runs it: the id of that
+   * process's replica.
    */
   readonly adopter?: number | undefined
   /** Only for an instance: the name of its service. */
   readonly service?: string | undefined
-  /** [id, address] of each voter. Sent once the voters have changed, because the peer may have missed the change. */
+  /**
+   * [id, address] of each voter. Sent once the voters have changed, because the peer may have
+   * missed the change.
+   */
   readonly voterAddresses?: readonly (readonly [number, string])[] | undefined
 }
 
 /** Newest version of the members' protocol that this release supports. */
 export const PROTOCOL_VERSION = 11
-/** Oldest supported protocol version. The previous release speaks it, so members can be upgraded one by one. */
+/**
+ * Oldest supported protocol version. The previous release speaks it, so members can be upgraded one
+ * by one.
+ */
 export const OLDEST_PROTOCOL_VERSION = 3
 
 /** From this version on, members understand changes of the voters. */
 export const MEMBER_CHANGES_PROTOCOL = 4
 /** From this version on, followers understand the message `commitIfDurable`. */
 export const COMMIT_IF_DURABLE_PROTOCOL = 5
-/** From this version on, leaders understand observers and second ports in a change of the members. */
+/**
+ * From this version on, leaders understand observers and second ports in a change of the members.
+ */
 export const LISTED_OBSERVERS_PROTOCOL = 6
 /** From this version on, leaders understand the message `watching`. */
 export const WATCHING_PROTOCOL = 6

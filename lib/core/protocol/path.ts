@@ -1,14 +1,17 @@
 /**
  * Paths of znodes, not of files: ZooKeeper's syntax, and functions to take a path apart.
  *
- * The check reads UTF-16 units, like ZooKeeper's. Surrogates are forbidden, so each unit is a character.
+ * The check reads UTF-16 units, like ZooKeeper's. Surrogates are forbidden, so each unit is a
+ * character.
  */
 import { PATH_BYTES_MAX } from '../base/limits.js'
 
 const SLASH = 0x2f
 const DOT = 0x2e
 
-/** A placeholder for the sequence number (at least ten digits) when a sequential path is validated. */
+/**
+ * A placeholder for the sequence number (at least ten digits) when a sequential path is validated.
+ */
 const SEQUENCE_DIGITS = '0000000000'
 /** For a longer path, the engine's own functions are faster than a loop. */
 const LOOPED_UNITS_MAX = 40
@@ -50,8 +53,8 @@ export function validatePath(path: string): string | undefined {
 }
 
 /**
- * Like {@link validatePath}, for the path of a sequential create. The leader appends a number to it. So the path may
- * end with a slash, and its last component may be `.` or `..`.
+ * Like {@link validatePath}, for the path of a sequential create. The leader appends a number to
+ * it. So the path may end with a slash, and its last component may be `.` or `..`.
  */
 export function validateSequentialPath(path: string): string | undefined {
   return validatePath(path + SEQUENCE_DIGITS)

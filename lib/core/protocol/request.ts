@@ -1,8 +1,8 @@
 /**
  * The requests of sessions and their outcomes. Data only.
  *
- * A request is relative ("append a sequence number", "if the version is 3"); the leader turns it into an absolute txn
- * (core/tree/txn.ts). Reads are not requests: they never leave the process.
+ * A request is relative ("append a sequence number", "if the version is 3"); the leader turns it
+ * into an absolute txn (core/tree/txn.ts). Reads are not requests: they never leave the process.
  */
 import type { Acl, Identity } from './acl.js'
 import type { TxnErrorCode } from './error-code.js'
@@ -11,14 +11,23 @@ import type { AnySessionId, Stat } from './stat.js'
 import type { ListedServer } from './voter-list.js'
 import type { Zxid } from './zxid.js'
 
-/** The id of a session: the zxid of the transaction that created it, so it is never reused. 0 means no session. */
+/**
+ * The id of a session: the zxid of the transaction that created it, so it is never reused. 0 means
+ * no session.
+ */
 export type SessionId = Zxid
 
-/** What a create can set besides the data and the owner. Requests, txns and snapshots have the same properties. */
+/**
+ * What a create can set besides the data and the owner. Requests, txns and snapshots have the same
+ * properties.
+ */
 export interface ZnodeProperties {
   /** The znode's ACL. If absent, everybody has all permissions. */
   readonly acl?: readonly Acl[] | undefined
-  /** Makes the znode a container or gives it a TTL. If absent, it is neither. Not allowed for an ephemeral. */
+  /**
+   * Makes the znode a container or gives it a TTL. If absent, it is neither. Not allowed for an
+   * ephemeral.
+   */
   readonly retention?: Retention | undefined
 }
 
@@ -53,8 +62,8 @@ export interface CheckOperation {
   /** −1 matches any version, but the znode must exist. */
   readonly version: number
   /**
-   * The `mzxid` that the znode must have; with version −1, its `czxid`. A version repeats after a deletion or a restore,
-   * and a zxid does not.
+   * The `mzxid` that the znode must have; with version −1, its `czxid`. A version repeats after a
+   * deletion or a restore, and a zxid does not.
    */
   readonly zxid?: Zxid | undefined
 }
@@ -68,26 +77,29 @@ export interface MultiOperation {
 }
 
 /**
- * Divides a multi into parts, of which each is applied wholly or not at all. The multi itself always succeeds. In its
- * txn, one `check` stands for each failed part, and a successful part has only its writes. A leader of release 0.3.0 or
- * older gets an empty multi instead.
+ * Divides a multi into parts, of which each is applied wholly or not at all. The multi itself
+ * always succeeds. In its txn, one `check` stands for each failed part, and a successful part has
+ * only its writes. A leader of release 0.3.0 or older gets an empty multi instead.
  */
 export interface Parts {
   /** The number of operations in each part. */
   readonly sizes: readonly number[]
   /**
-   * The parts from this index on are *choices*: alternatives that the leader tries in order. It stops when `wanted` of them have
-   * succeeded.
+   * The parts from this index on are *choices*: alternatives that the leader tries in order. It
+   * stops when `wanted` of them have succeeded.
    */
   readonly firstChoice: number
   /**
-   * The greatest number of choices to apply. If n succeed, the multi's zxid and the n − 1 zxids before it belong to no
-   * other write. So each choice can use one of them as its fencing token.
+   * The greatest number of choices to apply. If n succeed, the multi's zxid and the n − 1 zxids
+   * before it belong to no other write. So each choice can use one of them as its fencing token.
    */
   readonly wanted: number
 }
 
-/** Sets the ACL of a znode. Not allowed in a multi. `version` is that of the ACL, which has its own counter. */
+/**
+ * Sets the ACL of a znode. Not allowed in a multi. `version` is that of the ACL, which has its own
+ * counter.
+ */
 export interface SetAclOperation {
   readonly kind: 'setAcl'
   readonly path: string
@@ -96,10 +108,16 @@ export interface SetAclOperation {
   readonly version: number
 }
 
-/** A sync changes nothing. One that reaches a leader as a request is broadcast and decided like a write. */
+/**
+ * A sync changes nothing. One that reaches a leader as a request is broadcast and decided like a
+ * write.
+ */
 export interface SyncOperation {
   readonly kind: 'sync'
-  /** True if the sync must be a txn, even if the leader can answer it without one. The flag is not transmitted. */
+  /**
+   * True if the sync must be a txn, even if the leader can answer it without one. The flag is not
+   * transmitted.
+   */
   readonly isTxn?: boolean
 }
 
@@ -108,8 +126,9 @@ export interface CloseSessionOperation {
 }
 
 /**
- * Changes the voters: exactly one of `add` and `remove` is set. A second `add` of a voter changes its address.
- * Adding an observer only lists it, unless that member is a voter, which then loses its vote.
+ * Changes the voters: exactly one of `add` and `remove` is set. A second `add` of a voter changes
+ * its address. Adding an observer only lists it, unless that member is a voter, which then loses
+ * its vote.
  *
  * @see lib/core/replica/leader/voter-change.ts
  */
@@ -118,7 +137,10 @@ export interface ReconfigureOperation {
   readonly add?: ListedServer | undefined
   /** The id of the voter or observer to remove. */
   readonly remove?: number | undefined
-  /** The expected version of the voter list: the zxid of the txn that last changed it. −1 matches any version. */
+  /**
+   * The expected version of the voter list: the zxid of the txn that last changed it. −1 matches
+   * any version.
+   */
   readonly version: number
 }
 
@@ -138,21 +160,24 @@ export interface SessionRequest {
   readonly session: SessionId
   /** Sequence number of the request in its session: 1, 2, 3 … without a gap. */
   readonly cxid: number
-  /** The View has received the outcomes of all requests up to this cxid, so replicas need not store them any more. */
+  /**
+   * The View has received the outcomes of all requests up to this cxid, so replicas need not store
+   * them any more.
+   */
   readonly settled: number
   readonly body: RequestBody
   /** The identities of the requester besides `world:anyone`. */
   readonly auth?: readonly Identity[] | undefined
   /**
-   * zxid of the txn that attached the session to the requesting View. Absent: the View that created the session still
-   * has it. Requests of a former View are ignored (in ZooKeeper: SESSIONMOVED).
+   * zxid of the txn that attached the session to the requesting View. Absent: the View that created
+   * the session still has it. Requests of a former View are ignored (in ZooKeeper: SESSIONMOVED).
    */
   readonly attached?: Zxid | undefined
 }
 
 /**
- * Identifies the request with which a View created a session or took it over. A new session has no id yet, so a
- * repeated request is recognized by these fields and creates no second session.
+ * Identifies the request with which a View created a session or took it over. A new session has no
+ * id yet, so a repeated request is recognized by these fields and creates no second session.
  */
 export interface SessionOrigin {
   readonly replica: number
@@ -168,8 +193,9 @@ export interface CreateSessionRequest {
   readonly origin: SessionOrigin
   readonly timeoutMs: number
   /**
-   * Set for a remote session (a session of a gateway's client). Any View that knows the password can attach it, and it
-   * does not end with the process of its View. Absent: the session ends with that process.
+   * Set for a remote session (a session of a gateway's client). Any View that knows the password
+   * can attach it, and it does not end with the process of its View. Absent: the session ends with
+   * that process.
    */
   readonly password?: Uint8Array | undefined
   /** If present, the request attaches an existing session instead of creating one. */
@@ -177,8 +203,8 @@ export interface CreateSessionRequest {
 }
 
 /**
- * Moves the session of a gateway's client to the requesting View. This is a compare-and-set: the request is ignored if
- * the session has moved again since the txn `from`.
+ * Moves the session of a gateway's client to the requesting View. This is a compare-and-set: the
+ * request is ignored if the session has moved again since the txn `from`.
  */
 export interface Attachment {
   readonly session: SessionId
@@ -194,8 +220,9 @@ export type Request = SessionRequest | CreateSessionRequest
  * - `create` has the actual `path`, including any sequence number, and the new znode's `stat`.
  * - `setData` has the znode's new `stat`.
  * - `delete` and `check` have no further fields.
- * - `error` is what every operation of a failed multi has in `ZooKeeperError.results`, with a `code` and its number, `errno`. The
- *   code is `OK` before the failed operation, and `RUNTIME_INCONSISTENCY` after it.
+ * - `error` is what every operation of a failed multi has in `ZooKeeperError.results`, with a
+ *   `code` and its number, `errno`. The code is `OK` before the failed operation, and
+ *   `RUNTIME_INCONSISTENCY` after it.
  */
 export type OperationResult<Id extends AnySessionId = SessionId> =
   | {
@@ -223,7 +250,10 @@ export type OperationResult<Id extends AnySessionId = SessionId> =
   | {
       /** The multi has failed, so none of its operations has taken effect. */
       readonly kind: 'error'
-      /** The error of the failed operation. It is `OK` for the operations before it, and `RUNTIME_INCONSISTENCY` for those after it. */
+      /**
+       * The error of the failed operation. It is `OK` for the operations before it, and
+       * `RUNTIME_INCONSISTENCY` for those after it.
+       */
       readonly code: TxnErrorCode | 'OK'
       /** ZooKeeper's number for `code`. */
       readonly errno: number

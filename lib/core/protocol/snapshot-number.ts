@@ -1,12 +1,19 @@
 /**
- * The numbers of a database's snapshots. The ids of a snapshot's rows begin at its number × 2³², and must be safe integers.
- * So the numbers wrap around to 1. A database has only a few snapshots at a time, so that is unambiguous.
+ * The numbers of a database's snapshots. The ids of a snapshot's rows begin at its number × 2³²,
+ * and must be safe integers. So the numbers wrap around to 1. A database has only a few snapshots
+ * at a time, so that is unambiguous.
  */
 
-/** The ids would suffice up to 2²¹ − 1. But after a rollback, 0.4.0 counts on from the highest number that the database has. */
+/**
+ * The ids would suffice up to 2²¹ − 1. But after a rollback, 0.4.0 counts on from the highest
+ * number that the database has.
+ */
 export const SNAPSHOT_NUMBER_MAX: number = 2 ** 20
 
-/** Returns the number of the next snapshot. `number` may be above the maximum in a database of an earlier release. */
+/**
+ * Returns the number of the next snapshot. `number` may be above the maximum in a database of an
+ * earlier release.
+ */
 export function snapshotAfter(number: number): number {
   return number >= SNAPSHOT_NUMBER_MAX ? 1 : number + 1
 }

@@ -2,17 +2,19 @@
 import type { Zxid } from './zxid.js'
 
 /**
- * The id of a session, in Vivarium or in Apache ZooKeeper, which uses all 64 bits. An id is a number if it is a safe integer, and
- * otherwise a bigint. So `===` compares ids exactly, but `JSON.stringify` throws for a bigint id.
+ * The id of a session, in Vivarium or in Apache ZooKeeper, which uses all 64 bits. An id is a
+ * number if it is a safe integer, and otherwise a bigint. So `===` compares ids exactly, but
+ * `JSON.stringify` throws for a bigint id.
  */
 export type AnySessionId = number | bigint
 
 /**
- * The metadata of a znode, with the fields of ZooKeeper's `Stat`. The object is frozen and shared by all readers. It does not change
- * when the znode does.
+ * The metadata of a znode, with the fields of ZooKeeper's `Stat`. The object is frozen and shared
+ * by all readers. It does not change when the znode does.
  *
- * A zxid is the position of a transaction in the order of all writes, so a later write has a greater zxid. Times come from the
- * leader's wall clock. They are the same on every replica, but can go backwards.
+ * A zxid is the position of a transaction in the order of all writes, so a later write has a
+ * greater zxid. Times come from the leader's wall clock. They are the same on every replica, but
+ * can go backwards.
  */
 export interface Stat<Id extends AnySessionId = number> {
   /** The zxid of the transaction that created the znode. */
@@ -26,8 +28,8 @@ export interface Stat<Id extends AnySessionId = number> {
   /** When the znode's data was last set, or the znode was created, in ms since 1970. */
   readonly mtime: number
   /**
-   * The number of times the data was set; 0 for a new znode. Pass it to `setData` or `delete` for a compare-and-set. It restarts at
-   * 0 if the znode is deleted and created again.
+   * The number of times the data was set; 0 for a new znode. Pass it to `setData` or `delete` for a
+   * compare-and-set. It restarts at 0 if the znode is deleted and created again.
    */
   readonly version: number
   /** Number of child creations plus child deletions. */
@@ -42,7 +44,10 @@ export interface Stat<Id extends AnySessionId = number> {
   readonly numChildren: number
 }
 
-/** True if both stats describe the same znode. Zxids begin again in a new ensemble, so the time must be equal too. */
+/**
+ * True if both stats describe the same znode. Zxids begin again in a new ensemble, so the time must
+ * be equal too.
+ */
 export function isSameZnode(one: Stat<AnySessionId>, other: Stat<AnySessionId>): boolean {
   return one.czxid === other.czxid && one.ctime === other.ctime
 }

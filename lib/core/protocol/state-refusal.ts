@@ -1,7 +1,8 @@
 /**
- * How the log records a write that was refused because the state is at its limit. A refusal is a txn, and members of
- * 0.1.0 can read no new code or field. So it has the code QUOTA_EXCEEDED, and the limit takes the place of the
- * number of a multi's operations, which no release evaluates. A limit is always above that number.
+ * How the log records a write that was refused because the state is at its limit. A refusal is a
+ * txn, and members of 0.1.0 can read no new code or field. So it has the code QUOTA_EXCEEDED, and
+ * the limit takes the place of the number of a multi's operations, which no release evaluates. A
+ * limit is always above that number.
  */
 import { assert } from '../base/assert.js'
 import { MULTI_OPERATIONS_MAX } from '../base/limits.js'

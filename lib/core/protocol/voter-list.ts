@@ -1,12 +1,14 @@
 /**
- * The list of voters as text, in the format of ZooKeeper's dynamic configuration. `/zookeeper/config` contains it.
+ * The list of voters as text, in the format of ZooKeeper's dynamic configuration.
+ * `/zookeeper/config` contains it.
  *
  *     server.1=10.0.0.1:2888:3888:participant;10.0.0.1:2181
  *     server.9=10.0.0.9:2888:3888:observer
  *     version=100000003
  *
- * ZooKeeper's members elect their leader on the second port. Here it is not used, and neither are the lines of
- * observers: both are kept for ZooKeeper's clients. A Unix socket is written `server.1=unix:/path:participant`.
+ * ZooKeeper's members elect their leader on the second port. Here it is not used, and neither are
+ * the lines of observers: both are kept for ZooKeeper's clients. A Unix socket is written
+ * `server.1=unix:/path:participant`.
  */
 import { IDENTITY_UNITS_MAX, SOCKET_PATH_BYTES_MAX } from '../base/limits.js'
 import type { Zxid } from './zxid.js'
@@ -22,7 +24,10 @@ export const VOTERS_MAX = 64
 
 export interface ListedVoter {
   readonly id: number
-  /** `tcp://host:port` or `unix:/path`; '' for a slot of a shared directory, or if the leader did not know it. */
+  /**
+   * `tcp://host:port` or `unix:/path`; '' for a slot of a shared directory, or if the leader did
+   * not know it.
+   */
   readonly address: string
   /** Where this voter serves ZooKeeper clients: `port` or `host:port`. */
   readonly client?: string | undefined
@@ -32,7 +37,10 @@ export interface ListedVoter {
 export interface ListedServer extends ListedVoter {
   /** The second port, if one was given. */
   readonly electionPort?: number | undefined
-  /** An observer's address is always one of TCP. Version 0.1.0 would read the line of a socket as that of a voter. */
+  /**
+   * An observer's address is always one of TCP. Version 0.1.0 would read the line of a socket as
+   * that of a voter.
+   */
   readonly isObserver?: boolean | undefined
 }
 
@@ -102,14 +110,18 @@ function voterOf({ id, address, client, isObserver }: ListedServer): ListedVoter
   return client === undefined ? { id, address } : { id, address, client }
 }
 
-/** False if two addresses certainly name different endpoints. A host name may be an alias of an IP address. */
+/**
+ * False if two addresses certainly name different endpoints. A host name may be an alias of an IP
+ * address.
+ */
 export function mayBeSame(one: string, other: string): boolean {
   return compare(one, other, (a, b) => a === b || !isNumeric(a) || !isNumeric(b))
 }
 
 /**
- * True if `given` is a spelling of the address that a member advertises (`told`). Host names may differ in their letter
- * case, and one may lack the domain. A member that advertises a wildcard address does not know its host.
+ * True if `given` is a spelling of the address that a member advertises (`told`). Host names may
+ * differ in their letter case, and one may lack the domain. A member that advertises a wildcard
+ * address does not know its host.
  */
 export function isSpellingOf(told: string, given: string): boolean {
   return compare(told, given, (a, b) => {
@@ -119,7 +131,10 @@ export function isSpellingOf(told: string, given: string): boolean {
   })
 }
 
-/** True if one address has a host name, and the other an IP address with the same port. Only a DNS lookup could tell if they match. */
+/**
+ * True if one address has a host name, and the other an IP address with the same port. Only a DNS
+ * lookup could tell if they match.
+ */
 export function isNameAndNumber(one: string, other: string): boolean {
   return compare(one, other, (a, b) => isNumeric(a) !== isNumeric(b))
 }
@@ -178,7 +193,10 @@ export function addressRefusalOf({ id, address }: ListedVoter): string {
   return `member ${id} runs at another address than ${address}, or there are ${VOTERS_MAX} voters already. To move a member, end it or start it at the new address first`
 }
 
-/** One line of the list. Without `electionPort` both ports are equal, which means that the second one is unknown. */
+/**
+ * One line of the list. Without `electionPort` both ports are equal, which means that the second
+ * one is unknown.
+ */
 export function encodeVoter(server: ListedServer): string {
   const { id, address, client, electionPort = portOf(address), isObserver = false } = server
   const endpoint = address.startsWith('tcp://')

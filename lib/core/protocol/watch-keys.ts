@@ -1,17 +1,21 @@
 /**
  * A compact summary of watches, by which a leader knows who waits for a txn.
  *
- * Each watch has a *key*: a hash of its path and its scope. A change that fires a watch has that watch's key among its
- * own keys. Unrelated paths may share a key, which only costs a message. Members compare their keys, so the hash is a
- * part of their protocol.
+ * Each watch has a *key*: a hash of its path and its scope. A change that fires a watch has that
+ * watch's key among its own keys. Unrelated paths may share a key, which only costs a message.
+ * Members compare their keys, so the hash is a part of their protocol.
  *
- * Sequential znodes of one parent share a key. So the waiters of a lock, which each watch a different sibling, need no new key.
+ * Sequential znodes of one parent share a key. So the waiters of a lock, which each watch a
+ * different sibling, need no new key.
  */
 
 /** Keys are the integers below this number. It limits the size of a summary. */
 export const WATCH_KEYS: number = 2 ** 16
 
-/** The changes that a watch sees: those of its znode, of the list of its children, or of all its descendants. */
+/**
+ * The changes that a watch sees: those of its znode, of the list of its children, or of all its
+ * descendants.
+ */
 export type WatchScope = 'znode' | 'children' | 'descendants'
 
 /** A change of a set of keys. `added` applies first. */
@@ -68,9 +72,15 @@ export function applyKeyChange(keys: Set<number>, { added, removed }: KeyChange)
   for (const key of removed) keys.delete(key)
 }
 
-/** Counts the users of each key, and collects the added and removed keys that still have to be reported. */
+/**
+ * Counts the users of each key, and collects the added and removed keys that still have to be
+ * reported.
+ */
 export class KeyCounts {
-  /** A key without users stays here until it is reported as removed. Until then it can be used again for free. */
+  /**
+   * A key without users stays here until it is reported as removed. Until then it can be used again
+   * for free.
+   */
   readonly #counts = new Map<number, number>()
   readonly #unused = new Set<number>()
   #added: number[] = []

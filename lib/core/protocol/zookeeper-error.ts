@@ -17,35 +17,41 @@ export interface ErrorDetails {
   readonly cause?: unknown
 }
 
-/** All copies of the package share this symbol, so `instanceof` also holds for an error that another copy has made. */
+/**
+ * All copies of the package share this symbol, so `instanceof` also holds for an error that another
+ * copy has made.
+ */
 const MARK = Symbol.for('vivarium.ZooKeeperError')
 
 /**
- * An error of this library. Compare its `code`, because messages may change. `instanceof` also recognizes an error from another copy
- * of the package.
+ * An error of this library. Compare its `code`, because messages may change. `instanceof` also
+ * recognizes an error from another copy of the package.
  *
- * A malformed argument causes a `TypeError` instead, with the `code` `BAD_ARGUMENTS` or `DATA_TOO_LARGE`.
+ * A malformed argument causes a `TypeError` instead, with the `code` `BAD_ARGUMENTS` or
+ * `DATA_TOO_LARGE`.
  */
 export class ZooKeeperError extends Error {
   /** Always `'ZooKeeperError'`. */
   override readonly name = 'ZooKeeperError'
   /** What went wrong, such as `'NO_NODE'` or `'SESSION_EXPIRED'`. */
   readonly code: ErrorCode
-  /** ZooKeeper's number for `code`, or a number below −900 for a code that only this library has. */
+  /**
+   * ZooKeeper's number for `code`, or a number below −900 for a code that only this library has.
+   */
   readonly errno: number
   /** The path of the znode that the error concerns, if there is one. */
   readonly path?: string
   /**
-   * Only for a failed multi: one result per operation. The code is `OK` before the failed operation, and `RUNTIME_INCONSISTENCY`
-   * after it. None of the operations was applied.
+   * Only for a failed multi: one result per operation. The code is `OK` before the failed
+   * operation, and `RUNTIME_INCONSISTENCY` after it. None of the operations was applied.
    */
   readonly results?: readonly OperationResult[]
   /** Only for a failed multi: the 0-based index of the operation that failed. */
   readonly index?: number
 
   /**
-   * Creates an error with the given code, from which `errno` follows. Lines of `message` with more than 9,000 characters are
-   * shortened.
+   * Creates an error with the given code, from which `errno` follows. Lines of `message` with more
+   * than 9,000 characters are shortened.
    */
   constructor(code: ErrorCode, message: string, details: ErrorDetails = {}) {
     super(brief(message), details.cause === undefined ? undefined : { cause: details.cause })

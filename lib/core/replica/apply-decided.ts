@@ -1,6 +1,6 @@
 /**
- * Applies decided txns. If a txn cannot be applied or gives a wrong digest, the state or the log of this replica
- * differs from the leader's (P9 in docs/reference/promises.md).
+ * Applies decided txns. If a txn cannot be applied or gives a wrong digest, the state or the log of
+ * this replica differs from the leader's (P9 in docs/reference/promises.md).
  */
 import { InvariantError } from '../base/assert.js'
 import type { Applied } from '../tree/change.js'
@@ -18,7 +18,8 @@ export function applyDecided(tree: Tree, entry: Entry<Txn>): Applied {
 }
 
 /**
- * Checks the log's txns that the tree has not applied yet, by applying them to an overlay. The tree does not change.
+ * Checks the log's txns that the tree has not applied yet, by applying them to an overlay. The tree
+ * does not change.
  *
  * @throws DivergenceError if a txn gives a wrong digest or does not fit the state.
  */
@@ -29,8 +30,8 @@ export function verifyUnappliedLog(tree: Tree, history: History<Txn>): void {
 }
 
 /**
- * Checks the digest of a replica that is about to lead. The digests of its proposals are computed from its tree's
- * digest, so a wrong digest would enter the logs of all members.
+ * Checks the digest of a replica that is about to lead. The digests of its proposals are computed
+ * from its tree's digest, so a wrong digest would enter the logs of all members.
  *
  * @throws DivergenceError if the tree has changed since it applied the newest entry.
  */

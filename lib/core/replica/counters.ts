@@ -1,6 +1,6 @@
 /**
- * The names of all counters of a replica, so that each is reported from the start, at 0. docs/running/metrics.md describes
- * them.
+ * The names of all counters of a replica, so that each is reported from the start, at 0.
+ * docs/running/metrics.md describes them.
  */
 import type { ZabCounter } from '../zab/member.js'
 

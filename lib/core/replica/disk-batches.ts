@@ -1,10 +1,10 @@
 /**
- * Decides when the journal's writes go to the disk. No quorum counts an observer's disk. So an observer under load
- * collects the txns of several steps, and stores them in one transaction.
+ * Decides when the journal's writes go to the disk. No quorum counts an observer's disk. So an
+ * observer under load collects the txns of several steps, and stores them in one transaction.
  *
- * That transaction is as durable as any other, and is acknowledged only when it is. So a crash leaves a shorter log,
- * never a damaged one. Every write other than an append ends the wait. In particular, the write that gives the database
- * a vote is stored together with all txns before it.
+ * That transaction is as durable as any other, and is acknowledged only when it is. So a crash
+ * leaves a shorter log, never a damaged one. Every write other than an append ends the wait. In
+ * particular, the write that gives the database a vote is stored together with all txns before it.
  */
 import { UNSTORED_BYTES_MAX } from '../base/limits.js'
 import { Throttle } from '../base/throttle.js'

@@ -3,8 +3,8 @@ import type { Request } from '../protocol/request.js'
 import type { Tree } from '../tree/tree.js'
 
 /**
- * True if the tree shows that the session has ended or belongs to another View. False if the tree is too old to know
- * the session, as can happen after a reload from disk.
+ * True if the tree shows that the session has ended or belongs to another View. False if the tree
+ * is too old to know the session, as can happen after a reload from disk.
  */
 export function hasEnded(tree: Tree, request: Request): boolean {
   if (request.kind === 'createSession') {

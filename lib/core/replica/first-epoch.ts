@@ -1,6 +1,7 @@
 /**
- * Chooses the epoch with which a restored or recovered ensemble begins. Its zxids are fencing tokens, so they should be
- * greater than all that its predecessors have used. docs/running/backup.md says when that holds.
+ * Chooses the epoch with which a restored or recovered ensemble begins. Its zxids are fencing
+ * tokens, so they should be greater than all that its predecessors have used.
+ * docs/running/backup.md says when that holds.
  */
 import {
   COUNTER_MAX,
@@ -13,23 +14,41 @@ import {
 } from '../protocol/zxid.js'
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 
-/** The elections that an ensemble may have had since its last known epoch. Each election uses one epoch. */
+/**
+ * The elections that an ensemble may have had since its last known epoch. Each election uses one
+ * epoch.
+ */
 const ELECTIONS = 1000
 const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS
-/** One more epoch is skipped for each minute of the state's age (each hour from `HOURLY_EPOCH_MIN` on), up to this age. */
+/**
+ * One more epoch is skipped for each minute of the state's age (each hour from `HOURLY_EPOCH_MIN`
+ * on), up to this age.
+ */
 const AGE_MS_MAX = 365 * DAY_MS
-/** A recovery begins after every restore of a backup that is at most this much older than the survivor's state. */
+/**
+ * A recovery begins after every restore of a backup that is at most this much older than the
+ * survivor's state.
+ */
 const BACKUP_AGE_MS = 30 * DAY_MS
-/** An ensemble may have held this many elections that its archive does not show. A revival skips 100. */
+/**
+ * An ensemble may have held this many elections that its archive does not show. A revival skips
+ * 100.
+ */
 export const UNSEEN_EPOCHS = { orderly: 10, crashed: 200 } as const
-/** Replaces `UNSEEN_EPOCHS` for a service in a restore loop, whose ensembles live too briefly for many elections. */
+/**
+ * Replaces `UNSEEN_EPOCHS` for a service in a restore loop, whose ensembles live too briefly for
+ * many elections.
+ */
 const UNSEEN_EPOCHS_IN_LOOP = { orderly: 1, crashed: 5 }
-/** A service counts as being in a restore loop from this generation of its archive on, while its epochs are ahead of the clock. */
+/**
+ * A service counts as being in a restore loop from this generation of its archive on, while its
+ * epochs are ahead of the clock.
+ */
 const LOOP_GENERATION_MIN = 1000
 /**
- * For a restore loop, the last restore must also be this recent. Kubernetes pauses for up to five minutes between the starts of a
- * crash loop.
+ * For a restore loop, the last restore must also be this recent. Kubernetes pauses for up to five
+ * minutes between the starts of a crash loop.
  */
 const LOOP_RESTORE_AGE_MS_MAX = 10 * MINUTE_MS
 
@@ -39,7 +58,10 @@ export interface Predecessors {
   /** The time since the backup, or since the survivor's last txn. */
   readonly ageMs: number
   readonly isRecovery: boolean
-  /** The greatest epoch with which a known earlier restore or recovery of this data began; 0 if there is none. */
+  /**
+   * The greatest epoch with which a known earlier restore or recovery of this data began; 0 if
+   * there is none.
+   */
   readonly earlierEpoch: Epoch
   /** The greatest token that the operator has seen, at most `TOKEN_MAX`. */
   readonly afterToken: Zxid | undefined
@@ -51,7 +73,8 @@ export function firstEpoch(before: Predecessors): Epoch {
   const epochMs = epoch < HOURLY_EPOCH_MIN ? MINUTE_MS : HOURLY_EPOCH_MS
   const elapsed = Math.floor(Math.min(ageMs, AGE_MS_MAX) / epochMs)
   const byAge = epoch + elapsed + (isRecovery ? 2 : 1) * ELECTIONS
-  // A guess takes at most half of the remaining epochs, so that the ensemble can always hold elections.
+  // A guess takes at most half of the remaining epochs, so that the ensemble can always hold
+  // elections.
   const limit = epoch + Math.ceil((EPOCH_MAX - 1 - epoch) / 2)
   // These epochs were certainly used, so only the reserve above `TOKEN_MAX` limits them.
   const used = Math.max(Math.min(earlierEpoch, epochOf(TOKEN_MAX)), epochOf(afterToken ?? 0))
@@ -64,11 +87,16 @@ export interface Archived {
   readonly epoch: Epoch
   readonly generation: number
   readonly hasEndedInOrder: boolean
-  /** When the founders claimed that generation, in ms since 1970; `undefined` if the claim does not record the time. */
+  /**
+   * When the founders claimed that generation, in ms since 1970; `undefined` if the claim does not
+   * record the time.
+   */
   readonly restoredAt: number | undefined
 }
 
-/** The epoch of an ensemble that restores itself from its archive. It is at least that of the clock. */
+/**
+ * The epoch of an ensemble that restores itself from its archive. It is at least that of the clock.
+ */
 export function epochAfterArchive(
   { epoch, generation, hasEndedInOrder, restoredAt }: Archived,
   wall: number,

@@ -1,6 +1,7 @@
 /**
- * Packs requests for the leader into messages that fit a frame. Large requests go into messages of their own, so that
- * other sessions' requests need not wait for them. Each session's requests stay in order (lane.ts).
+ * Packs requests for the leader into messages that fit a frame. Large requests go into messages of
+ * their own, so that other sessions' requests need not wait for them. Each session's requests stay
+ * in order (lane.ts).
  */
 import { PROPOSAL_BYTES_MAX } from '../base/limits.js'
 import {
@@ -18,8 +19,8 @@ import type { ForwardMessage } from './message.js'
 export class Forwards {
   readonly #largeBytes: number
   /**
-   * The newest large request of each session that may still be unsettled. Later requests of the session must not
-   * overtake it.
+   * The newest large request of each session that may still be unsettled. Later requests of the
+   * session must not overtake it.
    */
   readonly #large = new Map<SessionId, SessionRequest>()
 
@@ -82,9 +83,10 @@ function forOlderLeader(request: Request, leader: number): Request {
 }
 
 /**
- * Replaces a `reconfigure` that the leader cannot decode by a `create` of the root. Dropping the request would block the
- * session's later requests. The `create` always fails, with the code that stands for RECONFIG_DISABLED in the log
- * (core/protocol/change-refusal.ts). A voter's second port is only dropped.
+ * Replaces a `reconfigure` that the leader cannot decode by a `create` of the root. Dropping the
+ * request would block the session's later requests. The `create` always fails, with the code that
+ * stands for RECONFIG_DISABLED in the log (core/protocol/change-refusal.ts). A voter's second port
+ * is only dropped.
  */
 function withOlderChange(request: SessionRequest, leader: number): Request {
   if (request.body.kind !== 'reconfigure') return request
@@ -97,7 +99,10 @@ function withOlderChange(request: SessionRequest, leader: number): Request {
   return { ...request, body: { kind: 'create', ...root } }
 }
 
-/** True if the request was applied, or if leaders ignore it because its session has ended or moved to another View. */
+/**
+ * True if the request was applied, or if leaders ignore it because its session has ended or moved
+ * to another View.
+ */
 function isSettled({ session, attached = session, cxid }: SessionRequest, tree: Tree): boolean {
   const known = tree.sessions.get(session)
   return known === undefined || known.attached !== attached || known.lastCxid >= cxid

@@ -1,4 +1,7 @@
-/** Loads a replica's initial state: its newest snapshot, and the part of the log that it knows to be decided. */
+/**
+ * Loads a replica's initial state: its newest snapshot, and the part of the log that it knows to be
+ * decided.
+ */
 import { assert, InvariantError } from '../base/assert.js'
 import { DivergenceError } from '../tree/divergence-error.js'
 import type { RecoveredSnapshot, SnapshotTail } from '../tree/record.js'
@@ -14,14 +17,22 @@ import { SharedTree } from './shared-tree.js'
 import type { TxnComparison } from './shared-tree.js'
 import type { ViewInput } from './view-message.js'
 
-/** Passes a part of the state to Views before the replica loads that part, so that their threads work in parallel. */
+/**
+ * Passes a part of the state to Views before the replica loads that part, so that their threads
+ * work in parallel.
+ */
 export type Preload = (input: ViewInput) => void
 
 /** The txns in one `Preload` message have about this many bytes. */
 const PRELOADED_BYTES = 512 * 1024
-/** Without a snapshot, Views are preloaded only with a log of more bytes than this. A shorter log makes a small tree. */
+/**
+ * Without a snapshot, Views are preloaded only with a log of more bytes than this. A shorter log
+ * makes a small tree.
+ */
 const SHORT_LOG_BYTES = 512 * 1024
-/** Views are not preloaded with a log that has more txns than this for each znode of the snapshot. */
+/**
+ * Views are not preloaded with a log that has more txns than this for each znode of the snapshot.
+ */
 const TXNS_PER_ZNODE_MAX = 8
 /** The approximate number of znodes in one batch of a snapshot, if the znodes are small. */
 const BATCH_ZNODES = 1000
@@ -31,17 +42,23 @@ export interface Recovered extends RecoveredLog<Txn> {
   readonly snapshot: RecoveredSnapshot | undefined
   /** The next free snapshot number. */
   readonly nextSnapshot: number
-  /** Everything in the log up to this zxid is decided. Later entries may be too. Absent if unknown. */
+  /**
+   * Everything in the log up to this zxid is decided. Later entries may be too. Absent if unknown.
+   */
   readonly decided?: Zxid | undefined
   /** The voters for which the database was created, or the newest decided ones. */
   readonly voterIds?: readonly number[]
-  /** Set if the replica uses another one's tree, which has the same history up to `joinPoint` (warm-start.ts). */
+  /**
+   * Set if the replica uses another one's tree, which has the same history up to `joinPoint`
+   * (warm-start.ts).
+   */
   readonly warmStart?: { readonly shared: SharedTree; readonly joinPoint: Zxid } | undefined
 }
 
 /**
- * Keeps the incarnation from `before` when a running replica reloads its disk, so that peers see no restart. If a new
- * database has replaced a damaged one, the new database's lower incarnation number is used.
+ * Keeps the incarnation from `before` when a running replica reloads its disk, so that peers see no
+ * restart. If a new database has replaced a damaged one, the new database's lower incarnation
+ * number is used.
  */
 export function continued(
   recovered: Recovered,
@@ -52,8 +69,8 @@ export function continued(
 }
 
 /**
- * Returns the log and the tree with which a replica starts. With or without a warm start, the log is committed as far as the
- * database knows it to be decided.
+ * Returns the log and the tree with which a replica starts. With or without a warm start, the log
+ * is committed as far as the database knows it to be decided.
  *
  * @throws DivergenceError or SharingEndedError if the state cannot be used.
  */
@@ -83,10 +100,12 @@ export function loadState(
 }
 
 /**
- * Builds the tree from the snapshot and the log up to `recovered.decided`. Later entries are not applied: only a leader
- * can tell which of them are decided. If the replica needs a leader's snapshot, nothing is loaded.
+ * Builds the tree from the snapshot and the log up to `recovered.decided`. Later entries are not
+ * applied: only a leader can tell which of them are decided. If the replica needs a leader's
+ * snapshot, nothing is loaded.
  *
- * @throws DivergenceError if snapshot and log are inconsistent, or do not give the digest that was stored with them.
+ * @throws DivergenceError if snapshot and log are inconsistent, or do not give the digest that was
+ *   stored with them.
  */
 export function loadTree(recovered: Recovered, preload?: Preload): Tree {
   return treeOf(
@@ -96,8 +115,9 @@ export function loadTree(recovered: Recovered, preload?: Preload): Tree {
 }
 
 /**
- * True if Views should load the snapshot and the log while the replica does. Otherwise they get a snapshot of the finished
- * tree, which takes less processor time if the log is long and the tree is small, but only begins afterwards.
+ * True if Views should load the snapshot and the log while the replica does. Otherwise they get a
+ * snapshot of the finished tree, which takes less processor time if the log is long and the tree is
+ * small, but only begins afterwards.
  */
 function isPreloadQuicker({ snapshot, entries, decided = 0 }: Recovered): boolean {
   const txns = between(entries, snapshot?.tail.start ?? 0, decided)
@@ -126,7 +146,10 @@ function treeOf(recovered: Recovered, preload: Preload | undefined): Tree {
   return tree
 }
 
-/** Splits a log into parts for `Preload`. In one piece it would need several times its size on the way to a View. */
+/**
+ * Splits a log into parts for `Preload`. In one piece it would need several times its size on the
+ * way to a View.
+ */
 function partsOf(entries: Recovered['entries']): Recovered['entries'][] {
   const parts = []
   let first = 0
@@ -141,7 +164,10 @@ function partsOf(entries: Recovered['entries']): Recovered['entries'][] {
   return parts
 }
 
-/** Replays the log (tail.start, tail.end] over a tree that has loaded the snapshot, and ends that snapshot in the Views. */
+/**
+ * Replays the log (tail.start, tail.end] over a tree that has loaded the snapshot, and ends that
+ * snapshot in the Views.
+ */
 export function replayFuzzy(
   tree: Tree,
   tail: SnapshotTail,

@@ -1,4 +1,7 @@
-/** Messages between members besides Zab's own: forwarded requests, syncs, leases, watches, and the slices of a snapshot. */
+/**
+ * Messages between members besides Zab's own: forwarded requests, syncs, leases, watches, and the
+ * slices of a snapshot.
+ */
 import type { Incarnation } from '../protocol/member.js'
 import type { Request, SessionId } from '../protocol/request.js'
 import type { KeyChange } from '../protocol/watch-keys.js'
@@ -7,18 +10,26 @@ import type { SessionRecord, SnapshotTail, ZnodeRecord } from '../tree/record.js
 import type { Txn } from '../tree/txn.js'
 import type { ZabMessage } from '../zab/message.js'
 
-/** Requests of the sender's Views, in order. A learner sends them only after it has got UPTODATE. */
+/**
+ * Requests of the sender's Views, in order. A learner sends them only after it has got UPTODATE.
+ */
 export interface ForwardMessage {
   readonly kind: 'forward'
   readonly requests: readonly Request[]
-  /** Set if the requests use the lane of large messages (lane.ts). The flag itself is not transmitted. */
+  /**
+   * Set if the requests use the lane of large messages (lane.ts). The flag itself is not
+   * transmitted.
+   */
   readonly isLarge?: boolean
 }
 
 /** Pairs of a session and its latest heartbeat, for sessions with a new heartbeat. */
 export type SessionReport = readonly (readonly [SessionId, number])[]
 
-/** Learner → leader, at most once a tick: the sessions whose View has sent a heartbeat since the last report. */
+/**
+ * Learner → leader, at most once a tick: the sessions whose View has sent a heartbeat since the
+ * last report.
+ */
 export interface ReportMessage {
   readonly kind: 'report'
   readonly sessions: SessionReport
@@ -31,8 +42,9 @@ export interface LeaseMessage {
 }
 
 /**
- * Leader → learner: a slice of a snapshot. Znodes come in the order of their creation, then the sessions as of the
- * snapshot's end. A session with many stored request outcomes is split into several consecutive records.
+ * Leader → learner: a slice of a snapshot. Znodes come in the order of their creation, then the
+ * sessions as of the snapshot's end. A session with many stored request outcomes is split into
+ * several consecutive records.
  */
 export interface SnapNodesMessage {
   readonly kind: 'snapNodes'
@@ -49,23 +61,26 @@ export interface SnapAckMessage {
 }
 
 /**
- * Leader → learner: the end of the snapshot, without its sessions, which were sent before. Proposals after `tail.start`
- * follow.
+ * Leader → learner: the end of the snapshot, without its sessions, which were sent before.
+ * Proposals after `tail.start` follow.
  */
 export interface SnapEndMessage {
   readonly kind: 'snapEnd'
   readonly tail: SnapshotTail
 }
 
-/** Learner → leader: the learner has found a wrong digest, or a txn that does not fit its tree, at this zxid. */
+/**
+ * Learner → leader: the learner has found a wrong digest, or a txn that does not fit its tree, at
+ * this zxid.
+ */
 export interface DivergenceMessage {
   readonly kind: 'divergence'
   readonly zxid: Zxid
 }
 
 /**
- * Tells a member that its database is an old copy. `newest` is the newest incarnation of that database that the sender
- * knows.
+ * Tells a member that its database is an old copy. `newest` is the newest incarnation of that
+ * database that the sender knows.
  */
 export interface OldCopyMessage {
   readonly kind: 'oldCopy'
@@ -73,22 +88,25 @@ export interface OldCopyMessage {
 }
 
 /**
- * Learner → leader: the keys of its Views' watches have changed. The first one after UPTODATE has all keys, and allows
- * the leader to delay the txns that the learner does not wait for.
+ * Learner → leader: the keys of its Views' watches have changed. The first one after UPTODATE has
+ * all keys, and allows the leader to delay the txns that the learner does not wait for.
  */
 export interface WatchingMessage extends KeyChange {
   readonly kind: 'watching'
 }
 
-/** Learner → leader: a *question*, which asks for the zxid that a sync must wait for. A learner's question numbers ascend. */
+/**
+ * Learner → leader: a *question*, which asks for the zxid that a sync must wait for. A learner's
+ * question numbers ascend.
+ */
 export interface SyncMessage {
   readonly kind: 'sync'
   readonly number: number
 }
 
 /**
- * Leader → learner: when that question was sent, no member had committed a txn after `zxid`. That txn is decided. The
- * answer holds for the earlier questions too.
+ * Leader → learner: when that question was sent, no member had committed a txn after `zxid`. That
+ * txn is decided. The answer holds for the earlier questions too.
  */
 export interface SyncedMessage {
   readonly kind: 'synced'
@@ -96,12 +114,18 @@ export interface SyncedMessage {
   readonly zxid: Zxid
 }
 
-/** An instance's *standing*: what it reports to its leader, which chooses the voters from these reports (instance/vote-plan.ts). */
+/**
+ * An instance's *standing*: what it reports to its leader, which chooses the voters from these
+ * reports (instance/vote-plan.ts).
+ */
 export interface Standing {
   readonly zone: string
   /** The id of the main slot of its directory. */
   readonly mainId: number
-  /** Wall clock, ms since 1970. It only decides which of several instances gets a vote. 0 for an instance that has just restarted with its data. */
+  /**
+   * Wall clock, ms since 1970. It only decides which of several instances gets a vote. 0 for an
+   * instance that has just restarted with its data.
+   */
   readonly startedAt: number
   /** True if the instance is shutting down. */
   readonly isLeaving: boolean
@@ -112,20 +136,32 @@ export interface StandingMessage extends Standing {
   readonly kind: 'standing'
 }
 
-/** The leader's decision on whether an instance is ready (*settled*), and whether it may exit (*released*). */
+/**
+ * The leader's decision on whether an instance is ready (*settled*), and whether it may exit
+ * (*released*).
+ */
 export interface Verdict {
-  /** The instance has caught up, and no change of the voters is due. So the platform may stop another instance. */
+  /**
+   * The instance has caught up, and no change of the voters is due. So the platform may stop
+   * another instance.
+   */
   readonly isSettled: boolean
   /** The instance is shutting down, and need not wait any longer. */
   readonly isReleased: boolean
 }
 
-/** Leader → learner, among instances: the verdict has changed. A settled learner also sends one before its standing, which 0.3.0 ignores. */
+/**
+ * Leader → learner, among instances: the verdict has changed. A settled learner also sends one
+ * before its standing, which 0.3.0 ignores.
+ */
 export interface VerdictMessage extends Verdict {
   readonly kind: 'verdict'
 }
 
-/** To any peer: the oldest protocol version among the members that are linked to the sender has changed. */
+/**
+ * To any peer: the oldest protocol version among the members that are linked to the sender has
+ * changed.
+ */
 export interface OldestPeerMessage {
   readonly kind: 'oldestPeer'
   readonly protocol: number

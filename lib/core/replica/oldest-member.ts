@@ -1,24 +1,36 @@
 /**
- * Finds the oldest protocol version among the running members, so that newer ones can keep within the limits of that
- * release. Observers have no links to each other. So each member tells its peers the oldest version on its own links.
+ * Finds the oldest protocol version among the running members, so that newer ones can keep within
+ * the limits of that release. Observers have no links to each other. So each member tells its peers
+ * the oldest version on its own links.
  */
 import { OLDEST_PEER_PROTOCOL, PROTOCOL_VERSION } from '../protocol/member.js'
 import type { LinkNumber, LinkState, Links } from '../zab/links.js'
 import type { Effect } from './effect.js'
 
-/** An old member counts for this long after its links have ended, because it may only be restarting. */
+/**
+ * An old member counts for this long after its links have ended, because it may only be restarting.
+ */
 const ABSENCE_MS = 60_000
-/** The CLI joins briefly as an observer. So an old observer that connects later counts only once it has stayed for this long. */
+/**
+ * The CLI joins briefly as an observer. So an old observer that connects later counts only once it
+ * has stayed for this long.
+ */
 const VISIT_MS = 10_000
 
 export class OldestMember {
   /** The oldest version of a member that runs, or that has left less than `ABSENCE_MS` ago. */
   protocol: number = PROTOCOL_VERSION
   readonly #links: Links
-  /** The versions that were last sent and received on each link. No message means the version of this release. */
+  /**
+   * The versions that were last sent and received on each link. No message means the version of
+   * this release.
+   */
   readonly #sent = new WeakMap<LinkState, number>()
   readonly #received = new WeakMap<LinkState, number>()
-  /** The oldest version of a running member, and the time at which `protocol` may rise to that version. */
+  /**
+   * The oldest version of a running member, and the time at which `protocol` may rise to that
+   * version.
+   */
   #running: number = PROTOCOL_VERSION
   #risesAt = Infinity
   #checkedChanges = 0

@@ -27,31 +27,50 @@ export interface ReplicaOptions {
   readonly voterIds: readonly number[]
   /** Addresses of these voters, as far as they are known. */
   readonly addresses?: ReadonlyMap<number, string> | undefined
-  /** The servers of a configuration file. They supply what the stored list lacks when this replica changes it. */
+  /**
+   * The servers of a configuration file. They supply what the stored list lacks when this replica
+   * changes it.
+   */
   readonly servers?: readonly ListedServer[] | undefined
-  /** True if this replica, as a leader, refuses to list a running member under an address that the member does not advertise. */
+  /**
+   * True if this replica, as a leader, refuses to list a running member under an address that the
+   * member does not advertise.
+   */
   readonly strictAddresses?: boolean | undefined
   /**
-   * True if the members share a directory, where each occupies a numbered set of files (a slot). The lowest-numbered
-   * slots are the voters. Such voters have no addresses, and a removed voter continues as an observer.
+   * True if the members share a directory, where each occupies a numbered set of files (a slot).
+   * The lowest-numbered slots are the voters. Such voters have no addresses, and a removed voter
+   * continues as an observer.
    */
   readonly areVotersSlots?: boolean | undefined
-  /** Set if the replica finds its ensemble by itself. `voterIds` is then empty, unless its data comes from another kind of ensemble. */
+  /**
+   * Set if the replica finds its ensemble by itself. `voterIds` is then empty, unless its data
+   * comes from another kind of ensemble.
+   */
   readonly instance?: InstanceOptions | undefined
   /** True if the host wants `publish` effects. */
   readonly publishes?: boolean | undefined
   /**
-   * True if the application reads nothing before this replica first has a leader. Its Views then get no state that the
-   * leader's may replace at once (`Views`).
+   * True if the application reads nothing before this replica first has a leader. Its Views then
+   * get no state that the leader's may replace at once (`Views`).
    */
   readonly areViewsWaiting?: boolean | undefined
-  /** `undefined` if the platform cannot identify processes. Then their deaths are noticed by timeouts only. */
+  /**
+   * `undefined` if the platform cannot identify processes. Then their deaths are noticed by
+   * timeouts only.
+   */
   readonly process: ProcessIdentity | undefined
   readonly timing: ReplicaTiming
   readonly bounds: ReplicaBounds
-  /** As a leader, this replica refuses writes that grow the state past this limit. Absent: there is no limit. */
+  /**
+   * As a leader, this replica refuses writes that grow the state past this limit. Absent: there is
+   * no limit.
+   */
   readonly stateLimit?: StateLimit | undefined
-  /** Returns an equal txn that takes less memory. A leader calls it for each txn that it adds to its log. */
+  /**
+   * Returns an equal txn that takes less memory. A leader calls it for each txn that it adds to its
+   * log.
+   */
   readonly compact?: ((txn: Txn) => Txn) | undefined
   /** Compares the txns of replicas that share a tree. Absent: only their digests are compared. */
   readonly isSameTxn?: TxnComparison | undefined
@@ -67,7 +86,10 @@ export interface ReplicaBounds {
   readonly learnerWindowBytes: number
   readonly largeRequestBytes: number
   readonly counterMax: number
-  /** The only voter takes a new epoch at each of this many starts. Later it may keep its epoch (frequent-starts.ts). */
+  /**
+   * The only voter takes a new epoch at each of this many starts. Later it may keep its epoch
+   * (frequent-starts.ts).
+   */
   readonly startsWithNewEpoch: number
   /** Interval at which a leader looks for empty containers to delete, ms. */
   readonly containerIntervalMs: number
@@ -106,8 +128,8 @@ export function zabOptionsOf(options: ReplicaOptions, recovered: Recovered): Zab
     incarnation: { incarnation, incarnationKey },
     counterMax: bounds.counterMax,
     windowBytes: bounds.learnerWindowBytes,
-    // Saving the round trip of COMMIT (zab/broadcast.ts) gains no time on one machine, and the writer would get further ahead of the
-    // other processes.
+    // Saving the round trip of COMMIT (zab/broadcast.ts) gains no time on one machine, and the
+    // writer would get further ahead of the other processes.
     awaitsCommit: options.areVotersSlots,
   }
 }

@@ -1,13 +1,15 @@
 /**
- * The unsettled requests of this replica's Views, in the order of each session. A request is kept until the txn that
- * answers it is applied here.
+ * The unsettled requests of this replica's Views, in the order of each session. A request is kept
+ * until the txn that answers it is applied here.
  *
- * The replica, never the View, sends a request again to each newly established leader. The replicated session table
- * makes each request take effect exactly once (P3 in docs/reference/promises.md): a leader ignores requests that it has seen, and
- * requests that the table answers are not sent again.
+ * The replica, never the View, sends a request again to each newly established leader. The
+ * replicated session table makes each request take effect exactly once (P3 in
+ * docs/reference/promises.md): a leader ignores requests that it has seen, and requests that the
+ * table answers are not sent again.
  *
- * A session is an orphan if its View has ended (for example, when its worker thread exits) while its replica lives on.
- * Only this replica can end such a session. So it adds a closeSession after all other requests of the session.
+ * A session is an orphan if its View has ended (for example, when its worker thread exits) while
+ * its replica lives on. Only this replica can end such a session. So it adds a closeSession after
+ * all other requests of the session.
  */
 import { assert } from '../base/assert.js'
 import { Fifo } from '../base/fifo.js'
@@ -33,7 +35,10 @@ export class PendingRequests {
   /** Requests to open or attach a session, by origin. */
   readonly #creations = new Map<string, CreateSessionRequest>()
   readonly #requests = new Map<SessionId, Fifo<SessionRequest>>()
-  /** Sessions whose creation was applied here, but not yet confirmed by their View. By View, ascending by zxid. */
+  /**
+   * Sessions whose creation was applied here, but not yet confirmed by their View. By View,
+   * ascending by zxid.
+   */
   readonly #created = new Map<number, CreatedSession[]>()
   /** The end of the last snapshot that each View got, and the sessions in it. */
   readonly #snapshots = new Map<number, { readonly end: Zxid; readonly sessions: Set<SessionId> }>()
@@ -60,7 +65,10 @@ export class PendingRequests {
     this.#fresh.push(request)
   }
 
-  /** Returns false, and drops the request, if the session has been attached again since the request was made. */
+  /**
+   * Returns false, and drops the request, if the session has been attached again since the request
+   * was made.
+   */
   #addRequest(request: SessionRequest): boolean {
     const requests = this.#requests.get(request.session)
     const newest = requests?.last
@@ -77,8 +85,9 @@ export class PendingRequests {
   }
 
   /**
-   * Drops the pending requests that this txn answers. After a reload from disk, old txns are applied again. A txn that
-   * answers a session's former View must not settle requests of the session's present View.
+   * Drops the pending requests that this txn answers. After a reload from disk, old txns are
+   * applied again. A txn that answers a session's former View must not settle requests of the
+   * session's present View.
    */
   applied(zxid: Zxid, txn: Txn, tree: Tree): void {
     const { body, origin } = txn
@@ -89,8 +98,8 @@ export class PendingRequests {
     }
     if (body.kind === 'attachSession') {
       this.#onCreated(zxid, originKey(body.origin))
-      // The session has moved to another View. Leaders now ignore the former View's requests and all older attach
-      // requests for the session, so these requests are dropped.
+      // The session has moved to another View. Leaders now ignore the former View's requests and
+      // all older attach requests for the session, so these requests are dropped.
       this.#ended(body.session, zxid)
     }
     if (body.kind === 'closeSession') this.#ended(body.session, Infinity)
@@ -109,9 +118,9 @@ export class PendingRequests {
   }
 
   /**
-   * Called when that View gets the end of a snapshot. If a session was created and has ended since the View's last txn,
-   * the snapshot does not contain it, and the caller that opened it would wait forever. So the createSession request is
-   * sent again.
+   * Called when that View gets the end of a snapshot. If a session was created and has ended since
+   * the View's last txn, the snapshot does not contain it, and the caller that opened it would wait
+   * forever. So the createSession request is sent again.
    */
   reopen(view: number, { end, sessions }: SnapshotTail): void {
     this.#snapshots.set(view, { end, sessions: new Set(sessions.map(({ id }) => id)) })
@@ -119,17 +128,24 @@ export class PendingRequests {
     this.confirm(view, end)
   }
 
-  /** Returns true if the View's last snapshot has passed the session without showing it, so that it is requested again. */
+  /**
+   * Returns true if the View's last snapshot has passed the session without showing it, so that it
+   * is requested again.
+   */
   #repeatIfMissed({ zxid, request }: CreatedSession): boolean {
     const snapshot = this.#snapshots.get(request.origin.view)
-    // A request to attach an existing session is not repeated. The View sees the result in its own tree.
+    // A request to attach an existing session is not repeated. The View sees the result in its own
+    // tree.
     if (snapshot === undefined || request.attach !== undefined) return false
     if (zxid > snapshot.end || snapshot.sessions.has(zxid)) return false
     this.add(request)
     return true
   }
 
-  /** Called when the View has ended. Drops its requests for new sessions, and ends the sessions that it has. */
+  /**
+   * Called when the View has ended. Drops its requests for new sessions, and ends the sessions that
+   * it has.
+   */
   detach(view: number, tree?: Tree): void {
     this.#created.delete(view)
     this.#snapshots.delete(view)
@@ -139,14 +155,15 @@ export class PendingRequests {
   }
 
   /**
-   * Drops the pending requests that the session table shows as done or obsolete. Call it only when a leader is
-   * established and all earlier decided txns are applied. Until then, a reloaded tree may lack live sessions.
+   * Drops the pending requests that the session table shows as done or obsolete. Call it only when
+   * a leader is established and all earlier decided txns are applied. Until then, a reloaded tree
+   * may lack live sessions.
    */
   reconcile(tree: Tree): void {
     for (const [session, { first: oldest }] of this.#requests) {
       const known = tree.sessions.get(session)
-      // Drops the requests of a session that has ended or moved to another View. The requesting View sees in its own
-      // tree what happened to the session.
+      // Drops the requests of a session that has ended or moved to another View. The requesting
+      // View sees in its own tree what happened to the session.
       if (known === undefined || known.attached !== (oldest && ownerOf(oldest)))
         this.#requests.delete(session)
       else this.#settle(session, known.lastCxid)
@@ -157,8 +174,8 @@ export class PendingRequests {
       else if (attach !== undefined && tree.sessions.get(attach.session)?.attached !== attach.from)
         this.#creations.delete(key)
     }
-    // Closes the sessions whose View has ended. An earlier attempt may have been lost, if the tree that was reloaded
-    // from disk did not contain the session yet.
+    // Closes the sessions whose View has ended. An earlier attempt may have been lost, if the tree
+    // that was reloaded from disk did not contain the session yet.
     for (const session of tree.sessions.values()) this.#endOrphan(session)
   }
 
@@ -176,8 +193,8 @@ export class PendingRequests {
   }
 
   /**
-   * Drops the session's requests that predate the zxid `attached`: requests of its former Views, and requests to attach
-   * the session. `Infinity` drops all of them.
+   * Drops the session's requests that predate the zxid `attached`: requests of its former Views,
+   * and requests to attach the session. `Infinity` drops all of them.
    */
   #ended(session: SessionId, attached: Zxid): void {
     const oldest = this.#requests.get(session)?.first

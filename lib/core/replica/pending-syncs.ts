@@ -1,7 +1,8 @@
 /**
- * The `sync()` calls of this replica's Views that have no answer yet. A View batches its calls into numbered *rounds*. All new
- * rounds of one step share one *question* to the leader, which asks for the zxid to wait for (leader/sync-questions.ts). After a
- * change of leader, the question is sent again.
+ * The `sync()` calls of this replica's Views that have no answer yet. A View batches its calls into
+ * numbered *rounds*. All new rounds of one step share one *question* to the leader, which asks for
+ * the zxid to wait for (leader/sync-questions.ts). After a change of leader, the question is sent
+ * again.
  */
 import type { Zxid } from '../protocol/zxid.js'
 import type { Effect } from './effect.js'

@@ -1,6 +1,6 @@
 /**
- * Builds the state from the snapshot and the log of a backup, part by part, and makes it the beginning of a new
- * ensemble.
+ * Builds the state from the snapshot and the log of a backup, part by part, and makes it the
+ * beginning of a new ensemble.
  */
 import { assert } from '../base/assert.js'
 import { CONFIG_PATH } from '../protocol/voter-list.js'
@@ -42,8 +42,8 @@ export class Restoration {
   }
 
   /**
-   * Ends all sessions and deletes their ephemerals, because their processes belong to the old ensemble. Also empties
-   * the list of voters in `/zookeeper/config`.
+   * Ends all sessions and deletes their ephemerals, because their processes belong to the old
+   * ensemble. Also empties the list of voters in `/zookeeper/config`.
    *
    * @param wall Now, ms since 1970.
    * @param epoch The epoch that the new ensemble adopts.

@@ -1,8 +1,10 @@
 /**
- * One replica's use of a tree that other replicas of its thread may use too. docs/internals/handover.md has the rules.
+ * One replica's use of a tree that other replicas of its thread may use too.
+ * docs/internals/handover.md has the rules.
  *
- * The first replica that commits a txn applies it. Another replica is *behind the tree* until it has committed the same
- * txn, which it then compares with the first one's log entry. Usually a tree has only one replica, which is never behind.
+ * The first replica that commits a txn applies it. Another replica is *behind the tree* until it
+ * has committed the same txn, which it then compares with the first one's log entry. Usually a tree
+ * has only one replica, which is never behind.
  */
 import { LOG_BYTES_PINNED_MAX } from '../base/limits.js'
 import { formatZxid } from '../protocol/zxid.js'
@@ -82,7 +84,10 @@ export class SharedTree {
     return this.#common.users.size
   }
 
-  /** Lets another replica use the tree. Its log must be equal to the tree's history up to `position`. */
+  /**
+   * Lets another replica use the tree. Its log must be equal to the tree's history up to
+   * `position`.
+   */
   shareWith(history: History<Txn>, position: Zxid): SharedTree {
     return new SharedTree(this.#common, history, position, this.#isSameTxn)
   }
@@ -104,8 +109,9 @@ export class SharedTree {
   }
 
   /**
-   * Commits the log of a leader up to the tree's zxid. A leader must not be behind the tree, because it prepares txns and
-   * makes snapshots from the state at the end of its own log. Other roles may stay behind.
+   * Commits the log of a leader up to the tree's zxid. A leader must not be behind the tree,
+   * because it prepares txns and makes snapshots from the state at the end of its own log. Other
+   * roles may stay behind.
    *
    * @returns True if `zab` has new effects.
    * @throws SharingEndedError if the tree may be wrong, or has txns of a later leader.
@@ -129,7 +135,8 @@ export class SharedTree {
   }
 
   /**
-   * The txns that the tree has applied after `zxid`. Those that this replica has not committed yet come from the other log.
+   * The txns that the tree has applied after `zxid`. Those that this replica has not committed yet
+   * come from the other log.
    *
    * @returns `undefined` if that log no longer has them.
    */
@@ -155,7 +162,8 @@ export class SharedTree {
     this.#position = entry.zxid
     if (!isBehind) {
       this.#common.newestLog = this.#history
-      // `isSuspect` stays set if applying throws, because the txn may have changed a part of the tree.
+      // `isSuspect` stays set if applying throws, because the txn may have changed a part of the
+      // tree.
       this.#common.isSuspect = true
       const { changes } = applyDecided(this.tree, entry)
       this.#common.isSuspect = false
@@ -168,8 +176,9 @@ export class SharedTree {
   }
 
   /**
-   * This replica must keep its log after the returned zxid, so that the others can compare their txns with it. A replica
-   * that would pin more than `LOG_BYTES_PINNED_MAX` is ignored. A leader sends it a snapshot by then.
+   * This replica must keep its log after the returned zxid, so that the others can compare their
+   * txns with it. A replica that would pin more than `LOG_BYTES_PINNED_MAX` is ignored. A leader
+   * sends it a snapshot by then.
    */
   get pinned(): Zxid {
     let pinned = Infinity

@@ -1,6 +1,6 @@
 /**
- * Builds the status of a replica, and decides when to report it: at once after an important change, otherwise at
- * intervals.
+ * Builds the status of a replica, and decides when to report it: at once after an important change,
+ * otherwise at intervals.
  */
 import { PROTOCOL_VERSION } from '../protocol/member.js'
 import { CONFIG_PATH, votersIn } from '../protocol/voter-list.js'
@@ -58,7 +58,8 @@ export class Reports {
   }
 
   /**
-   * Must be called when the learners or the voters have changed. The status is then reported at the end of the step.
+   * Must be called when the learners or the voters have changed. The status is then reported at the
+   * end of the step.
    */
   changed(): void {
     this.#reporter.changed()
@@ -92,7 +93,10 @@ export class Reports {
     ]
   }
 
-  /** The reports due at the end of a step: a new list of voters, a new identity for handshakes, and the status. */
+  /**
+   * The reports due at the end of a step: a new list of voters, a new identity for handshakes, and
+   * the status.
+   */
   due(now: number, tree: Tree): Effect[] {
     const effects: Effect[] = []
     const config = tree.get(CONFIG_PATH)
@@ -147,8 +151,8 @@ class StatusReporter {
   #reported: ReportedState | undefined
   #reportedAt = -Infinity
   /**
-   * True if the last status report followed a change or a txn. More acks may arrive after such a report, so the next
-   * report is due early, after `BUSY_TICKS`.
+   * True if the last status report followed a change or a txn. More acks may arrive after such a
+   * report, so the next report is due early, after `BUSY_TICKS`.
    */
   #isBusy = false
   #isStale = false
@@ -225,7 +229,9 @@ class StatusReporter {
     return true
   }
 
-  /** This member's identity for handshakes; `undefined` if it has not changed since the last call. */
+  /**
+   * This member's identity for handshakes; `undefined` if it has not changed since the last call.
+   */
   identityOf({
     meta: { clusterId, databaseId },
     isEmpty: empty,
@@ -238,7 +244,10 @@ class StatusReporter {
   }
 }
 
-/** The status of a replica that is loading its disk: the last one, without the values that no longer hold. */
+/**
+ * The status of a replica that is loading its disk: the last one, without the values that no longer
+ * hold.
+ */
 export function unloaded(last: ReplicaStatus, waitingFor: string): ReplicaStatus {
   const peers = last.peers.map(({ id, voter }) => {
     return { ...UNKNOWN, id, voter, adopter: undefined, connected: id === last.id }
@@ -300,7 +309,8 @@ function learnerProgress(
   history: History<Txn>,
   { phase, getsProposals, acked }: Learner,
 ): Progress {
-  // Until the learner has been sent the leader's history, the two logs may differ, so the lag is unknown.
+  // Until the learner has been sent the leader's history, the two logs may differ, so the lag is
+  // unknown.
   if (!getsProposals) return { ...UNKNOWN, state: 'synchronizing' }
   const state = phase === 'serving' ? 'upToDate' : 'synchronizing'
   return { state, acked, ...lagOf(history, acked) }
@@ -314,7 +324,10 @@ function lagOf(history: History<Txn>, acked: Zxid): Pick<PeerStatus, 'lagTxns' |
   }
 }
 
-/** The leader that serves this replica: itself once established, or the leader it is up to date with. */
+/**
+ * The leader that serves this replica: itself once established, or the leader it is up to date
+ * with.
+ */
 export function leaderOf(zab: ZabMember<Txn>): number | undefined {
   if (!zab.isStarted) return undefined
   const { role, options } = zab

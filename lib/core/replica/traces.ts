@@ -1,7 +1,7 @@
 /**
- * Durations of elections and snapshots, kept until the end of the step for the Views that asked for them. The replica
- * reads no clock, so durations are computed from the times that come with its inputs. Disk writes are timed by the
- * host (see effect.ts).
+ * Durations of elections and snapshots, kept until the end of the step for the Views that asked for
+ * them. The replica reads no clock, so durations are computed from the times that come with its
+ * inputs. Disk writes are timed by the host (see effect.ts).
  */
 import type { Effect } from './effect.js'
 import type { Instant } from './input.js'

@@ -1,6 +1,6 @@
 /**
- * A *warm start*: an adopted replica begins with the tree of another replica in its thread, and reads only the end of its
- * own log. docs/internals/handover.md has the rules.
+ * A *warm start*: an adopted replica begins with the tree of another replica in its thread, and
+ * reads only the end of its own log. docs/internals/handover.md has the rules.
  */
 import type { Zxid } from '../protocol/zxid.js'
 import type { Txn } from '../tree/txn.js'
@@ -10,16 +10,16 @@ import type { Recovered } from './load.js'
 import type { SharedTree } from './shared-tree.js'
 
 /**
- * A warm start takes at most this many entries from the other log. Each adds to the pause, and they are needed only for
- * learners that lag. A learner that lags further gets a snapshot.
+ * A warm start takes at most this many entries from the other log. Each adds to the pause, and they
+ * are needed only for learners that lag. A learner that lags further gets a snapshot.
  */
 export const BORROWED_ENTRIES_MAX = 16_384
 
 /**
  * Completes the end of a log with the entries that another replica has in memory.
  *
- * @param end  The content of a database. Its entries may begin at the *join point*: the newest txn that the tree has
- *   applied and that the database knows to be decided.
+ * @param end The content of a database. Its entries may begin at the *join point*: the newest txn
+ *   that the tree has applied and that the database knows to be decided.
  * @returns The input for a warm start; `undefined` if the replica must load its disk instead.
  */
 export function warmStartOf(end: Recovered, shared: SharedTree): Recovered | undefined {
@@ -44,8 +44,9 @@ export function warmStartOf(end: Recovered, shared: SharedTree): Recovered | und
 }
 
 /**
- * Returns a registry that includes the registrations up to `base`, because their entries are not read. A decided change of
- * the voters is always stored at once, so the database's own list of voters is right.
+ * Returns a registry that includes the registrations up to `base`, because their entries are not
+ * read. A decided change of the voters is always stored at once, so the database's own list of
+ * voters is right.
  */
 function registryOf(
   { meta, base: storedBase }: Recovered,

@@ -1,6 +1,7 @@
 /**
- * Decides by access control lists and identities which operations are allowed. For a write, prepare-operation.ts
- * chooses the list to check; for a read, the session does. Before that, other code has verified the identities.
+ * Decides by access control lists and identities which operations are allowed. For a write,
+ * prepare-operation.ts chooses the list to check; for a read, the session does. Before that, other
+ * code has verified the identities.
  *
  * @see org.apache.zookeeper.server.ZooKeeperServer#checkACL
  * @see org.apache.zookeeper.server.PrepRequestProcessor#fixupACL
@@ -14,25 +15,33 @@ import { isIpRange, isIpWithin } from './ip-address.js'
 const SUPER = 'super'
 const WORLD = 'world'
 const ANYONE = 'anyone'
-/** In the list of a request, this scheme stands for the identities of the requester. Stored lists never contain it. */
+/**
+ * In the list of a request, this scheme stands for the identities of the requester. Stored lists
+ * never contain it.
+ */
 const AUTH = 'auth'
 const DIGEST = 'digest'
 const SASL = 'sasl'
 const IP = 'ip'
 const X509 = 'x509'
 
-/** No id may begin with a byte order mark. Some text decoders remove the mark, so replicas could read different ids. */
+/**
+ * No id may begin with a byte order mark. Some text decoders remove the mark, so replicas could
+ * read different ids.
+ */
 const BYTE_ORDER_MARK = '\ufeff'
 const LONE_SURROGATE = /\p{Surrogate}/u
-/** The subject of a certificate begins with a keyword or an object identifier, as in `CN=client`. */
+/**
+ * The subject of a certificate begins with a keyword or an object identifier, as in `CN=client`.
+ */
 const SUBJECT = /^ *[a-z\d][\w.]* *=/i
 
 /** Bytes that an ACL entry takes besides its scheme and id. */
 const ENTRY_BYTES = 8
 
 /**
- * True if `acl` grants one of `perms` to everybody or to an identity in `auth`. Always true for an empty list, and for
- * an identity of the scheme `super`.
+ * True if `acl` grants one of `perms` to everybody or to an identity in `auth`. Always true for an
+ * empty list, and for an identity of the scheme `super`.
  */
 export function mayDo(
   acl: readonly Acl[],
@@ -57,12 +66,12 @@ function isSame(entry: Identity, identity: Identity): boolean {
 }
 
 /**
- * Makes the list to store from the list of a request: drops duplicates, replaces `auth` by the requester's identities,
- * and checks each id by its scheme.
+ * Makes the list to store from the list of a request: drops duplicates, replaces `auth` by the
+ * requester's identities, and checks each id by its scheme.
  *
- * @returns {@link OPEN_ACL} itself for an equivalent list. `undefined` for an invalid list (INVALID_ACL): it is empty
- *   or over a limit, has an unknown scheme or an invalid id, or has `auth` although the requester has proved no
- *   identity.
+ * @returns {@link OPEN_ACL} itself for an equivalent list. `undefined` for an invalid list
+ *   (INVALID_ACL): it is empty or over a limit, has an unknown scheme or an invalid id, or has
+ *   `auth` although the requester has proved no identity.
  */
 export function expandAcl(
   acl: readonly Acl[],
@@ -84,7 +93,10 @@ export function expandAcl(
   return isOpen(kept) ? OPEN_ACL : kept
 }
 
-/** Returns the list with its password hashes hidden, unless the identities in `auth` have the ADMIN permission. */
+/**
+ * Returns the list with its password hashes hidden, unless the identities in `auth` have the ADMIN
+ * permission.
+ */
 export function maskAcl(
   acl: readonly Acl[],
   auth: readonly Identity[] | undefined,
@@ -124,9 +136,9 @@ function withoutDuplicates(acl: readonly Acl[]): readonly Acl[] {
 }
 
 /**
- * The identities that `auth` stands for: the logins of the client, and without any its certificate. An IP address does
- * not count. ZooKeeper adds the certificate to the logins. Here that would open the znodes of existing programs to all
- * users who share one certificate.
+ * The identities that `auth` stands for: the logins of the client, and without any its certificate.
+ * An IP address does not count. ZooKeeper adds the certificate to the logins. Here that would open
+ * the znodes of existing programs to all users who share one certificate.
  */
 function provedOf(auth: readonly Identity[]): Identity[] {
   const logins = auth.filter(({ scheme }) => scheme === DIGEST || scheme === SASL)

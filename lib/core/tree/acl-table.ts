@@ -1,6 +1,6 @@
 /**
- * The access control lists of a tree. Equal lists are stored once, and dropped with the last znode that uses them. This
- * only saves memory: each znode refers to its list.
+ * The access control lists of a tree. Equal lists are stored once, and dropped with the last znode
+ * that uses them. This only saves memory: each znode refers to its list.
  */
 import { assert } from '../base/assert.js'
 import { OPEN_ACL } from '../protocol/acl.js'
@@ -11,7 +11,10 @@ import { bytesOfAcl, isOpen } from './access.js'
 const LIST_BYTES = 200
 const ENTRY_BYTES = 80
 
-/** Approximate memory of a list in the table. Its text is there twice, because the key contains it too. */
+/**
+ * Approximate memory of a list in the table. Its text is there twice, because the key contains it
+ * too.
+ */
 export function heapBytesOfAcl(acl: readonly Acl[]): number {
   return isOpen(acl) ? 0 : LIST_BYTES + acl.length * ENTRY_BYTES + 2 * bytesOfAcl(acl)
 }
@@ -26,7 +29,8 @@ interface CountedAcl {
 export class AclTable {
   readonly #byKey: Map<string, CountedAcl> = new Map()
   /**
-   * The entries of `#byKey`, keyed by the list object. This lookup is faster, and most callers pass a shared list.
+   * The entries of `#byKey`, keyed by the list object. This lookup is faster, and most callers pass
+   * a shared list.
    */
   readonly #byList: Map<readonly Acl[], CountedAcl> = new Map()
   #bytes = 0
@@ -45,7 +49,10 @@ export class AclTable {
     return this.#byKey.size
   }
 
-  /** Increments the reference count of the list equal to `acl`. @returns The shared list, to store in the znode. */
+  /**
+   * Increments the reference count of the list equal to `acl`. @returns The shared list, to store
+   * in the znode.
+   */
   retain(acl: readonly Acl[]): readonly Acl[] {
     if (isOpen(acl)) return OPEN_ACL
     const known = this.#byList.get(acl) ?? this.#byKey.get(keyOf(acl))

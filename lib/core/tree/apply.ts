@@ -1,9 +1,9 @@
 /**
- * Applies a txn strictly: if the state does not fit the txn, an assertion fails and the state must not be used any
- * more.
+ * Applies a txn strictly: if the state does not fit the txn, an assertion fails and the state must
+ * not be used any more.
  *
- * The same code runs on the tree and on the overlay, and each then compares its digest with the txn's. Txns that are
- * replayed over a fuzzy snapshot use replay.ts instead.
+ * The same code runs on the tree and on the overlay, and each then compares its digest with the
+ * txn's. Txns that are replayed over a fuzzy snapshot use replay.ts instead.
  */
 import { assert, unreachable } from '../base/assert.js'
 import { ERRNO } from '../protocol/error-code.js'
@@ -49,7 +49,10 @@ export function applyTxn(store: Store, zxid: Zxid, txn: Txn): Outcome | undefine
   return outcome
 }
 
-/** Applies the txn's changes of znodes, sessions and members, but does not keep the outcome of its request. */
+/**
+ * Applies the txn's changes of znodes, sessions and members, but does not keep the outcome of its
+ * request.
+ */
 export function applyBody(store: Store, zxid: Zxid, time: number, body: TxnBody): OutcomeResult {
   switch (body.kind) {
     case 'create':
@@ -120,7 +123,10 @@ export function applyOperation(
   }
 }
 
-/** Stores the outcome of a request in its session, and drops the outcomes whose receipt the View has confirmed. */
+/**
+ * Stores the outcome of a request in its session, and drops the outcomes whose receipt the View has
+ * confirmed.
+ */
 export function keepOutcome(store: Store, zxid: Zxid, origin: TxnOrigin, outcome: Outcome): void {
   const session = store.changeSession(origin.session)
   assert(session !== undefined, 'the session of an applied request must exist')
@@ -274,8 +280,8 @@ function applyRegister(store: Store, zxid: Zxid, txn: RegisterTxn): void {
 }
 
 /**
- * The version after `version`. It has 32 bits, wraps through the negative numbers and skips −1, which means "any
- * version" (ZOOKEEPER-4743).
+ * The version after `version`. It has 32 bits, wraps through the negative numbers and skips −1,
+ * which means "any version" (ZOOKEEPER-4743).
  */
 export function nextVersion(version: number): number {
   const next = (version + 1) | 0

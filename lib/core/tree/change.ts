@@ -5,21 +5,27 @@ import type { Outcome, SessionId } from '../protocol/request.js'
 import type { Znode } from './znode.js'
 
 /**
- * One change of one znode. Changes are in the order in which they were made. `created` and `deleted` also change the
- * parent's children.
+ * One change of one znode. Changes are in the order in which they were made. `created` and
+ * `deleted` also change the parent's children.
  */
 export interface Change {
   readonly kind: 'created' | 'deleted' | 'data'
   readonly path: string
   /** Path of the parent; for the root, the root itself. */
   readonly parent: string
-  /** The znode's ACL, just before a deletion or just after any other change. Absent: open to everybody. */
+  /**
+   * The znode's ACL, just before a deletion or just after any other change. Absent: open to
+   * everybody.
+   */
   readonly acl?: readonly Acl[] | undefined
   /** The parent's ACL. Absent if the parent is open to everybody, and for a `data` change. */
   readonly parentAcl?: readonly Acl[] | undefined
 }
 
-/** `znode` and `parent` must have their state just before a deletion, or just after any other change. */
+/**
+ * `znode` and `parent` must have their state just before a deletion, or just after any other
+ * change.
+ */
 export function changeOf(
   kind: Change['kind'],
   path: string,
@@ -39,9 +45,15 @@ export function changeOf(
 }
 
 export interface Applied {
-  /** Empty in fuzzy replay: the state must stay hidden until the replay reaches the snapshot's end zxid. */
+  /**
+   * Empty in fuzzy replay: the state must stay hidden until the replay reaches the snapshot's end
+   * zxid.
+   */
   readonly changes: readonly Change[]
-  /** The outcome of the request that the txn answers; `undefined` if it answers none, and in fuzzy replay. */
+  /**
+   * The outcome of the request that the txn answers; `undefined` if it answers none, and in fuzzy
+   * replay.
+   */
   readonly outcome: Outcome | undefined
   /** The session that was created or closed. */
   readonly session: SessionId | undefined

@@ -1,4 +1,7 @@
-/** Checks a tree by recounting its znodes, sessions and members. For tests, the simulator and app/tools/inspect.ts. */
+/**
+ * Checks a tree by recounting its znodes, sessions and members. For tests, the simulator and
+ * app/tools/inspect.ts.
+ */
 import { assert } from '../base/assert.js'
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'

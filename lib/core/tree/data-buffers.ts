@@ -1,9 +1,10 @@
 /**
  * Keeps the memory of a tree's data in proportion to that data.
  *
- * Small values arrive as parts of larger buffers (shell/wire/slab.ts), and one value keeps its whole buffer in memory. So this
- * class counts how much of each buffer the tree still uses. It copies the values out of buffers that are less than half
- * used. It waits until there are enough of those, because most of them become empty by themselves.
+ * Small values arrive as parts of larger buffers (shell/wire/slab.ts), and one value keeps its
+ * whole buffer in memory. So this class counts how much of each buffer the tree still uses. It
+ * copies the values out of buffers that are less than half used. It waits until there are enough of
+ * those, because most of them become empty by themselves.
  */
 import { SPARSE_BYTES_MAX } from '../base/limits.js'
 
@@ -13,10 +14,15 @@ const BUFFER_BYTES = 8192
 const SHARING_BYTES_MAX = BUFFER_BYTES / 4
 const EMPTY = new Uint8Array(0)
 
-/** The part of a znode that this class uses. It may replace the data by an equal copy at any change of the tree. */
+/**
+ * The part of a znode that this class uses. It may replace the data by an equal copy at any change
+ * of the tree.
+ */
 export interface DataOwner {
   peekData(): Uint8Array | undefined
-  /** Replaces the data by equal bytes. With `sharing`, the znode is added to that buffer's `owners`. */
+  /**
+   * Replaces the data by equal bytes. With `sharing`, the znode is added to that buffer's `owners`.
+   */
   placeData(data: Uint8Array, sharing: Sharing | undefined): void
   /** Removes the znode from the `owners` of its shared buffer, and returns that buffer. */
   leaveSharing(): Sharing | undefined
@@ -26,7 +32,9 @@ export interface DataOwner {
 export interface Sharing {
   readonly buffer: ArrayBufferLike
   readonly sizeBytes: number
-  /** The row number (rows.ts) of each of these znodes; −1 for a znode whose data is no longer here. */
+  /**
+   * The row number (rows.ts) of each of these znodes; −1 for a znode whose data is no longer here.
+   */
   readonly owners: number[]
   usedBytes: number
   /** `filling`: more values may come. `sparse`: less than half is used. */

@@ -1,7 +1,8 @@
 /**
- * Fires watches after a snapshot from the leader has replaced the state by a newer one. The txns between the two states
- * are unknown, so the events follow from a comparison of the states: at most one event per path and kind, all with the
- * later state's zxid. If a znode's czxid has changed, the znode was deleted and created again.
+ * Fires watches after a snapshot from the leader has replaced the state by a newer one. The txns
+ * between the two states are unknown, so the events follow from a comparison of the states: at most
+ * one event per path and kind, all with the later state's zxid. If a znode's czxid has changed, the
+ * znode was deleted and created again.
  */
 import { assert } from '../base/assert.js'
 import { OPEN_ACL } from '../protocol/acl.js'
@@ -26,8 +27,9 @@ interface Deletion {
 }
 
 /**
- * Fires the watches for the difference, and removes the one-shot ones among them from the table. Deletions come first,
- * children before their parents, then all other changes in the order of their zxids.
+ * Fires the watches for the difference, and removes the one-shot ones among them from the table.
+ * Deletions come first, children before their parents, then all other changes in the order of their
+ * zxids.
  *
  * Compares only watched paths, and the subtrees of recursively watched ones.
  *
@@ -45,7 +47,8 @@ export function difference<W>(
   for (const path of interestingPaths(before, after, watches)) {
     compare(path, before.get(path), after.get(path), deletions, updates)
   }
-  // Path length breaks ties, because one multi can create a parent and its child with the same zxid.
+  // Path length breaks ties, because one multi can create a parent and its child with the same
+  // zxid.
   deletions.sort((left, right) => right.at - left.at || right.path.length - left.path.length)
   updates.sort((left, right) => left.at - right.at || left.path.length - right.path.length)
 
@@ -77,7 +80,8 @@ function compare(
   if (old !== undefined && !survived) deletions.push({ at: old.czxid, path })
   if (now === undefined) return
   if (!survived) updates.push({ at: now.czxid, kind: 'created', path })
-  // At creation, mzxid and pzxid equal czxid. So for a new znode, a comparison with czxid finds any later change.
+  // At creation, mzxid and pzxid equal czxid. So for a new znode, a comparison with czxid finds any
+  // later change.
   const base = survived ? old : { mzxid: now.czxid, pzxid: now.czxid }
   if (now.mzxid !== base.mzxid) updates.push({ at: now.mzxid, kind: 'data', path })
   if (now.pzxid !== base.pzxid) updates.push({ at: now.pzxid, kind: 'children', path })

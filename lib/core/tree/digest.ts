@@ -1,9 +1,10 @@
 /**
- * The digest of the replicated state: the sum, modulo 2^52, of one hash for each znode, session, kept outcome and
- * member (AdHash). A change costs one subtraction and one addition, and the order of the items does not matter.
+ * The digest of the replicated state: the sum, modulo 2^52, of one hash for each znode, session,
+ * kept outcome and member (AdHash). A change costs one subtraction and one addition, and the order
+ * of the items does not matter.
  *
- * It detects replicas that diverged by a defect or a flipped bit. It does not protect against forgery: any client that
- * can write can make collisions.
+ * It detects replicas that diverged by a defect or a flipped bit. It does not protect against
+ * forgery: any client that can write can make collisions.
  */
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
@@ -19,7 +20,8 @@ const MODULUS = 2 ** 52
 const WORD = 2 ** 32
 const HIGH_BITS = 0xf_ffff
 
-// Tags for the kinds of hashed items, so that equal numbers of different kinds have different hashes.
+// Tags for the kinds of hashed items, so that equal numbers of different kinds have different
+// hashes.
 const TEXT = 1
 const DATA = 2
 const NO_DATA = 3
@@ -35,7 +37,10 @@ const ACL_ENTRY = 11
 const LOW_SEED = 0x2545_f491
 const HIGH_SEED = 0x6c07_8965
 
-/** `hashData` copies data up to this size into one reused block. That is faster than a new DataView for each call. */
+/**
+ * `hashData` copies data up to this size into one reused block. That is faster than a new DataView
+ * for each call.
+ */
 const BLOCK_BYTES = 256
 const block = new Uint8Array(BLOCK_BYTES)
 const blockWords = new DataView(block.buffer)
@@ -57,7 +62,10 @@ export function hashIdentity(path: string, czxid: number, ctime: number, owner: 
   return hashNumbers(IDENTITY, hashText(path), czxid, ctime, owner)
 }
 
-/** Hash of the part that setData changes. It reads all of `data`, so it is computed once per version. */
+/**
+ * Hash of the part that setData changes. It reads all of `data`, so it is computed once per
+ * version.
+ */
 export function hashContent(
   data: Uint8Array | undefined,
   mzxid: number,
@@ -67,7 +75,10 @@ export function hashContent(
   return hashNumbers(CONTENT, hashData(data), mzxid, mtime, version)
 }
 
-/** Hash of a whole znode. It leaves out the number of children, because the children's own hashes are in the sum. */
+/**
+ * Hash of a whole znode. It leaves out the number of children, because the children's own hashes
+ * are in the sum.
+ */
 export function hashZnode(
   identity: Digest,
   content: Digest,
@@ -85,8 +96,9 @@ interface Access {
 }
 
 /**
- * Hash of a znode's ACL, ACL version and retention; 0 if all three have their defaults. The result is added to the
- * znode's hash. It includes `identity`, so that equal properties of two znodes have different hashes.
+ * Hash of a znode's ACL, ACL version and retention; 0 if all three have their defaults. The result
+ * is added to the znode's hash. It includes `identity`, so that equal properties of two znodes have
+ * different hashes.
  */
 export function hashAccess(identity: Digest, { acl, aversion, retention }: Access): Digest {
   if (acl === OPEN_ACL && aversion === 0 && retention === KEPT) return 0
@@ -113,7 +125,10 @@ export function hashSessionIdentity(
   return hashNumbers(SESSION, id, timeoutMs, asked, 0)
 }
 
-/** Extends the hash of a gateway client's session by its password and the zxid at which it came to its current View. */
+/**
+ * Extends the hash of a gateway client's session by its password and the zxid at which it came to
+ * its current View.
+ */
 export function hashRemote(identity: Digest, attached: Zxid, password: Uint8Array): Digest {
   return hashNumbers(SESSION, identity, attached, hashData(password), 1)
 }
@@ -123,7 +138,9 @@ export function hashSession(identity: Digest, lastCxid: number): Digest {
   return hashNumbers(SESSION, identity, lastCxid, 0, 0)
 }
 
-/** Hash of a kept outcome. Paths and stats in it follow from the txns, so they are not hashed again. */
+/**
+ * Hash of a kept outcome. Paths and stats in it follow from the txns, so they are not hashed again.
+ */
 export function hashOutcome(session: SessionId, cxid: number, outcome: Outcome): Digest {
   return hashNumbers(OUTCOME, session, cxid, outcome.zxid, outcomeNumber(outcome))
 }
@@ -138,7 +155,10 @@ export function hashMember(member: MemberRecord): Digest {
   return hashNumbers(MEMBER, member.replica, incarnation, incarnationKey, hashText(text))
 }
 
-/** Hash of bytes, read as little-endian words of 4 bytes. `undefined` and empty data have different hashes. */
+/**
+ * Hash of bytes, read as little-endian words of 4 bytes. `undefined` and empty data have different
+ * hashes.
+ */
 export function hashData(data: Uint8Array | undefined): Digest {
   if (data === undefined) return hashNumbers(NO_DATA, 0, 0, 0, 0)
   const { length } = data
@@ -192,7 +212,8 @@ function hashNumbers(kind: number, a: number, b: number, c: number, d: number): 
 }
 
 /**
- * An outcome as a number to hash: 0 for success, or else the error code combined with a multi's failing index and size.
+ * An outcome as a number to hash: 0 for success, or else the error code combined with a multi's
+ * failing index and size.
  */
 function outcomeNumber(outcome: Outcome): number {
   if (outcome.kind === 'ok') return 0
@@ -210,7 +231,9 @@ function mixHigh(lane: number, word: number): number {
   return product ^ (product >>> 13)
 }
 
-/** Mixes both words so that every input bit affects every result bit, and keeps 52 of the 64 bits. */
+/**
+ * Mixes both words so that every input bit affects every result bit, and keeps 52 of the 64 bits.
+ */
 function finish(low: number, high: number): Digest {
   const first = scramble(low ^ Math.imul(high, 0xc2b2_ae3d))
   const second = scramble(high ^ Math.imul(first, 0x27d4_eb2f))

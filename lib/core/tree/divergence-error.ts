@@ -6,8 +6,8 @@ import type { Zxid } from '../protocol/zxid.js'
 import type { Digest } from './txn.js'
 
 /**
- * After the txn at `zxid`, the state's digest differs from the leader's. The code that catches this error must
- * stop serving from that tree and load it again (P9 in docs/reference/promises.md).
+ * After the txn at `zxid`, the state's digest differs from the leader's. The code that catches this
+ * error must stop serving from that tree and load it again (P9 in docs/reference/promises.md).
  */
 export class DivergenceError extends Error {
   override readonly name = 'DivergenceError'

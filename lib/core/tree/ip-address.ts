@@ -1,8 +1,9 @@
 /**
- * Matches IPv4 and IPv6 addresses against ranges with a prefix length, for the scheme `ip` of access control lists. It
- * resolves no names.
+ * Matches IPv4 and IPv6 addresses against ranges with a prefix length, for the scheme `ip` of
+ * access control lists. It resolves no names.
  *
- * An IPv4 address equals its mapped form `::ffff:1.2.3.4`, because a dual-stack socket reports that form.
+ * An IPv4 address equals its mapped form `::ffff:1.2.3.4`, because a dual-stack socket reports that
+ * form.
  */
 
 /** The eight 16-bit groups of an address. */
@@ -92,7 +93,10 @@ function groupsOfV6(address: string): Groups | undefined {
   return [...head, ...Array.from({ length: missing }, () => 0), ...rest]
 }
 
-/** Parses groups separated by single colons. At the end of the address the last one may be an IPv4 address. */
+/**
+ * Parses groups separated by single colons. At the end of the address the last one may be an IPv4
+ * address.
+ */
 function hexadecimals(text: string, isEnd: boolean): number[] | undefined {
   if (text === '') return []
   const groups: number[] = []
@@ -108,7 +112,9 @@ function hexadecimals(text: string, isEnd: boolean): number[] | undefined {
   return groups
 }
 
-/** Parses one to three decimal digits. `undefined` for any other text, and for a number above `max`. */
+/**
+ * Parses one to three decimal digits. `undefined` for any other text, and for a number above `max`.
+ */
 function numberOf(text: string, max: number): number | undefined {
   if (!/^[0-9]{1,3}$/.test(text)) return undefined
   const number = Number(text)

@@ -1,8 +1,9 @@
 /**
  * The outcomes that one session keeps until its View confirms them, oldest first.
  *
- * Every tree keeps an outcome for each request in flight. As objects, an outcome and its stat are eleven allocations that
- * survive the collections of the young generation. So the common outcomes are stored as rows of numbers in one array.
+ * Every tree keeps an outcome for each request in flight. As objects, an outcome and its stat are
+ * eleven allocations that survive the collections of the young generation. So the common outcomes
+ * are stored as rows of numbers in one array.
  */
 import type { Outcome, OutcomeResult } from '../protocol/request.js'
 import type { Stat } from '../protocol/stat.js'
@@ -93,7 +94,10 @@ export class KeptOutcomes {
     return (this.#first + index) & (this.#objects.length - 1)
   }
 
-  /** Ensures capacity for one more row. The ring shrinks slowly, because each batch of a busy session fills and empties it. */
+  /**
+   * Ensures capacity for one more row. The ring shrinks slowly, because each batch of a busy
+   * session fills and empties it.
+   */
   #fit(): void {
     const capacity = this.#objects.length
     this.#sparsePushes = 4 * (this.#length + 1) <= capacity ? this.#sparsePushes + 1 : 0
@@ -137,7 +141,10 @@ function writeStat(rows: number[], at: number, stat: Stat): void {
   rows[at + 10] = stat.numChildren
 }
 
-/** `Math.trunc` returns a small integer unboxed. One boxed value would make V8 box that field in every later stat. */
+/**
+ * `Math.trunc` returns a small integer unboxed. One boxed value would make V8 box that field in
+ * every later stat.
+ */
 function readStat(rows: readonly number[], at: number): Stat {
   return Object.freeze({
     czxid: rows[at]!,

@@ -1,10 +1,10 @@
 /**
- * Quotas limit the number of znodes and the bytes of data in a subtree. As in ZooKeeper, znodes below {@link
- * QUOTA_PATH} set them. The usage is counted as txns are applied. The usage can be recomputed from the znodes, so it is
- * neither stored nor part of the digest.
+ * Quotas limit the number of znodes and the bytes of data in a subtree. As in ZooKeeper, znodes
+ * below {@link QUOTA_PATH} set them. The usage is counted as txns are applied. The usage can be
+ * recomputed from the znodes, so it is neither stored nor part of the digest.
  *
- * A quota counts its whole subtree, including the top znode. Nested quotas all apply (ZooKeeper checks only the lowest
- * one, and its tools refuse nested ones).
+ * A quota counts its whole subtree, including the top znode. Nested quotas all apply (ZooKeeper
+ * checks only the lowest one, and its tools refuse nested ones).
  *
  * @see org.apache.zookeeper.server.DataTree#updateQuotaStat, ZooKeeperServer#checkQuota
  */
@@ -52,7 +52,10 @@ export class Quotas {
     return this.#quotas.get(path)
   }
 
-  /** Sets a quota's limits from `data` if `path` is its `zookeeper_limits` znode. `usageOf` counts a subtree. */
+  /**
+   * Sets a quota's limits from `data` if `path` is its `zookeeper_limits` znode. `usageOf` counts a
+   * subtree.
+   */
   limit(path: string, data: Uint8Array | undefined, usageOf: (root: string) => Usage): void {
     const root = quotaRoot(path, LIMITS)
     if (root === undefined) return
@@ -131,8 +134,9 @@ export interface CountedTree {
 }
 
 /**
- * If `path` is the `zookeeper_stats` znode of a quota, returns the quota's current usage as text. Readers get this text
- * instead of the znode's stored data. Returns `undefined` for every other znode.
+ * If `path` is the `zookeeper_stats` znode of a quota, returns the quota's current usage as text.
+ * Readers get this text instead of the znode's stored data. Returns `undefined` for every other
+ * znode.
  */
 export function quotaStatsData(tree: CountedTree, path: string): Uint8Array | undefined {
   if (tree.quotas.all.size === 0) return undefined
@@ -141,7 +145,10 @@ export function quotaStatsData(tree: CountedTree, path: string): Uint8Array | un
   return quota && formatUsage(quota.count, quota.bytes)
 }
 
-/** False if `path` is a quota's limits or stats znode, and either the quota is for `/` or `data` cannot be parsed. */
+/**
+ * False if `path` is a quota's limits or stats znode, and either the quota is for `/` or `data`
+ * cannot be parsed.
+ */
 export function isQuotaData(path: string, data: Uint8Array | undefined): boolean {
   if (!path.startsWith(PREFIX) || !(path.endsWith(LIMITS) || path.endsWith(STATS))) return true
   if (path.lastIndexOf('/') < PREFIX.length) return false
@@ -149,8 +156,8 @@ export function isQuotaData(path: string, data: Uint8Array | undefined): boolean
 }
 
 /**
- * True if `Session.setQuota` has set the quota of `root`. That method leaves the quota's `zookeeper_stats` znode
- * without data, whereas ZooKeeper's tools write data there.
+ * True if `Session.setQuota` has set the quota of `root`. That method leaves the quota's
+ * `zookeeper_stats` znode without data, whereas ZooKeeper's tools write data there.
  */
 export function isSetBySession(tree: Pick<CountedTree, 'get'>, root: string): boolean {
   const stats = tree.get(QUOTA_PATH + root + STATS)
@@ -195,14 +202,20 @@ function* subtree(
   }
 }
 
-/** Maps `/zookeeper/quota/a/b` + `name` to `/a/b`. `undefined` for a path of another form; `/` cannot have a quota. */
+/**
+ * Maps `/zookeeper/quota/a/b` + `name` to `/a/b`. `undefined` for a path of another form; `/`
+ * cannot have a quota.
+ */
 function quotaRoot(path: string, name: string): string | undefined {
   if (!path.startsWith(PREFIX) || !path.endsWith(name)) return undefined
   const root = path.slice(QUOTA_PATH.length, -name.length)
   return root === '' ? undefined : root
 }
 
-/** −1 means no limit. A soft limit is only displayed; a hard limit refuses writes that would exceed it. */
+/**
+ * −1 means no limit. A soft limit is only displayed; a hard limit refuses writes that would exceed
+ * it.
+ */
 export interface QuotaLimits {
   readonly count: number
   readonly bytes: number
@@ -222,9 +235,11 @@ const TEXT_BYTES_MAX = 1024
 
 /**
  * Parses the text of ZooKeeper's tools: `count=5,bytes=100`, and for hard limits
- * `count=-1,bytes=-1=;byteHardLimit=100;countHardLimit=5`. The odd `=` makes old parsers ignore the rest.
+ * `count=-1,bytes=-1=;byteHardLimit=100;countHardLimit=5`. The odd `=` makes old parsers ignore the
+ * rest.
  *
- * @returns `undefined` if the text is too long or not a list of key=number pairs. Missing data means no limits.
+ * @returns `undefined` if the text is too long or not a list of key=number pairs. Missing data
+ *   means no limits.
  * @see org.apache.zookeeper.StatsTrack
  */
 export function parseLimits(data: Uint8Array | undefined): QuotaLimits | undefined {

@@ -1,6 +1,6 @@
 /**
- * The rows of a snapshot: znodes, sessions and members as plain data, independent of the classes in memory. Znode rows
- * are in the order of creation, so a parent comes before its children.
+ * The rows of a snapshot: znodes, sessions and members as plain data, independent of the classes in
+ * memory. Znode rows are in the order of creation, so a parent comes before its children.
  */
 import type { Incarnation, ProcessIdentity } from '../protocol/member.js'
 import type { Outcome, SessionId, SessionOrigin, ZnodeProperties } from '../protocol/request.js'
@@ -36,7 +36,10 @@ export interface SessionRecord {
   readonly lastCxid: number
   /** Set only for the session of a gateway's client. */
   readonly password?: Uint8Array | undefined
-  /** zxid of the txn that gave the session to its present View. Absent if the session has never moved. */
+  /**
+   * zxid of the txn that gave the session to its present View. Absent if the session has never
+   * moved.
+   */
   readonly attached?: Zxid | undefined
   readonly outcomes: readonly KeptOutcome[]
 }
@@ -47,11 +50,14 @@ export interface MemberRecord {
   readonly process: ProcessIdentity | undefined
 }
 
-/** The replicated state without the znodes. It is small, so it is copied in one piece at the end of the snapshot. */
+/**
+ * The replicated state without the znodes. It is small, so it is copied in one piece at the end of
+ * the snapshot.
+ */
 export interface SnapshotTail {
   /**
-   * Each znode row shows the znode as it was at some moment between `start` and `end`. After a replay of the log
-   * (start, end], all znodes are as they were at `end`.
+   * Each znode row shows the znode as it was at some moment between `start` and `end`. After a
+   * replay of the log (start, end], all znodes are as they were at `end`.
    */
   readonly start: Zxid
   readonly end: Zxid
@@ -71,7 +77,8 @@ export interface RecoveredSnapshot {
 }
 
 /**
- * A storage write for a snapshot. `snapshot` is its id, unique in a database. An incomplete snapshot must not be read.
+ * A storage write for a snapshot. `snapshot` is its id, unique in a database. An incomplete
+ * snapshot must not be read.
  */
 export type SnapshotWrite =
   | {
@@ -79,7 +86,10 @@ export type SnapshotWrite =
       readonly snapshot: number
       readonly nodes: readonly ZnodeRecord[]
     }
-  /** Recovery starts from this snapshot from now on. All other snapshots may be deleted later, in slices. */
+  /**
+   * Recovery starts from this snapshot from now on. All other snapshots may be deleted later, in
+   * slices.
+   */
   | { readonly kind: 'snapshotComplete'; readonly snapshot: number; readonly tail: SnapshotTail }
   | { readonly kind: 'snapshotAbort'; readonly snapshot: number }
   /** Deletes every log entry up to `upTo`. A complete snapshot with start ≥ upTo exists. */

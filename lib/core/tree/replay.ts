@@ -1,12 +1,14 @@
 /**
- * Applies a txn over a fuzzy snapshot: a snapshot that was written while txns were being applied. Each of its znodes
- * may show the state at a different zxid between the snapshot's `start` and `end`.
+ * Applies a txn over a fuzzy snapshot: a snapshot that was written while txns were being applied.
+ * Each of its znodes may show the state at a different zxid between the snapshot's `start` and
+ * `end`.
  *
- * The state may already include this txn or later ones, so nothing is asserted. Txns hold absolute values. So after the
- * txn at `end` every znode is exact. Sessions, outcomes and members are not changed: the snapshot's tail holds them as
- * of its end.
+ * The state may already include this txn or later ones, so nothing is asserted. Txns hold absolute
+ * values. So after the txn at `end` every znode is exact. Sessions, outcomes and members are not
+ * changed: the snapshot's tail holds them as of its end.
  *
- * @see ZOOKEEPER-3125, 3145, 3249, 1046: what goes wrong if the parents' counters are not replayed too
+ * @see ZOOKEEPER-3125, 3145, 3249, 1046: what goes wrong if the parents' counters are not replayed
+ *   too
  */
 import { unreachable } from '../base/assert.js'
 import { parentOf } from '../protocol/path.js'
@@ -82,9 +84,9 @@ function replayOperation(tree: FuzzyTree, zxid: Zxid, time: number, operation: O
 }
 
 /**
- * If the znode exists already, replaces it by one without children. Children that exist at the snapshot's end were
- * created after this txn, so the log creates them again. The new znode is last in the tree's map, which must keep the
- * order of creation.
+ * If the znode exists already, replaces it by one without children. Children that exist at the
+ * snapshot's end were created after this txn, so the log creates them again. The new znode is last
+ * in the tree's map, which must keep the order of creation.
  */
 function replayCreate(tree: FuzzyTree, zxid: Zxid, time: number, txn: CreateTxn): void {
   const parentPath = parentOf(txn.path)
@@ -95,7 +97,8 @@ function replayCreate(tree: FuzzyTree, zxid: Zxid, time: number, txn: CreateTxn)
   const znode = createZnode(tree.rows, txn, zxid, time)
   tree.insert(txn.path, znode, parentPath, parent)
   tree.digest = addDigest(tree.digest, znode.hash)
-  // If the parent is missing, it was deleted before the snapshot reached it. A later txn then deletes this child too.
+  // If the parent is missing, it was deleted before the snapshot reached it. A later txn then
+  // deletes this child too.
   if (parent !== undefined) updateParent(tree, parent, txn.parentCreated, zxid)
 }
 
@@ -104,7 +107,8 @@ function replayDelete(tree: FuzzyTree, zxid: Zxid, path: string): void {
   const parent = tree.get(parentPath)
   const znode = tree.get(path)
   if (znode !== undefined) removeHashed(tree, path, znode, parentPath, parent)
-  // Set the parent's pzxid even if the znode is missing: the parent's row may predate this delete (ZOOKEEPER-3125).
+  // Set the parent's pzxid even if the znode is missing: the parent's row may predate this delete
+  // (ZOOKEEPER-3125).
   if (parent !== undefined) updateParent(tree, parent, parent.created, zxid)
 }
 

@@ -1,6 +1,7 @@
 /**
- * Columnar storage for znodes. Each znode is a row, and rows are grouped into pages, which have one array per column. Numbers are in
- * typed arrays, outside the heap, so the garbage collector sees only a znode's path. Only znode.ts writes the rows.
+ * Columnar storage for znodes. Each znode is a row, and rows are grouped into pages, which have one
+ * array per column. Numbers are in typed arrays, outside the heap, so the garbage collector sees
+ * only a znode's path. Only znode.ts writes the rows.
  */
 import type { Acl } from '../protocol/acl.js'
 import type { SessionId } from '../protocol/request.js'
@@ -24,8 +25,9 @@ export interface Family {
   count: number
   pzxid: Zxid
   /**
-   * The row of the oldest child; −1 for none. The children form a circular linked list (the ring) in the order of their creation.
-   * With a `Set` of their names, loading a large tree takes a third longer.
+   * The row of the oldest child; −1 for none. The children form a circular linked list (the ring)
+   * in the order of their creation. With a `Set` of their names, loading a large tree takes a third
+   * longer.
    */
   first: number
   /** The cache of `childNames`. */
@@ -47,7 +49,10 @@ export type Column<T> = (T | undefined)[]
 /** All pages share this column until they store a value in it. */
 const BLANK: undefined[] = Array.from({ length: PAGE_ROWS })
 
-/** Stores `value` at `at`, and returns the column, which is a copy if it was `BLANK`. The caller stores the result in its page. */
+/**
+ * Stores `value` at `at`, and returns the column, which is a copy if it was `BLANK`. The caller
+ * stores the result in its page.
+ */
 export function withValue<T>(column: Column<T>, at: number, value: T | undefined): Column<T> {
   if (column === BLANK && value === undefined) return column
   const own = column === BLANK ? column.slice() : column
@@ -61,7 +66,9 @@ export class Page {
   stats: Column<Stat> = BLANK
   jsons: Column<unknown> = BLANK
   texts: Column<string> = BLANK
-  /** Data in a shared buffer has no view until it is read as bytes, because a view takes 100 bytes. */
+  /**
+   * Data in a shared buffer has no view until it is read as bytes, because a view takes 100 bytes.
+   */
   readonly views: Column<Uint8Array> = BLANK.slice()
   sharings: Column<Sharing> = BLANK
   families: Column<Family> = BLANK

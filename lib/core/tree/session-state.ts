@@ -1,6 +1,7 @@
 /**
- * One session in the replicated state: its last request, and the outcomes that its View has not confirmed. Whether the
- * session is alive is not part of the state: the leader decides that by its clock.
+ * One session in the replicated state: its last request, and the outcomes that its View has not
+ * confirmed. Whether the session is alive is not part of the state: the leader decides that by its
+ * clock.
  */
 import { assert } from '../base/assert.js'
 import type { Outcome, SessionId, SessionOrigin } from '../protocol/request.js'
@@ -21,7 +22,10 @@ import type { Digest } from './txn.js'
 export class SessionState implements SessionSlot {
   readonly id: SessionId
   readonly timeoutMs: number
-  /** Set for a remote session (of a gateway's client). With the password, the client can move it to another View. */
+  /**
+   * Set for a remote session (of a gateway's client). With the password, the client can move it to
+   * another View.
+   */
   readonly password: Uint8Array | undefined
   /** Paths of the ephemerals that the session owns. */
   readonly ephemerals: Set<string> = new Set()
@@ -55,7 +59,10 @@ export class SessionState implements SessionSlot {
     this.#identity = identityOf(id, timeoutMs, origin, password, attached)
   }
 
-  /** The View to which the session belongs, and the request of that View that created or attached the session. */
+  /**
+   * The View to which the session belongs, and the request of that View that created or attached
+   * the session.
+   */
   get origin(): SessionOrigin {
     return this.#origin
   }
@@ -82,7 +89,10 @@ export class SessionState implements SessionSlot {
     return addDigest(hashSession(this.#identity, this.lastCxid), this.outcomesDigest)
   }
 
-  /** Moves the session to another View. The session's cxids restart at 1, and its stored outcomes are dropped. */
+  /**
+   * Moves the session to another View. The session's cxids restart at 1, and its stored outcomes
+   * are dropped.
+   */
   attach(origin: SessionOrigin, zxid: Zxid): void {
     assert(zxid > this.#attached, 'a session’s moves between Views must be in zxid order')
     this.#origin = origin

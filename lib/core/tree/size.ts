@@ -21,7 +21,10 @@ export interface StateSize {
 /** Returns the greatest allowed `bytes` for a state with this share of data. */
 export type StateLimit = (size: StateSize) => number
 
-/** Length of the paths, plus bytes of the data and ACLs. The limits for requests apply to this number. */
+/**
+ * Length of the paths, plus bytes of the data and ACLs. The limits for requests apply to this
+ * number.
+ */
 export function payloadBytes(body: RequestBody | TxnBody | Operation | OperationTxn): number {
   if (body.kind === 'multi') return sum<Operation | OperationTxn>(body.operations, payloadBytes)
   const path = 'path' in body ? body.path.length : 0
@@ -29,7 +32,10 @@ export function payloadBytes(body: RequestBody | TxnBody | Operation | Operation
   return path + data + ('acl' in body && body.acl !== undefined ? bytesOfAcl(body.acl) : 0)
 }
 
-/** Approximate size of a txn in bytes, for flow control and the size of the log. Correctness never depends on it. */
+/**
+ * Approximate size of a txn in bytes, for flow control and the size of the log. Correctness never
+ * depends on it.
+ */
 export function sizeOfTxn(txn: Txn): number {
   return txn.approximateBytes ?? ENVELOPE_BYTES + sizeOfBody(txn.body)
 }

@@ -13,7 +13,10 @@ import type { Store } from './store.js'
 import type { OperationTxn, SetAclTxn } from './txn.js'
 
 export interface Growth extends StateSize {
-  /** True if the write creates an ephemeral, a container or an implicit parent. Such znodes are deleted after use. */
+  /**
+   * True if the write creates an ephemeral, a container or an implicit parent. Such znodes are
+   * deleted after use.
+   */
   readonly isTemporary?: boolean
   /** True if the write deletes a znode that is not ephemeral. */
   readonly isReplacing?: boolean
@@ -35,7 +38,10 @@ export function addSizes(one: Growth, other: Growth): Growth {
   }
 }
 
-/** The change of the size by an operation that the overlay has not applied yet. Negative if the state shrinks. */
+/**
+ * The change of the size by an operation that the overlay has not applied yet. Negative if the
+ * state shrinks.
+ */
 export function growthBy(overlay: ProposedState, txn: OperationTxn | SetAclTxn): Growth {
   if (txn.kind === 'check') return NO_GROWTH
   if (txn.kind === 'create') {
@@ -69,10 +75,11 @@ function newBytesOf({ tree }: ProposedState, acl: readonly Acl[] | undefined): n
 }
 
 /**
- * The size that the tree will have after all proposed writes. So a burst of writes cannot pass the limit.
+ * The size that the tree will have after all proposed writes. So a burst of writes cannot pass the
+ * limit.
  *
- * Writes that create temporary znodes have a reserve beyond the limit. Without it, no process could take the lock or claim the item that it
- * needs to shrink the state.
+ * Writes that create temporary znodes have a reserve beyond the limit. Without it, no process could
+ * take the lock or claim the item that it needs to shrink the state.
  */
 export class ProposedSize {
   readonly #tree: StateSize
@@ -81,7 +88,10 @@ export class ProposedSize {
   readonly #writes = new Fifo<{ readonly zxid: Zxid; readonly growth: StateSize }>()
   #bytes = 0
   #dataBytes = 0
-  /** The size at which the reserve began; `undefined` while writes fit. It may be far above a limit that has fallen. */
+  /**
+   * The size at which the reserve began; `undefined` while writes fit. It may be far above a limit
+   * that has fallen.
+   */
   #fullBytes: number | undefined
 
   constructor(tree: StateSize, limit: StateLimit | undefined) {
@@ -94,7 +104,10 @@ export class ProposedSize {
     return this.#fullBytes !== undefined
   }
 
-  /** Counts the growth by a write, unless it exceeds the limit. @returns That limit; `undefined` if the write fits. */
+  /**
+   * Counts the growth by a write, unless it exceeds the limit. @returns That limit; `undefined` if
+   * the write fits.
+   */
   add(zxid: Zxid, growth: Growth): number | undefined {
     if (this.#limit === undefined || growth === NO_GROWTH) return undefined
     if (growth.bytes > 0) {

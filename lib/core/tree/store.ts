@@ -1,6 +1,7 @@
 /**
- * The interface of a state to which txns are applied. The tree (committed txns) and the overlay (all proposed txns)
- * implement it. So the leader computes the result of a txn with the same code that replicas use to apply the txn.
+ * The interface of a state to which txns are applied. The tree (committed txns) and the overlay
+ * (all proposed txns) implement it. So the leader computes the result of a txn with the same code
+ * that replicas use to apply the txn.
  */
 import type { Acl } from '../protocol/acl.js'
 import type { Outcome, SessionId, SessionOrigin } from '../protocol/request.js'
@@ -27,15 +28,15 @@ export interface SessionSlot {
 
 export interface Store {
   /**
-   * The digest of the whole state. The applying code subtracts the old hash of each changed item, and adds the new
-   * one.
+   * The digest of the whole state. The applying code subtracts the old hash of each changed item,
+   * and adds the new one.
    */
   digest: Digest
   /** True if outcomes must contain paths and stats; false if success or failure is enough. */
   readonly keepsResults: boolean
   /**
-   * True if the current txn answers a request of this View. The outcome then has frozen `Stat` objects. Those of
-   * changed znodes are the cached ones, which reads return too.
+   * True if the current txn answers a request of this View. The outcome then has frozen `Stat`
+   * objects. Those of changed znodes are the cached ones, which reads return too.
    */
   readonly sharesStats?: boolean
 
@@ -47,20 +48,23 @@ export interface Store {
   /** The znode at `path`, which the current txn may change in place. */
   change(path: string): Znode | undefined
   /**
-   * Adds a znode. The caller must get `parent` by calling `change()` in the same txn. An ephemeral's session must
-   * exist.
+   * Adds a znode. The caller must get `parent` by calling `change()` in the same txn. An
+   * ephemeral's session must exist.
    */
   insert(path: string, znode: Znode, parentPath: string, parent: Znode): void
   /**
-   * Deletes a znode. The caller must get `parent` by calling `change()` in the same txn, and `znode` by calling
-   * `get()`. It must not use `znode` afterwards.
+   * Deletes a znode. The caller must get `parent` by calling `change()` in the same txn, and
+   * `znode` by calling `get()`. It must not use `znode` afterwards.
    */
   remove(path: string, znode: Znode, parentPath: string, parent: Znode): void
-  /** Reports that the data of `znode` has grown by `bytes`. `change()` must have returned `znode` in the same txn. */
+  /**
+   * Reports that the data of `znode` has grown by `bytes`. `change()` must have returned `znode` in
+   * the same txn.
+   */
   dataChanged(path: string, znode: Znode, bytes: number): void
   /**
-   * Call it before a znode's ACL changes from `before` to `after`. @returns The shared list to store instead of
-   * `after`.
+   * Call it before a znode's ACL changes from `before` to `after`. @returns The shared list to
+   * store instead of `after`.
    */
   replaceAcl(before: readonly Acl[], after: readonly Acl[]): readonly Acl[]
 
@@ -73,7 +77,10 @@ export interface Store {
     origin: SessionOrigin,
     password: Uint8Array | undefined,
   ): SessionSlot
-  /** Moves the session of a gateway's client to the View that `origin` names. `zxid` is the txn that moves it. */
+  /**
+   * Moves the session of a gateway's client to the View that `origin` names. `zxid` is the txn that
+   * moves it.
+   */
   attachSession(session: SessionSlot, origin: SessionOrigin, zxid: Zxid): void
   /** The session must not own ephemerals any more. */
   endSession(session: SessionSlot): void

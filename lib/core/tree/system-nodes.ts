@@ -1,6 +1,7 @@
 /**
- * The znodes that every tree has before the first txn, as in ZooKeeper. No txn created them, so they are not counted as
- * created children, and the first sequential child of the root has the number 0.
+ * The znodes that every tree has before the first txn, as in ZooKeeper. No txn created them, so
+ * they are not counted as created children, and the first sequential child of the root has the
+ * number 0.
  */
 import { PERMS } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
@@ -29,7 +30,9 @@ const BLANK = {
   owner: 0,
 } as const
 
-/** The system znodes, parents first. As in ZooKeeper, `/zookeeper/config` has the ACL version −1. */
+/**
+ * The system znodes, parents first. As in ZooKeeper, `/zookeeper/config` has the ACL version −1.
+ */
 export const SYSTEM_RECORDS: readonly ZnodeRecord[] = Object.freeze([
   { path: '/', ...BLANK },
   { path: '/zookeeper', ...BLANK },

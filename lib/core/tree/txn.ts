@@ -1,10 +1,11 @@
 /**
- * A *txn* (transaction) is one change of the replicated state. Its *zxid* is its position in the log.
+ * A *txn* (transaction) is one change of the replicated state. Its *zxid* is its position in the
+ * log.
  *
- * Txns are logged, broadcast and applied. The leader makes all checks when it prepares a request, and puts the
- * resulting versions, sequence numbers and times into the txn. So applying a txn cannot fail and reads no clock, and
- * applying any suffix of the log again gives the same tree. Values that follow from the txn's own zxid (czxid, mzxid,
- * pzxid) are left out.
+ * Txns are logged, broadcast and applied. The leader makes all checks when it prepares a request,
+ * and puts the resulting versions, sequence numbers and times into the txn. So applying a txn
+ * cannot fail and reads no clock, and applying any suffix of the log again gives the same tree.
+ * Values that follow from the txn's own zxid (czxid, mzxid, pzxid) are left out.
  */
 import type { TxnErrorCode } from '../protocol/error-code.js'
 import type { Acl } from '../protocol/acl.js'
@@ -12,8 +13,8 @@ import type { Incarnation, ProcessIdentity } from '../protocol/member.js'
 import type { SessionId, SessionOrigin, ZnodeProperties } from '../protocol/request.js'
 
 /**
- * A checksum of the whole replicated state: the sum of the hashes of its items, modulo 2^52. Replicas that have applied the same
- * transactions have the same digest.
+ * A checksum of the whole replicated state: the sum of the hashes of its items, modulo 2^52.
+ * Replicas that have applied the same transactions have the same digest.
  */
 export type Digest = number
 
@@ -41,7 +42,10 @@ export interface SetDataTxn {
   readonly version: number
 }
 
-/** Sets an ACL. The leader has already replaced entries of the scheme `auth` by the requester's identities. */
+/**
+ * Sets an ACL. The leader has already replaced entries of the scheme `auth` by the requester's
+ * identities.
+ */
 export interface SetAclTxn {
   readonly kind: 'setAcl'
   readonly path: string
@@ -50,7 +54,10 @@ export interface SetAclTxn {
   readonly aversion: number
 }
 
-/** A successful check in a multi. It changes nothing. It is kept so that each operation of the multi has a result. */
+/**
+ * A successful check in a multi. It changes nothing. It is kept so that each operation of the multi
+ * has a result.
+ */
 export interface CheckTxn {
   readonly kind: 'check'
 }
@@ -67,8 +74,9 @@ export interface ErrorTxn {
   readonly kind: 'error'
   readonly code: TxnErrorCode
   /**
-   * For a multi: 0-based index of the failing operation, and the number of its operations. If a write is refused
-   * because the state is at its size limit, `count` has that limit instead (core/protocol/state-refusal.ts).
+   * For a multi: 0-based index of the failing operation, and the number of its operations. If a
+   * write is refused because the state is at its size limit, `count` has that limit instead
+   * (core/protocol/state-refusal.ts).
    */
   readonly index?: number | undefined
   readonly count?: number | undefined
@@ -82,7 +90,9 @@ export interface CreateSessionTxn {
   readonly kind: 'createSession'
   readonly timeoutMs: number
   readonly origin: SessionOrigin
-  /** Set for a remote session: the session of a gateway's client, which may move to another View. */
+  /**
+   * Set for a remote session: the session of a gateway's client, which may move to another View.
+   */
   readonly password?: Uint8Array | undefined
 }
 
@@ -94,8 +104,8 @@ export interface AttachSessionTxn {
 }
 
 /**
- * Ends a session and deletes its ephemerals in one zxid. It lists their paths, so that a replay over a fuzzy snapshot
- * also updates parents whose ephemerals are already gone (ZOOKEEPER-3145).
+ * Ends a session and deletes its ephemerals in one zxid. It lists their paths, so that a replay
+ * over a fuzzy snapshot also updates parents whose ephemerals are already gone (ZOOKEEPER-3145).
  */
 export interface CloseSessionTxn {
   readonly kind: 'closeSession'
@@ -104,9 +114,9 @@ export interface CloseSessionTxn {
 }
 
 /**
- * Records a start (incarnation) of a replica, and ends the sessions of its previous start on the same database, except
- * remote ones. If `vote` is set, only this database holds the vote of that replica id from now on (the amnesia rule in
- * docs/internals/architecture.md).
+ * Records a start (incarnation) of a replica, and ends the sessions of its previous start on the
+ * same database, except remote ones. If `vote` is set, only this database holds the vote of that
+ * replica id from now on (the amnesia rule in docs/internals/architecture.md).
  */
 export interface RegisterTxn {
   readonly kind: 'register'
@@ -123,8 +133,8 @@ export interface ReconfigureTxn {
   /** Ids of all voters from now on, ascending. */
   readonly voterIds: readonly number[]
   /**
-   * Id of the removed member. Its database no longer holds the vote of that id. For a member that uses `discover`, the
-   * txn also deletes its `MemberRecord`, and the member need not be a voter.
+   * Id of the removed member. Its database no longer holds the vote of that id. For a member that
+   * uses `discover`, the txn also deletes its `MemberRecord`, and the member need not be a voter.
    */
   readonly removed: number | undefined
   /** The new list of voters and their addresses, as text (core/protocol/voter-list.ts). */
@@ -149,7 +159,10 @@ export type TxnBody =
 export interface TxnOrigin {
   readonly session: SessionId
   readonly cxid: number
-  /** The View has received the outcomes of all requests up to this cxid, so replicas can drop these outcomes. */
+  /**
+   * The View has received the outcomes of all requests up to this cxid, so replicas can drop these
+   * outcomes.
+   */
   readonly settled: number
 }
 
@@ -157,13 +170,16 @@ export interface Txn {
   /** The leader's wall clock when it prepared the txn, ms since 1970. */
   readonly time: number
   /**
-   * `undefined` for txns that answer no request of an existing session: createSession, attachSession, and the leader's
-   * own (expiry, register).
+   * `undefined` for txns that answer no request of an existing session: createSession,
+   * attachSession, and the leader's own (expiry, register).
    */
   readonly origin: TxnOrigin | undefined
   /** Digest of the whole state after this txn. */
   readonly digest: Digest
   readonly body: TxnBody
-  /** Approximate size of the txn. Set if the size is known without decoding the body, as for a `StoredTxn`. */
+  /**
+   * Approximate size of the txn. Set if the size is known without decoding the body, as for a
+   * `StoredTxn`.
+   */
   readonly approximateBytes?: number
 }

@@ -1,8 +1,8 @@
 /**
- * Walks over a tree that keeps changing, and yields the znodes of a fuzzy snapshot in slices. The order is that of
- * creation. The walk skips znodes that are deleted before it reaches them and znodes created after its start. It copies
- * each znode's state on reaching that znode. Replaying the txns that were applied during the walk makes the snapshot
- * consistent (replay.ts).
+ * Walks over a tree that keeps changing, and yields the znodes of a fuzzy snapshot in slices. The
+ * order is that of creation. The walk skips znodes that are deleted before it reaches them and
+ * znodes created after its start. It copies each znode's state on reaching that znode. Replaying
+ * the txns that were applied during the walk makes the snapshot consistent (replay.ts).
  */
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Zxid } from '../protocol/zxid.js'
@@ -31,17 +31,19 @@ export class Walk {
   }
 
   /**
-   * Returns the next rows, parents first, up to about `bytesMax` but at least one row. An empty array means the end.
-   * The data is shared with the tree, not copied.
+   * Returns the next rows, parents first, up to about `bytesMax` but at least one row. An empty
+   * array means the end. The data is shared with the tree, not copied.
    *
-   * @throws DivergenceError if a bit of a znode has flipped in memory. The snapshot would then be wrong.
+   * @throws DivergenceError if a bit of a znode has flipped in memory. The snapshot would then be
+   *   wrong.
    */
   next(bytesMax: number): ZnodeRecord[] {
     const records: ZnodeRecord[] = []
     let bytes = 0
     while (!this.#done && bytes < bytesMax) {
       const step = this.#znodes.next()
-      // The map is ordered by czxid, so the walk can stop at the first znode that was created after `start`.
+      // The map is ordered by czxid, so the walk can stop at the first znode that was created after
+      // `start`.
       if (step.done === true || step.value[1].czxid > this.start) {
         this.#done = true
         break

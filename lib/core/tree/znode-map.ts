@@ -32,7 +32,10 @@ export class ZnodeMap implements Znodes {
     return row === undefined ? undefined : new Znode(this.rows, row)
   }
 
-  /** Returns the stat that an earlier read has cached, if the znode is persistent and open to all. It makes no `Znode`. */
+  /**
+   * Returns the stat that an earlier read has cached, if the znode is persistent and open to all.
+   * It makes no `Znode`.
+   */
   cachedStat(row: number | undefined): Stat | undefined {
     if (row === undefined) return undefined
     const page = this.rows.pageOf(row)
@@ -40,7 +43,10 @@ export class ZnodeMap implements Znodes {
     return page.traits[at] === undefined ? page.stats[at] : undefined
   }
 
-  /** Returns the JSON value or the text that an earlier read has decoded and cached. It makes no `Znode`. */
+  /**
+   * Returns the JSON value or the text that an earlier read has decoded and cached. It makes no
+   * `Znode`.
+   */
   cachedValue(row: number, isJson: boolean): unknown {
     const page = this.rows.pageOf(row)
     return (isJson ? page.jsons : page.texts)[row & (PAGE_ROWS - 1)]
@@ -75,7 +81,10 @@ export class ZnodeMap implements Znodes {
     znode.free()
   }
 
-  /** Moves znodes from the last rows into free ones. Call it only between txns, when nobody has a `Znode`. */
+  /**
+   * Moves znodes from the last rows into free ones. Call it only between txns, when nobody has a
+   * `Znode`.
+   */
   compact(): void {
     const { rows } = this
     while (rows.isSparse) this.add(new Znode(rows, rows.end - 1).move())

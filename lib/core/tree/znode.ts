@@ -1,9 +1,10 @@
 /**
- * One znode in memory. It caches partial hashes, so that its part of the digest is quick to update. It does not know
- * its watchers. In an overlay it is a copy that has only the number of its children, not their names.
+ * One znode in memory. It caches partial hashes, so that its part of the digest is quick to update.
+ * It does not know its watchers. In an overlay it is a copy that has only the number of its
+ * children, not their names.
  *
- * The object only points at a row (rows.ts), and rows are reused and moved. So **keep no `Znode` of a tree beyond the next
- * txn**. Its stats, data and records never change, and may be kept.
+ * The object only points at a row (rows.ts), and rows are reused and moved. So **keep no `Znode` of
+ * a tree beyond the next txn**. Its stats, data and records never change, and may be kept.
  */
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
@@ -41,7 +42,8 @@ const NO_NAMES: readonly string[] = Object.freeze([])
 
 const USUAL: Traits = { acl: OPEN_ACL, owner: 0, retention: KEPT, aversion: 0, access: 0 }
 
-// Declared fields and plain methods make the object cheaper than private ones, and each read makes such an object.
+// Declared fields and plain methods make the object cheaper than private ones, and each read makes
+// such an object.
 export class Znode implements DataOwner {
   declare readonly row: number
   declare private readonly rows: Rows
@@ -56,7 +58,10 @@ export class Znode implements DataOwner {
     this.at = row & (PAGE_ROWS - 1)
   }
 
-  /** Stores a znode in a new row, without children. It keeps `data` and `acl`, which must not be changed afterwards. */
+  /**
+   * Stores a znode in a new row, without children. It keeps `data` and `acl`, which must not be
+   * changed afterwards.
+   */
   static add(rows: Rows, record: ZnodeRecord): Znode {
     const { path, data, czxid, ctime, mzxid, mtime, pzxid, created, version, owner } = record
     const { acl = OPEN_ACL, aversion = 0, retention = KEPT } = record
@@ -143,7 +148,9 @@ export class Znode implements DataOwner {
     return this.traits.aversion
   }
 
-  /** Number of children ever created. This is also the sequence number of the next sequential child. */
+  /**
+   * Number of children ever created. This is also the sequence number of the next sequential child.
+   */
   get created(): number {
     return this.family?.created ?? 0
   }
@@ -230,7 +237,10 @@ export class Znode implements DataOwner {
     return sharing
   }
 
-  /** The stat as ZooKeeper shows it. The object is frozen, built on first use and cached until the znode changes. */
+  /**
+   * The stat as ZooKeeper shows it. The object is frozen, built on first use and cached until the
+   * znode changes.
+   */
   get stat(): Stat {
     // `??` would look into the stat object, which costs a cache miss in a large tree.
     const stat = this.page.stats[this.at]
@@ -256,7 +266,8 @@ export class Znode implements DataOwner {
       ctime: this.ctime,
       mtime: this.mtime,
       version: this.version,
-      // cversion counts creations plus deletions of children, and deletions = created − numChildren.
+      // cversion counts creations plus deletions of children, and deletions = created −
+      // numChildren.
       cversion: 2 * this.created - this.numChildren,
       aversion: this.aversion,
       ephemeralOwner: this.owner,
@@ -271,10 +282,12 @@ export class Znode implements DataOwner {
   }
 
   /**
-   * Compares the znode with its hash, before its state goes to other members. Reads all of its data.
+   * Compares the znode with its hash, before its state goes to other members. Reads all of its
+   * data.
    *
    * @param zxid The zxid to report in the error.
-   * @throws DivergenceError if a bit has flipped in memory since the last txn that changed the znode.
+   * @throws DivergenceError if a bit has flipped in memory since the last txn that changed the
+   *   znode.
    */
   prove(path: string, zxid: Zxid): void {
     const isIntact =
@@ -319,7 +332,10 @@ export class Znode implements DataOwner {
     this.dropStat()
   }
 
-  /** Records that the txn at `zxid` created or deleted a child. `created` counts all children ever created. */
+  /**
+   * Records that the txn at `zxid` created or deleted a child. `created` counts all children ever
+   * created.
+   */
   childrenChanged(created: number, zxid: Zxid): void {
     const family = this.ownFamily()
     family.created = created
@@ -335,7 +351,10 @@ export class Znode implements DataOwner {
     return this.family!
   }
 
-  /** The names of the children, oldest first. Do not change the array, and do not keep it beyond the next txn. */
+  /**
+   * The names of the children, oldest first. Do not change the array, and do not keep it beyond the
+   * next txn.
+   */
   get childNames(): readonly string[] {
     const { family } = this
     if (family === undefined || family.first < 0) return NO_NAMES
@@ -350,7 +369,10 @@ export class Znode implements DataOwner {
     return names
   }
 
-  /** Like `childNames`, in a new array. It makes no strings, and so is faster for a znode with many children. */
+  /**
+   * Like `childNames`, in a new array. It makes no strings, and so is faster for a znode with many
+   * children.
+   */
   childPaths(): string[] {
     const paths: string[] = []
     for (
@@ -371,7 +393,10 @@ export class Znode implements DataOwner {
     return page.names[at]!
   }
 
-  /** Yields the same names as `childNames`, without making an array. The tree must not change meanwhile. */
+  /**
+   * Yields the same names as `childNames`, without making an array. The tree must not change
+   * meanwhile.
+   */
   *children(): Generator<string, undefined> {
     let row = this.family?.first ?? -1
     for (let left = this.numChildren; left > 0 && row >= 0; left--) {
@@ -417,13 +442,17 @@ export class Znode implements DataOwner {
     this.rows.pageOf(next).integers[(next % PAGE_ROWS) * INTEGERS + PREVIOUS] = previous
   }
 
-  /** Changes only the number of children. An overlay calls it for its copies, which have no ring. */
+  /**
+   * Changes only the number of children. An overlay calls it for its copies, which have no ring.
+   */
   countChildren(change: 1 | -1): void {
     this.ownFamily().count += change
     this.dropStat()
   }
 
-  /** A copy for an overlay: the same state and hashes, the number of children but not their names. */
+  /**
+   * A copy for an overlay: the same state and hashes, the number of children but not their names.
+   */
   copy(rows: Rows): Znode {
     const copy = this.copyNumbers(rows)
     const { page, at } = copy

@@ -5,11 +5,11 @@ import type { Learner } from './learners.js'
 import type { ZabMember } from './member.js'
 
 /**
- * Forms a new ensemble: chooses its cluster id and registers each voter's database. Every voter must be connected, be
- * empty, and have promised the epoch.
+ * Forms a new ensemble: chooses its cluster id and registers each voter's database. Every voter
+ * must be connected, be empty, and have promised the epoch.
  *
- * Each database stores its right to vote together with NEWLEADER. If a crash interrupts this, the databases still count
- * as empty, and the next attempt overwrites the id and the registry.
+ * Each database stores its right to vote together with NEWLEADER. If a crash interrupts this, the
+ * databases still count as empty, and the next attempt overwrites the id and the registry.
  */
 export function bootstrapCluster<T>(zab: ZabMember<T>, learners: readonly Learner[]): void {
   const { history, options, random, voterIds } = zab

@@ -1,12 +1,13 @@
 /**
- * Pure functions of fast leader election: the order of votes, and when the votes elect a leader. Safety does not depend
- * on the election: a leader that lacks decided txns finds that out in discovery, and resigns.
+ * Pure functions of fast leader election: the order of votes, and when the votes elect a leader.
+ * Safety does not depend on the election: a leader that lacks decided txns finds that out in
+ * discovery, and resigns.
  */
 import type { MemberState, Vote } from './message.js'
 
 /**
- * Positive if `a` is the better candidate. Compares epochs, then zxids, then ids, so no two candidates are equal
- * (ZOOKEEPER-1419).
+ * Positive if `a` is the better candidate. Compares epochs, then zxids, then ids, so no two
+ * candidates are equal (ZOOKEEPER-1419).
  */
 export function compareVotes(a: Vote, b: Vote): number {
   if (a.epoch !== b.epoch) return a.epoch - b.epoch
@@ -14,7 +15,10 @@ export function compareVotes(a: Vote, b: Vote): number {
   return a.leader - b.leader
 }
 
-/** Positive if history `a` is more recent than `b`. Compares the adopted epochs, then the last zxids. */
+/**
+ * Positive if history `a` is more recent than `b`. Compares the adopted epochs, then the last
+ * zxids.
+ */
 export function compareHistories(
   a: { readonly currentEpoch: number; readonly lastZxid: number },
   b: { readonly currentEpoch: number; readonly lastZxid: number },
@@ -28,7 +32,10 @@ export function majorityOf(voters: number): number {
   return Math.floor(voters / 2) + 1
 }
 
-/** The greatest value that at least `quorum` of the values reach; `undefined` if there are fewer values than that. */
+/**
+ * The greatest value that at least `quorum` of the values reach; `undefined` if there are fewer
+ * values than that.
+ */
 export function reachedByQuorum(values: readonly number[], quorum: number): number | undefined {
   let reached: number | undefined
   for (const value of values) {
@@ -43,16 +50,21 @@ export function reachedByQuorum(values: readonly number[], quorum: number): numb
 export interface Ballot {
   readonly vote: Vote
   readonly state: MemberState
-  /** True if the database that cast the ballot has the right to vote, as far as this member knows. */
+  /**
+   * True if the database that cast the ballot has the right to vote, as far as this member knows.
+   */
   readonly voter: boolean
-  /** True if the database that cast the ballot is empty. Empty databases may vote to form a new cluster. */
+  /**
+   * True if the database that cast the ballot is empty. Empty databases may vote to form a new
+   * cluster.
+   */
   readonly empty: boolean
 }
 
 /**
- * True if these ballots elect the candidate of `vote`. It needs a majority of the voters, counting only databases with
- * the right to vote. To form a new cluster it needs all voters, with empty databases. In both cases the candidate must
- * vote for itself.
+ * True if these ballots elect the candidate of `vote`. It needs a majority of the voters, counting
+ * only databases with the right to vote. To form a new cluster it needs all voters, with empty
+ * databases. In both cases the candidate must vote for itself.
  */
 export function elects(
   vote: Vote,

@@ -1,11 +1,11 @@
 /**
  * Role: following a leader, from discovery to broadcast.
  *
- * Before NEWLEADER the disk gets only the accepted epoch, and snapshot slices, which recovery still ignores. The
- * leader's log entries are collected in memory. At NEWLEADER, truncation, entries, epoch, registry and vote become
- * durable in one transaction. So after a crash during synchronization the disk has the old state or the new one, never
- * a mixture (ZOOKEEPER-2355, -3642, -3911, -4643, -4785, -5094). NEWLEADER is acknowledged when that transaction is on
- * disk.
+ * Before NEWLEADER the disk gets only the accepted epoch, and snapshot slices, which recovery still
+ * ignores. The leader's log entries are collected in memory. At NEWLEADER, truncation, entries,
+ * epoch, registry and vote become durable in one transaction. So after a crash during
+ * synchronization the disk has the old state or the new one, never a mixture (ZOOKEEPER-2355,
+ * -3642, -3911, -4643, -4785, -5094). NEWLEADER is acknowledged when that transaction is on disk.
  */
 import { assert } from '../base/assert.js'
 import { epochOf, follows } from '../protocol/zxid.js'
@@ -26,7 +26,9 @@ import type { ZabMember } from './member.js'
 import { isOldCopy } from './registry-log.js'
 import type { Role } from './role.js'
 
-/** The follower’s phase. `ticket` is the write that must be durable before the next message is sent. */
+/**
+ * The follower’s phase. `ticket` is the write that must be durable before the next message is sent.
+ */
 type Phase<T> =
   | { readonly kind: 'info' }
   | { readonly kind: 'epochAsked'; readonly ticket: Ticket }
@@ -78,8 +80,8 @@ export class Following<T> implements Role<T> {
 
   get deadline(): number {
     const { silenceMs, initMs } = this.#zab.options.timing
-    // The elected member may not know yet that it has won. This member waits at most `initMs` for it to start
-    // discovery, even if other messages keep arriving from it.
+    // The elected member may not know yet that it has won. This member waits at most `initMs` for
+    // it to start discovery, even if other messages keep arriving from it.
     const heardAt = Math.max(this.#since, this.#leader.heardAt)
     if (this.#phase.kind === 'info') return Math.min(heardAt + silenceMs, this.#since + initMs)
     return heardAt + (this.isServing ? silenceMs : initMs)
@@ -100,7 +102,8 @@ export class Following<T> implements Role<T> {
   }
 
   onLinkUp(link: LinkState): void {
-    // A second link from the leader shows that the first one is dead, even if this side has not noticed that yet.
+    // A second link from the leader shows that the first one is dead, even if this side has not
+    // noticed that yet.
     if (link.member.replicaId === this.leader) this.#abandon('the leader has opened a new link')
   }
 
@@ -148,7 +151,10 @@ export class Following<T> implements Role<T> {
     if (phase.kind === 'broadcast') this.#commitDurable()
   }
 
-  /** The replica has received the whole fuzzy snapshot. Replaying the log up to `end` makes it consistent. */
+  /**
+   * The replica has received the whole fuzzy snapshot. Replaying the log up to `end` makes it
+   * consistent.
+   */
   snapshotReceived(end: Zxid): void {
     assert(this.#phase.kind === 'snap', 'the end of a snapshot must follow a SNAP message')
     assert(end >= this.#phase.start, 'a snapshot must not end before its start zxid')
@@ -176,7 +182,8 @@ export class Following<T> implements Role<T> {
   }
 
   #abandon(reason: string): void {
-    // The link is closed so that messages which the leader has already sent do not reach this member's next role.
+    // The link is closed so that messages which the leader has already sent do not reach this
+    // member's next role.
     this.#zab.closeLink(this.#leader, reason)
     this.#zab.look()
   }
@@ -189,11 +196,13 @@ export class Following<T> implements Role<T> {
     if (message.state === 'leading') return
     const isElecting = message.state === 'looking' && message.vote.leader === this.leader
     if (this.#phase.kind !== 'info' || !isElecting) return this.#zab.look()
-    // The elected member is still looking, but in the same round or an older one. It may find out soon that it won.
+    // The elected member is still looking, but in the same round or an older one. It may find out
+    // soon that it won.
     if (message.round <= this.#zab.round) return
-    // The elected member has begun another round and forgotten this member's request. So this member repeats the
-    // request. Starting a new round instead could livelock: the first request may be making the elected member the
-    // leader right now, and each side would keep reacting to the other's outdated message.
+    // The elected member has begun another round and forgotten this member's request. So this
+    // member repeats the request. Starting a new round instead could livelock: the first request
+    // may be making the elected member the leader right now, and each side would keep reacting to
+    // the other's outdated message.
     this.#zab.round = message.round
     this.#askToBeLed()
   }
@@ -214,7 +223,8 @@ export class Following<T> implements Role<T> {
       return this.#abandon('the leader announced a second epoch on the same link')
     const { history } = this.#zab
     const { acceptedEpoch: accepted, currentEpoch } = history.meta
-    // A leader with an epoch below `currentEpoch` is stale. `acceptedEpoch` is enforced at NEWLEADER (`#isPromised`).
+    // A leader with an epoch below `currentEpoch` is stale. `acceptedEpoch` is enforced at
+    // NEWLEADER (`#isPromised`).
     if (epoch < currentEpoch)
       return this.#abandon(
         `the leader has epoch ${epoch}, which is older than epoch ${currentEpoch}`,
@@ -305,9 +315,9 @@ export class Following<T> implements Role<T> {
     if (last !== message.lastZxid)
       return this.#abandon('the log does not end at the zxid that NEWLEADER names')
     const { isEmpty, meta } = this.#zab.history
-    // A leader of another cluster may use the same zxids for other txns. The handshake of the link does not exclude
-    // that, because this member may have been empty then and have formed a cluster since. A member that lost its
-    // cluster id with a damaged file accepts any cluster id.
+    // A leader of another cluster may use the same zxids for other txns. The handshake of the link
+    // does not exclude that, because this member may have been empty then and have formed a cluster
+    // since. A member that lost its cluster id with a damaged file accepts any cluster id.
     const isMember = !isEmpty && meta.clusterId !== ''
     if (isMember && message.clusterId !== meta.clusterId)
       return this.#abandon('NEWLEADER names another cluster')
@@ -346,8 +356,8 @@ export class Following<T> implements Role<T> {
   }
 
   /**
-   * Stores the new epoch, in the same transaction as the history before it. When a new cluster is formed, this also
-   * stores the database's right to vote.
+   * Stores the new epoch, in the same transaction as the history before it. When a new cluster is
+   * formed, this also stores the database's right to vote.
    */
   #adoptEpoch(message: NewLeaderMessage): Ticket {
     const { history } = this.#zab
@@ -365,9 +375,10 @@ export class Following<T> implements Role<T> {
   }
 
   /**
-   * Adds the leader's list of voters to a registry that has none, if this member is configured with a different list.
-   * Until the voters first change, each member computes quorums from its configured list. So a new member with a wrong
-   * list must store the leader's list before it gets a vote, or it could later lead with a minority.
+   * Adds the leader's list of voters to a registry that has none, if this member is configured with
+   * a different list. Until the voters first change, each member computes quorums from its
+   * configured list. So a new member with a wrong list must store the leader's list before it gets
+   * a vote, or it could later lead with a minority.
    */
   #withFirstVoters(registry: Registry): Registry {
     const { voterIds } = this.#leader.member
@@ -376,9 +387,10 @@ export class Following<T> implements Role<T> {
   }
 
   /**
-   * True if this member must refuse NEWLEADER because it has promised a newer epoch to another leader. Normally the
-   * leader learns of the promise from FOLLOWERINFO and chooses a greater epoch. If the leader's decided log has removed
-   * this member, the promise is void, because no leader can count it any more.
+   * True if this member must refuse NEWLEADER because it has promised a newer epoch to another
+   * leader. Normally the leader learns of the promise from FOLLOWERINFO and chooses a greater
+   * epoch. If the leader's decided log has removed this member, the promise is void, because no
+   * leader can count it any more.
    */
   #isPromised({ epoch, registry }: NewLeaderMessage): boolean {
     if (epoch >= this.#zab.history.meta.acceptedEpoch || !this.#zab.isBound) return false
@@ -388,8 +400,8 @@ export class Following<T> implements Role<T> {
   }
 
   /**
-   * True if this database still claims a vote, but the leader's registry gives that vote to another database, or shows
-   * that this database is an old copy.
+   * True if this database still claims a vote, but the leader's registry gives that vote to another
+   * database, or shows that this database is an old copy.
    */
   #isReplaced({ registry }: NewLeaderMessage): boolean {
     const own = this.#zab.incarnation()
@@ -399,8 +411,8 @@ export class Following<T> implements Role<T> {
   }
 
   /**
-   * Gives up the vote and takes a new database id. If this database got the vote again under its old id, an old copy of
-   * the file could vote too.
+   * Gives up the vote and takes a new database id. If this database got the vote again under its
+   * old id, an old copy of the file could vote too.
    */
   #renounceVote(): void {
     const seed = `database ${this.#zab.now} ${this.#epoch}`

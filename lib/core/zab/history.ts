@@ -1,8 +1,9 @@
 /**
  * A member's history: its log in memory, its durable variables, and how much of both is on disk.
  *
- * The logs in memory and on disk are always appended, truncated and trimmed together. So a member votes with,
- * sends and recovers the same log (ZOOKEEPER-2845, -4882). Only after a warm start may the log on disk begin earlier.
+ * The logs in memory and on disk are always appended, truncated and trimmed together. So a member
+ * votes with, sends and recovers the same log (ZOOKEEPER-2845, -4882). Only after a warm start may
+ * the log on disk begin earlier.
  */
 import { assert } from '../base/assert.js'
 import { EPOCH_ENDS_MAX } from '../base/limits.js'
@@ -19,17 +20,26 @@ export class History<T> {
   #voterTicket: Ticket = 0
   #base: Zxid
   #entries: Entry<T>[]
-  /** Running total of the entries' bytes, one value per entry. Only differences between two totals are used. */
+  /**
+   * Running total of the entries' bytes, one value per entry. Only differences between two totals
+   * are used.
+   */
   #bytes: number[] = []
   #committed: Zxid
   #durable: Zxid
-  /** Appends that are not on disk yet, oldest first. `last` is the newest zxid of each; a truncation lowers it. */
+  /**
+   * Appends that are not on disk yet, oldest first. `last` is the newest zxid of each; a truncation
+   * lowers it.
+   */
   #pending: { readonly ticket: Ticket; last: Zxid }[] = []
   readonly #isDamaged: boolean
   #needsSnapshot: boolean
   readonly registry: RegistryLog
 
-  /** @param committed  zxid of the state with which the member starts (the end of its snapshot), or 0. */
+  /**
+   * @param committed zxid of the state with which the member starts (the end of its snapshot), or
+   *   0.
+   */
   constructor(
     recovered: RecoveredLog<T>,
     committed: Zxid,
@@ -100,14 +110,17 @@ export class History<T> {
     return this.bytesBetween(this.#base, this.lastZxid)
   }
 
-  /** True if the database has the right to vote, and the write that recorded this right is durable. */
+  /**
+   * True if the database has the right to vote, and the write that recorded this right is durable.
+   */
   get isVoter(): boolean {
     return this.#meta.voter && this.#journal.isDurable(this.#voterTicket)
   }
 
   /**
-   * True if the database has no txn and no snapshot, and has never lost any. Then it may help to form the cluster. A
-   * database that belongs to a cluster but has no vote has lost its data, and waits for a leader instead.
+   * True if the database has no txn and no snapshot, and has never lost any. Then it may help to
+   * form the cluster. A database that belongs to a cluster but has no vote has lost its data, and
+   * waits for a leader instead.
    */
   get isEmpty(): boolean {
     if (this.lastZxid !== 0 || this.#isDamaged) return false
@@ -120,14 +133,17 @@ export class History<T> {
   }
 
   /**
-   * True if the content of the log is wrong, although its last zxid is right. Until a leader's snapshot replaces the
-   * log, no entry is delivered, trimmed or sent.
+   * True if the content of the log is wrong, although its last zxid is right. Until a leader's
+   * snapshot replaces the log, no entry is delivered, trimmed or sent.
    */
   get needsSnapshot(): boolean {
     return this.#needsSnapshot
   }
 
-  /** Called when the member has dropped the state that this log leads to, because a leader's snapshot is arriving. */
+  /**
+   * Called when the member has dropped the state that this log leads to, because a leader's
+   * snapshot is arriving.
+   */
   awaitSnapshot(): void {
     this.#needsSnapshot = true
   }
@@ -138,7 +154,10 @@ export class History<T> {
     return ticket
   }
 
-  /** Copies the decided voters into `meta`. Even with a damaged log, a member must know if it is the only voter. */
+  /**
+   * Copies the decided voters into `meta`. Even with a damaged log, a member must know if it is the
+   * only voter.
+   */
   storeDecidedRegistry(): void {
     this.#storeMeta({ registry: this.registry.snapshot(this.#committed) })
   }
@@ -191,23 +210,25 @@ export class History<T> {
     const ticket = this.#journal.write({ kind: 'resetLog', base })
     this.#durable = Math.min(this.#durable, base)
     for (const pending of this.#pending) pending.last = Math.min(pending.last, base)
-    // Once the reset is on disk, `durableZxid` must reach `base`. Without this line, a snapshot that no entry follows
-    // would never be acknowledged.
+    // Once the reset is on disk, `durableZxid` must reach `base`. Without this line, a snapshot
+    // that no entry follows would never be acknowledged.
     this.#pending.push({ ticket, last: base })
     if (entries.length > 0) this.append(entries)
     assert(committed <= this.lastZxid, 'the log must reach the end of the snapshot')
     this.#committed = committed
   }
 
-  /** Drops entries up to `upTo`, which a durable snapshot covers. The caller trims the log on disk. */
+  /**
+   * Drops entries up to `upTo`, which a durable snapshot covers. The caller trims the log on disk.
+   */
   trim(upTo: Zxid): void {
     assert(!this.#needsSnapshot, 'a corrupt log must not be trimmed')
     assert(upTo <= this.#committed, 'only decided log entries may be trimmed')
     if (upTo <= this.#base) return
     const count = this.indexAfter(upTo)
     this.registry.fold(upTo)
-    // The trimmed entries may contain changes of the registry. So the newest decided registry is stored in the same
-    // batch that trims the log on disk.
+    // The trimmed entries may contain changes of the registry. So the newest decided registry is
+    // stored in the same batch that trims the log on disk.
     this.storeDecidedRegistry()
     this.#entries.splice(0, count)
     this.#bytes.splice(0, count)
@@ -241,7 +262,10 @@ export class History<T> {
     return this.#entries.slice(this.indexAfter(after), this.indexAfter(upTo))
   }
 
-  /** Entries above `after`, up to `upTo`, as many as fit into `bytesMax`. The first one may exceed that limit. */
+  /**
+   * Entries above `after`, up to `upTo`, as many as fit into `bytesMax`. The first one may exceed
+   * that limit.
+   */
   chunk(after: Zxid, bytesMax: number, upTo: Zxid = this.lastZxid): readonly Entry<T>[] {
     assert(after >= this.#base, 'a read of the log must not start below its base zxid')
     const first = this.indexAfter(after)
@@ -298,8 +322,8 @@ export class History<T> {
   }
 
   /**
-   * The last zxid of each epoch in the log, ascending, beginning with the log's base. If there are more than {@link
-   * EPOCH_ENDS_MAX}, only the newest.
+   * The last zxid of each epoch in the log, ascending, beginning with the log's base. If there are
+   * more than {@link EPOCH_ENDS_MAX}, only the newest.
    */
   epochEnds(): Zxid[] {
     const ends: Zxid[] = []

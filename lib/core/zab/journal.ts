@@ -1,24 +1,26 @@
 /**
  * The journal records which writes were requested from the disk, and which of them are durable.
  *
- * All writes of one step are in one batch, with one ticket and one transaction. Code that must wait for the disk keeps
- * the ticket of its write and asks `isDurable`. A zxid would not do: an entry can be truncated and written again while
- * the older write is still in progress (etcd-io/raft, `newStorageAppendRespMsg`).
+ * All writes of one step are in one batch, with one ticket and one transaction. Code that must wait
+ * for the disk keeps the ticket of its write and asks `isDurable`. A zxid would not do: an entry
+ * can be truncated and written again while the older write is still in progress (etcd-io/raft,
+ * `newStorageAppendRespMsg`).
  */
 import { assert } from '../base/assert.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { Entry, Meta } from './entry.js'
 
 /**
- * Writes that the consensus core requests from the disk. The writes of one batch are one atomic transaction, executed
- * in order. A batch may also contain the snapshot writes of core/tree/record.ts.
+ * Writes that the consensus core requests from the disk. The writes of one batch are one atomic
+ * transaction, executed in order. A batch may also contain the snapshot writes of
+ * core/tree/record.ts.
  */
 export type ZabWrite<T> =
   /** Overwrites the one row that holds the member's durable variables. */
   | { readonly kind: 'meta'; readonly meta: Meta }
   /**
-   * Appends entries to the log, in the order of their zxids. Everything up to `decided` is known to be decided. The
-   * disk stores `decided` for the next start.
+   * Appends entries to the log, in the order of their zxids. Everything up to `decided` is known to
+   * be decided. The disk stores `decided` for the next start.
    */
   | {
       readonly kind: 'append'
@@ -27,7 +29,10 @@ export type ZabWrite<T> =
     }
   /** Deletes every entry above `after`. */
   | { readonly kind: 'truncate'; readonly after: Zxid }
-  /** Deletes the whole log. The next entry follows `base`, the start of a snapshot received from the leader. */
+  /**
+   * Deletes the whole log. The next entry follows `base`, the start of a snapshot received from the
+   * leader.
+   */
   | { readonly kind: 'resetLog'; readonly base: Zxid }
 
 export type Ticket = number

@@ -1,4 +1,7 @@
-/** The learners of a leader, and whether those with a vote make a quorum. Each member is one learner. */
+/**
+ * The learners of a leader, and whether those with a vote make a quorum. Each member is one
+ * learner.
+ */
 import { assert } from '../base/assert.js'
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 import { majorityOf, reachedByQuorum } from './election.js'
@@ -10,7 +13,8 @@ import type { ZabMember } from './member.js'
  * The progress of the learner:
  * - `info`: it has asked to follow.
  * - `epochSent`: it was sent the new epoch.
- * - `epochAcked`: it has promised the epoch. It waits until the leader knows with which history the epoch begins.
+ * - `epochAcked`: it has promised the epoch. It waits until the leader knows with which history the
+ *   epoch begins.
  * - `snapshot`: it is being sent a snapshot.
  * - `newLeaderSent`: the whole history is on its link.
  * - `synchronized`: the whole history is on its disk.
@@ -29,7 +33,10 @@ export class Learner {
   readonly link: LinkState
   readonly info: FollowerInfoMessage
   phase: LearnerPhase = 'info'
-  /** True if the learner has reported that its database has the right to vote, and has stored this right. */
+  /**
+   * True if the learner has reported that its database has the right to vote, and has stored this
+   * right.
+   */
   voter: boolean
   history: AckEpochMessage | undefined
   /** Newest zxid that was sent to the learner. */
@@ -40,9 +47,15 @@ export class Learner {
   commitIfDurableSent: Zxid = 0
   /** True if the learner has forwarded requests in this step. */
   hasForwarded = false
-  /** The learner's requests wait for the txns up to this zxid. This is an estimate, and affects only the speed. */
+  /**
+   * The learner's requests wait for the txns up to this zxid. This is an estimate, and affects only
+   * the speed.
+   */
   awaited: Zxid = 0
-  /** The keys of the learner's watches (core/protocol/watch-keys.ts). Until it tells them, it gets every txn at once. */
+  /**
+   * The keys of the learner's watches (core/protocol/watch-keys.ts). Until it tells them, it gets
+   * every txn at once.
+   */
   watched: Set<number> | undefined
   /** The newest decided txn that a session or a watch of the learner waits for. */
   needed: Zxid = 0
@@ -68,7 +81,10 @@ export class Learner {
     return this.phase === 'newLeaderSent' || this.isSynchronized
   }
 
-  /** True if the learner has acknowledged NEWLEADER. Only then can it count towards the broadcast quorum. */
+  /**
+   * True if the learner has acknowledged NEWLEADER. Only then can it count towards the broadcast
+   * quorum.
+   */
   get isSynchronized(): boolean {
     return this.phase === 'synchronized' || this.phase === 'serving'
   }
@@ -77,7 +93,10 @@ export class Learner {
 export class Learners<T> {
   readonly #zab: ZabMember<T>
   readonly #byLink = new Map<LinkNumber, Learner>()
-  /** The values of `#byLink`. The array is replaced, never changed, so a loop over it may remove learners. */
+  /**
+   * The values of `#byLink`. The array is replaced, never changed, so a loop over it may remove
+   * learners.
+   */
   #all: readonly Learner[] = []
 
   constructor(zab: ZabMember<T>) {
@@ -93,7 +112,10 @@ export class Learners<T> {
     return this.#all
   }
 
-  /** The learner must use the newest link of its member. A link that a newer one has replaced counts as down. */
+  /**
+   * The learner must use the newest link of its member. A link that a newer one has replaced counts
+   * as down.
+   */
   add(learner: Learner): void {
     const { link } = learner.link
     assert(
@@ -122,8 +144,9 @@ export class Learners<T> {
   }
 
   /**
-   * Learners that can now be sent the history of the epoch. Observers get only decided txns. Before the leader is
-   * established it is not certain which txns are decided, so observers wait until then.
+   * Learners that can now be sent the history of the epoch. Observers get only decided txns. Before
+   * the leader is established it is not certain which txns are decided, so observers wait until
+   * then.
    */
   unsynchronized(isEstablished: boolean): Learner[] {
     const learners: Learner[] = []
@@ -134,7 +157,10 @@ export class Learners<T> {
     return learners
   }
 
-  /** True if the learner must honor its promised epochs: it is a voter, or has been granted a vote to become one. */
+  /**
+   * True if the learner must honor its promised epochs: it is a voter, or has been granted a vote
+   * to become one.
+   */
   isBound(learner: Learner): boolean {
     const { member } = learner.link
     const hasVote = learner.info.voter && this.#zab.history.registry.matches(learner.id, member)
@@ -142,8 +168,8 @@ export class Learners<T> {
   }
 
   /**
-   * The newest epoch that a voter or future voter (`isBound`) has promised. Observers are left out, because one
-   * observer with a very high epoch could use up all epoch numbers.
+   * The newest epoch that a voter or future voter (`isBound`) has promised. Observers are left out,
+   * because one observer with a very high epoch could use up all epoch numbers.
    */
   get acceptedEpoch(): Epoch {
     const bound = this.all().filter((learner) => this.isBound(learner))

@@ -1,15 +1,15 @@
 /**
  * Role: looking for a leader (fast leader election).
  *
- * A member votes for the best candidate to which it has a link, and tells all others. Only a member with links to a
- * majority is a candidate, and a candidate votes for itself. Other members vote only for candidates that vote for
- * themselves. A second-hand vote for a candidate proves nothing, because the candidate may have died or lost its data
- * since.
+ * A member votes for the best candidate to which it has a link, and tells all others. Only a member
+ * with links to a majority is a candidate, and a candidate votes for itself. Other members vote
+ * only for candidates that vote for themselves. A second-hand vote for a candidate proves nothing,
+ * because the candidate may have died or lost its data since.
  *
- * The round ends when a quorum agrees: at once if every reachable voter agrees, else after a short wait for a better
- * vote. A member that finds an established leader follows it in any round. The notification must come from that leader
- * itself, because the votes of other members may be old (ZOOKEEPER-1514 and similar issues). Discovery, not election,
- * keeps this safe.
+ * The round ends when a quorum agrees: at once if every reachable voter agrees, else after a short
+ * wait for a better vote. A member that finds an established leader follows it in any round. The
+ * notification must come from that leader itself, because the votes of other members may be old
+ * (ZOOKEEPER-1514 and similar issues). Discovery, not election, keeps this safe.
  */
 import { EPOCH_MAX } from '../protocol/zxid.js'
 import { compareVotes, elects, majorityOf } from './election.js'
@@ -29,9 +29,14 @@ export class Looking<T> implements Role<T> {
   #vote: Vote
   /** The votes of this round by voter, including this member's own. */
   readonly #ballots = new Map<number, Ballot>()
-  /** The members whose last notification claimed no vote, in any round. Only `waitingFor` reads it. */
+  /**
+   * The members whose last notification claimed no vote, in any round. Only `waitingFor` reads it.
+   */
   readonly #withoutVote = new Set<number>()
-  /** Requests of members that already want to follow this one: they finished the round before this member. */
+  /**
+   * Requests of members that already want to follow this one: they finished the round before this
+   * member.
+   */
   readonly #early = new Map<LinkNumber, FollowerInfoMessage>()
   /** True if some voter has reported, in any round, that it is not empty. */
   #hasHeardOfData = false
@@ -69,7 +74,8 @@ export class Looking<T> implements Role<T> {
       this.#repeatMs = Math.min(this.#repeatMs * 2, notificationMaxMs)
       this.#repeatAt = this.#zab.now + this.#repeatMs
       this.#tellAll()
-      // Votes again, because this member may be a candidate again after a handover (`ZabMember.abstain`).
+      // Votes again, because this member may be a candidate again after a handover
+      // (`ZabMember.abstain`).
       if (this.#vote.leader === NOBODY) this.#revote(false)
     }
     if (this.#zab.now >= this.#finalizeAt) this.#decide()
@@ -77,7 +83,8 @@ export class Looking<T> implements Role<T> {
 
   onLinkUp(link: LinkState): void {
     const before = this.#vote.leader
-    // With one more link this member may become a candidate, and the new member's vote may be needed to end the round.
+    // With one more link this member may become a candidate, and the new member's vote may be
+    // needed to end the round.
     this.#revote(false)
     if (this.#vote.leader === before) this.#zab.send(link.link, this.notification())
     this.#tally()
@@ -99,7 +106,8 @@ export class Looking<T> implements Role<T> {
   }
 
   onPersisted(): void {
-    // The finished write may have made this database's right to vote durable, so its own ballot is cast again.
+    // The finished write may have made this database's right to vote durable, so its own ballot is
+    // cast again.
     this.#castOwn()
     this.#tally()
   }
@@ -128,8 +136,9 @@ export class Looking<T> implements Role<T> {
       ),
     ]
     if (history.needsSnapshot) words.push('a leader to refill it (its disk holds a wrong state)')
-    // A first start needs all voters. The text says so, because users may expect that a majority is enough.
-    // A member that has lost its files is empty too, so the text does not claim that the ensemble is new.
+    // A first start needs all voters. The text says so, because users may expect that a majority is
+    // enough. A member that has lost its files is empty too, so the text does not claim that the
+    // ensemble is new.
     const rule = `; if the ensemble is new, it begins when all ${voterIds.length} are there`
     const areAllHeard = this.#reachable().every((id) => id === options.id || this.#heard.has(id))
     const isRuleShown = this.#isFirstStart() && areAllHeard && voterIds.length > 1
@@ -163,17 +172,20 @@ export class Looking<T> implements Role<T> {
     return { ...this.#ownVote(), leader: NOBODY }
   }
 
-  /** True if this member is a voter whose database has the right to vote, or is empty and may form a new cluster. */
+  /**
+   * True if this member is a voter whose database has the right to vote, or is empty and may form a
+   * new cluster.
+   */
   #hasBallot(): boolean {
     const { history, isConfiguredVoter } = this.#zab
     return isConfiguredVoter && (history.isVoter || history.isEmpty)
   }
 
   /**
-   * True if this member may be elected and could lead. A member with a wrong log must not lead, because the log would
-   * spread to others. A member without links to a majority is no candidate either. For example, with four voters, a
-   * candidate with only one link could keep winning that peer's vote. The other three voters would then never reach a
-   * quorum.
+   * True if this member may be elected and could lead. A member with a wrong log must not lead,
+   * because the log would spread to others. A member without links to a majority is no candidate
+   * either. For example, with four voters, a candidate with only one link could keep winning that
+   * peer's vote. The other three voters would then never reach a quorum.
    */
   #isCandidate(): boolean {
     const { voterIds, isAbstaining } = this.#zab
@@ -209,7 +221,8 @@ export class Looking<T> implements Role<T> {
     if (message.state === 'leading' && message.established && message.vote.leader === sender) {
       return this.#zab.follow(link)
     }
-    // This member's candidate says that it has won, maybe in another round. Discovery verifies the claim.
+    // This member's candidate says that it has won, maybe in another round. Discovery verifies the
+    // claim.
     const isMine = message.vote.leader === sender && this.#vote.leader === sender
     if (message.state === 'leading' && isMine) return this.#followElected(link)
     this.#heard.add(sender)
@@ -218,7 +231,8 @@ export class Looking<T> implements Role<T> {
     if (ballot.voter) this.#withoutVote.delete(sender)
     else this.#withoutVote.add(sender)
     if (!ballot.voter && !(ballot.empty && this.#zab.history.isEmpty)) {
-      // The sender's vote does not count. Its ballot is kept so that `waitingFor` can name the members without a vote.
+      // The sender's vote does not count. Its ballot is kept so that `waitingFor` can name the
+      // members without a vote.
       this.#ballots.set(sender, ballot)
       return
     }
@@ -246,8 +260,8 @@ export class Looking<T> implements Role<T> {
   }
 
   /**
-   * Counts each FOLLOWERINFO received so far as a vote for this member in the current round, even if its sender elected
-   * this member in an earlier round.
+   * Counts each FOLLOWERINFO received so far as a vote for this member in the current round, even
+   * if its sender elected this member in an earlier round.
    */
   #countEarly(): void {
     for (const [number, { voter, empty }] of this.#early) {
@@ -259,7 +273,10 @@ export class Looking<T> implements Role<T> {
     }
   }
 
-  /** True if the sender is a known voter, or claims a vote and has a newer log, which may have made it a voter. */
+  /**
+   * True if the sender is a known voter, or claims a vote and has a newer log, which may have made
+   * it a voter.
+   */
   #isElector(sender: number, message: NotificationMessage): boolean {
     return this.#zab.voterIds.includes(sender) || (message.voter && this.#isAhead(message))
   }
@@ -269,9 +286,9 @@ export class Looking<T> implements Role<T> {
   }
 
   #ballotOf(link: LinkState, message: NotificationMessage): Ballot {
-    // A sender with a newer log may have got its right to vote from a txn that this member lacks. So its claim is
-    // trusted, or this member might never find a leader. That is safe: following needs no quorum, and a leader checks
-    // the right to vote against its own log.
+    // A sender with a newer log may have got its right to vote from a txn that this member lacks.
+    // So its claim is trusted, or this member might never find a leader. That is safe: following
+    // needs no quorum, and a leader checks the right to vote against its own log.
     const voter = this.#isAhead(message)
       ? message.voter
       : this.#zab.counts(link.member, message.voter)
@@ -279,8 +296,8 @@ export class Looking<T> implements Role<T> {
   }
 
   /**
-   * Votes for the best of the members that vote for themselves, but never for one with an older log than this member's.
-   * Tells all others if the vote has changed or the round is new.
+   * Votes for the best of the members that vote for themselves, but never for one with an older log
+   * than this member's. Tells all others if the vote has changed or the round is new.
    */
   #revote(isNewRound: boolean): void {
     let best = this.#isCandidate() ? this.#ownVote() : this.#noVote()
@@ -300,7 +317,10 @@ export class Looking<T> implements Role<T> {
     for (const { link } of this.#zab.links.all()) this.#zab.send(link, notification)
   }
 
-  /** Ends the round if enough members agree. Otherwise waits for more votes, or a short time for a better one. */
+  /**
+   * Ends the round if enough members agree. Otherwise waits for more votes, or a short time for a
+   * better one.
+   */
   #tally(): void {
     const { options, now, voterIds } = this.#zab
     if (!elects(this.#vote, this.#ballots, voterIds)) {
@@ -332,7 +352,10 @@ export class Looking<T> implements Role<T> {
     this.#followElected(link)
   }
 
-  /** Follows a leader that is not established yet. If no epoch is left for it, this member fails too, instead of waiting. */
+  /**
+   * Follows a leader that is not established yet. If no epoch is left for it, this member fails
+   * too, instead of waiting.
+   */
   #followElected(link: LinkState): void {
     const { history, voterIds } = this.#zab
     if (voterIds.length > 1 && history.meta.acceptedEpoch === EPOCH_MAX - 1)

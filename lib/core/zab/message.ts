@@ -1,8 +1,9 @@
 /**
- * Messages of Zab between members, named as in the paper and in ZooKeeper. One union member per message.
+ * Messages of Zab between members, named as in the paper and in ZooKeeper. One union member per
+ * message.
  *
- * A link between two members may break and lose any suffix of its messages. Pings and pongs may overtake other
- * messages; the others arrive in order. All phases share the link.
+ * A link between two members may break and lose any suffix of its messages. Pings and pongs may
+ * overtake other messages; the others arrive in order. All phases share the link.
  */
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 import type { Entry, Registry } from './entry.js'
@@ -19,8 +20,9 @@ export interface Vote {
 export type MemberState = 'looking' | 'following' | 'leading' | 'observing'
 
 /**
- * Fast leader election: the sender's state and vote. It is sent when either changes, when a link comes up while the
- * sender looks or leads, and as an answer to a looking member. A looking member also repeats it at intervals.
+ * Fast leader election: the sender's state and vote. It is sent when either changes, when a link
+ * comes up while the sender looks or leads, and as an answer to a looking member. A looking member
+ * also repeats it at intervals.
  */
 export interface NotificationMessage {
   readonly kind: 'notification'
@@ -51,12 +53,15 @@ export interface LeaderInfoMessage {
   readonly epoch: Epoch
 }
 
-/** Discovery: the epoch is durable at the learner, which reports how far its log reaches (ACKEPOCH). */
+/**
+ * Discovery: the epoch is durable at the learner, which reports how far its log reaches (ACKEPOCH).
+ */
 export interface AckEpochMessage {
   readonly kind: 'ackEpoch'
   readonly epoch: Epoch
   /**
-   * False if the learner had accepted this epoch before, perhaps from another leader. Then its promise does not count.
+   * False if the learner had accepted this epoch before, perhaps from another leader. Then its
+   * promise does not count.
    */
   readonly fresh: boolean
   readonly currentEpoch: Epoch
@@ -64,8 +69,8 @@ export interface AckEpochMessage {
   readonly voter: boolean
   readonly empty: boolean
   /**
-   * The last zxid of each epoch in the learner's log, ascending, beginning with the base of the log. Only the newest
-   * `EPOCH_ENDS_MAX` values are sent.
+   * The last zxid of each epoch in the learner's log, ascending, beginning with the base of the
+   * log. Only the newest `EPOCH_ENDS_MAX` values are sent.
    */
   readonly epochEnds: readonly Zxid[]
   /** True if the learner's snapshot and log are wrong, so that it needs a SNAP. */
@@ -73,7 +78,8 @@ export interface AckEpochMessage {
 }
 
 /**
- * Synchronization: the learner must cut its log after `from` (up to there both logs are equal). Proposals follow.
+ * Synchronization: the learner must cut its log after `from` (up to there both logs are equal).
+ * Proposals follow.
  */
 export interface DiffMessage {
   readonly kind: 'diff'
@@ -81,7 +87,10 @@ export interface DiffMessage {
   readonly from: Zxid
 }
 
-/** Synchronization: a snapshot follows in slices (core/replica/message.ts), then proposals after `start`. */
+/**
+ * Synchronization: a snapshot follows in slices (core/replica/message.ts), then proposals after
+ * `start`.
+ */
 export interface SnapMessage {
   readonly kind: 'snap'
   readonly start: Zxid
@@ -95,7 +104,10 @@ export interface NewLeaderMessage {
   /** Last zxid of the history that the leader has sent. The learner's log must now end with it. */
   readonly lastZxid: Zxid
   readonly registry: Registry
-  /** True if a new cluster is being formed. Each voter then gains its right to vote when it stores this message. */
+  /**
+   * True if a new cluster is being formed. Each voter then gains its right to vote when it stores
+   * this message.
+   */
   readonly bootstrap: boolean
 }
 
@@ -108,7 +120,9 @@ export interface AckNewLeaderMessage {
   readonly voter: boolean
 }
 
-/** The leader is established and this learner may serve: everything up to `committed` is decided. */
+/**
+ * The leader is established and this learner may serve: everything up to `committed` is decided.
+ */
 export interface UpToDateMessage {
   readonly kind: 'upToDate'
   readonly epoch: Epoch
@@ -126,8 +140,8 @@ export interface AckMessage {
   readonly kind: 'ack'
   readonly zxid: Zxid
   /**
-   * True if the sender's database may vote. A follower gains this right once the txn that grants it is committed and on
-   * the follower's disk.
+   * True if the sender's database may vote. A follower gains this right once the txn that grants it
+   * is committed and on the follower's disk.
    */
   readonly voter: boolean
 }
@@ -139,8 +153,8 @@ export interface CommitMessage {
 }
 
 /**
- * Only the receiver's disk is missing for a quorum of the txns up to `zxid`. So each of them is decided as soon as it is
- * durable there. Cumulative.
+ * Only the receiver's disk is missing for a quorum of the txns up to `zxid`. So each of them is
+ * decided as soon as it is durable there. Cumulative.
  */
 export interface CommitIfDurableMessage {
   readonly kind: 'commitIfDurable'

@@ -1,9 +1,11 @@
 /**
- * The voter ids, and the database that holds the vote of each, according to the whole log, committed or not.
+ * The voter ids, and the database that holds the vote of each, according to the whole log,
+ * committed or not.
  *
- * A txn that gives a database its vote counts as soon as it is in this member's log. Otherwise a stale leader that
- * believes it is established could make a majority with a database that has been replaced. A change of the voters also
- * counts as soon as it is logged. Truncating either kind of txn from the log undoes its effect.
+ * A txn that gives a database its vote counts as soon as it is in this member's log. Otherwise a
+ * stale leader that believes it is established could make a majority with a database that has been
+ * replaced. A change of the voters also counts as soon as it is logged. Truncating either kind of
+ * txn from the log undoes its effect.
  */
 import { assert } from '../base/assert.js'
 import type { Zxid } from '../protocol/zxid.js'
@@ -33,12 +35,18 @@ export class RegistryLog {
     return this.#state.voterIds
   }
 
-  /** True if some database holds the vote of `replica`, even if `replica` has not joined the voters yet. */
+  /**
+   * True if some database holds the vote of `replica`, even if `replica` has not joined the voters
+   * yet.
+   */
   has(replica: number): boolean {
     return this.#state.rows.has(replica)
   }
 
-  /** True if this database holds the vote of `replica`, and `incarnation` is the registered one or newer. */
+  /**
+   * True if this database holds the vote of `replica`, and `incarnation` is the registered one or
+   * newer.
+   */
   matches(replica: number, incarnation: Incarnation): boolean {
     const row = this.#state.rows.get(replica)
     if (row === undefined || row.databaseId !== incarnation.databaseId) return false
@@ -46,8 +54,8 @@ export class RegistryLog {
   }
 
   /**
-   * If `incarnation` belongs to an old copy of the database that holds the vote of `replica`, returns the newest known
-   * incarnation of that database. Otherwise returns `undefined`.
+   * If `incarnation` belongs to an old copy of the database that holds the vote of `replica`,
+   * returns the newest known incarnation of that database. Otherwise returns `undefined`.
    */
   newerThan(replica: number, incarnation: Incarnation): Incarnation | undefined {
     const row = this.#state.rows.get(replica)
@@ -61,8 +69,8 @@ export class RegistryLog {
   }
 
   /**
-   * Zxid of the txn that granted the vote of `replica` to its current database. If `#base` already includes that txn,
-   * returns `#base.asOf`.
+   * Zxid of the txn that granted the vote of `replica` to its current database. If `#base` already
+   * includes that txn, returns `#base.asOf`.
    */
   grantedAt(replica: number): Zxid {
     const grant = this.#tail.findLast(({ change }) => {
@@ -76,18 +84,24 @@ export class RegistryLog {
     return this.#tail.some((each) => each.zxid > zxid && isVoterChange(each.change))
   }
 
-  /** Zxid of the newest txn that registers a database or changes the voters; 0 if `#base` includes all such txns. */
+  /**
+   * Zxid of the newest txn that registers a database or changes the voters; 0 if `#base` includes
+   * all such txns.
+   */
   get changedAt(): Zxid {
     return this.#tail.at(-1)?.zxid ?? 0
   }
 
-  /** The registry as of the zxid `asOf`. If `#base` is newer than `asOf`, the result equals `#base`. */
+  /**
+   * The registry as of the zxid `asOf`. If `#base` is newer than `asOf`, the result equals `#base`.
+   */
   snapshot(asOf: Zxid): Registry {
     return registryOf(Math.max(asOf, this.#base.asOf), this.#at(asOf))
   }
 
   add(zxid: Zxid, change: Change): void {
-    // After a NEWLEADER, the leader's registry is the base. It may already include entries that are being logged now.
+    // After a NEWLEADER, the leader's registry is the base. It may already include entries that are
+    // being logged now.
     if (zxid <= this.#base.asOf) return
     assert((this.#tail.at(-1)?.zxid ?? 0) < zxid, 'registry changes must be logged in zxid order')
     this.#tail.push({ zxid, change })
@@ -106,7 +120,10 @@ export class RegistryLog {
     this.#tail = this.#tail.filter(({ zxid }) => zxid > upTo)
   }
 
-  /** Replaces `#base` with a leader's registry. Changes in log entries after `base.asOf` still apply. */
+  /**
+   * Replaces `#base` with a leader's registry. Changes in log entries after `base.asOf` still
+   * apply.
+   */
   replace(base: Registry): void {
     this.#base = base
     this.#tail = this.#tail.filter(({ zxid }) => zxid > base.asOf)
@@ -124,7 +141,10 @@ export class RegistryLog {
   }
 }
 
-/** Ids of all voters according to a recovered log, ascending; `undefined` if `ZabOptions.voterIds` applies. */
+/**
+ * Ids of all voters according to a recovered log, ascending; `undefined` if `ZabOptions.voterIds`
+ * applies.
+ */
 export function voterIdsOf({
   meta,
   entries,
@@ -143,7 +163,10 @@ function stateOf({ voters, voterIds }: Registry): State {
   return { rows: new Map(voters.map((row) => [row.replica, row])), voterIds }
 }
 
-/** Builds a `Registry`. Omits `voterIds` until the voters first change, so that earlier releases can read it. */
+/**
+ * Builds a `Registry`. Omits `voterIds` until the voters first change, so that earlier releases can
+ * read it.
+ */
 function registryOf(asOf: Zxid, { rows, voterIds }: State): Registry {
   const voters = [...rows.values()].sort((a, b) => a.replica - b.replica)
   return voterIds === undefined ? { asOf, voters } : { asOf, voters, voterIds }
@@ -158,7 +181,8 @@ function apply(state: State, change: Change): void {
 function register(rows: Map<number, RegistryRow>, registration: Registration): void {
   const row = rows.get(registration.replica)
   const same = row?.databaseId === registration.databaseId
-  // A registration that grants no vote can only update the incarnation of the database that holds the vote.
+  // A registration that grants no vote can only update the incarnation of the database that holds
+  // the vote.
   if (!registration.vote && !same) return
   // A registration without a vote is also ignored if it comes from an old copy of the database.
   if (!registration.vote && row !== undefined && isOldCopy(row, registration)) return
@@ -166,7 +190,10 @@ function register(rows: Map<number, RegistryRow>, registration: Registration): v
   rows.set(replica, { replica, databaseId, incarnation, incarnationKey })
 }
 
-/** Compares two incarnations of one database. True if the second one was opened from an outdated copy of the file. */
+/**
+ * Compares two incarnations of one database. True if the second one was opened from an outdated
+ * copy of the file.
+ */
 export function isOldCopy(
   newest: Incarnation,
   { incarnation, incarnationKey }: Incarnation,

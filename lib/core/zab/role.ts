@@ -1,5 +1,6 @@
 /**
- * The interface of a member's roles. Each change of the role creates a new object, so no state of the old one remains.
+ * The interface of a member's roles. Each change of the role creates a new object, so no state of
+ * the old one remains.
  */
 import type { LinkState } from './links.js'
 import type { MemberState, NotificationMessage, ZabMessage } from './message.js'

@@ -1,11 +1,12 @@
 /**
- * The leader's side of synchronization. It sends the history that a learner lacks, either the log after the newest
- * common zxid or a snapshot, and then NEWLEADER.
+ * The leader's side of synchronization. It sends the history that a learner lacks, either the log
+ * after the newest common zxid or a snapshot, and then NEWLEADER.
  *
- * If two logs contain the same zxid (e, n), they are equal up to it: a member that logged it had first received the
- * initial history of e's leader. So the newest epoch that both logs contain gives their newest common zxid. It is not
- * enough to compare the last zxids: the learner's last epoch may have begun with a shorter history than the leader's
- * next smaller zxid suggests (a TRUNC across epochs, ZOOKEEPER-1154 and similar issues).
+ * If two logs contain the same zxid (e, n), they are equal up to it: a member that logged it had
+ * first received the initial history of e's leader. So the newest epoch that both logs contain
+ * gives their newest common zxid. It is not enough to compare the last zxids: the learner's last
+ * epoch may have begun with a shorter history than the leader's next smaller zxid suggests (a TRUNC
+ * across epochs, ZOOKEEPER-1154 and similar issues).
  */
 import { assert } from '../base/assert.js'
 import { PROPOSAL_BYTES_MAX } from '../base/limits.js'
@@ -23,8 +24,9 @@ export interface NewEpoch {
 }
 
 /**
- * Starts the synchronization of a learner. The history of the epoch must be certain by now: a quorum has promised the
- * epoch, and no member of that quorum has a more recent history than the leader.
+ * Starts the synchronization of a learner. The history of the epoch must be certain by now: a
+ * quorum has promised the epoch, and no member of that quorum has a more recent history than the
+ * leader.
  */
 export function startSync<T>(zab: ZabMember<T>, learner: Learner, epoch: NewEpoch): void {
   const { history } = zab
@@ -46,8 +48,8 @@ export function startSync<T>(zab: ZabMember<T>, learner: Learner, epoch: NewEpoc
 }
 
 /**
- * Sends the log after `after`, then NEWLEADER. An observer gets only the decided part. Later entries follow on the same
- * link.
+ * Sends the log after `after`, then NEWLEADER. An observer gets only the decided part. Later
+ * entries follow on the same link.
  */
 export function sendHistory<T>(
   zab: ZabMember<T>,
@@ -59,8 +61,8 @@ export function sendHistory<T>(
   const { link } = learner.link
   const isVoter = zab.voterIds.includes(learner.id)
   const end = isVoter ? history.lastZxid : Math.max(after, history.committed)
-  // The leader verified the digests of decided entries when it applied them. The digests of undecided entries must be
-  // verified before these entries are sent.
+  // The leader verified the digests of decided entries when it applied them. The digests of
+  // undecided entries must be verified before these entries are sent.
   if (end > Math.max(after, history.committed)) zab.requestLogCheck(epoch.epoch)
   let sent = after
   while (sent < end) {
@@ -84,8 +86,8 @@ export function sendHistory<T>(
 }
 
 /**
- * Omits `voterIds` for a member of an earlier release, which cannot decode that field, provided that the member is
- * configured with the same list.
+ * Omits `voterIds` for a member of an earlier release, which cannot decode that field, provided
+ * that the member is configured with the same list.
  */
 function readableBy({ protocol, voterIds }: Member, registry: Registry): Registry {
   const isKnown =
@@ -100,7 +102,8 @@ type SyncPlan =
 /**
  * Decides how a learner gets its leader's history.
  *
- * @param leaderEnds Last zxid of each epoch in the leader's log, ascending, beginning with the base of the log.
+ * @param leaderEnds Last zxid of each epoch in the leader's log, ascending, beginning with the base
+ *   of the log.
  * @param leaderBase Zxid after which the leader's log begins.
  * @param learnerEnds Last zxid of each epoch in the learner's log, in the same form.
  */
@@ -112,7 +115,8 @@ function planSync(
   const learnerBase = learnerEnds[0]
   assert(learnerBase !== undefined, 'a learner must report at least the base zxid of its log')
   const from = sharedPoint(leaderEnds, learnerEnds)
-  // A learner cannot truncate its log below the base. Older txns are decided, and exist only in its snapshot.
+  // A learner cannot truncate its log below the base. Older txns are decided, and exist only in its
+  // snapshot.
   if (from === undefined || from < leaderBase || from < learnerBase) return { kind: 'snap' }
   return { kind: 'diff', from }
 }

@@ -1,10 +1,10 @@
 /**
- * Batches many small multis, the "parts", into one request in which each part can fail alone (`Parts` in core/protocol/request.ts).
- * A part is either a "write", which is always attempted, or a "choice": one of several candidates of which only the first few that
- * succeed are applied.
+ * Batches many small multis, the "parts", into one request in which each part can fail alone
+ * (`Parts` in core/protocol/request.ts). A part is either a "write", which is always attempted, or
+ * a "choice": one of several candidates of which only the first few that succeed are applied.
  *
- * Apache ZooKeeper, gateways and leaders up to 0.3.0 lack that request. They get the writes merged into ordinary multis, and each
- * choice as a request of its own.
+ * Apache ZooKeeper, gateways and leaders up to 0.3.0 lack that request. They get the writes merged
+ * into ordinary multis, and each choice as a request of its own.
  */
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
 import type { OperationResult } from '../../core/protocol/request.js'
@@ -22,19 +22,22 @@ export interface Part {
   /** At least one of the operations is not a check. */
   readonly ops: readonly Op[]
   /**
-   * True if the part must not be merged into an ordinary multi with others. If another part failed that multi, this part would be
-   * retried after later requests.
+   * True if the part must not be merged into an ordinary multi with others. If another part failed
+   * that multi, this part would be retried after later requests.
    */
   readonly mustKeepOrder?: boolean | undefined
   /** Gets the results of the operations that are not checks. */
   onApplied(results: Results): void
-  /** Sends the part as a request of its own, whose error shows why the part fails. Must not reject. */
+  /**
+   * Sends the part as a request of its own, whose error shows why the part fails. Must not reject.
+   */
   sendAlone(): Promise<void>
 }
 
 /**
- * Applies all `writes`, and then the first `wanted` of the `choices` that succeed. Each write that fails is retried alone. If no
- * choice has succeeded, the first `wanted` choices are retried alone too. Never rejects.
+ * Applies all `writes`, and then the first `wanted` of the `choices` that succeed. Each write that
+ * fails is retried alone. If no choice has succeeded, the first `wanted` choices are retried alone
+ * too. Never rejects.
  *
  * @param session A session that does not resume.
  */
@@ -75,7 +78,8 @@ async function sendParts(
   try {
     results = await session.access.sendParts(opsOf(all), parts)
   } catch (error) {
-    // The session has ended, or a path is too long. Each part gets its error when it is retried alone.
+    // The session has ended, or a path is too long. Each part gets its error when it is retried
+    // alone.
     ignore(error, 'send a batch', 'BAD_ARGUMENTS', INTERRUPTED)
   }
   const applied = distribute(all, results)
@@ -84,7 +88,10 @@ async function sendParts(
   if (failed.length > 0) await Promise.all(failed.map((part) => part.sendAlone()))
 }
 
-/** Sends the parts as one ordinary, atomic multi. If the multi fails, retries each part alone, which then gets its own error. */
+/**
+ * Sends the parts as one ordinary, atomic multi. If the multi fails, retries each part alone, which
+ * then gets its own error.
+ */
 async function sendAtomically(session: Coordinator, parts: readonly Part[]): Promise<void> {
   const results =
     parts.length > 1 ? await session.patient.multi(opsOf(parts)).catch(handledElsewhere) : undefined
@@ -96,7 +103,10 @@ export function withoutChecks<T extends { readonly kind: string }>(all: readonly
   return all.filter(({ kind }) => kind !== 'check')
 }
 
-/** Passes each applied part its results, and returns the applied parts. A part that was not applied has at most a `check` result. */
+/**
+ * Passes each applied part its results, and returns the applied parts. A part that was not applied
+ * has at most a `check` result.
+ */
 function distribute(parts: readonly Part[], results: Results): Set<Part> {
   const applied = new Set<Part>()
   let at = 0

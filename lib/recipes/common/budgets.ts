@@ -1,32 +1,42 @@
 /**
- * Memory budgets for the data that recipes keep for a program, such as the keys of a store and the index of a job queue.
+ * Memory budgets for the data that recipes keep for a program, such as the keys of a store and the
+ * index of a job queue.
  *
- * `HeapBudget` covers the JavaScript heap of this thread. `StateBudget` covers the "state": the replicated tree of znodes, whose
- * total size is limited. Each budget is a share of its memory, minus the bytes that everything else uses there.
+ * `HeapBudget` covers the JavaScript heap of this thread. `StateBudget` covers the "state": the
+ * replicated tree of znodes, whose total size is limited. Each budget is a share of its memory,
+ * minus the bytes that everything else uses there.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
 
 /** A smaller limit on the state does not shrink the budgets further. */
 const STATE_LIMIT_BYTES_MIN = 2 ** 20
-/** Shares of `heapBytes`, which is about four fifths of the heap. The minimum applies however much the application uses. */
+/**
+ * Shares of `heapBytes`, which is about four fifths of the heap. The minimum applies however much
+ * the application uses.
+ */
 const HEAP_SHARE = 0.9
 const HEAP_SHARE_MIN = 0.6
-/** At this share the heap is about 98 % full. A lower share would refuse stores that 0.2.0 opens. */
+/**
+ * At this share the heap is about 98 % full. A lower share would refuse stores that 0.2.0 opens.
+ */
 const HEAP_SHARE_MAX = 1.25
 /** Below this share, a measurement of the heap would decide nothing. */
 const MEASURED_SHARE = 0.1
 /** Shares of the state's size limit. The minimum applies however large the other znodes are. */
 const STATE_SHARE = 0.8
 const STATE_SHARE_MIN = 0.4
-/** Other znodes count only if they stay for this long, so that the second checkpoint during a store's compaction does not count. */
+/**
+ * Other znodes count only if they stay for this long, so that the second checkpoint during a
+ * store's compaction does not count.
+ */
 const TRANSIENT_MS = 5000
 
 export class HeapBudget {
   /** The estimated size of all data that the budget covers. */
   usedBytes = 0
   /**
-   * The heap's other live bytes at the last two garbage collections. The lower figure counts, because a collection can leave
-   * garbage.
+   * The heap's other live bytes at the last two garbage collections. The lower figure counts,
+   * because a collection can leave garbage.
    */
   #otherBytes: readonly number[] = []
   #isMeasuring = false
@@ -54,7 +64,10 @@ export class HeapBudget {
     return this.usedBytes + moreBytes > Math.max(freeBytes, HEAP_SHARE_MIN * heapRoomBytes)
   }
 
-  /** Returns the measured live bytes outside the budget; `undefined` if they are unknown. Also requests the next measurement. */
+  /**
+   * Returns the measured live bytes outside the budget; `undefined` if they are unknown. Also
+   * requests the next measurement.
+   */
   #measured({ heapBytes, measureHeap }: Coordinator['scope']['state']): number | undefined {
     if (measureHeap === undefined) return undefined
     if (this.usedBytes < MEASURED_SHARE * heapBytes) this.#otherBytes = []
@@ -76,9 +89,15 @@ export class StateBudget {
   /** The estimated size of the data that this session knows of. */
   usedBytes = 0
   readonly #session: Coordinator
-  /** The largest data set. A compaction writes a second copy of a set, so the budget leaves free space for this one. */
+  /**
+   * The largest data set. A compaction writes a second copy of a set, so the budget leaves free
+   * space for this one.
+   */
   #largest = { path: '', bytes: 0 }
-  /** The lowest total size of the other znodes in the period that started at `since`, and in the period before. */
+  /**
+   * The lowest total size of the other znodes in the period that started at `since`, and in the
+   * period before.
+   */
   #others = { since: -Infinity, bytes: Infinity, earlierBytes: Infinity }
 
   constructor(session: Coordinator) {
@@ -93,12 +112,18 @@ export class StateBudget {
     return Math.max(this.#session.origin.stateLimitBytes(), STATE_LIMIT_BYTES_MIN)
   }
 
-  /** True if the state has too little free space for long logs of a store, or for several compactions at once. */
+  /**
+   * True if the state has too little free space for long logs of a store, or for several
+   * compactions at once.
+   */
   get isTight(): boolean {
     return 4 * this.usedBytes > this.stateLimitBytes
   }
 
-  /** True if further batches would use the free space that a compaction needs. A client can only estimate this. */
+  /**
+   * True if further batches would use the free space that a compaction needs. A client can only
+   * estimate this.
+   */
   get isCrowded(): boolean {
     const { stateBytes } = this.#session.access
     if (stateBytes === undefined) return this.usedBytes > STATE_SHARE_MIN * this.stateLimitBytes

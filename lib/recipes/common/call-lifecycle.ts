@@ -1,9 +1,11 @@
 /**
- * Wrappers for the public calls of recipes. They check the common arguments, and handle the three ways in which a call ends early:
- * the caller aborts it, the session ends, or the session is drained.
+ * Wrappers for the public calls of recipes. They check the common arguments, and handle the three
+ * ways in which a call ends early: the caller aborts it, the session ends, or the session is
+ * drained.
  *
- * A drain is a graceful shutdown: it stops calls that accept new work, and waits for the work registered in `session.jobs`. All
- * three endings are expected, so none of them may cause an unhandled rejection.
+ * A drain is a graceful shutdown: it stops calls that accept new work, and waits for the work
+ * registered in `session.jobs`. All three endings are expected, so none of them may cause an
+ * unhandled rejection.
  */
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Deferred } from '../../app/api/deferred.js'
@@ -34,7 +36,10 @@ export function checkSession(session: unknown): void {
   throw badArguments(`the first argument of a recipe must be a session, not ${found}`)
 }
 
-/** Recipes use internal members of a session. Those of 0.5.0 and older lack `context`, and would fail later, in a callback. */
+/**
+ * Recipes use internal members of a session. Those of 0.5.0 and older lack `context`, and would
+ * fail later, in a callback.
+ */
 function checkSameVersion(session: object): void {
   if ('context' in session) return
   throw new ZooKeeperError(
@@ -50,11 +55,12 @@ export function checkRecipeArgs(session: unknown, path: unknown): void {
 }
 
 /**
- * Marks the promise as handled if it rejects after the caller's abort, or because its session or object has ended. So
- * there is no unhandled rejection if the application has dropped the promise. Code that awaits it still gets the error.
+ * Marks the promise as handled if it rejects after the caller's abort, or because its session or
+ * object has ended. So there is no unhandled rejection if the application has dropped the promise.
+ * Code that awaits it still gets the error.
  *
- * @param session If this session has ended, any rejection is marked as handled. If `undefined`, only the error code
- *   decides.
+ * @param session If this session has ended, any rejection is marked as handled. If `undefined`,
+ *   only the error code decides.
  */
 export function quiet<T>(
   session: Coordinator | undefined,
@@ -79,7 +85,10 @@ export function trackWrite<T>(
   return quiet(session, signal, promise.finally(endJob))
 }
 
-/** True if a call has rejected with `error` because the caller aborted it, or because its session or recipe object has ended. */
+/**
+ * True if a call has rejected with `error` because the caller aborted it, or because its session or
+ * recipe object has ended.
+ */
 export function isExpectedError(
   session: Coordinator | undefined,
   signal: AbortSignal | undefined,
@@ -93,13 +102,15 @@ export function isExpectedError(
 }
 
 /**
- * Runs a call that accepts new work, such as a campaign or a consumer. A drain stops the call and waits for it.
+ * Runs a call that accepts new work, such as a campaign or a consumer. A drain stops the call and
+ * waits for it.
  *
- * After a drain the call rejects with `SESSION_CLOSED`, but only when the drain is over. An earlier rejection could end
- * a program that awaits the call, while other jobs still run.
+ * After a drain the call rejects with `SESSION_CLOSED`, but only when the drain is over. An earlier
+ * rejection could end a program that awaits the call, while other jobs still run.
  *
  * @param name Names the call in warnings, such as "the schedule report".
- * @param run `stop` is aborted by `signal` and by a drain. `run` must then finish its work and throw `stop.reason`.
+ * @param run `stop` is aborted by `signal` and by a drain. `run` must then finish its work and
+ *   throw `stop.reason`.
  */
 export async function untilDrain<T>(
   session: Coordinator,
@@ -128,8 +139,9 @@ export async function untilDrain<T>(
 }
 
 /**
- * Like `quiet` around `untilDrain`, for a long-running call that applications often do not await, such as `schedule`. If the call
- * ends because its session has expired or failed, and its promise has no listener, a warning is emitted.
+ * Like `quiet` around `untilDrain`, for a long-running call that applications often do not await,
+ * such as `schedule`. If the call ends because its session has expired or failed, and its promise
+ * has no listener, a warning is emitted.
  */
 export function longRunning<T>(
   session: Coordinator,
@@ -153,7 +165,10 @@ export function longRunning<T>(
   return result
 }
 
-/** A promise that records whether any code waits for it. `await` counts too, because it calls `then` on a subclass of `Promise`. */
+/**
+ * A promise that records whether any code waits for it. `await` counts too, because it calls `then`
+ * on a subclass of `Promise`.
+ */
 class Listened<T> extends Promise<T> {
   hasListener = false
 

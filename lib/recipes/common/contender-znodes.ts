@@ -1,14 +1,17 @@
 /**
- * Creates and deletes the znode of one contender: an ephemeral sequential child in the wait queue of a lock, semaphore, election or
- * similar recipe (contenders.ts). `deleteOwn` also serves for other ephemerals.
+ * Creates and deletes the znode of one contender: an ephemeral sequential child in the wait queue
+ * of a lock, semaphore, election or similar recipe (contenders.ts). `deleteOwn` also serves for
+ * other ephemerals.
  *
- * A session's write takes effect once, and its response reports the outcome, even if the leader dies in between (promise P3 in
- * docs/reference/promises.md). So either the create is answered, or the session ends and its znode is deleted. Curator's
- * "protection", a search for the znode by a unique name after a lost connection, is usually not needed.
+ * A session's write takes effect once, and its response reports the outcome, even if the leader
+ * dies in between (promise P3 in docs/reference/promises.md). So either the create is answered, or
+ * the session ends and its znode is deleted. Curator's "protection", a search for the znode by a
+ * unique name after a lost connection, is usually not needed.
  *
- * The same holds for a client that writes through `session.patient` (the session with backpressure), because it adds a "receipt" to
- * each write, from which it learns the outcome after a reconnect. A receipt is an ephemeral that the same multi sets
- * (client/session/receipts.ts). Only a write for which the client could not use one needs the search (`deleteUnconfirmed`).
+ * The same holds for a client that writes through `session.patient` (the session with
+ * backpressure), because it adds a "receipt" to each write, from which it learns the outcome after
+ * a reconnect. A receipt is an ephemeral that the same multi sets (client/session/receipts.ts).
+ * Only a write for which the client could not use one needs the search (`deleteUnconfirmed`).
  */
 import { codeOf } from '../../core/base/kind.js'
 import type { Acl } from '../../core/protocol/acl.js'
@@ -37,7 +40,10 @@ const log = new Log('lock')
 const FLAGS = { ephemeral: true, sequential: true } as const
 const FLAGS_WITH_STAT = { ...FLAGS, stat: true } as const
 
-/** The `cause` of the error when the sequence numbers are exhausted, and can be reset only after the present contenders have left. */
+/**
+ * The `cause` of the error when the sequence numbers are exhausted, and can be reset only after the
+ * present contenders have left.
+ */
 export const OCCUPIED = 'the present contenders must leave first'
 
 /** The deletes of `deleteOwnBatched` in one session. */
@@ -52,28 +58,38 @@ export interface OwnContender extends Contender {
 export interface EnterOptions {
   readonly session: Coordinator
   /**
-   * Parent of the contenders. If missing, it is created as a container, which the ensemble deletes when the wait queue is
-   * empty.
+   * Parent of the contenders. If missing, it is created as a container, which the ensemble deletes
+   * when the wait queue is empty.
    */
   readonly path: string
   /** The text before the sequence number in the contender's name, such as `lock-`. */
   readonly label: string
   /** Data of the contender's znode. */
   readonly data?: Data | undefined
-  /** Data of the wait queue's parent znode. It is written if that znode is created here or has no data. */
+  /**
+   * Data of the wait queue's parent znode. It is written if that znode is created here or has no
+   * data.
+   */
   readonly queueData?: Data | undefined
   /** The ACL of the contender's znode, and of the parent znode if that is created here. */
   readonly acl?: readonly Acl[] | undefined
-  /** The first contenders of several new wait queues may share a write, and so their czxid (new-wait-queues.ts). Excludes `queueData`. */
+  /**
+   * The first contenders of several new wait queues may share a write, and so their czxid
+   * (new-wait-queues.ts). Excludes `queueData`.
+   */
   readonly sharesWrite?: boolean | undefined
-  /** Never retry the create. Other processes act on the znode as soon as it exists, so a second znode would count twice. */
+  /**
+   * Never retry the create. Other processes act on the znode as soon as it exists, so a second
+   * znode would count twice.
+   */
   readonly isOnce?: boolean | undefined
   /**
    * What to do if Apache ZooKeeper's sequence numbers for the path are exhausted.
    *
    * - `accept`: keep the znode, because the order does not matter.
    * - `wait`: wait until the wait queue is empty, and then reset its numbers (sequence-reset.ts).
-   * - Default: reset the numbers if the wait queue is empty now, and otherwise reject with `OVERLOADED`.
+   * - Default: reset the numbers if the wait queue is empty now, and otherwise reject with
+   *   `OVERLOADED`.
    */
   readonly atLastNumber?: 'accept' | 'wait' | undefined
 }
@@ -82,7 +98,10 @@ export interface EnterOptions {
 interface ContenderWrites {
   /** Returns the prefix of a new contender's name, which identifies its session. */
   readonly newNamePrefix: (session: Coordinator) => Coordinator['id'] | string
-  /** Creates the contender at `pathPrefix` plus a sequence number, and the parent znode if that is missing. */
+  /**
+   * Creates the contender at `pathPrefix` plus a sequence number, and the parent znode if that is
+   * missing.
+   */
   readonly create: (
     options: EnterOptions,
     pathPrefix: string,
@@ -91,7 +110,10 @@ interface ContenderWrites {
   readonly deleteOwnBatched: typeof deleteOwnBatched
 }
 
-/** A replica sees which wait queues exist, and learns the outcome of each write. So concurrent calls can share writes. */
+/**
+ * A replica sees which wait queues exist, and learns the outcome of each write. So concurrent calls
+ * can share writes.
+ */
 const REPLICA_WRITES: ContenderWrites = {
   newNamePrefix: ({ id }) => id,
   create(options, pathPrefix, signal) {
@@ -128,9 +150,9 @@ function createWithQueue(
 }
 
 /**
- * Creates the contender's znode at the end of the wait queue. If the call is aborted, it rejects at once, and the znode is
- * deleted as soon as the create is answered. The create does not get the signal, because only its answer contains the
- * name of the znode to delete.
+ * Creates the contender's znode at the end of the wait queue. If the call is aborted, it rejects at
+ * once, and the znode is deleted as soon as the create is answered. The create does not get the
+ * signal, because only its answer contains the name of the znode to delete.
  */
 export async function enter(
   options: EnterOptions,
@@ -145,11 +167,14 @@ export async function enter(
 /**
  * Creates the contender, and starts again in three cases:
  *
- * - The create took effect, but its response was lost and its znode is gone already (`UNKNOWN_NUMBER`).
+ * - The create took effect, but its response was lost and its znode is gone already
+ *   (`UNKNOWN_NUMBER`).
  * - The znode got Apache ZooKeeper's last sequence number. It is deleted first.
- * - The outcome is unknown, because the write had no receipt. A znode that it may have created is deleted first.
+ * - The outcome is unknown, because the write had no receipt. A znode that it may have created is
+ *   deleted first.
  *
- * @param hadLastNumber True if an earlier attempt got the last sequence number, and no reset has followed.
+ * @param hadLastNumber True if an earlier attempt got the last sequence number, and no reset has
+ *   followed.
  */
 async function create(
   options: EnterOptions,
@@ -158,8 +183,8 @@ async function create(
 ): Promise<OwnContender> {
   const { session, path, queueData, isOnce, atLastNumber } = options
   const writes = writesOf(session)
-  // The session id in the name tells people who owns the znode. It also keeps names unique: when a wait queue was deleted
-  // and created again, its sequence numbers start from 0.
+  // The session id in the name tells people who owns the znode. It also keeps names unique: when a
+  // wait queue was deleted and created again, its sequence numbers start from 0.
   const namePrefix = `${writes.newNamePrefix(session)}-${options.label}`
   const pathPrefix = joinPath(path, namePrefix)
   try {
@@ -172,7 +197,8 @@ async function create(
     if (atLastNumber !== 'accept' && LAST_NUMBER.test(created.path.slice(pathPrefix.length))) {
       await deleteOwn(session, created.path)
       if (hadLastNumber) await resetOrThrow(options, signal)
-      // Vivarium's own servers count past that number, so the numbers are reset only if the retry gets it again.
+      // Vivarium's own servers count past that number, so the numbers are reset only if the retry
+      // gets it again.
       return await create(options, signal, !hadLastNumber)
     }
     const contender = parseContender(path, nameOf(created.path))
@@ -200,7 +226,10 @@ async function resetOrThrow(options: EnterOptions, signal: AbortSignal | undefin
     throw sequenceExhausted(path, outcome === 'occupied' ? OCCUPIED : undefined)
 }
 
-/** Finds and deletes the znode of a create with an unknown outcome, which would block the wait queue while the session lives. */
+/**
+ * Finds and deletes the znode of a create with an unknown outcome, which would block the wait queue
+ * while the session lives.
+ */
 async function deleteUnconfirmed(
   session: Coordinator,
   parentPath: string,
@@ -217,8 +246,9 @@ async function deleteUnconfirmed(
 }
 
 /**
- * Writes `data` to the wait queue's parent znode if that znode has none, as when it was created only as an ancestor of another
- * znode. Existing data stays; `ContendOptions.check` (../locks/wait-queue.ts) validates it.
+ * Writes `data` to the wait queue's parent znode if that znode has none, as when it was created
+ * only as an ancestor of another znode. Existing data stays; `ContendOptions.check`
+ * (../locks/wait-queue.ts) validates it.
  *
  * @param known The stat of the parent znode. Default: the stat in the local state.
  */
@@ -231,18 +261,20 @@ export async function initQueueData(
   try {
     const stat = known ?? session.local.existsSync(path)
     if (stat === null || stat.dataLength > 0) return
-    // If the tree has reached its size limit, `ops` let the write use the reserved space (reserve.ts).
+    // If the tree has reached its size limit, `ops` let the write use the reserved space
+    // (reserve.ts).
     await withReserve(path, (ops) => replaceData(session, path, data, stat, undefined, ops))
   } catch (error) {
-    // Another process was faster, or an ACL forbids the write, or the session is ending. The error is ignored, because
-    // `ContendOptions.check` validates the znode's data later.
+    // Another process was faster, or an ACL forbids the write, or the session is ending. The error
+    // is ignored, because `ContendOptions.check` validates the znode's data later.
     // UNIMPLEMENTED: a client has no local stat. It writes the data when it lists the contenders.
     ignore(error, 'write the data of a wait queue', 'NO_AUTH', 'UNIMPLEMENTED', INTERRUPTED)
   }
 }
 
 /**
- * Deletes an ephemeral of this session, such as a contender. Resolves when it is gone, also if the session's end has deleted it.
+ * Deletes an ephemeral of this session, such as a contender. Resolves when it is gone, also if the
+ * session's end has deleted it.
  *
  * @param czxid Protects a later znode at the same path, which another session may own.
  * @throws ZooKeeperError `NO_AUTH` if the ACL forbids the delete.
@@ -259,12 +291,18 @@ export async function deleteOwn(session: Coordinator, path: string, czxid?: numb
   }
 }
 
-/** True if the name starts with this session's id, so that no other session uses it. A delete is then idempotent without a check. */
+/**
+ * True if the name starts with this session's id, so that no other session uses it. A delete is
+ * then idempotent without a check.
+ */
 function isOwnName({ id }: Coordinator, path: string): boolean {
   return nameOf(path).startsWith(`${id}-`)
 }
 
-/** Like `deleteOwn`, but concurrent calls share a write. Later requests of the session may overtake that write. */
+/**
+ * Like `deleteOwn`, but concurrent calls share a write. Later requests of the session may overtake
+ * that write.
+ */
 export function deleteOwnBatched(session: Coordinator, path: string, czxid: number): Promise<void> {
   return writesOf(session).deleteOwnBatched(session, path, czxid)
 }
@@ -273,7 +311,8 @@ function deleteInSharedWrite(session: Coordinator, path: string, czxid: number):
   if (!isOwnName(session, path)) return deleteOwn(session, path, czxid)
   return new Promise((resolve) => {
     session.context.of(SharedDeletes).add(session, [op.delete(path)], (result) => {
-      // If the write failed because the znode was deleted by hand, a new contender may have its name by now.
+      // If the write failed because the znode was deleted by hand, a new contender may have its
+      // name by now.
       const isLeft = result === undefined && isThere(session, path, czxid)
       resolve(isLeft ? deleteOwn(session, path) : undefined)
     })

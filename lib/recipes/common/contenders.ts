@@ -1,9 +1,10 @@
 /**
  * Parses and orders the contenders of a wait queue.
  *
- * Locks, semaphores and elections each have a wait queue: a parent znode with one ephemeral sequential child, a "contender", for
- * each holder and each waiting call. The sequence numbers give the order, and each recipe decides which contenders may proceed.
- * contender-znodes.ts creates and deletes the znodes, and ../locks/waiting.ts does the waiting.
+ * Locks, semaphores and elections each have a wait queue: a parent znode with one ephemeral
+ * sequential child, a "contender", for each holder and each waiting call. The sequence numbers give
+ * the order, and each recipe decides which contenders may proceed. contender-znodes.ts creates and
+ * deletes the znodes, and ../locks/waiting.ts does the waiting.
  */
 import { joinPath } from '../../core/protocol/path.js'
 import { refusalError } from '../../app/api/refusal.js'
@@ -14,12 +15,15 @@ import { KAZOO_LABEL, LABEL } from './znode-names.js'
 const NUMBERED = /^(.*?)(\d{10,})$/
 
 /**
- * Matches an exhausted sequence number. Apache ZooKeeper counts in 32 bits, and then repeats its greatest number or gives negative
- * ones.
+ * Matches an exhausted sequence number. Apache ZooKeeper counts in 32 bits, and then repeats its
+ * greatest number or gives negative ones.
  */
 export const LAST_NUMBER: RegExp = /^(2147483647|-\d+)$/
 
-/** Returns labels that also match contenders with negative sequence numbers, whose sign is parsed as a part of the label. */
+/**
+ * Returns labels that also match contenders with negative sequence numbers, whose sign is parsed as
+ * a part of the label.
+ */
 export function withAnyNumber(label: string): readonly string[] {
   return [label, `${label}-`]
 }
@@ -30,9 +34,14 @@ export const LOCK_LABELS: readonly string[] = [LABEL.lock, KAZOO_LABEL.lock]
 export interface Contender {
   readonly path: string
   readonly name: string
-  /** The part of the name before the sequence number. Clients of other libraries put a prefix of their own in front. */
+  /**
+   * The part of the name before the sequence number. Clients of other libraries put a prefix of
+   * their own in front.
+   */
   readonly label: string
-  /** A JavaScript number is exact here, because a parent has fewer than 2⁵³ children in its life. */
+  /**
+   * A JavaScript number is exact here, because a parent has fewer than 2⁵³ children in its life.
+   */
   readonly sequence: number
 }
 
@@ -48,11 +57,11 @@ export function isLabelled({ label }: Contender, labels: readonly string[]): boo
 }
 
 /**
- * Returns the contenders in this process's copy of the tree, in the order of their arrival. If a process sees its own znode, it
- * also sees every earlier contender that still exists.
+ * Returns the contenders in this process's copy of the tree, in the order of their arrival. If a
+ * process sees its own znode, it also sees every earlier contender that still exists.
  *
- * @param labels Endings of the labels of the contenders to count. The parent may also have znodes of other recipes and
- *   of the application.
+ * @param labels Endings of the labels of the contenders to count. The parent may also have znodes
+ *   of other recipes and of the application.
  * @throws ZooKeeperError `NO_NODE` if the parent is missing.
  * @throws ZooKeeperError `CONNECTION_LOSS` while a diverged replica is being repaired.
  * @throws The error that ended the session, if it has ended.
@@ -81,7 +90,10 @@ export function contendersAmong(
   )
 }
 
-/** The error for a wait queue whose sequence numbers are exhausted (`LAST_NUMBER`), so that a new contender cannot be ordered. */
+/**
+ * The error for a wait queue whose sequence numbers are exhausted (`LAST_NUMBER`), so that a new
+ * contender cannot be ordered.
+ */
 export function sequenceExhausted(path: string, cause?: unknown): Error {
   const message = `the server has no more sequence numbers for ${path}: they begin again when it has deleted the empty znode`
   return refusalError({ code: 'OVERLOADED', message, cause })

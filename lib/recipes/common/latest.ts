@@ -1,6 +1,6 @@
 /**
- * Async iterators over a value that changes. Each returns the newest value. If a reader is slow, it misses values in
- * between.
+ * Async iterators over a value that changes. Each returns the newest value. If a reader is slow, it
+ * misses values in between.
  */
 import type { End } from '../../app/api/buffered-iterator.js'
 import { BufferedIterator } from '../../app/api/buffered-iterator.js'
@@ -27,8 +27,8 @@ export class Latest<T> {
   }
 
   /**
-   * Called when the session has ended. Each iterator returns its unread value, then throws `reason` once. If the
-   * session has expired and `resumes` is set, the iterators continue instead.
+   * Called when the session has ended. Each iterator returns its unread value, then throws `reason`
+   * once. If the session has expired and `resumes` is set, the iterators continue instead.
    */
   end(reason: Error): void {
     const isExpired = codeOf(reason) === 'SESSION_EXPIRED'

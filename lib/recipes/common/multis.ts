@@ -1,6 +1,6 @@
 /**
- * Helpers for multis (atomic lists of operations): splits operations to fit a server's limits on bytes and count, and finds the
- * operation that failed.
+ * Helpers for multis (atomic lists of operations): splits operations to fit a server's limits on
+ * bytes and count, and finds the operation that failed.
  */
 import { isError } from '../../core/base/kind.js'
 import { DATA_BYTES_MAX, MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
@@ -8,9 +8,14 @@ import type { OperationResult } from '../../core/protocol/request.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 
-/** These bytes of a request are left for an ACL and a client's receipt, but at most a quarter of it. */
+/**
+ * These bytes of a request are left for an ACL and a client's receipt, but at most a quarter of it.
+ */
 const SPARE_BYTES = 32 * 1024
-/** A client adds up to this many operations for its receipt, from which it learns a write's outcome after a lost connection. */
+/**
+ * A client adds up to this many operations for its receipt, from which it learns a write's outcome
+ * after a lost connection.
+ */
 export const RECEIPT_OPERATIONS = 2
 /** An upper bound for the bytes of an operation without its path and data. */
 export const OPERATION_BYTES = 64
@@ -55,8 +60,9 @@ export function* multisOf(
 }
 
 /**
- * Sends a multi, with backpressure, that moves or rewrites stored data. Such a request is larger than the one that created the data,
- * so a gateway lets it exceed the request size limit (shell/jute/large-messages.ts).
+ * Sends a multi, with backpressure, that moves or rewrites stored data. Such a request is larger
+ * than the one that created the data, so a gateway lets it exceed the request size limit
+ * (shell/jute/large-messages.ts).
  */
 export function rewrite(
   { access }: Coordinator,

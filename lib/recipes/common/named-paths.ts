@@ -1,4 +1,7 @@
-/** Maps the names that a program passes to the methods of `open` to znode paths. The paths are stored, so they must never change. */
+/**
+ * Maps the names that a program passes to the methods of `open` to znode paths. The paths are
+ * stored, so they must never change.
+ */
 import { checkText, shortName } from '../../app/api/short-name.js'
 
 /** The rest of a path's 4 KiB is left for a chroot, and for the recipe's own znodes. */

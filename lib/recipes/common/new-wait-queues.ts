@@ -1,10 +1,10 @@
 /**
- * Creates a contender (contenders.ts) whose wait queue may not exist yet. That is the usual case for locks with a key in their path,
- * such as `/orders/<id>`, so it must be cheap. One multi creates the parent znodes of concurrent calls as containers, each with its
- * first contender.
+ * Creates a contender (contenders.ts) whose wait queue may not exist yet. That is the usual case
+ * for locks with a key in their path, such as `/orders/<id>`, so it must be cheap. One multi
+ * creates the parent znodes of concurrent calls as containers, each with its first contender.
  *
- * The contenders of one multi have the same czxid. No two of them are in the same wait queue, so the fencing tokens of each wait
- * queue still increase.
+ * The contenders of one multi have the same czxid. No two of them are in the same wait queue, so
+ * the fencing tokens of each wait queue still increase.
  */
 import { codeOf } from '../../core/base/kind.js'
 import type { Acl } from '../../core/protocol/acl.js'
@@ -30,16 +30,21 @@ class NewWaitQueues {
   readonly inFlight = new Set<Promise<CreateResult>>()
 }
 
-/** The later calls for a wait queue that is being created. They are held back, so that they cannot overtake if that write fails. */
+/**
+ * The later calls for a wait queue that is being created. They are held back, so that they cannot
+ * overtake if that write fails.
+ */
 class DeferredCalls {
   readonly waiting: (() => void)[] = []
 }
 
 /**
- * Creates a contender on a replica. The calls of one session for one wait queue take effect in order.
+ * Creates a contender on a replica. The calls of one session for one wait queue take effect in
+ * order.
  *
  * @param contender The create operation of the contender; `undefined` if it must not share a write.
- * @param alone Creates the contender, and the wait queue if that is missing, without sharing a write.
+ * @param alone Creates the contender, and the wait queue if that is missing, without sharing a
+ *   write.
  */
 export function createContender(
   session: Coordinator,
@@ -58,10 +63,12 @@ export function createContender(
 }
 
 /**
- * Like `createContender`, for a client or a wait queue with an ACL. Only a rejected create shows that the wait queue is missing. So
- * later calls for it wait for the response to the first call, whose znode then keeps the wait queue from being deleted.
+ * Like `createContender`, for a client or a wait queue with an ACL. Only a rejected create shows
+ * that the wait queue is missing. So later calls for it wait for the response to the first call,
+ * whose znode then keeps the wait queue from being deleted.
  *
- * One multi creates the queue and its first contender, because no server deletes a container that has never had a child.
+ * One multi creates the queue and its first contender, because no server deletes a container that
+ * has never had a child.
  */
 export function createAtomically(
   session: Coordinator,
@@ -103,13 +110,19 @@ export function createAtomically(
   return created
 }
 
-/** Settles when the session's in-flight creates of `createAtomically` are answered. `undefined` if there are none. */
+/**
+ * Settles when the session's in-flight creates of `createAtomically` are answered. `undefined` if
+ * there are none.
+ */
 export function whenEntered(session: Coordinator): Promise<unknown> | undefined {
   const { inFlight } = session.current.context.of(NewWaitQueues)
   return inFlight.size === 0 ? undefined : Promise.allSettled(inFlight)
 }
 
-/** @returns The result of the last operation; `undefined` if a parent is missing or the queue exists. */
+/**
+ * @returns The result of the last operation; `undefined` if a parent is missing or the queue
+ *   exists.
+ */
 async function attempt(
   session: Coordinator,
   ops: readonly Op[],
@@ -130,7 +143,10 @@ function count(session: Coordinator, change: number): number {
   return sum
 }
 
-/** Creates the wait queue and its first contender in a multi shared with other calls. Falls back to `alone` if that multi fails. */
+/**
+ * Creates the wait queue and its first contender in a multi shared with other calls. Falls back to
+ * `alone` if that multi fails.
+ */
 function createInSharedWrite(
   session: Coordinator,
   queue: string,

@@ -1,8 +1,10 @@
 /**
- * Creates the missing parents of a recipe's znode, like `mkdir -p`, and retries the request that needed them.
+ * Creates the missing parents of a recipe's znode, like `mkdir -p`, and retries the request that
+ * needed them.
  *
- * By default they are "implicit parents", which the leader deletes again once they are empty. A replica (`hasWholeTree`) sees in its
- * own tree which parents are missing, while a client must ask its server.
+ * By default they are "implicit parents", which the leader deletes again once they are empty. A
+ * replica (`hasWholeTree`) sees in its own tree which parents are missing, while a client must ask
+ * its server.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
@@ -18,10 +20,11 @@ import { isLostWithSession } from './session-lifecycle.js'
 /**
  * How long a new parent stays.
  *
- * - `implicit`: an implicit parent. The leader deletes it when it is empty, unless the application uses it too
- *   (app/session/calls/namespace.ts). That suits paths with a key, such as `/orders/<id>/payment`. A child of the tree's root and the
- *   root of a namespace are persistent, because applications list them and create their own znodes in them. If the state has
- *   reached its size limit, they are implicit parents too.
+ * - `implicit`: an implicit parent. The leader deletes it when it is empty, unless the application
+ *   uses it too (app/session/calls/namespace.ts). That suits paths with a key, such as
+ *   `/orders/<id>/payment`. A child of the tree's root and the root of a namespace are persistent,
+ *   because applications list them and create their own znodes in them. If the state has reached
+ *   its size limit, they are implicit parents too.
  * - `container`: the leader deletes it after its last child. Its ancestors are implicit parents.
  * - `persistent`: a znode that stays, like its ancestors.
  */
@@ -52,8 +55,8 @@ class ParentCreate {
 }
 
 /**
- * Sends `request`, and creates `parent` and its ancestors if they are missing. Repeats that while `request` rejects with
- * `NO_NODE`, because the leader may just have deleted the parent.
+ * Sends `request`, and creates `parent` and its ancestors if they are missing. Repeats that while
+ * `request` rejects with `NO_NODE`, because the leader may just have deleted the parent.
  *
  * @param request Creates a znode in `parent`. It must have no other reason for `NO_NODE`.
  */
@@ -65,7 +68,8 @@ export function withParent<T>(
 ): Promise<T> {
   const create = (): Promise<unknown>[] => createParent(session, parent, options)
   const prepare = (): AwaitParents => {
-    // A persistent parent is created only after the request has failed, because a concurrent call may create it with data.
+    // A persistent parent is created only after the request has failed, because a concurrent call
+    // may create it with data.
     if (options.lifetime === 'persistent') return () => Promise.all(create())
     return prepareParents(session, create)
   }
@@ -96,8 +100,8 @@ export async function withParents<T>(
 }
 
 /**
- * On a replica, calls `create` now, so that the creates share a round trip with the next request. A client looks for missing
- * parents only after a request has failed with `NO_NODE`.
+ * On a replica, calls `create` now, so that the creates share a round trip with the next request. A
+ * client looks for missing parents only after a request has failed with `NO_NODE`.
  *
  * @returns The function to call after that error, before the retry.
  */
@@ -110,10 +114,11 @@ export function prepareParents(
 }
 
 /**
- * Sends the creates of `parent` and of its ancestors if they are missing. The promises may be dropped.
+ * Sends the creates of `parent` and of its ancestors if they are missing. The promises may be
+ * dropped.
  *
- * A client first asks the server, unless it has `parent` in its cache. So on a client, a request that follows at once can reject
- * with `NO_NODE`. In that case, await the promises, and retry both.
+ * A client first asks the server, unless it has `parent` in its cache. So on a client, a request
+ * that follows at once can reject with `NO_NODE`. In that case, await the promises, and retry both.
  */
 export function createParent(
   session: Coordinator,
@@ -133,7 +138,8 @@ export function createParent(
   const createAll = (paths: readonly string[]): Promise<unknown>[] =>
     paths.map((path) => create(session, path, path === parent ? own : above))
   if (!session.hasWholeTree) {
-    // `createPath` would also send the creates of existing ancestors. Each refusal between other writes costs a round trip.
+    // `createPath` would also send the creates of existing ancestors. Each refusal between other
+    // writes costs a round trip.
     const search = async (): Promise<unknown> =>
       Promise.all(createAll(await fetchMissing(session, parent)))
     return share(isPersistent ? 'persistent' : 'search', search)
@@ -142,7 +148,10 @@ export function createParent(
   return createAll(missing(session, parent))
 }
 
-/** Creates a znode with application data, and its missing parents as persistent znodes. Resolves with false if the znode exists. */
+/**
+ * Creates a znode with application data, and its missing parents as persistent znodes. Resolves
+ * with false if the znode exists.
+ */
 export async function createIfAbsent(
   session: Coordinator,
   path: string,
@@ -159,7 +168,10 @@ export async function createIfAbsent(
   }
 }
 
-/** True if the local state lacks the znode, and this session has no in-flight create of it as a parent. */
+/**
+ * True if the local state lacks the znode, and this session has no in-flight create of it as a
+ * parent.
+ */
 export function isMissing(session: Coordinator, path: string): boolean {
   return peekStat(session, path) === null && perPath(session, ParentCreate).get(path) === undefined
 }
@@ -176,7 +188,8 @@ function missing(session: Coordinator, path: string): string[] {
 async function fetchMissing(session: Coordinator, path: string): Promise<string[]> {
   const paths = [path]
   for (let at = path; at !== '/'; at = parentOf(at)) paths.unshift(parentOf(at))
-  // After an error the znode exists but may not be read, or the connection was lost. The caller's request decides.
+  // After an error the znode exists but may not be read, or the connection was lost. The caller's
+  // request decides.
   const stats = await Promise.all(
     paths.map((one) =>
       session.patient.exists(one).catch(ignoring('look for a parent', 'NO_AUTH', INTERRUPTED)),

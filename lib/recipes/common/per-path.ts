@@ -1,6 +1,7 @@
 /**
- * State that all recipe objects with the same session and path share (`perPath`), and reference counting for it (`Users`). Services
- * create a new recipe object for each request, so state kept in those objects could not coordinate thousands of concurrent calls.
+ * State that all recipe objects with the same session and path share (`perPath`), and reference
+ * counting for it (`Users`). Services create a new recipe object for each request, so state kept in
+ * those objects could not coordinate thousands of concurrent calls.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
@@ -11,7 +12,8 @@ type SharedBy = 'session' | 'namespace'
 /**
  * Returns the objects of that class in the session's context, by path.
  *
- * @param sharedBy Pass `namespace` for objects that contain paths. Then only namespaces (chroots) with the same root share them.
+ * @param sharedBy Pass `namespace` for objects that contain paths. Then only namespaces (chroots)
+ *   with the same root share them.
  */
 export function perPath<T>(
   session: Coordinator,
@@ -71,7 +73,10 @@ export class PathTable<T> {
 /** A reference count for a shared object. Calls `onEnd` when the last user has left. */
 export class Users {
   count = 0
-  /** How long an unused object waits for a new user. An object that sets this field must call `end` when its session ends. */
+  /**
+   * How long an unused object waits for a new user. An object that sets this field must call `end`
+   * when its session ends.
+   */
   lingerMs = 0
   readonly #clock: Clock
   #onEnd: (() => void) | undefined
@@ -101,7 +106,10 @@ export class Users {
     }
   }
 
-  /** Cancels the lingering: the object ends as soon as it has no users, unless a new user sets `lingerMs` again before that. */
+  /**
+   * Cancels the lingering: the object ends as soon as it has no users, unless a new user sets
+   * `lingerMs` again before that.
+   */
   release(): void {
     this.lingerMs = 0
     if (this.count === 0) this.end()

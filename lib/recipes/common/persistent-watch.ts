@@ -1,9 +1,10 @@
 /**
- * A persistent watch for recipes. Unlike a watch of the application, it reports the end of its session. If the
- * application removes all watches of a path, this watch registers itself again.
+ * A persistent watch for recipes. Unlike a watch of the application, it reports the end of its
+ * session. If the application removes all watches of a path, this watch registers itself again.
  *
- * On a client, the watch keeps a mirror (a local cache of the watched znodes, app/session/state/mirror.ts) and reports the changes of
- * that cache. These changes can skip intermediate states.
+ * On a client, the watch keeps a mirror (a local cache of the watched znodes,
+ * app/session/state/mirror.ts) and reports the changes of that cache. These changes can skip
+ * intermediate states.
  */
 import type { AnySessionId, Stat as StatOf } from '../../core/protocol/stat.js'
 import type { WatchListener } from '../../app/api/arguments.js'
@@ -19,12 +20,14 @@ export type Stat<Id extends AnySessionId = AnySessionId> = StatOf<Id>
 
 export interface WatchCallbacks {
   /**
-   * Called for each event, before the next txn is applied. The local state already contains the whole txn of the event.
+   * Called for each event, before the next txn is applied. The local state already contains the
+   * whole txn of the event.
    */
   readonly onEvent?: (event: WatchEvent) => void
   /**
-   * The session has changed its state but not ended. Reads that failed while a diverged replica was being repaired may succeed now.
-   * On a client it is also called when the mirror was loaded or has become exact.
+   * The session has changed its state but not ended. Reads that failed while a diverged replica was
+   * being repaired may succeed now. On a client it is also called when the mirror was loaded or has
+   * become exact.
    */
   readonly onState?: () => void
   /** The session has ended. No event follows, and the watch need not be removed. */
@@ -32,7 +35,8 @@ export interface WatchCallbacks {
 }
 
 /**
- * Registers the watch before it returns. If the session had already ended, no callback is called. The callbacks do not run in the caller's async context.
+ * Registers the watch before it returns. If the session had already ended, no callback is called.
+ * The callbacks do not run in the caller's async context.
  *
  * @returns A function that removes the watch. Idempotent.
  * @throws ZooKeeperError `OVERLOADED` if the thread has too many watches.

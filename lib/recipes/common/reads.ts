@@ -1,13 +1,16 @@
 /**
  * The reads of recipes, for both kinds of session.
  *
- * A replica has the whole tree in memory. A client can read synchronously only through a mirror: a local cache of some znodes, kept
- * current by watches (app/session/state/mirror.ts). A call holds a mirror while it runs (`mirrored`). The call's first write or sync
- * through `session.patient` (the session with backpressure) loads the mirror, and after each write the mirror shows that write. An
- * object with synchronous getters holds a mirror until it is closed, and its getters throw `notReady` until the mirror is loaded.
+ * A replica has the whole tree in memory. A client can read synchronously only through a mirror: a
+ * local cache of some znodes, kept current by watches (app/session/state/mirror.ts). A call holds a
+ * mirror while it runs (`mirrored`). The call's first write or sync through `session.patient` (the
+ * session with backpressure) loads the mirror, and after each write the mirror shows that write. An
+ * object with synchronous getters holds a mirror until it is closed, and its getters throw
+ * `notReady` until the mirror is loaded.
  *
- * An asynchronous read suits a znode that a recipe needs only once. A replica reads its tree during the call, and a client
- * asks its server. The asynchronous reads below are shorthands for the session's `access` (app/session/calls/tree-access.ts).
+ * An asynchronous read suits a znode that a recipe needs only once. A replica reads its tree during
+ * the call, and a client asks its server. The asynchronous reads below are shorthands for the
+ * session's `access` (app/session/calls/tree-access.ts).
  */
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'

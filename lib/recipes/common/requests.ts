@@ -1,4 +1,7 @@
-/** Request helpers that several recipes use: aborting with cleanup, compare-and-set of a znode's data, and JSON encoding. */
+/**
+ * Request helpers that several recipes use: aborting with cleanup, compare-and-set of a znode's
+ * data, and JSON encoding.
+ */
 import { checkUnchanged, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
@@ -10,9 +13,9 @@ import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import type { Stat } from './persistent-watch.js'
 
 /**
- * Makes a promise abortable. On an abort, the result rejects at once. If the request succeeds later, `undo` is called
- * with its result. Use this instead of passing the signal to a request if the cleanup after an abort needs the
- * request's result.
+ * Makes a promise abortable. On an abort, the result rejects at once. If the request succeeds
+ * later, `undo` is called with its result. Use this instead of passing the signal to a request if
+ * the cleanup after an abort needs the request's result.
  *
  * @param undo Must not throw.
  */
@@ -45,12 +48,13 @@ export function abortable<T>(
 }
 
 /**
- * Compare-and-set: replaces the data of a znode, unless it was written or deleted since it had the stat `read`.
+ * Compare-and-set: replaces the data of a znode, unless it was written or deleted since it had the
+ * stat `read`.
  *
  * @param others Further operations of the same multi.
  * @returns The new stat; `undefined` if another write came first.
- * @throws ZooKeeperError `OUTCOME_UNKNOWN` if the znode was deleted and created again, and a server that compares only versions has
- *   overwritten the new znode.
+ * @throws ZooKeeperError `OUTCOME_UNKNOWN` if the znode was deleted and created again, and a server
+ *   that compares only versions has overwritten the new znode.
  */
 export async function replaceData(
   session: Coordinator,
@@ -80,17 +84,19 @@ export async function replaceData(
 }
 
 /**
- * Returns the operations that must follow a conditional `setData` in its multi. Apache ZooKeeper 3.8 gives a znode the
- * version −1 after 2³² − 1 writes, and that matches any version in a condition. So the version after the write is checked.
+ * Returns the operations that must follow a conditional `setData` in its multi. Apache ZooKeeper
+ * 3.8 gives a znode the version −1 after 2³² − 1 writes, and that matches any version in a
+ * condition. So the version after the write is checked.
  */
 export function checkAfterWrite(path: string, read: Pick<Stat, 'version'> | undefined): Op[] {
   return read?.version === -1 ? [op.check(path, 0)] : []
 }
 
 /**
- * Rejects with `NO_AUTH` if the session may not write the znode. Writes nothing, because the multi's two checks contradict each
- * other. This is needed because `replaceData` fails with conflicts, before the permission is checked, as long as others keep
- * writing. Resolves early if the signal is aborted.
+ * Rejects with `NO_AUTH` if the session may not write the znode. Writes nothing, because the
+ * multi's two checks contradict each other. This is needed because `replaceData` fails with
+ * conflicts, before the permission is checked, as long as others keep writing. Resolves early if
+ * the signal is aborted.
  */
 export async function checkMayWrite(
   session: Coordinator,
@@ -107,8 +113,8 @@ export async function checkMayWrite(
 /**
  * Encodes a value as JSON for a znode.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) if the value has no JSON text, such as `undefined`, a BigInt, a cycle, or
- *   thousands of levels of nesting.
+ * @throws TypeError (`BAD_ARGUMENTS`) if the value has no JSON text, such as `undefined`, a BigInt,
+ *   a cycle, or thousands of levels of nesting.
  */
 export function toJson(value: unknown): string {
   let json: unknown

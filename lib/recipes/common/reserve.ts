@@ -1,7 +1,8 @@
 /**
- * Keeps locks, jobs and consumers working when the replicated state has reached its size limit (it is "full"). A full state refuses
- * ordinary writes with `QUOTA_EXCEEDED`, but keeps a reserve of space for writes that create temporary znodes (core/tree/state-size.ts).
- * This file lets the small records of recipes use that reserve.
+ * Keeps locks, jobs and consumers working when the replicated state has reached its size limit (it
+ * is "full"). A full state refuses ordinary writes with `QUOTA_EXCEEDED`, but keeps a reserve of
+ * space for writes that create temporary znodes (core/tree/state-size.ts). This file lets the small
+ * records of recipes use that reserve.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
@@ -12,8 +13,9 @@ import { Log } from '../../app/api/log.js'
 const log = new Log('session')
 
 /**
- * Sends a multi. After `QUOTA_EXCEEDED`, retries it with two extra operations, `reserving`, which create an ephemeral in `parent`
- * and delete it. They leave nothing behind, but make the multi eligible for the reserve.
+ * Sends a multi. After `QUOTA_EXCEEDED`, retries it with two extra operations, `reserving`, which
+ * create an ephemeral in `parent` and delete it. They leave nothing behind, but make the multi
+ * eligible for the reserve.
  */
 export async function withReserve<T>(
   parent: string,

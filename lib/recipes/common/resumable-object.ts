@@ -1,22 +1,30 @@
 /**
- * Tracks recipe objects (such as a `Cache`) that continue in the next session after their session has expired.
+ * Tracks recipe objects (such as a `Cache`) that continue in the next session after their session
+ * has expired.
  *
- * Some programs open the next session themselves when one has expired, and create the same objects with it. The old
- * object must end then. Otherwise the process would be in a group twice, or the program would get each change twice.
+ * Some programs open the next session themselves when one has expired, and create the same objects
+ * with it. The old object must end then. Otherwise the process would be in a group twice, or the
+ * program would get each change twice.
  *
- * A session's "origin" is the replica or client that opened it. `origin.position()` is a logical time that orders the opening of
- * sessions (`scope.openedAt`) and the events recorded here.
+ * A session's "origin" is the replica or client that opened it. `origin.position()` is a logical
+ * time that orders the opening of sessions (`scope.openedAt`) and the events recorded here.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Origin } from '../../app/session/calls/origin.js'
 
-/** Identifies a recipe object. After an expiry, a new object can replace an old one with the same kind and path. */
+/**
+ * Identifies a recipe object. After an expiry, a new object can replace an old one with the same
+ * kind and path.
+ */
 export interface RecipeIdentity {
   readonly kind: string
   readonly path: string
   /** The root of the session's namespace. */
   readonly root: string
-  /** A group member's name or metadata. A `join` with the same text replaces a lost membership, even a renewed one. */
+  /**
+   * A group member's name or metadata. A `join` with the same text replaces a lost membership, even
+   * a renewed one.
+   */
   readonly text?: string
 }
 
@@ -46,20 +54,23 @@ export class ResumableObject {
   readonly #identity: RecipeIdentity
   readonly #origin: Origin
   /**
-   * The origin's positions when this object lost its session, and when it resumed. A new recipe object replaces this object if the
-   * new object's session was opened in between.
+   * The origin's positions when this object lost its session, and when it resumed. A new recipe
+   * object replaces this object if the new object's session was opened in between.
    */
   #lostAt: number
   #resumedAt = Infinity
   /**
-   * True if an `end` listener of the application was told that the session has ended. The application may react by
-   * creating a replacement for this object, even after this object has resumed.
+   * True if an `end` listener of the application was told that the session has ended. The
+   * application may react by creating a replacement for this object, even after this object has
+   * resumed.
    */
   isEndReported = false
   /** Called when a new object replaces this one. */
   readonly end: () => void | Promise<void>
 
-  /** Call this right after the recipe object's session has ended or its lease has lapsed. @internal */
+  /**
+   * Call this right after the recipe object's session has ended or its lease has lapsed. @internal
+   */
   constructor({ origin }: Coordinator, identity: RecipeIdentity, end: () => void | Promise<void>) {
     this.#origin = origin
     this.#identity = identity
@@ -69,8 +80,8 @@ export class ResumableObject {
   }
 
   /**
-   * Returns the recipe objects that lost their session and must end, because the application is creating their
-   * replacement with the given session. `wanted` identifies the new object.
+   * Returns the recipe objects that lost their session and must end, because the application is
+   * creating their replacement with the given session. `wanted` identifies the new object.
    *
    * @param hasEndListener True if the application has added an `end` listener to the new object.
    */
@@ -80,7 +91,8 @@ export class ResumableObject {
     hasEndListener = false,
   ): ResumableObject[] {
     const { text } = wanted
-    // A session that resumes was not opened to replace an expired one, so it counts as older than every loss.
+    // A session that resumes was not opened to replace an expired one, so it counts as older than
+    // every loss.
     const id = session.resumes ? 1 : session.scope.openedAt
     const candidates = session.origin.context.of(ResumableObjects).get(wanted)
     return candidates.filter((object) => {
@@ -91,16 +103,16 @@ export class ResumableObject {
   }
 
   /**
-   * Records that the recipe object has resumed. Objects that use a session opened after this call normally do not count
-   * as its replacement.
+   * Records that the recipe object has resumed. Objects that use a session opened after this call
+   * normally do not count as its replacement.
    */
   markResumed(): void {
     this.#resumedAt = this.#origin.position()
   }
 
   /**
-   * Records that the application knows of the lost session or lease. A new recipe object then counts as the replacement
-   * of the old one, even if its session was opened before the loss.
+   * Records that the application knows of the lost session or lease. A new recipe object then
+   * counts as the replacement of the old one, even if its session was opened before the loss.
    */
   markLossKnown(): void {
     this.#lostAt = 0

@@ -1,7 +1,8 @@
 /**
- * Resets the sequence numbers of a wait queue (the sequential children of a lock's or an election's znode) on Apache ZooKeeper,
- * where they end at 2³¹ − 1. The counter belongs to the parent znode. So one multi deletes that znode while it has no children, and
- * creates it again with the same data and ACL.
+ * Resets the sequence numbers of a wait queue (the sequential children of a lock's or an election's
+ * znode) on Apache ZooKeeper, where they end at 2³¹ − 1. The counter belongs to the parent znode.
+ * So one multi deletes that znode while it has no children, and creates it again with the same data
+ * and ACL.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
@@ -14,7 +15,10 @@ import { sequenceExhausted } from './contenders.js'
 import { fetchChildren, fetchStat } from './reads.js'
 import { sleep } from './wait-for.js'
 
-/** The outcome of a reset. `occupied`: contenders must leave first. `impossible`: a persistent child or an ACL prevents it. */
+/**
+ * The outcome of a reset. `occupied`: contenders must leave first. `impossible`: a persistent child
+ * or an ACL prevents it.
+ */
 export type ResetOutcome = 'done' | 'occupied' | 'impossible'
 
 const PAUSE_MS_MIN = 10
@@ -22,7 +26,10 @@ const PAUSE_MS_MAX = 1000
 const WARNING_MS = 10_000
 const CHILDREN_MAX = 8
 
-/** Makes one attempt. Resolves with `done` also if another process has reset the numbers, or the znode is gone. */
+/**
+ * Makes one attempt. Resolves with `done` also if another process has reset the numbers, or the
+ * znode is gone.
+ */
 export async function resetSequence(session: Coordinator, path: string): Promise<ResetOutcome> {
   const { patient } = session
   try {
@@ -33,7 +40,8 @@ export async function resetSequence(session: Coordinator, path: string): Promise
     if (nextNumberOf(stat) < ZOOKEEPER_SEQUENCE_HIGH) return 'done'
     if (maskedAclError(path, acl) !== undefined || path === '/') return 'impossible'
     if (stat.numChildren > 0) return (await mayEmpty(session, path)) ? 'occupied' : 'impossible'
-    // A client cannot see whether the znode is a container. So the new one is persistent, which loses nothing.
+    // A client cannot see whether the znode is a container. So the new one is persistent, which
+    // loses nothing.
     await patient.multi([op.delete(path, stat.version), op.create(path, data, { acl })])
     return 'done'
   } catch (error) {
@@ -47,8 +55,8 @@ export async function resetSequence(session: Coordinator, path: string): Promise
 }
 
 /**
- * Retries with backoff until the contenders have left and the numbers are reset. Creates no contender meanwhile, so that the wait
- * queue can become empty.
+ * Retries with backoff until the contenders have left and the numbers are reset. Creates no
+ * contender meanwhile, so that the wait queue can become empty.
  *
  * @throws ZooKeeperError `OVERLOADED` if a reset is impossible.
  */

@@ -1,6 +1,7 @@
 /**
- * Runs a session's calls for a path one at a time, in the order in which they were made: a first-in, first-out mutex within
- * the process. A call needs that if it takes several requests, because a session only keeps single requests in order.
+ * Runs a session's calls for a path one at a time, in the order in which they were made: a
+ * first-in, first-out mutex within the process. A call needs that if it takes several requests,
+ * because a session only keeps single requests in order.
  */
 import { Deferred } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -18,8 +19,8 @@ class SerializedCall {
 }
 
 /**
- * Runs the calls for one path one after the other. Concurrent compare-and-sets would make each other fail, so that n
- * calls would cost n² writes.
+ * Runs the calls for one path one after the other. Concurrent compare-and-sets would make each
+ * other fail, so that n calls would cost n² writes.
  *
  * @param kind Calls of different kinds do not wait for each other.
  * @throws `signal.reason` if the signal is aborted while the call waits for earlier ones.
@@ -34,13 +35,17 @@ export function serialized<T>(
   const lastCalls = perPath(session, SerializedCall)
   const before = lastCalls.get(path, kind)?.ended ?? Promise.resolve()
   const running = abortable(before, signal).then(run)
-  // `then` drops the results. Otherwise each promise would keep the results of all earlier ones in memory.
+  // `then` drops the results. Otherwise each promise would keep the results of all earlier ones in
+  // memory.
   const last = Promise.allSettled([before, running]).then((): void => forget())
   const forget = lastCalls.set(path, new SerializedCall(last), kind)
   return running
 }
 
-/** Like `serialized`, for several paths at once. `run` can call its argument to let the next calls start before it has finished. */
+/**
+ * Like `serialized`, for several paths at once. `run` can call its argument to let the next calls
+ * start before it has finished.
+ */
 export async function serializedAll<T>(
   session: Coordinator,
   paths: readonly string[],

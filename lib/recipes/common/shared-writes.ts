@@ -1,8 +1,10 @@
 /**
- * Batches the operations of concurrent calls into one multi, because a txn costs every replica more than an operation does.
+ * Batches the operations of concurrent calls into one multi, because a txn costs every replica more
+ * than an operation does.
  *
- * The multi is sent in a microtask, so other requests of the session can overtake it. If one operation fails, the whole multi
- * fails. Each call then sends its own request, and gets its own error.
+ * The multi is sent in a microtask, so other requests of the session can overtake it. If one
+ * operation fails, the whole multi fails. Each call then sends its own request, and gets its own
+ * error.
  */
 import type { OperationResult } from '../../core/protocol/request.js'
 import { microtask } from '../../app/api/microtask.js'
@@ -15,7 +17,10 @@ const OPERATIONS_MAX = 128
 
 type Result = OperationResult<Coordinator['id']>
 
-/** Gets the result of the call's last operation, or `undefined` if the call must send its own request. Must not throw. */
+/**
+ * Gets the result of the call's last operation, or `undefined` if the call must send its own
+ * request. Must not throw.
+ */
 type Receiver = (result: Result | undefined) => void
 
 interface Batch {

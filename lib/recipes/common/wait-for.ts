@@ -1,8 +1,10 @@
 /**
- * Waits for a condition, such as a state of a znode or the end of a delay. All recipes wait through `waitFor`.
+ * Waits for a condition, such as a state of a znode or the end of a delay. All recipes wait through
+ * `waitFor`.
  *
- * As with a condition variable, an event only causes the condition to be checked again. So an unrelated event, such as a change of
- * the session's state, never ends a wait (Curator had that bug: CURATOR-GH-1290).
+ * As with a condition variable, an event only causes the condition to be checked again. So an
+ * unrelated event, such as a change of the session's state, never ends a wait (Curator had that
+ * bug: CURATOR-GH-1290).
  */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
@@ -22,13 +24,13 @@ export interface WaitOptions {
 }
 
 /**
- * Calls `check` now, during each call of a waker, and when `session.alive` may have changed. Resolves with the first result
- * that is not `undefined`.
+ * Calls `check` now, during each call of a waker, and when `session.alive` may have changed.
+ * Resolves with the first result that is not `undefined`.
  *
  * @throws `signal.reason` if the signal is aborted.
  * @throws The error that ended the session, if it ends first.
- * @throws Any error of `check` except `CONNECTION_LOSS`, which means that a diverged replica is being repaired, or that a
- *   client's mirror (its cache of the watched znodes) is being loaded.
+ * @throws Any error of `check` except `CONNECTION_LOSS`, which means that a diverged replica is
+ *   being repaired, or that a client's mirror (its cache of the watched znodes) is being loaded.
  */
 export function waitFor<T>(
   session: Coordinator,
@@ -76,12 +78,18 @@ export function waitFor<T>(
   })
 }
 
-/** Wakes after each txn that changes the path, and when a client has loaded the path. The caller must hold a mirror of it (reads.ts). */
+/**
+ * Wakes after each txn that changes the path, and when a client has loaded the path. The caller
+ * must hold a mirror of it (reads.ts).
+ */
 export function onChange(session: Coordinator, path: string, extent: Extent = 'znode'): Waker {
   return (wake) => session.follow(path, extent, { onEvent: wake, onState: wake })
 }
 
-/** Like `waitFor`, for a `read` of `path` in the local state. `read` runs after each change, before the next txn is applied. */
+/**
+ * Like `waitFor`, for a `read` of `path` in the local state. `read` runs after each change, before
+ * the next txn is applied.
+ */
 export function awaitState<T>(
   session: Coordinator,
   path: string,

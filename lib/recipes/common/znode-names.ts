@@ -1,9 +1,12 @@
 /**
- * The names of the recipes' znodes. All Vivarium releases share them, and the console recognizes recipes by them
- * (lib/admin/console/recipe-znodes.ts). Those of a queue are in ../queue/znodes/queue-format.ts.
+ * The names of the recipes' znodes. All Vivarium releases share them, and the console recognizes
+ * recipes by them (lib/admin/console/recipe-znodes.ts). Those of a queue are in
+ * ../queue/znodes/queue-format.ts.
  */
 
-/** For each recipe, the text that comes right before the sequence number in the names of its znodes. */
+/**
+ * For each recipe, the text that comes right before the sequence number in the names of its znodes.
+ */
 export const LABEL = {
   lock: 'lock-',
   reader: '__READ__',

@@ -22,11 +22,12 @@ const log = new Log('group')
 /** The options of {@link Barrier.close}. */
 export interface BarrierCloseOptions extends RequestOptions {
   /**
-   * Open the barrier when this session ends. Has no effect if the barrier was already closed, and a later `close` without this
-   * option cancels it.
+   * Open the barrier when this session ends. Has no effect if the barrier was already closed, and a
+   * later `close` without this option cancels it.
    *
-   * A barrier may still be closed by a killed predecessor whose session has not ended yet. So a process that may be restarted should
-   * `await barrier.wait()` before it closes the barrier with this option.
+   * A barrier may still be closed by a killed predecessor whose session has not ended yet. So a
+   * process that may be restarted should `await barrier.wait()` before it closes the barrier with
+   * this option.
    *
    * @default false
    */
@@ -34,11 +35,12 @@ export interface BarrierCloseOptions extends RequestOptions {
 }
 
 /**
- * A distributed barrier (a gate): while one process keeps it closed, the others wait. It is open until somebody closes it.
+ * A distributed barrier (a gate): while one process keeps it closed, the others wait. It is open
+ * until somebody closes it.
  *
- * Guarantees: a `wait` that is called after `close` has resolved, in any process, does not resolve before the barrier is opened.
- * `wait` reads the znode in a state at least as new as the call. So it does not resolve early because of a changed state of the
- * session, a new leader or a snapshot.
+ * Guarantees: a `wait` that is called after `close` has resolved, in any process, does not resolve
+ * before the barrier is opened. `wait` reads the znode in a state at least as new as the call. So
+ * it does not resolve early because of a changed state of the session, a new leader or a snapshot.
  *
  * Not guaranteed: that the barrier is still open when `wait` has resolved.
  * @example
@@ -63,7 +65,8 @@ export class Barrier {
   readonly #session: Coordinator
 
   /**
-   * Creates the object, and sends no request. All processes that use the same path share the barrier.
+   * Creates the object, and sends no request. All processes that use the same path share the
+   * barrier.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if the session or the path is invalid.
    */
@@ -74,8 +77,9 @@ export class Barrier {
   }
 
   /**
-   * Closes the barrier, so that `wait` blocks in all processes. It stays closed until `open`, even across restarts, unless
-   * `ephemeral` is set. An already closed barrier is no error. Creates missing ancestors.
+   * Closes the barrier, so that `wait` blocks in all processes. It stays closed until `open`, even
+   * across restarts, unless `ephemeral` is set. An already closed barrier is no error. Creates
+   * missing ancestors.
    */
   close(options?: BarrierCloseOptions): Promise<void> {
     const closing = mirrored(this.#session, this.path, 'znode', () => this.#close(options))
@@ -99,8 +103,8 @@ export class Barrier {
   }
 
   /**
-   * Opens the barrier, and so releases the waiting calls of all processes. Any process may call this. An already open barrier is no
-   * error.
+   * Opens the barrier, and so releases the waiting calls of all processes. Any process may call
+   * this. An already open barrier is no error.
    */
   open(options?: RequestOptions): Promise<void> {
     return trackWrite(this.#session, this.path, options?.signal, this.#open(options))
@@ -119,8 +123,8 @@ export class Barrier {
    * Resolves once the barrier is open. Waits without a time limit.
    *
    * @throws `signal.reason` if the signal is aborted.
-   * @throws ZooKeeperError `SESSION_CLOSED` or `REPLICA_FAILED` if the session ends first; also `SESSION_EXPIRED`, unless the
-   *   session resumes.
+   * @throws ZooKeeperError `SESSION_CLOSED` or `REPLICA_FAILED` if the session ends first; also
+   *   `SESSION_EXPIRED`, unless the session resumes.
    */
   wait(options?: RequestOptions): Promise<void> {
     const waiting = mirrored(this.#session, this.path, 'znode', () => this.#wait(options))
@@ -146,8 +150,9 @@ export class Barrier {
   }
 
   /**
-   * Replaces an ephemeral znode by a persistent one, so that the barrier stays closed when the session that closed it
-   * ends. Both operations are one txn, so the barrier is not open in between.
+   * Replaces an ephemeral znode by a persistent one, so that the barrier stays closed when the
+   * session that closed it ends. Both operations are one txn, so the barrier is not open in
+   * between.
    *
    * @param ephemeral The option of `close`. If true, the znode stays as it is.
    * @returns false if that znode is gone by now.
@@ -160,7 +165,8 @@ export class Barrier {
     if (stat === null) return false
     if (ephemeral === true || stat.ephemeralOwner === 0) return true
     try {
-      // Without the check, a client could mistake a second replacement for an opening (`wasOpenBetween`).
+      // Without the check, a client could mistake a second replacement for an opening
+      // (`wasOpenBetween`).
       const ops = [
         checkSameZnode(this.path, stat.czxid),
         op.delete(this.path),
@@ -176,8 +182,9 @@ export class Barrier {
 }
 
 /**
- * True if the barrier must have been open between two stats of its znode. The only replacement of the znode that does not open the
- * barrier is that of an ephemeral by a persistent znode (`#keepClosed`).
+ * True if the barrier must have been open between two stats of its znode. The only replacement of
+ * the znode that does not open the barrier is that of an ephemeral by a persistent znode
+ * (`#keepClosed`).
  */
 function wasOpenBetween(before: Stat | undefined, after: Stat): boolean {
   if (before === undefined || before.czxid === after.czxid) return false

@@ -1,12 +1,12 @@
 /**
  * A barrier for a group whose members enter together and leave together. One object is one member.
  *
- * Each member has an ephemeral sequential znode below the path. The data of the znode `ready` lists the members of the
- * current round.
+ * Each member has an ephemeral sequential znode below the path. The data of the znode `ready` lists
+ * the members of the current round.
  *
- * ZooKeeper's recipe creates an empty `ready` and deletes it. A member that arrives during a round could then join that
- * round, and a slow member could delete the `ready` of the next round. Here one multi writes the list and checks that
- * each member exists, which prevents both.
+ * ZooKeeper's recipe creates an empty `ready` and deletes it. A member that arrives during a round
+ * could then join that round, and a slow member could delete the `ready` of the next round. Here
+ * one multi writes the list and checks that each member exists, which prevents both.
  *
  * @see ZooKeeper paper §2.4; org.apache.curator.framework.recipes.barriers.DistributedDoubleBarrier
  */
@@ -38,7 +38,10 @@ const log = new Log('group')
 /** This many members fit into the multi that starts a round. */
 const SIZE_MAX = 500
 
-/** Counts how often the sessions of an origin have entered a temporary barrier. The count makes the names of members unique. */
+/**
+ * Counts how often the sessions of an origin have entered a temporary barrier. The count makes the
+ * names of members unique.
+ */
 class BarrierEntries {
   count = 0
 }
@@ -49,31 +52,36 @@ const TEMPORARY = /^\d+-\d+-/
 /** The options of the {@link DoubleBarrier} constructor. */
 export interface DoubleBarrierOptions {
   /**
-   * The last member that leaves deletes the barrier's znodes, if all members of its round have this option.
-   * Default: true if the session resumes.
+   * The last member that leaves deletes the barrier's znodes, if all members of its round have this
+   * option. Default: true if the session resumes.
    */
   readonly temporary?: boolean | undefined
 }
 
 type Step =
   | { readonly kind: 'in' }
-  /** A round can start, and this member must start it by writing `members` over the round `after`. */
+  /**
+   * A round can start, and this member must start it by writing `members` over the round `after`.
+   */
   | { readonly kind: 'begin'; readonly after: Round; readonly members: readonly string[] }
 
 /**
- * A distributed double barrier: a group of members starts a round of work together, and finishes it together. One object is one
- * member.
+ * A distributed double barrier: a group of members starts a round of work together, and finishes it
+ * together. One object is one member.
  *
- * Guarantees: `enter` resolves only if at some point of the total order at least `size` members, this one included,
- * were waiting to enter. `leave` resolves only when every member of that round has called `leave` or its session has
- * ended. So a member that dies does not block the others. But it counts as waiting to enter until its session ends.
+ * Guarantees: `enter` resolves only if at some point of the total order at least `size` members,
+ * this one included, were waiting to enter. `leave` resolves only when every member of that round
+ * has called `leave` or its session has ended. So a member that dies does not block the others. But
+ * it counts as waiting to enter until its session ends.
  *
  * A change of the session's state, such as a lost connection, lets no member enter or leave.
  *
- * If more than `size` members are waiting when a round begins, all of them belong to it. Members that arrive later wait
- * for the next round. It begins when this one is over and `size` members are waiting again.
+ * If more than `size` members are waiting when a round begins, all of them belong to it. Members
+ * that arrive later wait for the next round. It begins when this one is over and `size` members are
+ * waiting again.
  *
- * A member that leaves watches one other member. Only the departure of the last member wakes all members.
+ * A member that leaves watches one other member. Only the departure of the last member wakes all
+ * members.
  * @example
  * ```ts
  * import { join } from 'vivarium'
@@ -109,8 +117,10 @@ export class DoubleBarrier {
   /**
    * Creates one member, and sends no request.
    *
-   * @param size The number of members that a round needs, from 1 to 500. It must be the same for all members.
-   * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid, or `size` is not an integer from 1 to 500.
+   * @param size The number of members that a round needs, from 1 to 500. It must be the same for
+   *   all members.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid, or `size` is not an
+   *   integer from 1 to 500.
    */
   constructor(session: Coordinator, path: string, size: number, options?: DoubleBarrierOptions) {
     checkRecipeArgs(session, path)
@@ -129,8 +139,8 @@ export class DoubleBarrier {
   }
 
   /**
-   * Waits until `size` members have arrived. An aborted call removes its watch and its znode. If the round had already
-   * begun with this member, the others see it as one that entered and left.
+   * Waits until `size` members have arrived. An aborted call removes its watch and its znode. If
+   * the round had already begun with this member, the others see it as one that entered and left.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if this member has entered and not left.
    * @throws ZooKeeperError `NO_NODE` if this member's znode is deleted while it waits.
@@ -156,14 +166,15 @@ export class DoubleBarrier {
       if (this.#contender !== undefined) this.#mirror = this.#session.mirror(this.path, EXTENT)
     } catch (error) {
       this.#deleteContender().catch(ignoring('leave a double barrier'))
-      // When a session ends, its znodes disappear before its end is reported. So if the session has ended, throw that
-      // error instead of the NO_NODE that it caused.
+      // When a session ends, its znodes disappear before its end is reported. So if the session has
+      // ended, throw that error instead of the NO_NODE that it caused.
       throw this.#session.endReason ?? error
     }
   }
 
   /**
-   * Waits until all members of the round have left. If the call is aborted, this member still leaves.
+   * Waits until all members of the round have left. If the call is aborted, this member still
+   * leaves.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if this member has not entered.
    */
@@ -193,15 +204,16 @@ export class DoubleBarrier {
   }
 
   /**
-   * Creates the znode of this member. The znode of an aborted `enter` is deleted first, so that this member is not
-   * counted twice.
+   * Creates the znode of this member. The znode of an aborted `enter` is deleted first, so that
+   * this member is not counted twice.
    */
   async #createContender(
     session: Coordinator,
     signal: AbortSignal | undefined,
   ): Promise<OwnContender> {
     await abortable(this.#lastCreate, signal)
-    // Sequence numbers start again when the path is deleted. Members wait for each other by name, so no name may recur.
+    // Sequence numbers start again when the path is deleted. Members wait for each other by name,
+    // so no name may recur.
     const label = this.#isTemporary
       ? `${(session.origin.context.of(BarrierEntries).count += 1)}-${LABEL.member}`
       : LABEL.member
@@ -209,8 +221,9 @@ export class DoubleBarrier {
     const created = abortable(creating, signal, ({ path }) => {
       deleteOwn(session, path).catch(ignoring('leave a double barrier'))
     })
-    // Keep this line after the `abortable` call: promise callbacks run in the order of registration. An aborted `enter`
-    // then sends its delete before the next `enter`, which awaits `#lastCreate`, sends its create.
+    // Keep this line after the `abortable` call: promise callbacks run in the order of
+    // registration. An aborted `enter` then sends its delete before the next `enter`, which awaits
+    // `#lastCreate`, sends its create.
     this.#lastCreate = withoutContext(() => creating.catch(handledElsewhere))
     return created
   }
@@ -244,15 +257,15 @@ export class DoubleBarrier {
     if (round.members.includes(contender.name)) return { kind: 'in' }
     if (session.local.existsSync(contender.path)?.czxid !== contender.czxid)
       throw deleted(contender)
-    // Only the member that arrived last begins the round. If that member dies, a watch event wakes the remaining
-    // members, and the last of them begins the round.
+    // Only the member that arrived last begins the round. If that member dies, a watch event wakes
+    // the remaining members, and the last of them begins the round.
     const members = this.#waitingMembers.nextRound()
     return members?.at(-1) === contender.name ? { kind: 'begin', after: round, members } : undefined
   }
 
   /**
-   * Writes the list of members in one multi, which also checks that each member still exists and that no other round
-   * has begun. If a check fails, the members read the state again.
+   * Writes the list of members in one multi, which also checks that each member still exists and
+   * that no other round has begun. If a check fails, the members read the state again.
    */
   async #startRound({ after: { version }, members }: Step & { kind: 'begin' }): Promise<void> {
     const data = JSON.stringify(members)
@@ -271,15 +284,17 @@ export class DoubleBarrier {
   }
 
   /**
-   * Resolves when all other members have left. The first remaining member of the list keeps its znode and watches the
-   * last remaining member. Every other member deletes its own znode and watches the first.
+   * Resolves when all other members have left. The first remaining member of the list keeps its
+   * znode and watches the last remaining member. Every other member deletes its own znode and
+   * watches the first.
    */
   async #awaitEnd(
     own: OwnContender,
     members: readonly string[],
     signal: AbortSignal | undefined,
   ): Promise<void> {
-    // A member that has left does not return, so each search continues where the previous one stopped.
+    // A member that has left does not return, so each search continues where the previous one
+    // stopped.
     let [from, to] = [0, members.length - 1]
     const hasLeft = (index: number): boolean => !this.#isThere(members[index] ?? '')
     for (;;) {
@@ -333,8 +348,8 @@ export class DoubleBarrier {
       if (!roundOf(this.#session, this.path).members.every((name) => TEMPORARY.test(name))) return
       await this.#session.patient.multi([op.delete(this.#ready), op.delete(this.path, 0)])
     } catch (error) {
-      // A member has come for the next round, the application has written to the path, or the session has ended.
-      // NO_NODE: another member has deleted it first.
+      // A member has come for the next round, the application has written to the path, or the
+      // session has ended. NO_NODE: another member has deleted it first.
       ignore(error, 'delete a double barrier', 'NOT_EMPTY', 'BAD_VERSION', 'NO_NODE', INTERRUPTED)
     }
   }

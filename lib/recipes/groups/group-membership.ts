@@ -1,8 +1,10 @@
 /**
- * Group membership and service discovery. Each live member has an ephemeral znode below the group's path, whose data is the member's
- * JSON metadata. A `Cache` watches these znodes, and membership.ts rejoins after this process has lost its membership.
+ * Group membership and service discovery. Each live member has an ephemeral znode below the group's
+ * path, whose data is the member's JSON metadata. A `Cache` watches these znodes, and membership.ts
+ * rejoins after this process has lost its membership.
  *
- * @see ZooKeeper paper §2.4, "Group membership"; org.apache.curator.framework.recipes.nodes.GroupMember
+ * @see ZooKeeper paper §2.4, "Group membership";
+ *   org.apache.curator.framework.recipes.nodes.GroupMember
  */
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
@@ -39,9 +41,15 @@ import { LABEL } from '../common/znode-names.js'
 
 const log = new Log('group')
 
-/** A member of a {@link GroupMembership}, in any process. The object is frozen; after a change there is a new one. */
+/**
+ * A member of a {@link GroupMembership}, in any process. The object is frozen; after a change there
+ * is a new one.
+ */
 export interface Member<S extends Coordinator = DefaultSession> {
-  /** The member's name, which is unique in the group: the option `name` of `join`, or `member-` and a number. */
+  /**
+   * The member's name, which is unique in the group: the option `name` of `join`, or `member-` and
+   * a number.
+   */
   readonly name: string
   /** The member's metadata as parsed JSON; `undefined` if it is not JSON. */
   readonly metadata: unknown
@@ -56,8 +64,8 @@ export interface Member<S extends Coordinator = DefaultSession> {
 /** The options of the {@link GroupMembership} constructor. */
 export interface GroupOptions {
   /**
-   * The group's znode, if `join` creates it, is deleted some time after the last member has left. Default: true if the
-   * session resumes.
+   * The group's znode, if `join` creates it, is deleted some time after the last member has left.
+   * Default: true if the session resumes.
    */
   readonly temporary?: boolean | undefined
 }
@@ -65,14 +73,15 @@ export interface GroupOptions {
 /** The options of {@link GroupMembership.join}. */
 export interface JoinGroupOptions extends RequestOptions {
   /**
-   * The member's name, one component of a path. If another member has it, `join` rejects with `NODE_EXISTS`. Default:
-   * `member-` and a number.
+   * The member's name, one component of a path. If another member has it, `join` rejects with
+   * `NODE_EXISTS`. Default: `member-` and a number.
    */
   readonly name?: string | undefined
   /**
-   * If another member has the `name`, wait until it is free instead of rejecting. Use this in a process that is restarted
-   * under the same name, because a killed process can stay a member until its session's timeout. A living member keeps
-   * its name, so the call then waits until that member leaves, or until `signal` is aborted. Needs the option `name`.
+   * If another member has the `name`, wait until it is free instead of rejecting. Use this in a
+   * process that is restarted under the same name, because a killed process can stay a member until
+   * its session's timeout. A living member keeps its name, so the call then waits until that member
+   * leaves, or until `signal` is aborted. Needs the option `name`.
    *
    * @default false
    */
@@ -90,27 +99,29 @@ export type GroupEvents<S extends Coordinator = DefaultSession> = {
   /** The session has ended with this error. */
   end: (error: Error) => void
   /**
-   * Fires after a session expiry, with the new session that watches the group. Also fires, with `membership`, when this
-   * process has joined again after it lost its membership.
+   * Fires after a session expiry, with the new session that watches the group. Also fires, with
+   * `membership`, when this process has joined again after it lost its membership.
    */
   resume: (session: S, membership?: Membership<S>) => void
 }
 
 /**
- * A live list of processes, each with its JSON metadata. With an address as the metadata, this is service discovery. A process
- * stays a member until it leaves or dies; after a session expiry it joins again by itself. The object keeps its watches until
- * `close()`, so create it once.
+ * A live list of processes, each with its JSON metadata. With an address as the metadata, this is
+ * service discovery. A process stays a member until it leaves or dies; after a session expiry it
+ * joins again by itself. The object keeps its watches until `close()`, so create it once.
  *
- * Guarantees: `members` is this process's state of the group at that moment. It includes the process itself as soon as
- * its `join` has resolved. A member disappears in the transaction that ends its session. For each member the events are `join`,
- * any number of `update`, then `leave`. Each event fires before the next transaction is applied. Normally there is one event
- * for each change. If the replica catches up by a snapshot, the events report only the net differences.
+ * Guarantees: `members` is this process's state of the group at that moment. It includes the
+ * process itself as soon as its `join` has resolved. A member disappears in the transaction that
+ * ends its session. For each member the events are `join`, any number of `update`, then `leave`.
+ * Each event fires before the next transaction is applied. Normally there is one event for each
+ * change. If the replica catches up by a snapshot, the events report only the net differences.
  *
- * Not guaranteed: that a listed member is alive now, because its session may be about to expire, or that all processes
- * see a change at the same instant. Membership is not a lock: use `token`s or a Lock to exclude others.
+ * Not guaranteed: that a listed member is alive now, because its session may be about to expire, or
+ * that all processes see a change at the same instant. Membership is not a lock: use `token`s or a
+ * Lock to exclude others.
  *
- * On a client, `members` throws until the group was read: await `ready()` or `join()` first. A client's events report net
- * differences.
+ * On a client, `members` throws until the group was read: await `ready()` or `join()` first. A
+ * client's events report net differences.
  * @example
  * ```ts
  * import { join } from 'vivarium'
@@ -145,8 +156,8 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
   /**
    * Starts watching the group. This process is not a member until it calls `join`.
    *
-   * @param kind Leave this out. Recipes that are built on a group pass their own kind, because after an expiry only a group of the
-   *   same kind can replace an old one.
+   * @param kind Leave this out. Recipes that are built on a group pass their own kind, because
+   *   after an expiry only a group of the same kind can replace an old one.
    * @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid.
    * @throws The error that ended the session, if it has ended.
    */
@@ -170,7 +181,8 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * The members by name, in the order in which they joined. Reads from memory, and returns a copy that does not change any more.
+   * The members by name, in the order in which they joined. Reads from memory, and returns a copy
+   * that does not change any more.
    *
    * @throws ZooKeeperError `CONNECTION_LOSS` on a client before `ready()` or `join()` has resolved.
    */
@@ -180,12 +192,17 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
     return new Map(members.map((member) => [member.name, member]))
   }
 
-  /** True while the group is watched. False after `close`, and between the end of a session and `resume`. */
+  /**
+   * True while the group is watched. False after `close`, and between the end of a session and
+   * `resume`.
+   */
   get live(): boolean {
     return this.#cache.live
   }
 
-  /** Resolves when `members` includes every join and leave that any process made before this call. */
+  /**
+   * Resolves when `members` includes every join and leave that any process made before this call.
+   */
   ready(options?: RequestOptions): Promise<this> {
     return quiet(
       this.#session,
@@ -195,16 +212,16 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Makes this process a member until it leaves. Resolves when it is a member. If the session or its lease ends, the
-   * membership is lost. The process then joins again by itself with the same name and metadata, and the event `resume`
-   * reports that.
+   * Makes this process a member until it leaves. Resolves when it is a member. If the session or
+   * its lease ends, the membership is lost. The process then joins again by itself with the same
+   * name and metadata, and the event `resume` reports that.
    *
-   * A process may join more than once. If the program itself joins again after a loss, the new membership replaces the
-   * lost one. An aborted call rejects at once and leaves no member behind.
+   * A process may join more than once. If the program itself joins again after a loss, the new
+   * membership replaces the lost one. An aborted call rejects at once and leaves no member behind.
    *
    * @param metadata Any value that JSON can express.
-   * @throws ZooKeeperError `NODE_EXISTS` if another member has the `name`, unless `waitForName` is set. That member may be this
-   *   process's killed predecessor.
+   * @throws ZooKeeperError `NODE_EXISTS` if another member has the `name`, unless `waitForName` is
+   *   set. That member may be this process's killed predecessor.
    * @throws TypeError (`BAD_ARGUMENTS`) if the metadata has no JSON form, or an option is invalid.
    */
   join(metadata: unknown, options?: JoinGroupOptions): Promise<Membership<S>> {
@@ -231,10 +248,14 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
     })
   }
 
-  /** Adds a listener for one of the {@link GroupEvents}. If a listener throws, the others are not affected. */
+  /**
+   * Adds a listener for one of the {@link GroupEvents}. If a listener throws, the others are not
+   * affected.
+   */
   on<Name extends keyof GroupEvents<S>>(name: Name, listener: GroupEvents<S>[Name]): this {
-    // The cache must see `end` listeners. If an expired group object and a new one both have such a listener, the new
-    // object counts as a replacement, and the old one is closed (resumable-object.ts).
+    // The cache must see `end` listeners. If an expired group object and a new one both have such a
+    // listener, the new object counts as a replacement, and the old one is closed
+    // (resumable-object.ts).
     if (name === 'end') this.#cache.on('end', listener as GroupEvents['end'])
     else this.#listeners.add(name, listener, false)
     return this
@@ -248,8 +269,9 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Stops watching the group. This process's memberships last until their session ends, except that a membership which
-   * was renewed after a loss ends now. A `join` that waits for its name rejects with `SESSION_CLOSED`. Idempotent.
+   * Stops watching the group. This process's memberships last until their session ends, except that
+   * a membership which was renewed after a loss ends now. A `join` that waits for its name rejects
+   * with `SESSION_CLOSED`. Idempotent.
    */
   close(): void {
     this.#closing.abort(refusalError({ code: 'SESSION_CLOSED', message: 'the group is closed' }))
@@ -263,7 +285,10 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
     this.close()
   }
 
-  /** Creates the member's znode. First ends the lost membership that this one replaces, if there is one. */
+  /**
+   * Creates the member's znode. First ends the lost membership that this one replaces, if there is
+   * one.
+   */
   async #enter(
     session: Coordinator,
     identity: RecipeIdentity,
@@ -271,7 +296,8 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
     { name, waitForName, signal }: JoinGroupOptions,
   ): Promise<OwnZnode> {
     await ResumableObject.replacedBy(identity, this.#initialSession)[0]?.end()
-    // Load a client's cache first, because it emits no `join` event for members that it finds in its first read.
+    // Load a client's cache first, because it emits no `join` event for members that it finds in
+    // its first read.
     await mirrored(
       session,
       this.path,
@@ -327,8 +353,9 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Joins again under the same name after a loss. Another member may have taken the name. In that case the method waits
-   * until the name is free if the application chose it (`chosen`). A generated name is replaced by a new one.
+   * Joins again under the same name after a loss. Another member may have taken the name. In that
+   * case the method waits until the name is free if the application chose it (`chosen`). A
+   * generated name is replaced by a new one.
    */
   async #renew(
     session: Coordinator,
@@ -360,7 +387,8 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
         const created = await withParent(session, this.path, create, { lifetime })
         return { path: created.path, czxid: created.stat.czxid }
       } catch (error) {
-        // A state that has reached its size limit still accepts implicit parents (../common/parents.ts).
+        // A state that has reached its size limit still accepts implicit parents
+        // (../common/parents.ts).
         if (codeOf(error) === 'QUOTA_EXCEEDED' && lifetime === 'persistent') lifetime = 'implicit'
         else if (codeOf(error) !== 'NODE_EXISTS' || name !== undefined) throw error
         else if (await this.#hasLastNumber(session))
@@ -371,8 +399,8 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * True if Apache ZooKeeper's sequence numbers for the group are exhausted. It then repeats the last one, so the rest of a name
-   * must be unique.
+   * True if Apache ZooKeeper's sequence numbers for the group are exhausted. It then repeats the
+   * last one, so the rest of a name must be unique.
    */
   async #hasLastNumber(session: Coordinator): Promise<boolean> {
     const stat = session.origin.isZooKeeper() ? await fetchStat(session, this.path) : null
@@ -380,8 +408,9 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Advances the group's sequence number past a name that is taken. The numbers restart when the group's znode is created again, so
-   * a member that has rejoined under its old name may have the next number.
+   * Advances the group's sequence number past a name that is taken. The numbers restart when the
+   * group's znode is created again, so a member that has rejoined under its old name may have the
+   * next number.
    */
   async #skipNumber(session: Coordinator): Promise<void> {
     const path = joinPath(this.path, `skip-${session.id}`)

@@ -1,6 +1,7 @@
 /**
- * This process's own membership of a `GroupMembership`. A `Membership` owns one ephemeral znode, and ends for good when the
- * session's lease lapses or the znode is gone. `PersistentMembership` then rejoins, which creates a new `Membership`.
+ * This process's own membership of a `GroupMembership`. A `Membership` owns one ephemeral znode,
+ * and ends for good when the session's lease lapses or the znode is gone. `PersistentMembership`
+ * then rejoins, which creates a new `Membership`.
  */
 import { checkSameZnode, op } from '../../app/api/op.js'
 import { INTERRUPTED, ignore, ignoring } from '../../app/api/ignored-errors.js'
@@ -23,8 +24,9 @@ import type { RecipeIdentity } from '../common/resumable-object.js'
 const log = new Log('group')
 
 /**
- * This process's membership of a group, from {@link GroupMembership.join}. Use it to update the metadata or to leave. After a loss
- * the process joins again by itself, and the group's event `resume` provides the new `Membership`.
+ * This process's membership of a group, from {@link GroupMembership.join}. Use it to update the
+ * metadata or to leave. After a loss the process joins again by itself, and the group's event
+ * `resume` provides the new `Membership`.
  */
 export class Membership<S extends Coordinator = DefaultSession> {
   /** The member's name in the group. */
@@ -59,8 +61,8 @@ export class Membership<S extends Coordinator = DefaultSession> {
   }
 
   /**
-   * True while no other process can have seen this member leave. Once false, it stays false: when the process joins
-   * again by itself, it gets another `Membership`.
+   * True while no other process can have seen this member leave. Once false, it stays false: when
+   * the process joins again by itself, it gets another `Membership`.
    */
   get held(): boolean {
     const { held } = this.#ownership
@@ -69,8 +71,8 @@ export class Membership<S extends Coordinator = DefaultSession> {
   }
 
   /**
-   * Aborted when the membership is lost: the session ended, its lease lapsed, or the znode was deleted. `leave` does
-   * not abort it.
+   * Aborted when the membership is lost: the session ended, its lease lapsed, or the znode was
+   * deleted. `leave` does not abort it.
    */
   get lost(): AbortSignal {
     this.#persistent.markLossKnown()
@@ -81,8 +83,8 @@ export class Membership<S extends Coordinator = DefaultSession> {
    * Replaces the metadata. Two calls take effect in their order.
    *
    * @param metadata Any value that JSON can express.
-   * @throws ZooKeeperError if `held` is false. The code gives the reason, such as `NO_NODE` after `leave` or after the
-   *   znode was deleted.
+   * @throws ZooKeeperError if `held` is false. The code gives the reason, such as `NO_NODE` after
+   *   `leave` or after the znode was deleted.
    */
   update(metadata: unknown, options?: RequestOptions): Promise<void> {
     return quiet(this.session, options?.signal, this.#update(metadata, options))
@@ -98,8 +100,8 @@ export class Membership<S extends Coordinator = DefaultSession> {
   }
 
   /**
-   * Leaves the group, and resolves when the process is not a member any more. Also ends the membership that replaced this one after
-   * a loss. Every call returns the same promise.
+   * Leaves the group, and resolves when the process is not a member any more. Also ends the
+   * membership that replaced this one after a loss. Every call returns the same promise.
    */
   leave(): Promise<void> {
     this.#leaving ??= Promise.all([this.#ownership.release(), this.#persistent.end()]).then(
@@ -114,7 +116,10 @@ export class Membership<S extends Coordinator = DefaultSession> {
   }
 }
 
-/** True if the process will not join again by itself: it has left, a later `join` has replaced it, or its znode was deleted. */
+/**
+ * True if the process will not join again by itself: it has left, a later `join` has replaced it,
+ * or its znode was deleted.
+ */
 export function isFinal(membership: Membership<Coordinator>): boolean {
   return Membership.persistentOf(membership).hasEnded
 }
@@ -141,9 +146,9 @@ export interface PersistentMembershipOptions {
 }
 
 /**
- * Keeps a process in its group. When a membership is lost, the process joins again under the same name. It does so in
- * the same session if its lease is confirmed again, otherwise in the next session. The lost `Membership` object stays
- * lost.
+ * Keeps a process in its group. When a membership is lost, the process joins again under the same
+ * name. It does so in the same session if its lease is confirmed again, otherwise in the next
+ * session. The lost `Membership` object stays lost.
  */
 export class PersistentMembership {
   /** The member's metadata, as JSON. */
@@ -176,8 +181,8 @@ export class PersistentMembership {
   }
 
   /**
-   * Records that the application has seen `held` turn false or has accessed the signal `lost`. If the application then
-   * calls `join` after a loss, the new membership replaces this one.
+   * Records that the application has seen `held` turn false or has accessed the signal `lost`. If
+   * the application then calls `join` after a loss, the new membership replaces this one.
    */
   markLossKnown(): void {
     this.#isLossKnown = true
@@ -206,7 +211,8 @@ export class PersistentMembership {
 
   #onLost(session: Coordinator, own: OwnZnode): void {
     if (this.hasEnded) return
-    // The session is alive, so another client has deleted the znode. The process does not join again.
+    // The session is alive, so another client has deleted the znode. The process does not join
+    // again.
     if (session.alive) {
       log.debug('%s was deleted, so this process does not join again', own.path)
       return this.#endRenewal()
@@ -223,13 +229,15 @@ export class PersistentMembership {
     const { signal } = this.#ending
     try {
       await inSessions(lost, { signal, resume: true }, async (session) => {
-        // The sync adds a delay, in which an application that handles the expiry itself can join again.
+        // The sync adds a delay, in which an application that handles the expiry itself can join
+        // again.
         if (session !== lost) await session.patient.scope.syncByTxn(signal)
         await waitFor(session, () => session.alive || undefined, { signal })
         const own = await this.#options.create(session, this.data, before, signal)
         if (signal.aborted) return deleteOwn(session, own.path, own.czxid)
         const membership = this.adopt(session, own)
-        // If the new membership is lost already, `#onLost` has handled that loss, so this call has nothing to do.
+        // If the new membership is lost already, `#onLost` has handled that loss, so this call has
+        // nothing to do.
         if (this.#ownership?.held !== true) return
         this.#resumable?.markResumed()
         this.#options.onRenewal(membership, session)

@@ -44,19 +44,24 @@ export type PersistentEphemeralEvents<S extends Coordinator = DefaultSession> = 
   created: (token: number, session: S) => void
   /** Fires after `created` if a new session has created the znode again after an expiry. */
   resume: (session: S) => void
-  /** This error has stopped the object: it will not create the znode again. Does not fire after `close`. */
+  /**
+   * This error has stopped the object: it will not create the znode again. Does not fire after
+   * `close`.
+   */
   failed: (error: unknown) => void
 }
 
 /**
- * An ephemeral znode that exists as long as its process lives, for example to publish an address. It is created again after a
- * session expiry or a deletion. The object has a session of its own, so `close()` it when you are done.
+ * An ephemeral znode that exists as long as its process lives, for example to publish an address.
+ * It is created again after a session expiry or a deletion. The object has a session of its own, so
+ * `close()` it when you are done.
  *
- * Guarantees: while the replica has a leader and is not closed, the znode exists, or is created as soon as the znode of
- * an earlier session is gone. There are never two.
+ * Guarantees: while the replica has a leader and is not closed, the znode exists, or is created as
+ * soon as the znode of an earlier session is gone. There are never two.
  *
- * This class does not delete the znode of an earlier session, because other processes may still rely on that session.
- * It also waits while another owner has an ephemeral with that name. If the znode is deleted, it is created again.
+ * This class does not delete the znode of an earlier session, because other processes may still
+ * rely on that session. It also waits while another owner has an ephemeral with that name. If the
+ * znode is deleted, it is created again.
  *
  * `close` leaves no znode behind, even if a create is in flight.
  *
@@ -95,9 +100,10 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
   /**
    * Starts to create the znode at once.
    *
-   * @param source The handle of a replica, or any session. The object opens its own sessions, with the namespace and the identities
-   *   of `source`.
-   * @throws TypeError (`BAD_ARGUMENTS`) if the path or the data is invalid, or an option is unknown.
+   * @param source The handle of a replica, or any session. The object opens its own sessions, with
+   *   the namespace and the identities of `source`.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path or the data is invalid, or an option is
+   *   unknown.
    * @throws TypeError (`DATA_TOO_LARGE`) if the data exceeds the size limit of a znode.
    */
   constructor(
@@ -118,7 +124,10 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
     this.#running = isCoordinator(source) ? withoutContext(() => this.#run()) : this.#run()
   }
 
-  /** The latest session of this object, which may have ended; `undefined` until the first one is open. */
+  /**
+   * The latest session of this object, which may have ended; `undefined` until the first one is
+   * open.
+   */
   get session(): S | undefined {
     return this.#session
   }
@@ -130,16 +139,18 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
     try {
       return this.#isThere(session) ? this.#czxid : undefined
     } catch (error) {
-      // Reads fail while the replica has diverged from the leader, so the znode's existence is uncertain.
+      // Reads fail while the replica has diverged from the leader, so the znode's existence is
+      // uncertain.
       return ignore(error, 'read a persistent ephemeral', 'CONNECTION_LOSS')
     }
   }
 
   /**
-   * Resolves with the token as soon as the znode exists. While another session has an ephemeral at the path, the call waits.
+   * Resolves with the token as soon as the znode exists. While another session has an ephemeral at
+   * the path, the call waits.
    *
-   * @throws ZooKeeperError `NODE_EXISTS` if a persistent znode is at the path, `SESSION_CLOSED` after `close`, or any other error
-   *   that has stopped the object.
+   * @throws ZooKeeperError `NODE_EXISTS` if a persistent znode is at the path, `SESSION_CLOSED`
+   *   after `close`, or any other error that has stopped the object.
    */
   ready(options?: RequestOptions): Promise<number> {
     return quiet(undefined, options?.signal, this.#ready(options))
@@ -160,8 +171,8 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Sets the data for this session and later ones. Resolves when the znode has the data, or at once if there is no
-   * znode now.
+   * Sets the data for this session and later ones. Resolves when the znode has the data, or at once
+   * if there is no znode now.
    */
   async update(data: Data): Promise<void> {
     this.#data = copyData(data)
@@ -199,7 +210,10 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
     return this
   }
 
-  /** Ends the session of this object, which deletes the znode. Always resolves, like `Session.close`. Idempotent. */
+  /**
+   * Ends the session of this object, which deletes the znode. Always resolves, like
+   * `Session.close`. Idempotent.
+   */
   async close(): Promise<void> {
     const reason = refusalError({
       code: 'SESSION_CLOSED',
@@ -246,11 +260,13 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
       for (;;) {
         const data = this.#data
         this.#czxid = await this.#create(session, data)
-        // If `update` was called while the create was in flight, it had no znode to write to. Write its data now.
+        // If `update` was called while the create was in flight, it had no znode to write to. Write
+        // its data now.
         if (this.#data !== data) await this.#write(session)
         this.#notify(this.#czxid, session)
         const isGone = (): true | undefined => {
-          // Calls of `ready` wait while the session's lease has lapsed. Resolve them if the lease is valid again.
+          // Calls of `ready` wait while the session's lease has lapsed. Resolve them if the lease
+          // is valid again.
           this.#resolveWaiters()
           return !this.#isThere(session) || undefined
         }

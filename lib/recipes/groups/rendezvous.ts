@@ -1,6 +1,6 @@
 /**
- * A znode to which one process writes once, and for which the others wait. Unlike in an election, the first offer
- * stays, also when its process is gone.
+ * A znode to which one process writes once, and for which the others wait. Unlike in an election,
+ * the first offer stays, also when its process is gone.
  *
  * @see ZooKeeper paper §2.4, "Rendezvous"
  */
@@ -35,11 +35,11 @@ export interface Offer extends Meeting {
 /** The options of {@link Rendezvous.offer}. */
 export interface OfferOptions extends RequestOptions {
   /**
-   * Delete the znode when this session ends, so that a new rendezvous can begin. Has no effect if the znode existed
-   * before and was empty.
+   * Delete the znode when this session ends, so that a new rendezvous can begin. Has no effect if
+   * the znode existed before and was empty.
    *
-   * A process that is killed and restarted can still get its predecessor's offer, with `isMine: false`. To publish the address of
-   * such a process, use a {@link PersistentEphemeral}.
+   * A process that is killed and restarted can still get its predecessor's offer, with
+   * `isMine: false`. To publish the address of such a process, use a {@link PersistentEphemeral}.
    *
    * @default false
    */
@@ -47,14 +47,15 @@ export interface OfferOptions extends RequestOptions {
 }
 
 /**
- * A write-once value on which all processes agree: the first offer wins, and the other processes can wait for it.
+ * A write-once value on which all processes agree: the first offer wins, and the other processes
+ * can wait for it.
  *
- * Guarantees: exactly one offer is accepted, and every `offer` and `wait` resolves with it, as long as only this recipe
- * writes to the znode. A live session always learns whether its write took effect. So a process knows whether its offer
- * was the first, also after a lost connection.
+ * Guarantees: exactly one offer is accepted, and every `offer` and `wait` resolves with it, as long
+ * as only this recipe writes to the znode. A live session always learns whether its write took
+ * effect. So a process knows whether its offer was the first, also after a lost connection.
  *
- * As in the ZooKeeper paper, a process may create the znode without data and pass its path to other processes. Empty
- * data means that there is no offer yet. For this reason an offer cannot be empty.
+ * As in the ZooKeeper paper, a process may create the znode without data and pass its path to other
+ * processes. Empty data means that there is no offer yet. For this reason an offer cannot be empty.
  * @example
  * ```ts
  * import { join } from 'vivarium'
@@ -75,7 +76,8 @@ export class Rendezvous {
   readonly #session: Coordinator
 
   /**
-   * Creates the object, and sends no request. All processes that use the same path get the same offer.
+   * Creates the object, and sends no request. All processes that use the same path get the same
+   * offer.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if the session or the path is invalid.
    */
@@ -113,8 +115,8 @@ export class Rendezvous {
    * Resolves with the accepted offer as soon as there is one. Waits without a time limit.
    *
    * @throws `signal.reason` if the signal is aborted.
-   * @throws ZooKeeperError `SESSION_CLOSED` or `REPLICA_FAILED` if the session ends first; also `SESSION_EXPIRED`, unless the
-   *   session resumes.
+   * @throws ZooKeeperError `SESSION_CLOSED` or `REPLICA_FAILED` if the session ends first; also
+   *   `SESSION_EXPIRED`, unless the session resumes.
    */
   wait(options?: RequestOptions): Promise<Meeting> {
     return quiet(this.#session, options?.signal, this.#wait(options))
@@ -136,7 +138,8 @@ export class Rendezvous {
   /**
    * Writes the offer.
    *
-   * @returns The zxid of the write; `undefined` if another process wrote first or deleted the znode.
+   * @returns The zxid of the write; `undefined` if another process wrote first or deleted the
+   *   znode.
    */
   async #fill(
     data: Uint8Array,

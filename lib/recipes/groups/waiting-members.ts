@@ -1,9 +1,10 @@
 /**
- * Tracks the members that wait to enter a `DoubleBarrier`, and computes when the next round can start.
+ * Tracks the members that wait to enter a `DoubleBarrier`, and computes when the next round can
+ * start.
  *
- * Each member has an ephemeral sequential znode below the barrier's path, and the znode `ready` lists the members of the latest
- * round. The members of one session share one watch and one computation of the next round, so an arrival wakes at most one other
- * member.
+ * Each member has an ephemeral sequential znode below the barrier's path, and the znode `ready`
+ * lists the members of the latest round. The members of one session share one watch and one
+ * computation of the next round, so an arrival wakes at most one other member.
  */
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { refusalError } from '../../app/api/refusal.js'
@@ -16,7 +17,10 @@ import { LABEL } from '../common/znode-names.js'
 
 /** The name of the znode that lists the members of the latest round. */
 export const READY = 'ready'
-/** What to watch. A client must see `ready` and the members as of one moment, or a member could seem to have left. */
+/**
+ * What to watch. A client must see `ready` and the members as of one moment, or a member could seem
+ * to have left.
+ */
 export const EXTENT = 'atomicSubtree'
 /** A round begins with a multi (at most 1,000 operations) that checks each member. */
 const ROUND_MAX = 990
@@ -102,7 +106,10 @@ export class WaitingMembers {
     ]
   }
 
-  /** Returns the members to wake: the one whose znode has changed and the one that would start the next round, or else all. */
+  /**
+   * Returns the members to wake: the one whose znode has changed and the one that would start the
+   * next round, or else all.
+   */
   #affectedBy({ path }: WatchEvent): string[] {
     try {
       if (parentOf(path) === this.#path && nameOf(path) !== READY)

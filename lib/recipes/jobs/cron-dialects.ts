@@ -1,10 +1,14 @@
 /**
- * Translates cron expressions that people copy from other schedulers (Kubernetes, Quartz, Spring, node-cron and AWS) into the syntax
- * of croner, the parser that `schedule` uses. Refuses or warns of forms that are ambiguous.
+ * Translates cron expressions that people copy from other schedulers (Kubernetes, Quartz, Spring,
+ * node-cron and AWS) into the syntax of croner, the parser that `schedule` uses. Refuses or warns
+ * of forms that are ambiguous.
  */
 import { describe } from '../../app/api/arguments.js'
 
-/** The greatest value of each field, from the seconds to the year. Schedulers disagree on the greatest weekday. */
+/**
+ * The greatest value of each field, from the seconds to the year. Schedulers disagree on the
+ * greatest weekday.
+ */
 const FIELD_ENDS: readonly (number | undefined)[] = [59, 59, 23, 31, 12, undefined, 9999]
 const FULL_NAME =
   /\b(january|february|march|april|june|july|august|september|october|november|december|(sun|mon|tues|wednes|thurs|fri|satur)day)\b/gi
@@ -12,10 +16,12 @@ const FULL_NAME =
 const OPEN_STEP = /(?<=^|,)(\d*|[a-z]{3})\/(\d+)(?=,|$)/gi
 
 /**
- * Writes the forms that croner refuses, and that have only one meaning, in croner's syntax. An expression that croner
- * accepts stays exactly as it is, because processes of older releases compare it with their own.
+ * Writes the forms that croner refuses, and that have only one meaning, in croner's syntax. An
+ * expression that croner accepts stays exactly as it is, because processes of older releases
+ * compare it with their own.
  *
- * @throws Error with the reason if a form has several meanings, or has no equivalent in croner's syntax.
+ * @throws Error with the reason if a form has several meanings, or has no equivalent in croner's
+ *   syntax.
  */
 export function translate(expression: string): string {
   if (/^(CRON_)?TZ=/.test(expression)) {
@@ -42,13 +48,17 @@ function translateField(field: string, end: number | undefined): string {
     })
 }
 
-/** Returns a warning if a valid expression seems to come from a scheduler that interprets it differently. */
+/**
+ * Returns a warning if a valid expression seems to come from a scheduler that interprets it
+ * differently.
+ */
 export function warningFor(expression: string): string | undefined {
   const fields = expression.split(/\s+/)
   if (fields.length < 6) return undefined
   const [, , hours, days, months, weekdays = ''] = fields
   const subject = `cron expression ${describe(expression)}`
-  // Quartz and AWS demand a `?` for the days or the weekdays. In AWS, these fields come one place earlier.
+  // Quartz and AWS demand a `?` for the days or the weekdays. In AWS, these fields come one place
+  // earlier.
   if (fields.length === 6 && (hours === '?' || months === '?')) {
     return `${subject} has six fields, so the first is taken for the seconds. If the last is the year, as in AWS, leave it out. Otherwise write * for ?`
   }

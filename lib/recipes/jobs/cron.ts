@@ -1,10 +1,14 @@
 /**
- * Computes the times of a cron expression in a time zone. The package croner, which is loaded on first use, finds the matching
- * local times. This file converts them to instants, because croner loses some times and doubles others at daylight saving changes.
+ * Computes the times of a cron expression in a time zone. The package croner, which is loaded on
+ * first use, finds the matching local times. This file converts them to instants, because croner
+ * loses some times and doubles others at daylight saving changes.
  *
- * - An expression that matches every hour follows the local clock through a change, so its runs stay evenly spaced.
- * - For any other expression, the local times that a change skips become one time at the instant of the change.
- * - The local times that a change repeats match only at their first occurrence, unless the minutes begin with `*`.
+ * - An expression that matches every hour follows the local clock through a change, so its runs
+ *   stay evenly spaced.
+ * - For any other expression, the local times that a change skips become one time at the instant of
+ *   the change.
+ * - The local times that a change repeats match only at their first occurrence, unless the minutes
+ *   begin with `*`.
  */
 import { createRequire } from 'node:module'
 import type * as Croner from 'croner'
@@ -21,7 +25,10 @@ export class Cron {
   /** The expression in a form that every release can read. */
   readonly expression: string
   readonly timeZone: string
-  /** Warnings that say how the expression or the time zone was interpreted, if the caller may have meant something else. */
+  /**
+   * Warnings that say how the expression or the time zone was interpreted, if the caller may have
+   * meant something else.
+   */
   readonly warnings: readonly string[]
   readonly #zone: TimeZone
   /** Matches local times, which are written as if they were UTC. */
@@ -34,7 +41,8 @@ export class Cron {
 
   /**
    * @param now If given, the expression must match a later time.
-   * @throws TypeError (`BAD_ARGUMENTS`) if the time zone is unknown, or the expression is wrong or matches no time.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the time zone is unknown, or the expression is wrong or
+   *   matches no time.
    */
   constructor(expression: unknown, timeZone: unknown, now?: number) {
     if (typeof expression !== 'string') {
@@ -66,14 +74,15 @@ export class Cron {
     for (let from = Math.floor(ms); ;) {
       const time = this.#afterNear(from)
       if (time <= from + DAY_MS || time === Infinity) return time
-      // The UTC offset may be different by then. So the search continues from shortly before that time.
+      // The UTC offset may be different by then. So the search continues from shortly before that
+      // time.
       from = Math.max(from + DAY_MS, time - 2 * DAY_MS)
     }
   }
 
   /**
-   * Returns the latest matching time that is not after `ms`; −Infinity if there is none since 1970. It searches with
-   * `after`, so both methods know the same times.
+   * Returns the latest matching time that is not after `ms`; −Infinity if there is none since 1970.
+   * It searches with `after`, so both methods know the same times.
    */
   until(ms: number): number {
     let time = Infinity

@@ -1,6 +1,6 @@
 /**
- * Warns if one thread starts two singletons, schedules or shard sets with the same name. The two calls would act like two processes
- * with the same job, which is rarely intended.
+ * Warns if one thread starts two singletons, schedules or shard sets with the same name. The two
+ * calls would act like two processes with the same job, which is rarely intended.
  */
 import { warnOnce } from '../../app/api/warning.js'
 import type { Coordinator } from '../../app/session/coordinator.js'

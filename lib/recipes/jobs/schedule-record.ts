@@ -1,9 +1,10 @@
 /**
- * Reads and writes the JSON record in a schedule's znode: the cron expression, the "settled" times (those whose run was started or
- * skipped), and the latest runs.
+ * Reads and writes the JSON record in a schedule's znode: the cron expression, the "settled" times
+ * (those whose run was started or skipped), and the latest runs.
  *
- * The record is written by compare-and-set, mostly by the schedule's owner: the process that is elected to run the job. When a
- * process of 0.3.0 becomes the owner, it rewrites the record without the runs, so no outdated result stays.
+ * The record is written by compare-and-set, mostly by the schedule's owner: the process that is
+ * elected to run the job. When a process of 0.3.0 becomes the owner, it rewrites the record without
+ * the runs, so no outdated result stays.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { ignore } from '../../app/api/ignored-errors.js'
@@ -17,11 +18,17 @@ import { SettledTimes } from './settled-times.js'
 
 const log = new Log('schedule')
 
-/** The data of a process's znode in the election below `turns`. It shows support for `requestRun`, which 0.3.0 lacks. */
+/**
+ * The data of a process's znode in the election below `turns`. It shows support for `requestRun`,
+ * which 0.3.0 lacks.
+ */
 export const ACCEPTS_REQUESTS = 'takes-requests'
 
 const TEXT_UNITS_MAX = 1000
-/** When the state has reached its size limit, a record keeps this many characters of the error, and no stack. */
+/**
+ * When the state has reached its size limit, a record keeps this many characters of the error, and
+ * no stack.
+ */
 const BRIEF_UNITS_MAX = 100
 const INTERRUPTED = 'the process has ended or lost its turn during the run'
 
@@ -37,11 +44,20 @@ export interface StartedRun {
 
 /** A run of a schedule that has ended. A run whose process died counts as failed. */
 export interface EndedRun extends StartedRun {
-  /** How long the run took, in ms. Missing if the process could not record the end, for example because it died. */
+  /**
+   * How long the run took, in ms. Missing if the process could not record the end, for example
+   * because it died.
+   */
   readonly duration?: number | undefined
-  /** The first 1,000 characters of the error's message, or 100 if the state has reached its size limit. Missing after a success. */
+  /**
+   * The first 1,000 characters of the error's message, or 100 if the state has reached its size
+   * limit. Missing after a success.
+   */
   readonly error?: string | undefined
-  /** The first 1,000 characters of the error's stack. Missing if the state has reached its size limit. */
+  /**
+   * The first 1,000 characters of the error's stack. Missing if the state has reached its size
+   * limit.
+   */
   readonly stack?: string | undefined
 }
 
@@ -60,7 +76,8 @@ export interface ScheduleRecord {
 /**
  * Parses a record.
  *
- * @param ownerToken The fencing token of the present owner. A run of an earlier owner counts as failed, and a request to an earlier owner is void.
+ * @param ownerToken The fencing token of the present owner. A run of an earlier owner counts as
+ *   failed, and a request to an earlier owner is void.
  */
 export function parseRecord(data: string, ownerToken: number | undefined): ScheduleRecord {
   const fields = parseFields(data)
@@ -97,8 +114,8 @@ export function cronOf({ expression, timeZone }: ScheduleRecord): Cron | undefin
 }
 
 /**
- * Writes the record by compare-and-set. If the state has no free space for the runs, omits them, so that the schedule continues. A
- * request for a manual run is refused with `QUOTA_EXCEEDED` instead.
+ * Writes the record by compare-and-set. If the state has no free space for the runs, omits them, so
+ * that the schedule continues. A request for a manual run is refused with `QUOTA_EXCEEDED` instead.
  *
  * @returns `undefined` if the znode has changed since it had the stat `read`.
  */

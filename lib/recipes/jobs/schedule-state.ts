@@ -1,8 +1,10 @@
 /**
- * Reads the state of a schedule, and requests a manual run. Any process can do both, even if it does not run the schedule.
+ * Reads the state of a schedule, and requests a manual run. Any process can do both, even if it
+ * does not run the schedule.
  *
- * A request is a flag in the schedule's record (schedule-record.ts). The schedule's owner, the process that is elected to run the
- * job, watches that record. The requester polls it until the run appears.
+ * A request is a flag in the schedule's record (schedule-record.ts). The schedule's owner, the
+ * process that is elected to run the job, watches that record. The requester polls it until the run
+ * appears.
  */
 import { outcomeUnknown } from '../../app/api/refusal.js'
 import { attempt } from '../../app/api/deferred.js'
@@ -47,25 +49,34 @@ export interface ScheduleState {
  * The result of {@link requestRun}. `outcome` is one of:
  *
  * - `started`: the run with that `time` has started. Simultaneous requests share one run.
- * - `busy`: the run with that `time` is still in progress. No other run is started, neither now nor later.
+ * - `busy`: the run with that `time` is still in progress. No other run is started, neither now nor
+ *   later.
  * - `noProcess`: no process takes part in the schedule. The request is not kept.
- * - `unsupported`: the process that runs the schedule uses a version of Vivarium without manual runs.
+ * - `unsupported`: the process that runs the schedule uses a version of Vivarium without manual
+ *   runs.
  */
 export type RunAnswer =
   | {
-      /** `started`: a run has started. `busy`: an earlier run is still in progress, so none was started. */
+      /**
+       * `started`: a run has started. `busy`: an earlier run is still in progress, so none was
+       * started.
+       */
       readonly outcome: 'started' | 'busy'
       /** The `time` of that run, in ms since 1970. */
       readonly time: number
     }
   | {
-      /** No run was started, because no process takes part in the schedule, or its process does not support manual runs. */
+      /**
+       * No run was started, because no process takes part in the schedule, or its process does not
+       * support manual runs.
+       */
       readonly outcome: 'noProcess' | 'unsupported'
     }
 
 /**
- * Reads the state of a {@link schedule}: its expression, its next time, the current run, and the result of the last run. Any
- * process can call this. A replica reads its own copy, so the call also works during an outage.
+ * Reads the state of a {@link schedule}: its expression, its next time, the current run, and the
+ * result of the last run. Any process can call this. A replica reads its own copy, so the call also
+ * works during an outage.
  *
  * @param path The schedule's znode: `/schedules/<name>`.
  * @returns `undefined` if no process has ever started the schedule.
@@ -95,7 +106,8 @@ export async function fetchScheduleState(
   const { settled, running, lastRun, failures = 0 } = record
   const now = session.clock.wall()
   const until = settled.at(now)?.[1]
-  // A schedule that is new, or has a new expression, is settled up to an instant that is not one of its scheduled times.
+  // A schedule that is new, or has a new expression, is settled up to an instant that is not one of
+  // its scheduled times.
   const lastTime = until !== undefined && cron.after(until - 1) === until ? until : undefined
   const next = cron.after(until ?? now)
   const nextTime = next === Infinity ? undefined : next
@@ -103,14 +115,16 @@ export async function fetchScheduleState(
 }
 
 /**
- * Triggers a manual run of a {@link schedule} now, in the process that currently runs the schedule. Any process can call this.
- * Resolves when the run has started or cannot start, and does not wait for its end.
+ * Triggers a manual run of a {@link schedule} now, in the process that currently runs the schedule.
+ * Any process can call this. Resolves when the run has started or cannot start, and does not wait
+ * for its end.
  *
- * The run gets the present moment as its `time`. A scheduled time that comes during the run follows the schedule's option `missed`.
+ * The run gets the present moment as its `time`. A scheduled time that comes during the run follows
+ * the schedule's option `missed`.
  *
  * @param path The schedule's znode: `/schedules/<name>`.
- * @throws ZooKeeperError `OUTCOME_UNKNOWN` if the call times out or is aborted after the request was stored. The run may still
- *   start.
+ * @throws ZooKeeperError `OUTCOME_UNKNOWN` if the call times out or is aborted after the request
+ *   was stored. The run may still start.
  * @example
  * ```ts
  * import { join } from 'vivarium'

@@ -1,10 +1,11 @@
 /**
  * A job that runs at the times of a cron expression, each time in only one of the processes.
  *
- * The znode `/schedules/<name>` stores the expression and the "settled" times: the scheduled times whose run has been
- * started or skipped. An election below `/schedules/<name>/turns` chooses the "owner", the one process that runs the job. The owner
- * records a time as settled before it starts the job. That write is a compare-and-set, so no time is settled twice. A request for a
- * manual run is a flag in the same znode (schedule-state.ts).
+ * The znode `/schedules/<name>` stores the expression and the "settled" times: the scheduled times
+ * whose run has been started or skipped. An election below `/schedules/<name>/turns` chooses the
+ * "owner", the one process that runs the job. The owner records a time as settled before it starts
+ * the job. That write is a compare-and-set, so no time is settled twice. A request for a manual run
+ * is a flag in the same znode (schedule-state.ts).
  */
 import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -35,56 +36,67 @@ import { timeText } from '../common/date.js'
 const log = new Log('schedule')
 
 /**
- * With the option `missed: 'skip'`, a run may begin this long after its scheduled time. If the process that runs the
- * schedule dies, another process may need that long to take over.
+ * With the option `missed: 'skip'`, a run may begin this long after its scheduled time. If the
+ * process that runs the schedule dies, another process may need that long to take over.
  */
 const LATE_MS_MAX = 60_000
 /**
- * The longest sleep. It is short because the wall clock may be changed meanwhile, and because a timer cannot wait for
- * longer than 24 days.
+ * The longest sleep. It is short because the wall clock may be changed meanwhile, and because a
+ * timer cannot wait for longer than 24 days.
  */
 const SLEEP_MS_MAX = 60_000
-/** Delay before a failed read is repeated. Reads fail while a diverged replica is being repaired. */
+/**
+ * Delay before a failed read is repeated. Reads fail while a diverged replica is being repaired.
+ */
 const REPAIR_MS = 100
 
-/** What a {@link schedule} does about missed times: `'once'` makes up for all of them with one run, and `'skip'` leaves them out. */
+/**
+ * What a {@link schedule} does about missed times: `'once'` makes up for all of them with one run,
+ * and `'skip'` leaves them out.
+ */
 export type MissedRuns = 'once' | 'skip'
 
 /** The options of {@link schedule}. */
 export interface ScheduleOptions<S extends Coordinator = DefaultSession> {
-  /** Ends the schedule in this process. `schedule` rejects with `signal.reason` once no job runs any more. */
+  /**
+   * Ends the schedule in this process. `schedule` rejects with `signal.reason` once no job runs any
+   * more.
+   */
   readonly signal?: AbortSignal | undefined
   /**
-   * The IANA name of the expression's time zone, such as `Europe/Berlin`. An abbreviation such as `BST` is refused or causes a
-   * warning, and `Etc/GMT+5` is five hours *behind* UTC.
+   * The IANA name of the expression's time zone, such as `Europe/Berlin`. An abbreviation such as
+   * `BST` is refused or causes a warning, and `Etc/GMT+5` is five hours *behind* UTC.
    *
-   * At a daylight saving change, skipped times get one run at the moment of the change. A repeated time runs once, unless the
-   * minutes begin with `*`. An expression for every hour follows the clock as it is.
+   * At a daylight saving change, skipped times get one run at the moment of the change. A repeated
+   * time runs once, unless the minutes begin with `*`. An expression for every hour follows the
+   * clock as it is.
    *
    * @default 'UTC'
    */
   readonly timeZone?: string | undefined
   /**
-   * What happens to missed times. A time is missed if no process could begin its run, or if the run before had not
-   * ended.
+   * What happens to missed times. A time is missed if no process could begin its run, or if the run
+   * before had not ended.
    *
-   * - `once`, the default: there is one run for all missed times, as soon as possible. Its `time` is the latest of
-   *   them.
-   * - `skip`: they get no run. A run begins at most a minute late, for example after the death of a process.
+   * - `once`, the default: there is one run for all missed times, as soon as possible. Its `time`
+   *   is the latest of them.
+   * - `skip`: they get no run. A run begins at most a minute late, for example after the death of a
+   *   process.
    *
    * @default 'once'
    */
   readonly missed?: MissedRuns | undefined
   /**
-   * The time in ms after which a run fails with a `TimeoutError`: its signal is aborted, and `held` turns false. The job then gets
-   * the same time again to end, but at most 5 s. After that, the schedule continues without waiting for it.
+   * The time in ms after which a run fails with a `TimeoutError`: its signal is aborted, and `held`
+   * turns false. The job then gets the same time again to end, but at most 5 s. After that, the
+   * schedule continues without waiting for it.
    *
    * @default Infinity
    */
   readonly timeout?: number | undefined
   /**
-   * Called with the error if a run throws or times out. The schedule continues, and the run is not retried. By default, a process
-   * warning is emitted.
+   * Called with the error if a run throws or times out. The schedule continues, and the run is not
+   * retried. By default, a process warning is emitted.
    */
   readonly onError?: ((error: unknown, run: ScheduledRun<S>) => void) | undefined
 }
@@ -98,20 +110,25 @@ export const SCHEDULE_OPTIONS: OptionSet<ScheduleOptions> = {
 }
 
 /**
- * A distributed cron job: runs `job` at each time of the cron expression, in exactly one of the processes that call this with the
- * same name. If that process dies, another one takes over. When the session expires, the schedule continues in the next one.
+ * A distributed cron job: runs `job` at each time of the cron expression, in exactly one of the
+ * processes that call this with the same name. If that process dies, another one takes over. When
+ * the session expires, the schedule continues in the next one.
  *
- * Each time has at most one run. If the process dies during a run, the run is not repeated. Runs do not overlap, unless a job
- * ignores its signal. A warning is emitted if a run is still in progress 30 to 45 s after the next one was due. A changed
- * expression or time zone takes effect when a process that has it takes over.
+ * Each time has at most one run. If the process dies during a run, the run is not repeated. Runs do
+ * not overlap, unless a job ignores its signal. A warning is emitted if a run is still in progress
+ * 30 to 45 s after the next one was due. A changed expression or time zone takes effect when a
+ * process that has it takes over.
  *
  * @param name One component of a path: the state is in `/schedules/<name>`.
- * @param expression A cron expression in croner's syntax, with five fields, or with six if the first gives the seconds. `0 3 * * *`
- *   is every day at three, in UTC unless `timeZone` is set. 0 and 7 are Sunday.
+ * @param expression A cron expression in croner's syntax, with five fields, or with six if the
+ *   first gives the seconds. `0 3 * * *` is every day at three, in UTC unless `timeZone` is set. 0
+ *   and 7 are Sunday.
  * @returns A promise that never resolves, so do not await it if the program has more to do.
- * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid, or the expression matches no time in the future.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid, or the expression matches no time
+ *   in the future.
  * @throws `signal.reason` if the signal is aborted.
- * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its replica fails.
+ * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its
+ *   replica fails.
  * @example
  * ```ts
  * import { join } from 'vivarium'
@@ -137,8 +154,8 @@ export function schedule<S extends AnySession<S> = DefaultSession>(
 /**
  * A distributed cron job: runs `job` at each time of the cron expression, in exactly one process.
  *
- * This overload exists for `Parameters` and `bind`, which see only the last signature. Here the job's `session` has the default
- * type.
+ * This overload exists for `Parameters` and `bind`, which see only the last signature. Here the
+ * job's `session` has the default type.
  */
 export function schedule<S extends AnySession<S> = DefaultSession>(
   session: S,
@@ -196,15 +213,16 @@ export function checkSchedule<S extends Coordinator>(
 }
 
 /**
- * Creates the schedule's znode as persistent, on a client. The election would create it as a container, and Apache ZooKeeper deletes
- * a container without children even if it has data.
+ * Creates the schedule's znode as persistent, on a client. The election would create it as a
+ * container, and Apache ZooKeeper deletes a container without children even if it has data.
  */
 async function createState(initial: Coordinator, path: string, signal: AbortSignal): Promise<void> {
   await inSessions(initial, { signal, resume: true }, async ({ patient }) => {
     if ((await patient.exists(path, { signal })) === null)
       await patient.createPath(path, '', { signal })
   }).catch((error: unknown) => {
-    // If the state has reached its size limit, the election creates the znode as an implicit parent, which stays once it has data.
+    // If the state has reached its size limit, the election creates the znode as an implicit
+    // parent, which stays once it has data.
     if (codeOf(error) === 'QUOTA_EXCEEDED' && !initial.origin.isZooKeeper()) return
     throw signal.aborted ? signal.reason : error
   })
@@ -215,8 +233,8 @@ interface Plan extends JobPlan {
 }
 
 /**
- * Runs the job at the scheduled times while this process is elected to do so. Never resolves. Rejects with
- * `signal.reason` if the process loses that role.
+ * Runs the job at the scheduled times while this process is elected to do so. Never resolves.
+ * Rejects with `signal.reason` if the process loses that role.
  */
 async function runAsOwner(
   plan: Plan,
@@ -237,7 +255,8 @@ async function runAsOwner(
       await sleep(session, REPAIR_MS, signal)
       continue
     }
-    // If the znode was read from a stale tree, the next write fails with `BAD_VERSION`. By then that tree has caught up.
+    // If the znode was read from a stale tree, the next write fails with `BAD_VERSION`. By then
+    // that tree has caught up.
     const record = parseRecord(found.data, ownership.token)
     if (record.running !== undefined && ended !== undefined) {
       // The first attempt to record the end of the previous run has failed.
@@ -275,8 +294,8 @@ async function runAsOwner(
     if (written === undefined || running === undefined) continue
     plan.signal?.throwIfAborted()
     if (!ownership.held) continue
-    // The job also runs during a drain (graceful shutdown), because no other process would make up for a time that is recorded as
-    // settled.
+    // The job also runs during a drain (graceful shutdown), because no other process would make up
+    // for a time that is recorded as settled.
     const { run, report } = await runJob(plan, ownership, running, written.mzxid)
     ended = run
     busyUntil = session.clock.wall()
@@ -311,13 +330,16 @@ function logSettled(
 }
 
 function isMissed(time: number, busyUntil: number, now: number): boolean {
-  // True if the previous run was still in progress at `time`. A `busyUntil` later than `now` is ignored, because it
-  // means that the clock was set back.
+  // True if the previous run was still in progress at `time`. A `busyUntil` later than `now` is
+  // ignored, because it means that the clock was set back.
   const wasBusy = time <= busyUntil && busyUntil <= now
   return wasBusy || now - time > LATE_MS_MAX
 }
 
-/** Returns the `time` of a manual run: about `now`, but neither the previous run's time nor a whole second, as scheduled times are. */
+/**
+ * Returns the `time` of a manual run: about `now`, but neither the previous run's time nor a whole
+ * second, as scheduled times are.
+ */
 function manualRunTime(now: number, before: number | undefined): number {
   let time = Math.floor(now)
   while (time === before || time % 1000 === 0) time += 1

@@ -1,6 +1,7 @@
 /**
- * Executes one run of a schedule's job in the process that owns the schedule. Provides the job's signal, enforces its timeout, and
- * warns if the run delays later ones. schedule.ts decides when to run, and records the result.
+ * Executes one run of a schedule's job in the process that owns the schedule. Provides the job's
+ * signal, enforces its timeout, and warns if the run delays later ones. schedule.ts decides when to
+ * run, and records the result.
  */
 import { explain } from '../../core/base/explanation.js'
 import { isError } from '../../core/base/kind.js'
@@ -19,22 +20,32 @@ import type { SingletonRun, JobOwnership } from './singleton.js'
 
 const log = new Log('schedule')
 
-/** After its timeout, a job gets at most this long to end, so that its cleanup does not overlap with the next run. */
+/**
+ * After its timeout, a job gets at most this long to end, so that its cleanup does not overlap with
+ * the next run.
+ */
 const GRACE_MS_MAX = 5000
 /** A run gets a warning when the next one has been due for this time. */
 const OVERDUE_MS = 30_000
 
-/** The second argument of a {@link ScheduledJob}: the scheduled time, and the fencing token and session of this run. */
+/**
+ * The second argument of a {@link ScheduledJob}: the scheduled time, and the fencing token and
+ * session of this run.
+ */
 export interface ScheduledRun<S extends Coordinator = DefaultSession> extends SingletonRun<S> {
-  /** The time for which this run was scheduled, or the start of a manual run. No two runs have the same `time`. */
+  /**
+   * The time for which this run was scheduled, or the start of a manual run. No two runs have the
+   * same `time`.
+   */
   readonly time: Date
 }
 
 /**
- * The function that {@link schedule} calls for each run. The run ends when its result settles. An error goes to `onError`.
+ * The function that {@link schedule} calls for each run. The run ends when its result settles. An
+ * error goes to `onError`.
  *
- * @param signal Aborted at the timeout, when the option `signal` is aborted, and when this process loses the right to run the job,
- *   before another process can start a run.
+ * @param signal Aborted at the timeout, when the option `signal` is aborted, and when this process
+ *   loses the right to run the job, before another process can start a run.
  */
 export type ScheduledJob<S extends Coordinator = DefaultSession> = (
   signal: AbortSignal,
@@ -116,14 +127,15 @@ export async function runJob(
   if (thrown === undefined) return { run }
   const { error } = thrown
   const stack = isError(error) && typeof error.stack === 'string' ? error.stack : undefined
-  // An error after an abort is not reported, because throwing is a normal way for an aborted job to stop.
+  // An error after an abort is not reported, because throwing is a normal way for an aborted job to
+  // stop.
   const report = ending.signal.aborted ? undefined : () => onError(error, thisRun)
   return { run: { ...run, error: explain(error), stack }, report }
 }
 
 /**
- * Like `sleep`, but continues in the next session after an expiry. Otherwise a hanging job would never time out, and would keep its
- * process out of the schedule.
+ * Like `sleep`, but continues in the next session after an expiry. Otherwise a hanging job would
+ * never time out, and would keep its process out of the schedule.
  */
 function delay(initial: Coordinator, ms: number, signal: AbortSignal): Promise<void> {
   const endAt = initial.clock.mono() + ms

@@ -1,8 +1,10 @@
 /**
- * A scheduled time is "settled" if its run has been started or skipped. This file stores the settled times, and decides which time is due.
+ * A scheduled time is "settled" if its run has been started or skipped. This file stores the
+ * settled times, and decides which time is due.
  *
- * The times are stored as ranges and not as one latest time, because a wall clock may have been ahead for a while. Some
- * times then had their run early and are settled, while times before them are not.
+ * The times are stored as ranges and not as one latest time, because a wall clock may have been
+ * ahead for a while. Some times then had their run early and are settled, while times before them
+ * are not.
  */
 import { dateOf } from '../common/date.js'
 import type { Cron } from './cron.js'
@@ -11,8 +13,8 @@ import type { Cron } from './cron.js'
 export type Range = readonly [from: number, to: number]
 
 /**
- * The method `with` keeps at most this many ranges before the added time, and as many after it. Several are needed
- * because the wall clocks of the processes differ.
+ * The method `with` keeps at most this many ranges before the added time, and as many after it.
+ * Several are needed because the wall clocks of the processes differ.
  */
 const RANGES_MAX = 8
 
@@ -35,7 +37,8 @@ export class SettledTimes {
   }
 
   /**
-   * Returns a copy that includes `time`. Merges it with earlier ranges if no scheduled time lies in between.
+   * Returns a copy that includes `time`. Merges it with earlier ranges if no scheduled time lies in
+   * between.
    *
    * @param after Returns the next time of the schedule.
    */
@@ -71,17 +74,23 @@ export class SettledTimes {
 /** The greatest difference between the wall clocks of two processes that is tolerated. */
 const SKEW_MS = 5000
 /**
- * The search for a time that two expressions share passes at most this many times of each. Without a limit, two dense
- * expressions that share no time would block the thread after a long outage.
+ * The search for a time that two expressions share passes at most this many times of each. Without
+ * a limit, two dense expressions that share no time would block the thread after a long outage.
  */
 const STEPS_MAX = 500
 
-/** What the process that runs the schedule does next: sleep until `wakeAt`, or settle times and then run the job for `time`, if any. */
+/**
+ * What the process that runs the schedule does next: sleep until `wakeAt`, or settle times and then
+ * run the job for `time`, if any.
+ */
 export type Step =
   | { readonly wakeAt: number }
   | { readonly settledUntil: number; readonly time: number | undefined }
 
-/** @param former The expression with which the times were settled. It is `cron` itself if it has not changed. */
+/**
+ * @param former The expression with which the times were settled. It is `cron` itself if it has not
+ *   changed.
+ */
 export function stepOf(
   cron: Cron,
   former: Cron | undefined,
@@ -92,8 +101,8 @@ export function stepOf(
   // The schedule is new, or the clock was set back.
   if (until === undefined) return { settledUntil: now, time: undefined }
   const settledUntil = Math.max(now, until)
-  // A process whose clock is slightly ahead has run the job for a time in the near future. That run covers the missed
-  // times.
+  // A process whose clock is slightly ahead has run the job for a time in the near future. That run
+  // covers the missed times.
   const isCaughtUp = settled.next(now) - now < SKEW_MS
   if (former !== cron) {
     const isMissed = former !== undefined && !isCaughtUp

@@ -1,10 +1,10 @@
 /**
  * Spreads shards evenly over processes. Each shard is owned by one of them.
  *
- * `/shards/<name>/members` is the group of the processes. `/shards/<name>/owners/<shard>` is the ephemeral znode of a
- * shard's owner. No process assigns shards to others. Each member computes its quota of shards from its position in the
- * group. It releases shards above the quota, and takes free shards while below it. So only as many shards move as
- * necessary.
+ * `/shards/<name>/members` is the group of the processes. `/shards/<name>/owners/<shard>` is the
+ * ephemeral znode of a shard's owner. No process assigns shards to others. Each member computes its
+ * quota of shards from its position in the group. It releases shards above the quota, and takes
+ * free shards while below it. So only as many shards move as necessary.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { nameOf } from '../../core/protocol/path.js'
@@ -33,8 +33,8 @@ const log = new Log('schedule')
 const SHARDS_MAX = 10_000
 
 /**
- * Counts the calls of `shards` of one origin. Each call gives its group and cache a unique `kind`, so that a later call does not replace them
- * after an expiry (../common/resumable-object.ts).
+ * Counts the calls of `shards` of one origin. Each call gives its group and cache a unique `kind`,
+ * so that a later call does not replace them after an expiry (../common/resumable-object.ts).
  */
 class ShardsCalls {
   count = 0
@@ -42,21 +42,29 @@ class ShardsCalls {
 
 /** The options of {@link shards}. */
 export interface ShardsOptions {
-  /** Ends the membership of this process. `shards` rejects with `signal.reason` when all its jobs have ended. */
+  /**
+   * Ends the membership of this process. `shards` rejects with `signal.reason` when all its jobs
+   * have ended.
+   */
   readonly signal?: AbortSignal | undefined
 }
 
-/** The second argument of a {@link ShardJob}: the shard's number, and the fencing token and session of its ownership. */
+/**
+ * The second argument of a {@link ShardJob}: the shard's number, and the fencing token and session
+ * of its ownership.
+ */
 export interface ShardRun<S extends Coordinator = DefaultSession> extends SingletonRun<S> {
   /** The number of the shard, from 0 to `count` − 1. */
   readonly shard: number
 }
 
 /**
- * The function that {@link shards} calls for each shard that this process gets. It should work until its signal is aborted.
+ * The function that {@link shards} calls for each shard that this process gets. It should work
+ * until its signal is aborted.
  *
- * @param signal Aborted when the shard must move to another process, or is lost. In the first case the other process gets the shard
- *   when the job has ended. In the second case the signal is aborted before another process can have the shard.
+ * @param signal Aborted when the shard must move to another process, or is lost. In the first case
+ *   the other process gets the shard when the job has ended. In the second case the signal is
+ *   aborted before another process can have the shard.
  */
 export type ShardJob<S extends Coordinator = DefaultSession> = (
   signal: AbortSignal,
@@ -64,21 +72,26 @@ export type ShardJob<S extends Coordinator = DefaultSession> = (
 ) => unknown
 
 /**
- * Partitions work across processes: runs `job` for each of `count` shards, each in exactly one of the processes that call this with
- * the same name. Shards are rebalanced automatically. Your program decides which keys belong to a shard, for example by a hash.
+ * Partitions work across processes: runs `job` for each of `count` shards, each in exactly one of
+ * the processes that call this with the same name. Shards are rebalanced automatically. Your
+ * program decides which keys belong to a shard, for example by a hash.
  *
- * The numbers of shards of two processes differ by at most one. When a process joins or leaves, only as many shards
- * move as necessary. If a process loses its session, it takes part again in its next one. If a job resolves, the
- * process keeps the shard until the signal is aborted.
+ * The numbers of shards of two processes differ by at most one. When a process joins or leaves,
+ * only as many shards move as necessary. If a process loses its session, it takes part again in its
+ * next one. If a job resolves, the process keeps the shard until the signal is aborted.
  *
- * @param name One component of a path: the state is in `/shards/<name>`. Two calls with one name act like two processes, and cause
- *   a warning if they use the same session.
- * @param count From 1 to 10,000, and the same in all processes. To change it, use another name, or stop all processes first.
+ * @param name One component of a path: the state is in `/shards/<name>`. Two calls with one name
+ *   act like two processes, and cause a warning if they use the same session.
+ * @param count From 1 to 10,000, and the same in all processes. To change it, use another name, or
+ *   stop all processes first.
  * @returns A promise that never resolves, so do not await it if the program has more to do.
- * @throws A job's error, if the job throws before its signal is aborted. This process then owns no shards.
- * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid, or the other processes use another `count`.
+ * @throws A job's error, if the job throws before its signal is aborted. This process then owns no
+ *   shards.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid, or the other processes use another
+ *   `count`.
  * @throws `signal.reason` if the signal is aborted.
- * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its replica fails.
+ * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its
+ *   replica fails.
  * @example
  * ```ts
  * import { once } from 'node:events'
@@ -109,8 +122,8 @@ export function shards<S extends AnySession<S> = DefaultSession>(
 /**
  * Runs `job` for each of `count` shards, each in exactly one process.
  *
- * This overload exists for `Parameters` and `bind`, which see only the last signature. Here the job's `session` has the default
- * type.
+ * This overload exists for `Parameters` and `bind`, which see only the last signature. Here the
+ * job's `session` has the default type.
  */
 export function shards<S extends AnySession<S> = DefaultSession>(
   session: S,
@@ -189,11 +202,17 @@ class OwnShards {
   #membership: Membership<Coordinator>
   /** The shards that this process owns or is about to take. */
   readonly #own = new Set<number>()
-  /** The shards in `#own` that this process has not started to give up. Aborting a controller ends that shard's job. */
+  /**
+   * The shards in `#own` that this process has not started to give up. Aborting a controller ends
+   * that shard's job.
+   */
   readonly #retained = new Map<number, AbortController>()
   /** The shards that have no owner and that this process is not about to take. */
   readonly #free = new Pool()
-  /** This process's position in the group, and the group's size; `undefined` after a change of the group. */
+  /**
+   * This process's position in the group, and the group's size; `undefined` after a change of the
+   * group.
+   */
   #position: { readonly rank: number; readonly members: number } | undefined
   readonly #jobs = new Set<Promise<void>>()
   readonly #ending = new AbortController()
@@ -239,7 +258,8 @@ class OwnShards {
     if (log.isEnabled)
       log.debug('%s: stops: %s', this.#setup.path, errorName(this.#ending.signal.reason))
     stop()
-    // Leave the group first. The quotas of the others then grow, so they take each shard as soon as its job has ended.
+    // Leave the group first. The quotas of the others then grow, so they take each shard as soon as
+    // its job has ended.
     this.#membership.leave().catch(ignoring('leave the group of shards'))
     for (const job of this.#retained.values()) job.abort(this.#ending.signal.reason)
     await Promise.all(this.#jobs)
@@ -282,7 +302,8 @@ class OwnShards {
       )
       for (const job of [...this.#retained.values()].slice(quota)) job.abort(reason)
     }
-    // Each member starts at a different offset, so that two members seldom try to acquire the same shard.
+    // Each member starts at a different offset, so that two members seldom try to acquire the same
+    // shard.
     for (const shard of this.#free.take(missing, rank / members)) this.#acquire(shard)
     if (log.isEnabled) this.#logBalance(quota, members)
   }
@@ -296,7 +317,10 @@ class OwnShards {
     this.#loggedBalance = text
   }
 
-  /** Rejoins if the member's znode was deleted manually. After other losses the group rejoins by itself. Never rejects. */
+  /**
+   * Rejoins if the member's znode was deleted manually. After other losses the group rejoins by
+   * itself. Never rejects.
+   */
   async #rejoin(): Promise<void> {
     const { session, group, count } = this.#setup
     if (this.#isJoining || !group.live || !isFinal(this.#membership)) return
@@ -316,7 +340,10 @@ class OwnShards {
     this.#isJoining = false
   }
 
-  /** Ignores members with another count. Their call is normally refused right after they have joined, so no shard is released for them. */
+  /**
+   * Ignores members with another count. Their call is normally refused right after they have
+   * joined, so no shard is released for them.
+   */
   #findPosition(): { rank: number; members: number } {
     const { group, count } = this.#setup
     const members = [...group.members.values()].filter((one) => countIn(one.metadata) === count)

@@ -1,6 +1,7 @@
 /**
- * A job that runs in one process at a time. The processes hold a `LeaderElection`, and the winner owns the job until the job ends or
- * the leadership is lost. `schedule` uses the same loop (`runWhenElected`).
+ * A job that runs in one process at a time. The processes hold a `LeaderElection`, and the winner
+ * owns the job until the job ends or the leadership is lost. `schedule` uses the same loop
+ * (`runWhenElected`).
  */
 import {
   badArguments,
@@ -24,39 +25,50 @@ const log = new Log('schedule')
 /** The options of {@link singleton}. */
 export interface SingletonOptions {
   /**
-   * Stops the singleton. The job's signal is aborted. When the job has ended, the singleton rejects with
-   * `signal.reason`.
+   * Stops the singleton. The job's signal is aborted. When the job has ended, the singleton rejects
+   * with `signal.reason`.
    */
   readonly signal?: AbortSignal | undefined
   /**
-   * When the session expires, compete for the job again in the next session. Otherwise the singleton rejects with
-   * `SESSION_EXPIRED`, unless the session itself resumes. If you use this option with a session that does not resume, the job must
-   * use `run.session`, because an expired session refuses every call.
+   * When the session expires, compete for the job again in the next session. Otherwise the
+   * singleton rejects with `SESSION_EXPIRED`, unless the session itself resumes. If you use this
+   * option with a session that does not resume, the job must use `run.session`, because an expired
+   * session refuses every call.
    *
    * @default false
    */
   readonly resume?: boolean | undefined
 }
 
-/** The second argument of a {@link SingletonJob}: the means to check and prove that this process still owns the job. */
+/**
+ * The second argument of a {@link SingletonJob}: the means to check and prove that this process
+ * still owns the job.
+ */
 export interface SingletonRun<S extends Coordinator = DefaultSession> {
-  /** Fencing token. It is greater than that of any earlier run in any process, so external storage can refuse a stale run's writes. */
+  /**
+   * Fencing token. It is greater than that of any earlier run in any process, so external storage
+   * can refuse a stale run's writes.
+   */
   readonly token: number
   /**
-   * True while this process may do the job. Each read checks the lease again by this process's clock. If the thread was
-   * blocked for too long, `held` is false as soon as the thread continues, also before the signal is aborted.
+   * True while this process may do the job. Each read checks the lease again by this process's
+   * clock. If the thread was blocked for too long, `held` is false as soon as the thread continues,
+   * also before the signal is aborted.
    */
   readonly held: boolean
-  /** The session of this run. It does not resume, so a write through it never takes effect after its expiry. */
+  /**
+   * The session of this run. It does not resume, so a write through it never takes effect after its
+   * expiry.
+   */
   readonly session: S
 }
 
 /**
- * The function that {@link singleton} runs. After a pause a timer may fire before the signal is aborted, so check `run.held` in
- * each step.
+ * The function that {@link singleton} runs. After a pause a timer may fire before the signal is
+ * aborted, so check `run.held` in each step.
  *
- * @param signal Aborted when this process loses ownership of the job, before another process can start it, and when the singleton
- *   is stopped or the session is drained. The job should then end.
+ * @param signal Aborted when this process loses ownership of the job, before another process can
+ *   start it, and when the singleton is stopped or the session is drained. The job should then end.
  */
 export type SingletonJob<T, S extends Coordinator = DefaultSession> = (
   signal: AbortSignal,
@@ -64,20 +76,24 @@ export type SingletonJob<T, S extends Coordinator = DefaultSession> = (
 ) => T | Promise<T>
 
 /**
- * Runs a long job, such as a poller, in exactly one of the processes that call this with the same name. The others stand by. One of
- * them takes over (failover) when that process dies, finishes or loses its session.
+ * Runs a long job, such as a poller, in exactly one of the processes that call this with the same
+ * name. The others stand by. One of them takes over (failover) when that process dies, finishes or
+ * loses its session.
  *
- * - The job resolves: the singleton resolves with its result, and the next process runs the job. If work must be done
- *   only once in total, the job must record that it is done and check for this record.
- * - The job rejects while the process owns it: the singleton rejects with that error, and the next process runs the job.
- * - The process loses ownership: the job's signal is aborted. Once the job has ended, with any result, this process stands by
- *   again. So two runs of one process never overlap. If a job ignores its signal, it may overlap with that of another process. Then
- *   only `token` distinguishes them.
- * - The session ends: when the job has ended, the singleton rejects with `SESSION_EXPIRED` (unless it resumes),
- *   `SESSION_CLOSED` or `REPLICA_FAILED`.
+ * - The job resolves: the singleton resolves with its result, and the next process runs the job. If
+ *   work must be done only once in total, the job must record that it is done and check for this
+ *   record.
+ * - The job rejects while the process owns it: the singleton rejects with that error, and the next
+ *   process runs the job.
+ * - The process loses ownership: the job's signal is aborted. Once the job has ended, with any
+ *   result, this process stands by again. So two runs of one process never overlap. If a job
+ *   ignores its signal, it may overlap with that of another process. Then only `token`
+ *   distinguishes them.
+ * - The session ends: when the job has ended, the singleton rejects with `SESSION_EXPIRED` (unless
+ *   it resumes), `SESSION_CLOSED` or `REPLICA_FAILED`.
  *
- * @param name One component of a path: the processes wait below `/singletons/<name>`. Two calls with one name act like two
- *   processes, and cause a warning if they use the same session.
+ * @param name One component of a path: the processes wait below `/singletons/<name>`. Two calls
+ *   with one name act like two processes, and cause a warning if they use the same session.
  * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
  * @example
  * ```ts
@@ -105,8 +121,8 @@ export function singleton<T, S extends AnySession<S> = DefaultSession>(
 /**
  * Runs `job` in exactly one of the processes that call this with the same name.
  *
- * This overload exists for `Parameters` and `bind`, which see only the last signature. Here the job's `session` has the default
- * type.
+ * This overload exists for `Parameters` and `bind`, which see only the last signature. Here the
+ * job's `session` has the default type.
  */
 export function singleton<T, S extends AnySession<S> = DefaultSession>(
   session: S | Coordinator,
@@ -134,7 +150,9 @@ export function singleton<T, S extends Coordinator = DefaultSession>(
   })
 }
 
-/** @param what The subject of the error message for an invalid `name`, such as "a schedule's name". */
+/**
+ * @param what The subject of the error message for an invalid `name`, such as "a schedule's name".
+ */
 export function checkJob(what: string, name: unknown, job: unknown): void {
   checkName(what, name)
   if (typeof job !== 'function')
@@ -157,7 +175,10 @@ interface ElectionOptions {
   readonly data?: string
 }
 
-/** Campaigns in the election at `path`, and runs `job` once elected. Campaigns again if the leadership is lost before the job ends. */
+/**
+ * Campaigns in the election at `path`, and runs `job` once elected. Campaigns again if the
+ * leadership is lost before the job ends.
+ */
 export async function runWhenElected<T>(
   session: Coordinator,
   path: string,
@@ -173,8 +194,8 @@ export async function runWhenElected<T>(
         throw stop.aborted ? stop.reason : error
       })
     const outcome = stop.aborted ? undefined : await run(path, leadership, job, stop)
-    // `resign` is not awaited, because without a quorum it stays pending. Its delete is still sent before all later
-    // requests of the session.
+    // `resign` is not awaited, because without a quorum it stays pending. Its delete is still sent
+    // before all later requests of the session.
     leadership.resign().catch(ignoring('resign from a job'))
     stop.throwIfAborted()
     if (outcome?.wasLeader === true) return outcome.result()

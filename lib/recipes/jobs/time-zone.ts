@@ -1,4 +1,7 @@
-/** The offsets of a time zone from UTC, and the instants at which they change, as for daylight saving time. Based on `Intl`. */
+/**
+ * The offsets of a time zone from UTC, and the instants at which they change, as for daylight
+ * saving time. Based on `Intl`.
+ */
 import { badArguments, describe } from '../../app/api/arguments.js'
 import { ignore } from '../../app/api/ignored-errors.js'
 
@@ -13,8 +16,9 @@ export interface ClockChange {
 }
 
 /**
- * Matches the ambiguous abbreviations that cause a warning. Intl interprets `BST` as Bangladesh, and `EST` as a zone without
- * daylight saving time. The excluded abbreviations mean what people expect.
+ * Matches the ambiguous abbreviations that cause a warning. Intl interprets `BST` as Bangladesh,
+ * and `EST` as a zone without daylight saving time. The excluded abbreviations mean what people
+ * expect.
  */
 const ABBREVIATION = /^(?!GMT|UCT|WET|CET|MET|EET|HST)[a-z]{2}T$/i
 

@@ -1,6 +1,7 @@
 /**
- * Estimates the offset of the ensemble leader's wall clock, and the latency of a write, from the responses to this process's writes.
- * A rate limiter needs the offset to compute the age of permits, which the leader timestamps, without synchronized clocks.
+ * Estimates the offset of the ensemble leader's wall clock, and the latency of a write, from the
+ * responses to this process's writes. A rate limiter needs the offset to compute the age of
+ * permits, which the leader timestamps, without synchronized clocks.
  */
 import type { Stat } from '../../core/protocol/stat.js'
 import { epochOf } from '../../core/protocol/zxid.js'
@@ -34,7 +35,8 @@ export class LeaderTiming {
   onResponse({ mzxid, mtime }: Pick<Stat, 'mzxid' | 'mtime'>, sentAt: number): void {
     this.roundTripMs = this.#clock.mono() - sentAt
     const leastMs = mtime - this.#clock.wall()
-    // A slow response bounds the offset only loosely. So the earlier estimate stays if it is consistent with this response.
+    // A slow response bounds the offset only loosely. So the earlier estimate stays if it is
+    // consistent with this response.
     const fits = this.#aheadMs >= leastMs && this.#aheadMs <= leastMs + this.roundTripMs
     const isNew = !this.knowsLeaderOf(mzxid)
     if (isNew) this.#former = { epoch: this.#epoch, aheadMs: this.#aheadMs }
@@ -47,10 +49,11 @@ export class LeaderTiming {
   }
 
   /**
-   * Returns a lower bound for the time since the leader made a write. An unknown earlier leader is assumed to have had the same
-   * clock as the present one.
+   * Returns a lower bound for the time since the leader made a write. An unknown earlier leader is
+   * assumed to have had the same clock as the present one.
    *
-   * @returns `undefined` if this process must write first, because there is a new leader or a clock was set.
+   * @returns `undefined` if this process must write first, because there is a new leader or a clock
+   *   was set.
    */
   ageOf({ zxid, at }: { readonly zxid: number; readonly at: number }): number | undefined {
     // Wall clocks count whole ms. Rounding can add 1 ms to each of the two differences.

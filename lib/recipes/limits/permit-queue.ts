@@ -1,9 +1,10 @@
 /**
  * The FIFO queue of one process's `acquire` and `tryAcquire` calls for one rate limiter.
  *
- * The process reserves permits in batches, by a compare-and-set (permit-stock.ts), and may hand them out only during the batch's
- * "hold", a short period after the write. This file decides when to reserve the next batch, waits while the limit is exhausted, and
- * keeps the competition between processes fair.
+ * The process reserves permits in batches, by a compare-and-set (permit-stock.ts), and may hand
+ * them out only during the batch's "hold", a short period after the write. This file decides when
+ * to reserve the next batch, waits while the limit is exhausted, and keeps the competition between
+ * processes fair.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
@@ -25,11 +26,18 @@ import { Log, errorName } from '../../app/api/log.js'
 
 const log = new Log('limit')
 
-/** The usual backoff before the next batch. It lets another process finish a write, unless responses are slow. */
+/**
+ * The usual backoff before the next batch. It lets another process finish a write, unless responses
+ * are slow.
+ */
 const PAUSE_MS = 20
-/** After it has seen another process's write, a process assumes contention for this many batches. */
+/**
+ * After it has seen another process's write, a process assumes contention for this many batches.
+ */
 const CONTENDED_BATCHES = 20
-/** Delay before a failed read is repeated. Reads fail while a diverged replica is being repaired. */
+/**
+ * Delay before a failed read is repeated. Reads fail while a diverged replica is being repaired.
+ */
 const REPAIR_MS = 100
 /** A timer of Node.js cannot wait for a year. After this time the queue reads the state again. */
 const WAIT_MS_MAX = 86_400_000
@@ -44,7 +52,10 @@ interface Call {
 export class PermitQueue {
   /** Called whenever the queue has neither calls nor permits left. */
   onIdle: (() => void) | undefined
-  /** While calls wait because the limit is exhausted: when the next permit will be free, by the monotonic clock. */
+  /**
+   * While calls wait because the limit is exhausted: when the next permit will be free, by the
+   * monotonic clock.
+   */
   fullUntil: number = -Infinity
   readonly #rate: LimiterConfig
   readonly #stock: PermitStock
@@ -147,7 +158,10 @@ export class PermitQueue {
     this.onIdle?.()
   }
 
-  /** Lets each caller run before the next one gets a permit, because a caller may block the thread beyond the hold. */
+  /**
+   * Lets each caller run before the next one gets a permit, because a caller may block the thread
+   * beyond the hold.
+   */
   async #handOut(): Promise<void> {
     for (const call of this.#calls) {
       if (!this.#stock.hasPermit) return
@@ -191,7 +205,9 @@ export class PermitQueue {
     this.#stock.abandon()
   }
 
-  /** Makes one attempt to replace the batch of this process, or waits until an attempt makes sense. */
+  /**
+   * Makes one attempt to replace the batch of this process, or waits until an attempt makes sense.
+   */
   async #step(session: Coordinator): Promise<void> {
     const state = await this.#read(session)
     if (state === undefined) return sleep(session, REPAIR_MS)
@@ -219,7 +235,8 @@ export class PermitQueue {
     if (written === undefined) return
     this.#contendedBatches =
       this.#losses > 0 ? CONTENDED_BATCHES : Math.max(this.#contendedBatches - 1, 0)
-    // Count the new batch now, so that the stock remembers its permits even if the leader deletes the permit log.
+    // Count the new batch now, so that the stock remembers its permits even if the leader deletes
+    // the permit log.
     this.#count(written)
     this.#losses = 0
     if (!stock.hasPermit) return
@@ -250,7 +267,10 @@ export class PermitQueue {
     return taken >= this.#rate.limit && isSure
   }
 
-  /** Waits until permits leave the sliding window, or until another process writes, which may have returned unused permits. */
+  /**
+   * Waits until permits leave the sliding window, or until another process writes, which may have
+   * returned unused permits.
+   */
   async #awaitCapacity(session: Coordinator, { freeAt, stored }: PermitState): Promise<void> {
     if (log.isEnabled && !this.#isFullLogged) this.#logFull(freeAt - session.clock.mono())
     for (const call of this.#tries) call.resolve(false)
@@ -286,8 +306,9 @@ export class PermitQueue {
   }
 
   /**
-   * Backs off, so that other processes go first. Otherwise the process with the lowest latency to the leader would get most of the
-   * permits. The more often this process has lost the race, the shorter its backoff is.
+   * Backs off, so that other processes go first. Otherwise the process with the lowest latency to
+   * the leader would get most of the permits. The more often this process has lost the race, the
+   * shorter its backoff is.
    */
   #pause(session: Coordinator): void {
     const { intervalMs } = this.#rate
@@ -299,8 +320,9 @@ export class PermitQueue {
 }
 
 /**
- * At most this many rate limiters of a session write at the same time. Thousands of writes at once would delay each other's
- * responses beyond the hold of their permits, and all of them would have to be retried.
+ * At most this many rate limiters of a session write at the same time. Thousands of writes at once
+ * would delay each other's responses beyond the hold of their permits, and all of them would have
+ * to be retried.
  */
 const WRITES_MAX = 128
 
@@ -325,23 +347,32 @@ class WriteSemaphore {
 
 /** A process asks for priority when it has waited this much longer than an interval. */
 const STARVATION_MS = 1000
-/** The other processes yield for at most this long, because the process with priority may be blocked. */
+/**
+ * The other processes yield for at most this long, because the process with priority may be
+ * blocked.
+ */
 const YIELD_MS = 2000
 
 /**
- * Prevents starvation: gives priority to a process that has got no permit for more than an interval. A process far from the leader
- * needs this, because nearer processes reserve each free permit before its write arrives.
+ * Prevents starvation: gives priority to a process that has got no permit for more than an
+ * interval. A process far from the leader needs this, because nearer processes reserve each free
+ * permit before its write arrives.
  *
- * The starving process creates an ephemeral, which the others read together with the limiter's znodes. They then leave the free
- * permits alone for a while. Older versions ignore that ephemeral.
+ * The starving process creates an ephemeral, which the others read together with the limiter's
+ * znodes. They then leave the free permits alone for a while. Older versions ignore that ephemeral.
  */
 class PermitPriority {
   readonly #rate: LimiterConfig
   /** Since when calls have waited for a batch, by the monotonic clock. */
   #wantedSince: number | undefined
-  /** The latest create of the ephemeral. `made` resolves with the czxid if the create has succeeded. */
+  /**
+   * The latest create of the ephemeral. `made` resolves with the czxid if the create has succeeded.
+   */
   #own: { readonly session: Coordinator; readonly made: Promise<number | undefined> } | undefined
-  /** When to create the ephemeral again, so that the others yield again. The longer the wait has been, the later this is. */
+  /**
+   * When to create the ephemeral again, so that the others yield again. The longer the wait has
+   * been, the later this is.
+   */
   #renewAt = Infinity
   #isAsking = false
   /** The czxid of another process's ephemeral, and when this process first yielded to it. */
@@ -351,7 +382,10 @@ class PermitPriority {
     this.#rate = rate
   }
 
-  /** Call this after each read of the znodes while calls wait. Asks for priority if they have waited too long, and no process has it. */
+  /**
+   * Call this after each read of the znodes while calls wait. Asks for priority if they have waited
+   * too long, and no process has it.
+   */
   want(session: Coordinator, stored: ParsedZnodes): void {
     const now = session.clock.mono()
     const waitedMs = now - (this.#wantedSince ??= now)
@@ -377,7 +411,9 @@ class PermitPriority {
     this.#renewAt = now + waitedMs + YIELD_MS
   }
 
-  /** Gives up the priority. Call this when the process has got a batch, or no call waits any more. */
+  /**
+   * Gives up the priority. Call this when the process has got a batch, or no call waits any more.
+   */
   end(): void {
     this.#withdraw()
     this.#wantedSince = undefined

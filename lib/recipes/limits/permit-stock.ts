@@ -1,9 +1,10 @@
 /**
  * The permits of a rate limiter that one process has reserved and not yet handed out.
  *
- * The process reserves permits in batches, by a compare-and-set of the limiter's main znode and its permit log (permit-znodes.ts).
- * Each batch declares a "hold": the process hands out the batch's permits only for that long, counted from before the write was
- * sent. So the other processes know the latest moment at which a caller can have got one. The next write returns the unused permits.
+ * The process reserves permits in batches, by a compare-and-set of the limiter's main znode and its
+ * permit log (permit-znodes.ts). Each batch declares a "hold": the process hands out the batch's
+ * permits only for that long, counted from before the write was sent. So the other processes know
+ * the latest moment at which a caller can have got one. The next write returns the unused permits.
  */
 import { handled } from '../../app/api/deferred.js'
 import { warn } from '../../app/api/warning.js'
@@ -55,7 +56,9 @@ class LimiterRefusals {
   readonly logRefusedAt = new WeakMap<object, number>()
 }
 
-/** After this time a session tries the log again, because an operator may have corrected the ACL. */
+/**
+ * After this time a session tries the log again, because an operator may have corrected the ACL.
+ */
 const LOG_RETRY_MS = 60_000
 
 /** The state of the limiter at one moment. */
@@ -82,12 +85,17 @@ export class PermitStock {
   readonly #timing: LeaderTiming
   readonly #refusals: LimiterRefusals
   readonly #window: PermitWindow
-  /** The hold of a batch for calls that already wait. It only has to cover the write's round trip. */
+  /**
+   * The hold of a batch for calls that already wait. It only has to cover the write's round trip.
+   */
   readonly #shortHoldMs: number
   /** The hold of a batch that has spare permits for future calls. */
   readonly #longHoldMs: number
   #ownBatch: OwnBatch | undefined
-  /** The permits used since the calls last paused, or since a batch had too many. It predicts the size of the next batch. */
+  /**
+   * The permits used since the calls last paused, or since a batch had too many. It predicts the
+   * size of the next batch.
+   */
   #streak = 0
   #usedAt = -Infinity
 
@@ -134,12 +142,18 @@ export class PermitStock {
     ownBatch.usedAt = this.#clock.mono()
   }
 
-  /** Call this when a call arrives and no other is waiting. After a pause, it resets the predicted batch size. */
+  /**
+   * Call this when a call arrives and no other is waiting. After a pause, it resets the predicted
+   * batch size.
+   */
   onFirstCall(): void {
     if (this.#clock.mono() - this.#usedAt > this.#longHoldMs) this.#streak = 0
   }
 
-  /** Drops the batch without returning its unused permits. They stay in the log, and count like used ones. */
+  /**
+   * Drops the batch without returning its unused permits. They stay in the log, and count like used
+   * ones.
+   */
   abandon(): void {
     this.#ownBatch = undefined
   }
@@ -176,7 +190,8 @@ export class PermitStock {
    * Replaces the batch of this process by a new one, which may be empty.
    *
    * @param calls The number of calls that wait.
-   * @returns The znodes as the write has left them; `undefined` if they have changed since they were read.
+   * @returns The znodes as the write has left them; `undefined` if they have changed since they
+   *   were read.
    */
   async reserve(
     session: Coordinator,
@@ -199,8 +214,8 @@ export class PermitStock {
     this.#timing.onResponse(stat, sentAt)
     if (!hasTtl && hasLog) sweepFor(session, ttlOf(this.#rate, state.stored, next))
     if (calls === 0) this.#streak = (this.#ownBatch?.count ?? 0) - this.unused
-    // If the log was deleted and created again, the write may have overwritten the new log without counting its permits. The batch
-    // must not be used then.
+    // If the log was deleted and created again, the write may have overwritten the new log without
+    // counting its permits. The batch must not be used then.
     const read = hasLog ? state.stored.log?.stat : state.stored.stat
     const isSameLog = stat.version === 0 || stat.czxid === read?.czxid
     const ownBatch = { zxid: stat.mzxid, sentAt, holdMs, count, unused: count, usedAt: sentAt }
@@ -245,7 +260,8 @@ export class PermitStock {
       return znodesAfter(this.#paths, ops, (await writing).slice(0, ops.length))
     } catch (error) {
       const code = codeOf(error)
-      // The write may have returned the unused permits. A retry would return them again, and so free permits that were used.
+      // The write may have returned the unused permits. A retry would return them again, and so
+      // free permits that were used.
       if (code === 'OUTCOME_UNKNOWN') this.abandon()
       if (code === 'UNIMPLEMENTED' && next.hasTtl) this.#refusals.isTtlRefused = true
       else if (code === 'NO_AUTH' && failedOp(ops, error)?.path === this.#paths.log)
@@ -265,7 +281,10 @@ export class PermitStock {
     return Math.ceil(Math.max(forRoundTripMs, hasSpare ? this.#longHoldMs : this.#shortHoldMs))
   }
 
-  /** Shortens the hold of this process's batch to the time that it really needed, so that its permits leave the window earlier. */
+  /**
+   * Shortens the hold of this process's batch to the time that it really needed, so that its
+   * permits leave the window earlier.
+   */
   #shortened(batch: PermitBatch): PermitBatch {
     const ownBatch = this.#ownBatch
     if (ownBatch?.zxid !== batch.zxid || ownBatch.zxid !== batch.firstZxid) return batch

@@ -1,9 +1,11 @@
 /**
- * Deletes the znodes of unused rate limiters if the server has no TTL znodes, which Apache ZooKeeper disables by default.
+ * Deletes the znodes of unused rate limiters if the server has no TTL znodes, which Apache
+ * ZooKeeper disables by default.
  *
- * Once a minute, one of the clients that create such znodes claims the sweep, by a compare-and-set of the parent of all permit logs
- * (permit-znodes.ts). That write also tells it the leader's time. It then deletes the expired znodes of all limiters, including
- * those of dead processes. Each deletion checks that no other client has claimed the sweep since.
+ * Once a minute, one of the clients that create such znodes claims the sweep, by a compare-and-set
+ * of the parent of all permit logs (permit-znodes.ts). That write also tells it the leader's time.
+ * It then deletes the expired znodes of all limiters, including those of dead processes. Each
+ * deletion checks that no other client has claimed the sweep since.
  */
 import { op } from '../../app/api/op.js'
 import { withoutContext } from '../../app/api/caller-context.js'
@@ -23,7 +25,9 @@ class PermitSweeps {
   until: number | undefined
 }
 
-/** Sweeps now, and then once a minute until znodes that are written now with this TTL have expired. */
+/**
+ * Sweeps now, and then once a minute until znodes that are written now with this TTL have expired.
+ */
 export function sweepFor(session: Coordinator, ttlMs: number): void {
   const sweeps = session.context.of(PermitSweeps)
   const known = sweeps.until

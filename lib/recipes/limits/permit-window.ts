@@ -1,11 +1,13 @@
 /**
  * The sliding window of a rate limiter: decides which permits still count against the limit.
  *
- * Processes reserve permits in batches, which the permit log lists (permit-znodes.ts). A batch's permits are handed out during its
- * "hold", a short period after its write. So a batch counts until one interval after its hold has ended.
+ * Processes reserve permits in batches, which the permit log lists (permit-znodes.ts). A batch's
+ * permits are handed out during its "hold", a short period after its write. So a batch counts until
+ * one interval after its hold has ended.
  *
- * A process estimates the time of a batch once, when it first reads the batch, and uses its own monotonic clock from then on. The
- * estimate comes from the leader's clock, and lies between the process's previous read of the znodes and this read.
+ * A process estimates the time of a batch once, when it first reads the batch, and uses its own
+ * monotonic clock from then on. The estimate comes from the leader's clock, and lies between the
+ * process's previous read of the znodes and this read.
  */
 import type { Clock } from '../../app/session/lifecycle/port.js'
 import { STEP_MS } from './leader-timing.js'
@@ -22,7 +24,10 @@ export interface Counted {
   readonly taken: number
   /** The time at which the next permits stop counting, by the monotonic clock. */
   readonly freeAt: number
-  /** False if some batches count only because the leader's clock is not known yet. The response to a write reveals that clock. */
+  /**
+   * False if some batches count only because the leader's clock is not known yet. The response to a
+   * write reveals that clock.
+   */
   readonly isSure: boolean
 }
 
@@ -36,12 +41,17 @@ export class PermitWindow {
   readonly #clock: Clock
   readonly #timing: LeaderTiming
   readonly #intervalMs: number
-  /** For the zxid of each stored batch, an upper bound for the time of its write. All times are by the monotonic clock. */
+  /**
+   * For the zxid of each stored batch, an upper bound for the time of its write. All times are by
+   * the monotonic clock.
+   */
   #writtenAt = new Map<number, number>()
   #readAt = -Infinity
   /** The czxid and the permits of the log at the previous reading. */
   #log: { readonly czxid: number | undefined; readonly permits: readonly Permits[] } | undefined
-  /** The permits of deleted logs. The leader deletes a log too early if its clock is set forward. */
+  /**
+   * The permits of deleted logs. The leader deletes a log too early if its clock is set forward.
+   */
   #orphans: readonly Permits[] = []
 
   constructor(clock: Clock, timing: LeaderTiming, intervalMs: number) {

@@ -1,18 +1,22 @@
 /**
- * The stored format of a rate limiter, and the multis that update and delete it. One multi writes both znodes:
+ * The stored format of a rate limiter, and the multis that update and delete it. One multi writes
+ * both znodes:
  *
- * - The main znode, at the limiter's path, is a fixed-window counter: `{"end":1700000000000,"taken":3}` has the end of the interval
- *   and the permits taken in it. Older versions know only this znode, and accept no other format.
- * - The permit log, below `/zookeeper/permits`, is the sliding window: it lists the batches of permits that still count. A batch is
- *   what one process has reserved with one write. Its "hold" is how long that process may hand the permits out. A batch counts
- *   against the limit until `at + holdMs + intervalMs`, one interval after its hold has ended (permit-window.ts).
+ * - The main znode, at the limiter's path, is a fixed-window counter:
+ *   `{"end":1700000000000,"taken":3}` has the end of the interval and the permits taken in it.
+ *   Older versions know only this znode, and accept no other format.
+ * - The permit log, below `/zookeeper/permits`, is the sliding window: it lists the batches of
+ *   permits that still count. A batch is what one process has reserved with one write. Its "hold"
+ *   is how long that process may hand the permits out. A batch counts against the limit until
+ *   `at + holdMs + intervalMs`, one interval after its hold has ended (permit-window.ts).
  *
- * The log is not a child or a sibling of the main znode, because programs list their limiters, and reset one by deleting or emptying
- * its znode. A reset voids the batches of the log. A session that may not write the log uses only the main znode, and so counts in
- * fixed intervals.
+ * The log is not a child or a sibling of the main znode, because programs list their limiters, and
+ * reset one by deleting or emptying its znode. A reset voids the batches of the log. A session that
+ * may not write the log uses only the main znode, and so counts in fixed intervals.
  *
- * The leader deletes both znodes when their TTL is over. On a server without TTLs, the clients do that (permit-sweep.ts). A third,
- * ephemeral znode exists only while a starving process asks for priority (permit-queue.ts).
+ * The leader deletes both znodes when their TTL is over. On a server without TTLs, the clients do
+ * that (permit-sweep.ts). A third, ephemeral znode exists only while a starving process asks for
+ * priority (permit-queue.ts).
  */
 import type { OperationResult } from '../../core/protocol/request.js'
 import type { Stat } from '../common/persistent-watch.js'
@@ -30,15 +34,19 @@ export const PERMIT_LOGS = '/zookeeper/permits'
 const BATCHES_PER_LIMIT = 10
 /** The longest hold of a batch, unless the process's writes take longer. */
 export const HOLD_MS_MAX = 1000
-/** The znodes outlive their permits by this time, because the clock of the next leader may be ahead. */
+/**
+ * The znodes outlive their permits by this time, because the clock of the next leader may be ahead.
+ */
 const SKEW_MS = 5000
-/** When a log has more batches than this, they are merged into buckets, this many for each interval. */
+/**
+ * When a log has more batches than this, they are merged into buckets, this many for each interval.
+ */
 const LOG_BUCKETS = 32
 
 export interface LimiterConfig {
   /**
-   * True for the rate limit of a job queue. Its writes may use the reserved space of a state that has reached its size limit
-   * (../common/reserve.ts), because jobs must still be processed then.
+   * True for the rate limit of a job queue. Its writes may use the reserved space of a state that
+   * has reached its size limit (../common/reserve.ts), because jobs must still be processed then.
    */
   readonly usesReserve?: boolean
   readonly path: string
@@ -50,7 +58,10 @@ export interface LimiterConfig {
 export interface Paths {
   readonly main: string
   readonly log: string
-  /** The ephemeral of a process with priority (`PermitPriority`). It is not a child of the log, which could then not be deleted. */
+  /**
+   * The ephemeral of a process with priority (`PermitPriority`). It is not a child of the log,
+   * which could then not be deleted.
+   */
   readonly priority: string
 }
 
@@ -61,23 +72,37 @@ export interface PermitBatch {
   readonly zxid: number
   /** The time of the last write, by the leader's clock. */
   readonly at: number
-  /** No caller gets one of the permits later than this after the last write. Can be zero or negative for a batch from `unloggedBatches`. */
+  /**
+   * No caller gets one of the permits later than this after the last write. Can be zero or negative
+   * for a batch from `unloggedBatches`.
+   */
   readonly holdMs: number
   readonly count: number
 }
 
-/** The fixed interval in the main znode. `end` is by the wall clock of the process that started the interval. */
+/**
+ * The fixed interval in the main znode. `end` is by the wall clock of the process that started the
+ * interval.
+ */
 interface Interval {
   readonly end: number
   readonly taken: number
 }
 
-/** The JSON of the permit log. `end` and `taken` are a copy of the main znode at the time of the write. */
+/**
+ * The JSON of the permit log. `end` and `taken` are a copy of the main znode at the time of the
+ * write.
+ */
 interface Log extends Interval {
-  /** The czxid of the log that the writer had read. It is absent if the writer has created the log. */
+  /**
+   * The czxid of the log that the writer had read. It is absent if the writer has created the log.
+   */
   readonly czxid?: number | undefined
   readonly ttlMs: number
-  /** True if a limiter, and not the application, has created the main znode. That znode then has a TTL too. */
+  /**
+   * True if a limiter, and not the application, has created the main znode. That znode then has a
+   * TTL too.
+   */
   readonly isMade: boolean
   /** The batches of earlier writes that still counted at this write. */
   readonly earlier: readonly BatchFields[]
@@ -139,8 +164,8 @@ export function batchSizeMax({ limit }: LimiterConfig): number {
 }
 
 /**
- * Parses the znodes. The limiter counts as reset, which voids the log's batches, if the main znode is missing, empty, or was created
- * after the log's last write.
+ * Parses the znodes. The limiter counts as reset, which voids the log's batches, if the main znode
+ * is missing, empty, or was created after the log's last write.
  *
  * @throws ZooKeeperError `BAD_DATA` if a znode has data of another format.
  */
@@ -174,7 +199,10 @@ export function parsePermits(
   }
 }
 
-/** Returns the multi that reserves the batch `next`. It is a compare-and-set, which fails if the znodes have changed since the read. */
+/**
+ * Returns the multi that reserves the batch `next`. It is a compare-and-set, which fails if the
+ * znodes have changed since the read.
+ */
 export function opsToReserve(
   rate: LimiterConfig,
   paths: Paths,
@@ -240,7 +268,8 @@ export function ttlOf(
 }
 
 /**
- * Returns the operations that delete the expired znodes, as a leader with TTL support would have done.
+ * Returns the operations that delete the expired znodes, as a leader with TTL support would have
+ * done.
  *
  * @param now By the leader's clock.
  */
@@ -254,7 +283,10 @@ export function opsToDelete(paths: Paths, { main, log }: RawZnodes, now: number)
   return isUnused ? [...ops, op.delete(paths.main, main.stat.version)] : ops
 }
 
-/** Returns the log's batches. If its writer had read another log of the same path, returns a worst-case estimate instead. */
+/**
+ * Returns the log's batches. If its writer had read another log of the same path, returns a
+ * worst-case estimate instead.
+ */
 function batchesOf(
   rate: LimiterConfig,
   log: Log,
@@ -266,16 +298,17 @@ function batchesOf(
   })
   const latest = { firstZxid: mzxid, zxid: mzxid, at: mtime, holdMs: log.holdMs, count: log.count }
   if ((log.czxid ?? czxid) === czxid) return [...earlier, latest]
-  // The znodes were deleted and created again while the write was in flight, and their versions happened to match. The writer uses
-  // no permit then. But it has overwritten `version` writes, and each of them may have reserved a full batch.
+  // The znodes were deleted and created again while the write was in flight, and their versions
+  // happened to match. The writer uses no permit then. But it has overwritten `version` writes, and
+  // each of them may have reserved a full batch.
   const count = Math.min(rate.limit, version * batchSizeMax(rate))
   return [{ ...latest, holdMs: HOLD_MS_MAX, count }]
 }
 
 /**
- * Returns the permits that are counted only in the main znode, as a batch. Older versions and sessions that may not write the log
- * take such permits. They count until their fixed interval ends. The window adds one interval to each hold, so `holdMs` subtracts
- * one here.
+ * Returns the permits that are counted only in the main znode, as a batch. Older versions and
+ * sessions that may not write the log take such permits. They count until their fixed interval
+ * ends. The window adds one interval to each hold, so `holdMs` subtracts one here.
  */
 function unloggedBatches(
   { intervalMs }: LimiterConfig,
@@ -302,7 +335,10 @@ function nextInterval(
   return { end: Math.ceil(end), taken: Math.max(taken - next.unused, 0) + next.count }
 }
 
-/** Shortens a long log. A batch is merged into the next one of the same bucket, so its permits count a little longer. */
+/**
+ * Shortens a long log. A batch is merged into the next one of the same bucket, so its permits count
+ * a little longer.
+ */
 function mergeBatches(
   { intervalMs }: LimiterConfig,
   batches: readonly PermitBatch[],

@@ -1,10 +1,12 @@
 /**
  * The public rate limiter, which has two independent parts.
  *
- * `acquire` and `tryAcquire` share one limit of "permits" among all processes. permit-queue.ts orders the calls of a process,
- * permit-stock.ts reserves their permits, permit-window.ts decides which permits still count, and permit-znodes.ts stores them.
+ * `acquire` and `tryAcquire` share one limit of "permits" among all processes. permit-queue.ts
+ * orders the calls of a process, permit-stock.ts reserves their permits, permit-window.ts decides
+ * which permits still count, and permit-znodes.ts stores them.
  *
- * `consume` counts "points" for each key, in the same replicated table as a `Store` uses (../store/shared-keys.ts).
+ * `consume` counts "points" for each key, in the same replicated table as a `Store` uses
+ * (../store/shared-keys.ts).
  */
 import {
   badArguments,
@@ -36,15 +38,19 @@ const INTERVAL_MS_MAX = 366 * 86_400_000
 /** The options of the {@link RateLimiter} constructor. */
 export interface RateLimiterOptions {
   /**
-   * The number of permits, or of points per key, within any interval, for all processes together. A positive integer. Limiters at
-   * one path share their counts, and each applies its own limit, so a new object can change the limit at run time.
+   * The number of permits, or of points per key, within any interval, for all processes together. A
+   * positive integer. Limiters at one path share their counts, and each applies its own limit, so a
+   * new object can change the limit at run time.
    */
   readonly limit: number
-  /** The length of the sliding window in ms, from 1 ms to 366 days. Use the same interval in all processes. */
+  /**
+   * The length of the sliding window in ms, from 1 ms to 366 days. Use the same interval in all
+   * processes.
+   */
   readonly interval: number
   /**
-   * If `consume` has no capacity for more keys, evict the keys that came first, even busy ones. They then have their whole limit
-   * again. Otherwise a new key rejects with `QUOTA_EXCEEDED`.
+   * If `consume` has no capacity for more keys, evict the keys that came first, even busy ones.
+   * They then have their whole limit again. Otherwise a new key rejects with `QUOTA_EXCEEDED`.
    *
    * @default false
    */
@@ -58,23 +64,27 @@ export const RATE_LIMITER_OPTIONS: OptionSet<RateLimiterOptions> = {
 }
 
 /**
- * Options for tools that do not know a limiter's real ones. Each stored point has its own expiry, so `peek` and `reset` work with
- * any rate.
+ * Options for tools that do not know a limiter's real ones. Each stored point has its own expiry,
+ * so `peek` and `reset` work with any rate.
  */
 export const ANY_RATE: RateLimiterOptions = { limit: Number.MAX_SAFE_INTEGER, interval: 1 }
 
 /**
- * A distributed rate limiter with a sliding window, for all processes together. It has two uses, which are counted separately:
+ * A distributed rate limiter with a sliding window, for all processes together. It has two uses,
+ * which are counted separately:
  *
  * - `consume` limits each key, such as a user or an IP address, and refuses calls above the limit.
- * - `acquire` and `tryAcquire` throttle your own calls with one overall limit, such as that of an API which you call.
+ * - `acquire` and `tryAcquire` throttle your own calls with one overall limit, such as that of an
+ *   API which you call.
  *
- * Guarantees: within any `interval` ms, callers get at most `limit` permits. This also holds when responses are slow, and when
- * processes pause or die. The clocks of the machines need not agree, but if the leader's clock jumps forward, permits can be free
- * that much too early. The object needs no cleanup: the znodes are deleted some seconds after the last permit has stopped counting.
+ * Guarantees: within any `interval` ms, callers get at most `limit` permits. This also holds when
+ * responses are slow, and when processes pause or die. The clocks of the machines need not agree,
+ * but if the leader's clock jumps forward, permits can be free that much too early. The object
+ * needs no cleanup: the znodes are deleted some seconds after the last permit has stopped counting.
  *
- * Not guaranteed: that all permits are used. Busy processes usually reach 90 % of the limit or more. If a process dies, the permits
- * that it has reserved and not used are lost for one interval. They are at most a tenth of the limit (or one).
+ * Not guaranteed: that all permits are used. Busy processes usually reach 90 % of the limit or
+ * more. If a process dies, the permits that it has reserved and not used are lost for one interval.
+ * They are at most a tenth of the limit (or one).
  * @example
  * ```ts
  * import { join } from 'vivarium'
@@ -94,7 +104,9 @@ export const ANY_RATE: RateLimiterOptions = { limit: Number.MAX_SAFE_INTEGER, in
  * ```
  */
 export class RateLimiter {
-  /** The path of the limiter's znode. To reset the limit of `acquire`, delete or empty that znode. */
+  /**
+   * The path of the limiter's znode. To reset the limit of `acquire`, delete or empty that znode.
+   */
   readonly path: string
   readonly #session: Coordinator
   readonly #rate: LimiterConfig
@@ -102,7 +114,10 @@ export class RateLimiter {
   /** The queue of the latest call. It knows the times of the permits that it has seen. */
   #queue: PermitQueue | undefined
   #shared: SharedKeys | undefined
-  /** Keeps the in-memory copy of the keys for `peek` as long as this object exists. Matters on a client, and with many keys. */
+  /**
+   * Keeps the in-memory copy of the keys for `peek` as long as this object exists. Matters on a
+   * client, and with many keys.
+   */
   #readerCount: ReaderCount | undefined
 
   /**
@@ -123,11 +138,12 @@ export class RateLimiter {
   }
 
   /**
-   * Waits until a permit is free, and uses it. There is nothing to release. The calls of one process get permits in order, and
-   * processes compete fairly. If the session expires, the calls continue in the next one.
+   * Waits until a permit is free, and uses it. There is nothing to release. The calls of one
+   * process get permits in order, and processes compete fairly. If the session expires, the calls
+   * continue in the next one.
    *
-   * If an ACL keeps the session from writing below `/zookeeper/permits`, the limiter warns and counts in fixed intervals. Twice the
-   * limit can then pass around the end of an interval.
+   * If an ACL keeps the session from writing below `/zookeeper/permits`, the limiter warns and
+   * counts in fixed intervals. Twice the limit can then pass around the end of an interval.
    *
    * @throws `signal.reason` if the signal is aborted, or a `TimeoutError` after `timeout`.
    */
@@ -136,25 +152,29 @@ export class RateLimiter {
   }
 
   /**
-   * Uses a permit if one is free now, and otherwise resolves with `false`. Needs no write if no permit is free, or if this process
-   * has already reserved one.
+   * Uses a permit if one is free now, and otherwise resolves with `false`. Needs no write if no
+   * permit is free, or if this process has already reserved one.
    */
   tryAcquire(options?: TimeoutOptions): Promise<boolean> {
     return this.#call(options, (queue, signal) => queue.tryAcquire(signal))
   }
 
   /**
-   * Consumes points from the limit of one key if they fit, and never waits for them. Each key has the whole `limit` within any
-   * `interval`, for all processes together. A refusal does not reject, so check `allowed` in the result.
+   * Consumes points from the limit of one key if they fit, and never waits for them. Each key has
+   * the whole `limit` within any `interval`, for all processes together. A refusal does not reject,
+   * so check `allowed` in the result.
    *
-   * A refused call consumes no points, and usually sends no request. It is then decided from memory, and may miss a `refund` or
-   * `reset` that another process has just made. A point is free again one interval after its write; with more than 16 writes of a
-   * key in one interval, up to a sixteenth of the interval later.
+   * A refused call consumes no points, and usually sends no request. It is then decided from
+   * memory, and may miss a `refund` or `reset` that another process has just made. A point is free
+   * again one interval after its write; with more than 16 writes of a key in one interval, up to a
+   * sixteenth of the interval later.
    *
    * @param key Any string of up to 1,024 UTF-16 code units.
-   * @param points An integer of at least 0. Default: 1. More points than `limit` are always refused.
+   * @param points An integer of at least 0. Default: 1. More points than `limit` are always
+   *   refused.
    * @throws TypeError (`BAD_ARGUMENTS`) if the key or the points are invalid.
-   * @throws ZooKeeperError `QUOTA_EXCEEDED` if there is no capacity for a new key, unless `evict` is set.
+   * @throws ZooKeeperError `QUOTA_EXCEEDED` if there is no capacity for a new key, unless `evict`
+   *   is set.
    */
   consume(key: string, points = 1, options?: TimeoutOptions): Promise<Consumption> {
     return attempt(() => {
@@ -181,7 +201,10 @@ export class RateLimiter {
     })
   }
 
-  /** Resolves when `peek` reflects all points that any process had consumed before this call. A client must await this before `peek`. */
+  /**
+   * Resolves when `peek` reflects all points that any process had consumed before this call. A
+   * client must await this before `peek`.
+   */
   ready(options?: TimeoutOptions): Promise<this> {
     return attempt(() => {
       checkTimeoutOptions(options)
@@ -192,8 +215,8 @@ export class RateLimiter {
   }
 
   /**
-   * Returns the state of a key from memory, and consumes nothing. `allowed` and `retryAfter` tell whether one more point would fit.
-   * On a client, await `ready()` first.
+   * Returns the state of a key from memory, and consumes nothing. `allowed` and `retryAfter` tell
+   * whether one more point would fit. On a client, await `ready()` first.
    */
   peek(key: string): Consumption {
     checkKey(key)
@@ -202,7 +225,8 @@ export class RateLimiter {
   }
 
   /**
-   * Gives back the points that the key has consumed most recently, for example after a successful login.
+   * Gives back the points that the key has consumed most recently, for example after a successful
+   * login.
    *
    * @param points An integer of at least 0. Default: 1.
    */
@@ -261,8 +285,8 @@ export class RateLimiter {
   }
 
   /**
-   * Limiters with equal arguments share a queue while it has calls or permits, because a program may
-   * create a limiter for each request.
+   * Limiters with equal arguments share a queue while it has calls or permits, because a program
+   * may create a limiter for each request.
    */
   #busyQueue(): PermitQueue {
     const busyQueues = perPath(this.#session, PermitQueue)

@@ -1,12 +1,14 @@
 /**
- * Keeps a client's `WaitQueue` (wait-queue.ts) current. Its contenders are the znodes of a lock's holders and waiting calls.
+ * Keeps a client's `WaitQueue` (wait-queue.ts) current. Its contenders are the znodes of a lock's
+ * holders and waiting calls.
  *
- * A watch on the parent znode would send the client an event for each contender. So the client lists the children, and watches only
- * the znodes of its own waiting calls and the znodes that block the first of these calls. A release then wakes only the process that
- * gets the lock (no herd effect).
+ * A watch on the parent znode would send the client an event for each contender. So the client
+ * lists the children, and watches only the znodes of its own waiting calls and the znodes that
+ * block the first of these calls. A release then wakes only the process that gets the lock (no herd
+ * effect).
  *
- * A listing that contains a contender also contains all earlier ones, and those can only leave. So a stale listing can make a
- * contender wait too long, but never admits it too early.
+ * A listing that contains a contender also contains all earlier ones, and those can only leave. So
+ * a stale listing can make a contender wait too long, but never admits it too early.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { nameOf } from '../../core/protocol/path.js'
@@ -22,7 +24,10 @@ import { ReadWatches } from './read-watches.js'
 import type { ContenderView, ContendOptions, ContenderState } from './wait-queue.js'
 import { WaitLog } from './lock-log.js'
 
-/** A contender with more blockers than this, as in a large semaphore, watches the parent znode instead. */
+/**
+ * A contender with more blockers than this, as in a large semaphore, watches the parent znode
+ * instead.
+ */
 const BLOCKERS_MAX = 128
 
 interface Listing {
@@ -34,7 +39,10 @@ interface Listing {
 }
 
 export class ClientWaitQueue {
-  /** The options of the first call. All calls with the same rule share this object, so use only fields that are equal for all. */
+  /**
+   * The options of the first call. All calls with the same rule share this object, so use only
+   * fields that are equal for all.
+   */
   readonly #options: ContendOptions
   readonly #watches: ReadWatches
   readonly #users: Users
@@ -47,7 +55,10 @@ export class ClientWaitQueue {
   #enteredZxid = 0
   #reading: Promise<void> | undefined
   #nextReading: Promise<void> | undefined
-  /** The paths of this session's contenders that have started or stopped waiting since `#watch` last ran. */
+  /**
+   * The paths of this session's contenders that have started or stopped waiting since `#watch` last
+   * ran.
+   */
   readonly #changed = new Set<string>()
   /** The watched paths that block the first waiting call. */
   #blockers = new Set<string>()
@@ -92,7 +103,8 @@ export class ClientWaitQueue {
     if (session.endReason !== undefined) throw session.endReason
     if (czxid > this.#listedZxid) return sequence === 0 && check === undefined ? 'admitted' : 'wait'
     if (error !== undefined) throw error
-    // If the parent znode was deleted and created again, a later call of the session can have the same name.
+    // If the parent znode was deleted and created again, a later call of the session can have the
+    // same name.
     if (stat === undefined || stat.czxid > czxid || !this.#waitQueue.present.has(name))
       return 'gone'
     check?.(data ?? '')
@@ -118,7 +130,10 @@ export class ClientWaitQueue {
       await (this.#reading ?? this.#read())
   }
 
-  /** Resolves when the wait queue reflects a listing that was requested after this call. Never rejects. */
+  /**
+   * Resolves when the wait queue reflects a listing that was requested after this call. Never
+   * rejects.
+   */
   #read(): Promise<void> {
     if (this.#reading !== undefined) {
       return (this.#nextReading ??= this.#reading.then(() => {
@@ -143,7 +158,8 @@ export class ClientWaitQueue {
       this.#advance([name])
     }
     if (wakers.has(name)) this.#changed.add(path)
-    // The event has ended no wait. List again, because contenders that this session does not watch may have left too.
+    // The event has ended no wait. List again, because contenders that this session does not watch
+    // may have left too.
     if (waiting > 0 && wakers.size === waiting) void this.#read()
   }
 
@@ -169,7 +185,10 @@ export class ClientWaitQueue {
     })
   }
 
-  /** Updates the watches. Contenders are admitted in order, so only the blockers of the first waiting call matter. */
+  /**
+   * Updates the watches. Contenders are admitted in order, so only the blockers of the first
+   * waiting call matter.
+   */
   #watch(): void {
     const { rule, path: parentPath } = this.#options
     const waitQueue = this.#waitQueue
@@ -194,7 +213,8 @@ export class ClientWaitQueue {
       .set(path, (session, options) => session.getData(path, options))
       .catch((error: unknown) => {
         if (this.#users.isOver) return
-        // An ACL can forbid reading a contender of another library. The watch on the parent znode still reports its deletion.
+        // An ACL can forbid reading a contender of another library. The watch on the parent znode
+        // still reports its deletion.
         if (codeOf(error) === 'NO_AUTH') this.#watchQueue()
         else this.#onRefusal(error)
       })
@@ -219,7 +239,10 @@ export class ClientWaitQueue {
   }
 }
 
-/** Lists the contenders. With `queueData`, also reads the parent znode's data, and initializes it if it is empty. Never rejects. */
+/**
+ * Lists the contenders. With `queueData`, also reads the parent znode's data, and initializes it if
+ * it is empty. Never rejects.
+ */
 async function list({ session, path, rule, queueData }: ContendOptions): Promise<Listing> {
   const { patient } = session
   for (let mayWrite = true; ;) {

@@ -1,7 +1,7 @@
 /**
- * Leader election for applications (unrelated to the ensemble's own leader). Each campaign creates an ephemeral sequential znode in
- * a wait queue, as for a lock, and the first candidate leads. waiting.ts does the waiting, and leader-view.ts tells any process who
- * leads.
+ * Leader election for applications (unrelated to the ensemble's own leader). Each campaign creates
+ * an ephemeral sequential znode in a wait queue, as for a lock, and the first candidate leads.
+ * waiting.ts does the waiting, and leader-view.ts tells any process who leads.
  */
 import { onAbort } from '../../app/api/abort.js'
 import { withoutContext } from '../../app/api/caller-context.js'
@@ -35,11 +35,14 @@ const RULE = oneAtATime(LABEL.candidate, KAZOO_LABEL.lock)
 export interface CampaignOptions {
   /** Aborts the campaign. Has no effect once this candidate leads. */
   readonly signal?: AbortSignal | undefined
-  /** Data that other processes can read while this candidate leads, such as its address. Empty by default. */
+  /**
+   * Data that other processes can read while this candidate leads, such as its address. Empty by
+   * default.
+   */
   readonly data?: Data | undefined
   /**
-   * If the session expires, continue the campaign in the next one. Otherwise the campaign rejects with `SESSION_EXPIRED`, unless
-   * the session itself resumes.
+   * If the session expires, continue the campaign in the next one. Otherwise the campaign rejects
+   * with `SESSION_EXPIRED`, unless the session itself resumes.
    *
    * @default false
    */
@@ -56,7 +59,10 @@ export interface ObserveOptions {
 export interface Leader<S extends Coordinator = DefaultSession> {
   /** The `data` that the leader passed to `campaign`. Empty if it passed none. */
   readonly data: Buffer
-  /** The leader's term, which increases from leader to leader. It is the czxid of the leader's znode. */
+  /**
+   * The leader's term, which increases from leader to leader. It is the czxid of the leader's
+   * znode.
+   */
   readonly term: number
   /** The id of the leader's session. */
   readonly session: S['id']
@@ -64,36 +70,50 @@ export interface Leader<S extends Coordinator = DefaultSession> {
   readonly path: string
 }
 
-/** The handle of an elected leader, from {@link LeaderElection.campaign}. A lost leadership never returns: call `campaign` again. */
+/**
+ * The handle of an elected leader, from {@link LeaderElection.campaign}. A lost leadership never
+ * returns: call `campaign` again.
+ */
 export interface Leadership<S extends Coordinator = DefaultSession> extends AsyncDisposable {
-  /** The term of this leadership. It increases from leader to leader, so it can serve as a fencing token. */
+  /**
+   * The term of this leadership. It increases from leader to leader, so it can serve as a fencing
+   * token.
+   */
   readonly term: number
-  /** True while no other process can be leader. Each read checks the session's lease, so it is correct even right after a pause. */
+  /**
+   * True while no other process can be leader. Each read checks the session's lease, so it is
+   * correct even right after a pause.
+   */
   readonly isLeader: boolean
   /**
-   * The session in which this candidate was elected. It does not resume, so a write through it never takes effect after
-   * the expiry that has ended the leadership.
+   * The session in which this candidate was elected. It does not resume, so a write through it
+   * never takes effect after the expiry that has ended the leadership.
    */
   readonly session: S
   /**
-   * Aborted on `resign`, when the session's lease lapses, and when the session ends. This happens before another
-   * process can lead. There is one exception: if another client deletes the leader's znode, the abort comes afterwards.
-   * A blocked thread sees the abort when it continues.
+   * Aborted on `resign`, when the session's lease lapses, and when the session ends. This happens
+   * before another process can lead. There is one exception: if another client deletes the leader's
+   * znode, the abort comes afterwards. A blocked thread sees the abort when it continues.
    */
   readonly signal: AbortSignal
-  /** Steps down: `isLeader` is false and `signal` is aborted at once. Resolves when others can lead. Idempotent. */
+  /**
+   * Steps down: `isLeader` is false and `signal` is aborted at once. Resolves when others can lead.
+   * Idempotent.
+   */
   resign(): Promise<void>
 }
 
 /**
- * Leader election: elects one leader at a time among the candidates at `path`, in the order of their arrival. Use it instead of
- * {@link singleton} when the other processes must know who leads.
+ * Leader election: elects one leader at a time among the candidates at `path`, in the order of
+ * their arrival. Use it instead of {@link singleton} when the other processes must know who leads.
  *
- * Guaranteed: there are never two leaders at one instant, also when processes crash, are suspended or lose their
- * connection. Terms grow from leader to leader. A candidate leads only while the znode that its own campaign created is
- * the first one. The znode is identified by its czxid, not only by its name.
+ * Guaranteed: there are never two leaders at one instant, also when processes crash, are suspended
+ * or lose their connection. Terms grow from leader to leader. A candidate leads only while the
+ * znode that its own campaign created is the first one. The znode is identified by its czxid, not
+ * only by its name.
  *
- * Not guaranteed: that work which a former leader began has ended. Use `signal` and `term` for that.
+ * Not guaranteed: that work which a former leader began has ended. Use `signal` and `term` for
+ * that.
  *
  * The end of a leadership wakes only the next candidate.
  *
@@ -120,7 +140,8 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
   readonly #view: LeaderView
 
   /**
-   * Creates the object, and sends no request. All processes that use the same path take part in one election.
+   * Creates the object, and sends no request. All processes that use the same path take part in one
+   * election.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if the session or the path is invalid.
    */
@@ -132,11 +153,14 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Becomes a candidate, and waits without a time limit until it is elected. Each call is another candidate, also within one
-   * session. A drain of the session ends the campaign with `SESSION_CLOSED`.
+   * Becomes a candidate, and waits without a time limit until it is elected. Each call is another
+   * candidate, also within one session. A drain of the session ends the campaign with
+   * `SESSION_CLOSED`.
    *
-   * @throws `signal.reason` as soon as the signal is aborted. The candidate's znode is then deleted.
-   * @throws The error that ended the session, if it ends first. With `resume`, an expiry does not end the campaign.
+   * @throws `signal.reason` as soon as the signal is aborted. The candidate's znode is then
+   *   deleted.
+   * @throws The error that ended the session, if it ends first. With `resume`, an expiry does not
+   *   end the campaign.
    */
   campaign(options?: CampaignOptions): Promise<Leadership<S>> {
     const name = `the campaign at ${this.path}`
@@ -167,7 +191,8 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
         return handle
       })
     })
-    // `leader()` must show the new leader when its campaign resolves. Stop waiting for that if the leadership ends.
+    // `leader()` must show the new leader when its campaign resolves. Stop waiting for that if the
+    // leadership ends.
     const refreshing = view.refresh?.()
     if (refreshing !== undefined)
       await abortable(refreshing, won.signal).catch(ignoring('read the new leader', won.signal))
@@ -175,8 +200,9 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Resolves when `leader()` reflects all changes that were committed before this call. A client (from `connect`) must await this
-   * before it calls `leader()`, and then watches the leader until `close()`.
+   * Resolves when `leader()` reflects all changes that were committed before this call. A client
+   * (from `connect`) must await this before it calls `leader()`, and then watches the leader until
+   * `close()`.
    */
   ready(options?: RequestOptions): Promise<void> {
     return quiet(this.#session, options?.signal, this.#ready(options))
@@ -187,7 +213,10 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
     await this.#view.ready(this.#session.patient.sync('/', options), options?.signal)
   }
 
-  /** Removes the watch that `ready()` has set on a client. Campaigns, leaderships and iterators continue. */
+  /**
+   * Removes the watch that `ready()` has set on a client. Campaigns, leaderships and iterators
+   * continue.
+   */
   close(): void {
     this.#view.close?.()
   }
@@ -198,11 +227,12 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Returns the current leader from this process's memory; `undefined` if there is none. The result may be stale, so the leader may
-   * have resigned already. Call `await ready()` first where that matters.
+   * Returns the current leader from this process's memory; `undefined` if there is none. The result
+   * may be stale, so the leader may have resigned already. Call `await ready()` first where that
+   * matters.
    *
-   * @throws ZooKeeperError `CONNECTION_LOSS` while a diverged replica is being repaired, and on a client before `ready()`,
-   *   unless a campaign of this object leads.
+   * @throws ZooKeeperError `CONNECTION_LOSS` while a diverged replica is being repaired, and on a
+   *   client before `ready()`, unless a campaign of this object leads.
    * @throws The error that ended the session, if it has ended.
    */
   leader(): Leader<S> | undefined {
@@ -210,9 +240,9 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Iterates over the current leader and then over each change; `undefined` means that there is none. A slow reader
-   * gets only the newest. Leaving the loop ends the watch. The iterator throws `signal.reason` after an abort, and the
-   * session's error when the session ends.
+   * Iterates over the current leader and then over each change; `undefined` means that there is
+   * none. A slow reader gets only the newest. Leaving the loop ends the watch. The iterator throws
+   * `signal.reason` after an abort, and the session's error when the session ends.
    */
   observe(options?: ObserveOptions): AsyncIterableIterator<Leader<S> | undefined, undefined> {
     checkOptions(options, { signal: true })
@@ -227,7 +257,8 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
       try {
         if (!iterator.isOver) iterator.push(withoutContext(() => subscription.read()))
       } catch (error) {
-        // CONNECTION_LOSS: a diverged replica is being repaired, or a client has not read the leader yet. A call follows.
+        // CONNECTION_LOSS: a diverged replica is being repaired, or a client has not read the
+        // leader yet. A call follows.
         if (codeOf(error) !== 'CONNECTION_LOSS') iterator.end({ reason: error })
       }
     }
@@ -256,7 +287,8 @@ function leadership<S extends Coordinator>(
   ownership.check()
   let resigning: Promise<void> | undefined
   const resign = (): Promise<void> => {
-    // Read `held` before `release` clears it. A lost leadership must not be reported as a resignation.
+    // Read `held` before `release` clears it. A lost leadership must not be reported as a
+    // resignation.
     isResigning = ownership.held
     return (resigning ??= ownership.release().then(() => view.refresh?.()))
   }

@@ -1,9 +1,10 @@
 /**
- * Tracks who leads a `LeaderElection`. The leader is the first candidate in the election's wait queue of ephemeral sequential
- * znodes.
+ * Tracks who leads a `LeaderElection`. The leader is the first candidate in the election's wait
+ * queue of ephemeral sequential znodes.
  *
- * A replica has the whole tree in memory, and reads it (`ReplicaLeaderView`). A client must ask its server (`ClientLeaderView`). It
- * watches the leader's znode, or the parent znode while there is no leader, so it gets no event when other candidates come or go.
+ * A replica has the whole tree in memory, and reads it (`ReplicaLeaderView`). A client must ask its
+ * server (`ClientLeaderView`). It watches the leader's znode, or the parent znode while there is no
+ * leader, so it gets no event when other candidates come or go.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
@@ -37,15 +38,30 @@ interface Subscription {
 }
 
 export interface LeaderView {
-  /** @throws ZooKeeperError `CONNECTION_LOSS` while the leader is not known, or the error that has ended the session. */
+  /**
+   * @throws ZooKeeperError `CONNECTION_LOSS` while the leader is not known, or the error that has
+   *   ended the session.
+   */
   first(): FirstCandidate | undefined
-  /** Subscribes to the leader. Calls `onChange` when the latest result of the subscription's `read` may be stale. */
+  /**
+   * Subscribes to the leader. Calls `onChange` when the latest result of the subscription's `read`
+   * may be stale.
+   */
   subscribe(onChange: () => void): Subscription
-  /** Resolves when `first` reflects the state after the sync. `first` then stays current until `close`. */
+  /**
+   * Resolves when `first` reflects the state after the sync. `first` then stays current until
+   * `close`.
+   */
   ready(synced: Promise<void>, signal: AbortSignal | undefined): Promise<void>
-  /** Resolves when `first` reflects the session's acknowledged writes. Returns `undefined` if there is nothing to wait for. */
+  /**
+   * Resolves when `first` reflects the session's acknowledged writes. Returns `undefined` if there
+   * is nothing to wait for.
+   */
   refresh?(): Promise<void> | undefined
-  /** Called when a campaign of this object has won. `first` may return that candidate while `isLeader` is true. */
+  /**
+   * Called when a campaign of this object has won. `first` may return that candidate while
+   * `isLeader` is true.
+   */
   onWon?(first: FirstCandidate, isLeader: () => boolean): void
   close?(): void
 }
@@ -58,7 +74,10 @@ class ReplicaLeaderView implements LeaderView {
   readonly #session: Coordinator
   readonly #path: string
   readonly #rule: AdmissionRule
-  /** Caches the name of the first candidate. `state` is the cache key, which changes whenever the candidates do. */
+  /**
+   * Caches the name of the first candidate. `state` is the cache key, which changes whenever the
+   * candidates do.
+   */
   #known: { readonly state: string; readonly name: string | undefined } | undefined
 
   constructor(session: Coordinator, path: string, rule: AdmissionRule) {
@@ -77,7 +96,10 @@ class ReplicaLeaderView implements LeaderView {
     return firstAt(path, local.getDataSync(path))
   }
 
-  /** Reads all candidates, unless a campaign or an iterator of this session already keeps the wait queue in memory. */
+  /**
+   * Reads all candidates, unless a campaign or an iterator of this session already keeps the wait
+   * queue in memory.
+   */
   #readFirstName(): string | undefined {
     const waitQueue = ReplicaWaitQueue.of(this.#session, this.#path, this.#rule)
     const release = waitQueue.users.add()
@@ -90,15 +112,16 @@ class ReplicaLeaderView implements LeaderView {
 
   subscribe(onChange: () => void): Subscription {
     const session = this.#session
-    // While the wait queue has a user, it is updated incrementally, so a change of the leader does not read all candidates again.
+    // While the wait queue has a user, it is updated incrementally, so a change of the leader does
+    // not read all candidates again.
     const release = ReplicaWaitQueue.of(session, this.#path, this.#rule).users.add()
     const watched = new Set<string>()
     const watch = (event: WatchEvent): void => {
       if (watched.delete(event.path)) onChange()
     }
     const read = (): FirstCandidate | undefined => {
-      // Drop the cached name. Otherwise `first` might skip the wait queue, which must be loaded before it can be updated
-      // incrementally.
+      // Drop the cached name. Otherwise `first` might skip the wait queue, which must be loaded
+      // before it can be updated incrementally.
       this.#known = undefined
       const first = this.first()
       const path = first?.path ?? this.#path
@@ -185,7 +208,10 @@ class ClientLeaderView implements LeaderView {
   }
 }
 
-/** A client's cache of the leader. While it has users, it reads the leader from the server after each watch event. */
+/**
+ * A client's cache of the leader. While it has users, it reads the leader from the server after
+ * each watch event.
+ */
 class LeaderCache {
   readonly #session: Coordinator
   readonly #path: string
@@ -222,7 +248,10 @@ class LeaderCache {
     return this.#isOver || this.isUnused
   }
 
-  /** @throws ZooKeeperError `CONNECTION_LOSS` before the first read, or the error that has ended the cache. */
+  /**
+   * @throws ZooKeeperError `CONNECTION_LOSS` before the first read, or the error that has ended the
+   *   cache.
+   */
   get first(): FirstCandidate | undefined {
     const end = this.#session.endReason
     if (end !== undefined) throw end
@@ -277,7 +306,8 @@ class LeaderCache {
         const path = firstOf(listed)
         if (path !== undefined) {
           const znode = await watches.set(path, (zk, watch) => zk.getData(path, watch))
-          // If the parent znode was deleted and created again since the listing, another candidate can have the same name.
+          // If the parent znode was deleted and created again since the listing, another candidate
+          // can have the same name.
           if (znode.stat.czxid > (listed.stat?.pzxid ?? 0)) continue
           return firstAt(path, znode)
         }

@@ -1,6 +1,6 @@
 /**
- * The debug log of locks, semaphores and elections. A holder has the same description in its own log
- * and in the logs of those who wait for it.
+ * The debug log of locks, semaphores and elections. A holder has the same description in its own
+ * log and in the logs of those who wait for it.
  */
 import { nameOf } from '../../core/protocol/path.js'
 import { Log } from '../../app/api/log.js'

@@ -10,22 +10,26 @@ import { LABEL } from '../common/znode-names.js'
 const RULE = oneAtATime(...LOCK_LABELS)
 
 /**
- * A distributed lock (mutex): one holder at a time across all processes, served in the order of the calls. It has no duration to
- * choose or extend. It is held until it is released, or until its process dies or loses its session.
+ * A distributed lock (mutex): one holder at a time across all processes, served in the order of the
+ * calls. It has no duration to choose or extend. It is held until it is released, or until its
+ * process dies or loses its session.
  *
- * Each `acquire` creates an ephemeral sequential znode below `path`, and waits until that znode is the first. A release wakes
- * exactly one waiting call. The lock is not re-entrant, even within one session.
+ * Each `acquire` creates an ephemeral sequential znode below `path`, and waits until that znode is
+ * the first. A release wakes exactly one waiting call. The lock is not re-entrant, even within one
+ * session.
  *
- * Guaranteed: two handles are never `held` at one instant, also when processes crash, are suspended or lose their
- * connection. Tokens grow from holder to holder. When a holder dies, the next one follows as soon as the ensemble knows
- * of the death. For a replica on the same machine that is usually at once, otherwise after the session timeout.
+ * Guaranteed: two handles are never `held` at one instant, also when processes crash, are suspended
+ * or lose their connection. Tokens grow from holder to holder. When a holder dies, the next one
+ * follows as soon as the ensemble knows of the death. For a replica on the same machine that is
+ * usually at once, otherwise after the session timeout.
  *
  * Not guaranteed: that work which a former holder began has ended. Use `lost` and `token` for that.
  *
- * Acquiring and releasing cost one write each, which concurrent calls may share. All sessions may read and change the lock's
- * znodes, because every contender must see the others.
+ * Acquiring and releasing cost one write each, which concurrent calls may share. All sessions may
+ * read and change the lock's znodes, because every contender must see the others.
  *
- * @see ZooKeeper (USENIX ATC 2010), §2.4 "Simple Locks without Herd Effect" · Curator: InterProcessMutex
+ * @see ZooKeeper (USENIX ATC 2010), §2.4 "Simple Locks without Herd Effect" · Curator:
+ *   InterProcessMutex
  * @see {@link LockHandle}
  * @example
  * ```ts
@@ -43,8 +47,9 @@ const RULE = oneAtATime(...LOCK_LABELS)
  */
 export class Lock<S extends AnySession<S> = DefaultSession> extends LockBase<LockHandle<S>> {
   /**
-   * Creates the object, and sends no request, so a new object for each use is cheap. All processes that use the same path share the
-   * lock. Its znode is created on demand, and deleted a few seconds after its last use.
+   * Creates the object, and sends no request, so a new object for each use is cheap. All processes
+   * that use the same path share the lock. Its znode is created on demand, and deleted a few
+   * seconds after its last use.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if the session or the path is invalid.
    */

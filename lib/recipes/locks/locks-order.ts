@@ -1,13 +1,13 @@
 /**
- * Orders one session's requests to `Locks` (the Web Locks API), so that each has the result that it would have if it were decided
- * at the moment of its call, as in a browser.
+ * Orders one session's requests to `Locks` (the Web Locks API), so that each has the result that it
+ * would have if it were decided at the moment of its call, as in a browser.
  *
- * The FIFO order of the session's writes is not enough in two cases. A request with `ifAvailable` takes several steps, and its
- * znode may be in the wait queue for a moment although the request fails. And an aborted request deletes its znode only after it
- * has rejected.
+ * The FIFO order of the session's writes is not enough in two cases. A request with `ifAvailable`
+ * takes several steps, and its znode may be in the wait queue for a moment although the request
+ * fails. And an aborted request deletes its znode only after it has rejected.
  *
- * Unlike with `serialized` (../common/serialize.ts), ordinary requests do not wait for each other, and neither do consecutive
- * `ifAvailable` requests of one mode.
+ * Unlike with `serialized` (../common/serialize.ts), ordinary requests do not wait for each other,
+ * and neither do consecutive `ifAvailable` requests of one mode.
  */
 import { Fifo } from '../../core/base/fifo.js'
 import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
@@ -15,7 +15,10 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { whenEntered } from '../common/new-wait-queues.js'
 import { perPath } from '../common/per-path.js'
 
-/** Holds back the requests for one name while earlier `ifAvailable` requests are undecided. `mode` is `undefined` for other calls. */
+/**
+ * Holds back the requests for one name while earlier `ifAvailable` requests are undecided. `mode`
+ * is `undefined` for other calls.
+ */
 interface Gate {
   undecided: number
   mode: string | undefined
@@ -34,7 +37,10 @@ export class LocksOrder {
     this.#forget = perPath(session, LocksOrder).set(path, this)
   }
 
-  /** Calls `acquire` at once, or when the earlier requests with `ifAvailable` for that name are decided. */
+  /**
+   * Calls `acquire` at once, or when the earlier requests with `ifAvailable` for that name are
+   * decided.
+   */
   static request<T>(
     session: Coordinator,
     path: string,
@@ -50,8 +56,8 @@ export class LocksOrder {
   }
 
   /**
-   * Like `request`, for a request with `ifAvailable`. Consecutive ones of one mode start together: they cannot change each other's
-   * result.
+   * Like `request`, for a request with `ifAvailable`. Consecutive ones of one mode start together:
+   * they cannot change each other's result.
    */
   static tryRequest<T>(
     session: Coordinator,
@@ -92,7 +98,10 @@ export class LocksOrder {
     order.#withdrawal = withdrawal
   }
 
-  /** Resolves when all earlier requests are sent or withdrawn. Returns `undefined` if there is nothing to wait for. */
+  /**
+   * Resolves when all earlier requests are sent or withdrawn. Returns `undefined` if there is
+   * nothing to wait for.
+   */
   static sent(session: Coordinator, path: string): Promise<unknown> | undefined {
     const order = perPath(session, LocksOrder).get(path)
     if (order === undefined) return whenEntered(session)

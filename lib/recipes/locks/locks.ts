@@ -1,4 +1,6 @@
-/** The Web Locks API across processes and machines. Each name is a `ReadWriteLock` below one path. */
+/**
+ * The Web Locks API across processes and machines. Each name is a `ReadWriteLock` below one path.
+ */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
@@ -32,7 +34,10 @@ const QUERY_ROUNDS_MAX = 8
 /** UTF-16 code units of a name. Each takes up to six bytes of a path. */
 const NAME_UNITS_MAX = 512
 
-/** The mode of a request to {@link Locks}. A name has either one `'exclusive'` holder, or any number of `'shared'` holders. */
+/**
+ * The mode of a request to {@link Locks}. A name has either one `'exclusive'` holder, or any number
+ * of `'shared'` holders.
+ */
 export type LockMode = 'exclusive' | 'shared'
 
 /** The options of {@link Locks.request}. An unknown option is a `TypeError`. */
@@ -44,15 +49,20 @@ export interface LockRequestOptions {
    */
   readonly mode?: LockMode | undefined
   /**
-   * Do not wait: if the lock is not available, call the function with `null`. It also gets `null` while the session's lease has
-   * lapsed, or while another session makes such a request.
+   * Do not wait: if the lock is not available, call the function with `null`. It also gets `null`
+   * while the session's lease has lapsed, or while another session makes such a request.
    *
    * @default false
    */
   readonly ifAvailable?: boolean | undefined
-  /** Aborts the wait. Has no effect once the function runs. Cannot be combined with `ifAvailable`. */
+  /**
+   * Aborts the wait. Has no effect once the function runs. Cannot be combined with `ifAvailable`.
+   */
   readonly signal?: AbortSignal | undefined
-  /** Not supported: `true` rejects with `NotSupportedError`, because two processes would hold the lock at once. */
+  /**
+   * Not supported: `true` rejects with `NotSupportedError`, because two processes would hold the
+   * lock at once.
+   */
   readonly steal?: false | undefined
 }
 
@@ -64,12 +74,18 @@ interface LockRequest {
   readonly run: (lock: unknown) => unknown
 }
 
-/** The lock that {@link Locks.request} passes to its function: the Web Locks `Lock`, with the fields of a {@link LockHandle}. */
+/**
+ * The lock that {@link Locks.request} passes to its function: the Web Locks `Lock`, with the fields
+ * of a {@link LockHandle}.
+ */
 export interface GrantedLock<S extends Coordinator = DefaultSession> extends Pick<
   LockHandle<S>,
   'token' | 'held' | 'lost'
 > {
-  /** The session in which the lock was acquired. It does not resume, so its writes never take effect after it has expired. */
+  /**
+   * The session in which the lock was acquired. It does not resume, so its writes never take effect
+   * after it has expired.
+   */
   readonly session: S
   /** The name that was requested. */
   readonly name: string
@@ -87,7 +103,10 @@ export interface LockInfo {
   readonly clientId: string
 }
 
-/** The result of {@link Locks.query}: the requests of all processes. Both lists are in the order of the requests. */
+/**
+ * The result of {@link Locks.query}: the requests of all processes. Both lists are in the order of
+ * the requests.
+ */
 export interface LocksSnapshot {
   /** The requests that hold their lock. */
   readonly held: LockInfo[]
@@ -98,8 +117,9 @@ export interface LocksSnapshot {
 /**
  * Distributed locks by name, with the Web Locks API of `navigator.locks`.
  *
- * The requests for one name are granted in order. Unlike in the standard, requests for different names may be granted in any order.
- * Each name is the {@link ReadWriteLock} at `${path}/${encodeName(name)}`; a {@link Lock} at that path does not exclude it.
+ * The requests for one name are granted in order. Unlike in the standard, requests for different
+ * names may be granted in any order. Each name is the {@link ReadWriteLock} at
+ * `${path}/${encodeName(name)}`; a {@link Lock} at that path does not exclude it.
  *
  * @see https://w3c.github.io/web-locks/
  * @example
@@ -133,17 +153,21 @@ export class Locks<S extends Coordinator = DefaultSession> {
   }
 
   /**
-   * Waits for the exclusive lock with this name, calls `run`, and releases the lock when the result of `run` settles. Locks are not
-   * re-entrant.
+   * Waits for the exclusive lock with this name, calls `run`, and releases the lock when the result
+   * of `run` settles. Locks are not re-entrant.
    *
-   * @param name At most 512 UTF-16 code units. It must not begin with `-`, so put a prefix before an id: `user/${id}`.
+   * @param name At most 512 UTF-16 code units. It must not begin with `-`, so put a prefix before
+   *   an id: `user/${id}`.
    * @returns The result of `run`, after the release.
-   * @throws `lock.lost.reason` as soon as the lock is lost. `run` continues, so pass `lock.lost` to whatever it waits for.
-   * @throws TypeError (`BAD_ARGUMENTS`) if the name is too long, or DOMException `NotSupportedError` if it begins with `-`.
+   * @throws `lock.lost.reason` as soon as the lock is lost. `run` continues, so pass `lock.lost` to
+   *   whatever it waits for.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the name is too long, or DOMException
+   *   `NotSupportedError` if it begins with `-`.
    */
   request<T>(name: string, run: (lock: GrantedLock<S>) => T): Promise<Awaited<T>>
   /**
-   * Waits for the lock in the given `mode`, calls `run`, and releases the lock when the result of `run` settles.
+   * Waits for the lock in the given `mode`, calls `run`, and releases the lock when the result of
+   * `run` settles.
    *
    * @param name At most 512 UTF-16 code units. It must not begin with `-`.
    * @returns The result of `run`, after the release.
@@ -156,8 +180,8 @@ export class Locks<S extends Coordinator = DefaultSession> {
     run: (lock: GrantedLock<S>) => T,
   ): Promise<Awaited<T>>
   /**
-   * Calls `run` with the lock, and releases the lock when the result of `run` settles. With `ifAvailable`, `run` gets `null` if the
-   * request would have to wait.
+   * Calls `run` with the lock, and releases the lock when the result of `run` settles. With
+   * `ifAvailable`, `run` gets `null` if the request would have to wait.
    *
    * @param name At most 512 UTF-16 code units. It must not begin with `-`.
    * @returns The result of `run`, after the release.
@@ -178,8 +202,9 @@ export class Locks<S extends Coordinator = DefaultSession> {
   }
 
   /**
-   * Lists the held and pending requests of all processes, as they were at one moment during the call. On a client, if the requests
-   * change without pause, the entries may come from different moments during the call.
+   * Lists the held and pending requests of all processes, as they were at one moment during the
+   * call. On a client, if the requests change without pause, the entries may come from different
+   * moments during the call.
    */
   query(options?: RequestOptions): Promise<LocksSnapshot> {
     return quiet(this.#session, options?.signal, this.#query(options))
@@ -272,7 +297,10 @@ export class Locks<S extends Coordinator = DefaultSession> {
   }
 }
 
-/** Runs the function and releases the lock. Rejects with the error of the function or of the release. */
+/**
+ * Runs the function and releases the lock. Rejects with the error of the function or of the
+ * release.
+ */
 async function runWith(
   handle: LockHandle<Coordinator> | undefined,
   { name, mode, run }: LockRequest,
@@ -325,7 +353,8 @@ function toName(child: string): string | undefined {
 /**
  * Checks the arguments of `request`, with the errors of the standard.
  *
- * @throws TypeError (`BAD_ARGUMENTS`), a DOMException `NotSupportedError`, or the reason of an aborted signal.
+ * @throws TypeError (`BAD_ARGUMENTS`), a DOMException `NotSupportedError`, or the reason of an
+ *   aborted signal.
  */
 function toRequest(rawName: unknown, rest: readonly unknown[]): LockRequest {
   if (typeof rawName === 'symbol') throw badArguments('the name of a lock must not be a symbol')

@@ -1,6 +1,7 @@
 /**
- * Manages the one-shot watches that a recipe on a client sets with its reads, at most one per path. Watching a whole wait queue
- * would cause an event for each contender, so recipes with many waiting processes watch single znodes.
+ * Manages the one-shot watches that a recipe on a client sets with its reads, at most one per path.
+ * Watching a whole wait queue would cause an event for each contender, so recipes with many waiting
+ * processes watch single znodes.
  */
 import type { WatchListener } from '../../app/api/arguments.js'
 import { SESSION_ENDED, ignoring } from '../../app/api/ignored-errors.js'
@@ -12,7 +13,10 @@ export class ReadWatches {
   readonly #onEvent: (event: WatchEvent) => void
   readonly #listeners = new Map<string, WatchListener>()
 
-  /** @param onEvent Also called if the application removes the watch. The path is not watched any more then. */
+  /**
+   * @param onEvent Also called if the application removes the watch. The path is not watched any
+   *   more then.
+   */
   constructor(session: Coordinator, onEvent: (event: WatchEvent) => void) {
     this.#session = session.patient
     this.#onEvent = onEvent
@@ -22,7 +26,10 @@ export class ReadWatches {
     return this.#listeners.has(path)
   }
 
-  /** Replaces the watch of the path by the one that `read` sets. The path is not watched if `read` rejects. */
+  /**
+   * Replaces the watch of the path by the one that `read` sets. The path is not watched if `read`
+   * rejects.
+   */
   async set<T>(
     path: string,
     read: (session: Coordinator, options: { readonly watch: WatchListener }) => Promise<T>,
@@ -37,7 +44,8 @@ export class ReadWatches {
     this.#listeners.set(path, watch)
     try {
       const result = await read(this.#session, { watch })
-      // A watch is registered only when the response arrives, so an earlier `delete` could not remove it.
+      // A watch is registered only when the response arrives, so an earlier `delete` could not
+      // remove it.
       if (!isWanted()) this.#remove(path, watch)
       return result
     } catch (error) {

@@ -1,6 +1,7 @@
 /**
- * A lock that several readers hold together, or one writer alone. Readers and writers wait in one wait queue of ephemeral sequential
- * znodes (waiting.ts), and the label in a znode's name tells them apart.
+ * A lock that several readers hold together, or one writer alone. Readers and writers wait in one
+ * wait queue of ephemeral sequential znodes (waiting.ts), and the label in a znode's name tells
+ * them apart.
  */
 import { joinPath } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
@@ -26,33 +27,37 @@ export const READ_WRITE_RULE: AdmissionRule = {
     (isReader(waiting) ? before.filter((other) => !isReader(other)) : before).slice(-1),
 }
 
-/** The handle of the write lock of a {@link ReadWriteLock}: a {@link LockHandle} that can be downgraded to a read lock. */
+/**
+ * The handle of the write lock of a {@link ReadWriteLock}: a {@link LockHandle} that can be
+ * downgraded to a read lock.
+ */
 export interface WriteHandle<S extends Coordinator = DefaultSession> extends LockHandle<S> {
   /**
-   * Turns this writer into a reader in one step. No other writer gets the lock in between, and waiting readers proceed.
-   * `held` of this handle is false from the call on.
+   * Turns this writer into a reader in one step. No other writer gets the lock in between, and
+   * waiting readers proceed. `held` of this handle is false from the call on.
    *
-   * The reader has the writer's token, which is smaller than that of every waiting writer. The read lock is released
-   * when `ReadWriteLock.write` is disposed of.
+   * The reader has the writer's token, which is smaller than that of every waiting writer. The read
+   * lock is released when `ReadWriteLock.write` is disposed of.
    *
-   * @throws ZooKeeperError if the lock is not held any more or the session has ended. The lock is then released.
+   * @throws ZooKeeperError if the lock is not held any more or the session has ended. The lock is
+   *   then released.
    */
   downgrade(): Promise<LockHandle<S>>
 }
 
 /**
- * A distributed read-write lock (shared and exclusive lock): any number of readers hold `read` at a time, or one writer holds
- * `write`.
+ * A distributed read-write lock (shared and exclusive lock): any number of readers hold `read` at a
+ * time, or one writer holds `write`.
  *
- * The order is that of the calls: a reader waits for the writers before it, and a writer for all before it. So neither
- * kind starves. A release wakes only the contenders that then get the lock.
+ * The order is that of the calls: a reader waits for the writers before it, and a writer for all
+ * before it. So neither kind starves. A release wakes only the contenders that then get the lock.
  *
- * The lock is not re-entrant. A holder of `write` that acquires `read` waits for itself: use `downgrade()`. A reader
- * cannot become a writer, because two readers that tried this would wait for each other: release `read`, then acquire
- * `write`.
+ * The lock is not re-entrant. A holder of `write` that acquires `read` waits for itself: use
+ * `downgrade()`. A reader cannot become a writer, because two readers that tried this would wait
+ * for each other: release `read`, then acquire `write`.
  *
- * The guarantees are those of {@link Lock}. A writer's token is greater than those of all holders before it. The tokens of
- * readers that hold the lock together have no meaningful order.
+ * The guarantees are those of {@link Lock}. A writer's token is greater than those of all holders
+ * before it. The tokens of readers that hold the lock together have no meaningful order.
  *
  * @see ZooKeeper (USENIX ATC 2010), §2.4 "Read/Write Locks" · Curator: InterProcessReadWriteLock
  * @example
@@ -74,9 +79,15 @@ export interface WriteHandle<S extends Coordinator = DefaultSession> extends Loc
 export class ReadWriteLock<S extends AnySession<S> = DefaultSession> implements AsyncDisposable {
   /** The path that was passed to the constructor. */
   readonly path: string
-  /** The shared lock, with the methods of a {@link Lock}. A reader waits only for the writers that came before it. */
+  /**
+   * The shared lock, with the methods of a {@link Lock}. A reader waits only for the writers that
+   * came before it.
+   */
   readonly read: Lockable<LockHandle<S>>
-  /** The exclusive lock, with the methods of a {@link Lock}. A writer waits for all readers and writers that came before it. */
+  /**
+   * The exclusive lock, with the methods of a {@link Lock}. A writer waits for all readers and
+   * writers that came before it.
+   */
   readonly write: Lockable<WriteHandle<S>>
 
   /**
@@ -95,7 +106,10 @@ export class ReadWriteLock<S extends AnySession<S> = DefaultSession> implements 
     )
   }
 
-  /** Releases all read and write locks that were acquired through this object. Its waiting and later calls reject. */
+  /**
+   * Releases all read and write locks that were acquired through this object. Its waiting and later
+   * calls reject.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([this.read[Symbol.asyncDispose](), this.write[Symbol.asyncDispose]()])
   }
@@ -125,8 +139,8 @@ function writeHandle<S extends Coordinator>(
 }
 
 /**
- * Replaces the writer's znode by a reader's in one multi. The new znode gets the writer's sequence number, and so its
- * position in the wait queue. Therefore it is not created as sequential.
+ * Replaces the writer's znode by a reader's in one multi. The new znode gets the writer's sequence
+ * number, and so its position in the wait queue. Therefore it is not created as sequential.
  */
 async function downgrade<S extends Coordinator>(
   path: string,

@@ -1,9 +1,9 @@
 /**
- * Warns of a likely self-deadlock, because locks are not re-entrant: this thread held a lock when it called `acquire`, and a minute
- * later the same holder still keeps that call waiting.
+ * Warns of a likely self-deadlock, because locks are not re-entrant: this thread held a lock when
+ * it called `acquire`, and a minute later the same holder still keeps that call waiting.
  *
- * `AsyncLocalStorage` could detect a nested call at once. But it slows every promise of the application before Node 24, and it
- * cannot follow a handle from `acquire`.
+ * `AsyncLocalStorage` could detect a nested call at once. But it slows every promise of the
+ * application before Node 24, and it cannot follow a handle from `acquire`.
  */
 import { warnOnce } from '../../app/api/warning.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -22,7 +22,10 @@ export function trackHolder(session: Coordinator, path: string): () => void {
   return holders.add(session, path, (holders.last += 1))
 }
 
-/** @returns The function to call when the wait is over; `undefined` if the call cannot wait for itself. */
+/**
+ * @returns The function to call when the wait is over; `undefined` if the call cannot wait for
+ *   itself.
+ */
 export function trackWait(
   session: Coordinator,
   path: string,

@@ -1,4 +1,7 @@
-/** A counting semaphore: a lock whose wait queue (wait-queue.ts) admits the first `permits` contenders. */
+/**
+ * A counting semaphore: a lock whose wait queue (wait-queue.ts) admits the first `permits`
+ * contenders.
+ */
 import { badArguments, describe } from '../../app/api/arguments.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { AdmissionRule } from './wait-queue.js'
@@ -8,17 +11,20 @@ import type { LockHandle } from '../common/ownership.js'
 import { LABEL } from '../common/znode-names.js'
 
 /**
- * A distributed counting semaphore: a lock with up to `permits` holders at a time, served in the order of the calls. Use it to
- * limit concurrency across processes. It has the methods of a {@link Lock}.
+ * A distributed counting semaphore: a lock with up to `permits` holders at a time, served in the
+ * order of the calls. Use it to limit concurrency across processes. It has the methods of a
+ * {@link Lock}.
  *
- * Each `acquire` creates an ephemeral sequential znode below `path`. The call gets a permit when fewer than `permits`
- * znodes precede its own. A release wakes one contender, however many wait.
+ * Each `acquire` creates an ephemeral sequential znode below `path`. The call gets a permit when
+ * fewer than `permits` znodes precede its own. A release wakes one contender, however many wait.
  *
- * All processes must use the same number of permits. The data of `path` stores that number, and a process with another
- * number gets a `TypeError` (`BAD_ARGUMENTS`) when it acquires. Some seconds after its last use, the ensemble deletes `path`,
- * unless you have created that znode yourself. Then a new number can be chosen.
+ * All processes must use the same number of permits. The data of `path` stores that number, and a
+ * process with another number gets a `TypeError` (`BAD_ARGUMENTS`) when it acquires. Some seconds
+ * after its last use, the ensemble deletes `path`, unless you have created that znode yourself.
+ * Then a new number can be chosen.
  *
- * The guarantees are those of `Lock`, for `permits` holders: at no instant are more than `permits` handles `held`.
+ * The guarantees are those of `Lock`, for `permits` holders: at no instant are more than `permits`
+ * handles `held`.
  *
  * @see Curator: InterProcessSemaphoreV2
  * @example
@@ -45,7 +51,8 @@ export class Semaphore<S extends AnySession<S> = DefaultSession> extends LockBas
    * Creates the object, and sends no request.
    *
    * @param permits The maximum number of holders. It must be the same in all processes.
-   * @throws TypeError (`BAD_ARGUMENTS`) if the session or the path is invalid, or `permits` is not a positive integer.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the session or the path is invalid, or `permits` is not
+   *   a positive integer.
    */
   constructor(session: S, path: string, permits: number) {
     checkRecipeArgs(session, path)

@@ -1,9 +1,12 @@
 /**
- * The in-memory model of the wait queue of a lock, semaphore or election: its contenders in order, and which are admitted.
+ * The in-memory model of the wait queue of a lock, semaphore or election: its contenders in order,
+ * and which are admitted.
  *
- * A "contender" is the ephemeral sequential znode of one holder or waiting call. It is "admitted" when the recipe's `AdmissionRule`
- * lets it hold the lock. Each arrival and departure takes constant time. All waiting calls of a session share one `WaitQueue`. A
- * replica fills it from its tree (replica-wait-queue.ts), and a client by listing the znodes on its server (client-wait-queue.ts).
+ * A "contender" is the ephemeral sequential znode of one holder or waiting call. It is "admitted"
+ * when the recipe's `AdmissionRule` lets it hold the lock. Each arrival and departure takes
+ * constant time. All waiting calls of a session share one `WaitQueue`. A replica fills it from its
+ * tree (replica-wait-queue.ts), and a client by listing the znodes on its server
+ * (client-wait-queue.ts).
  */
 import { Fifo } from '../../core/base/fifo.js'
 import type { Contender } from '../common/contenders.js'
@@ -15,11 +18,19 @@ export interface AdmissionRule {
   readonly name: string
   /** The labels (name parts such as `lock-`) of the znodes that belong to the wait queue. */
   readonly labels: readonly string[]
-  /** True if a contender can be replaced by another one at the same position, as when a writer becomes a reader. */
+  /**
+   * True if a contender can be replaced by another one at the same position, as when a writer
+   * becomes a reader.
+   */
   readonly hasDowngrade?: boolean
-  /** True if `next` may join the `count` admitted contenders, of which `latest` was admitted last. */
+  /**
+   * True if `next` may join the `count` admitted contenders, of which `latest` was admitted last.
+   */
   admits(next: Contender, count: number, latest: Contender): boolean
-  /** Returns the few earlier contenders that a client must watch: `waiting` cannot be admitted until one of them leaves. */
+  /**
+   * Returns the few earlier contenders that a client must watch: `waiting` cannot be admitted until
+   * one of them leaves.
+   */
   blockers(before: readonly Contender[], waiting: Contender): readonly Contender[]
 }
 
@@ -28,21 +39,39 @@ export function oneAtATime(...labels: readonly string[]): AdmissionRule {
   return { name: String(labels), labels, admits: () => false, blockers: (all) => all.slice(-1) }
 }
 
-/** Describes a contender and its wait queue. The session must be one that does not resume, because it owns the contender's znode. */
+/**
+ * Describes a contender and its wait queue. The session must be one that does not resume, because
+ * it owns the contender's znode.
+ */
 export interface ContendOptions extends EnterOptions {
   readonly rule: AdmissionRule
-  /** Validates the data of the parent znode, and throws if this contender must not enter. Needs `queueData`. */
+  /**
+   * Validates the data of the parent znode, and throws if this contender must not enter. Needs
+   * `queueData`.
+   */
   readonly check?: ((data: string) => void) | undefined
 }
 
-/** `admitted`: the contender may hold the lock. `wait`: it is not admitted yet. `gone`: another client has deleted its znode. */
+/**
+ * `admitted`: the contender may hold the lock. `wait`: it is not admitted yet. `gone`: another
+ * client has deleted its znode.
+ */
 export type ContenderState = 'admitted' | 'wait' | 'gone'
 
-/** One call's access to its wait queue. Only a client has the optional methods, because it must ask a server. */
+/**
+ * One call's access to its wait queue. Only a client has the optional methods, because it must ask
+ * a server.
+ */
 export interface ContenderView {
-  /** Called right after the create of the call's znode was sent. Pipelining a listing behind the create saves a round trip. */
+  /**
+   * Called right after the create of the call's znode was sent. Pipelining a listing behind the
+   * create saves a round trip.
+   */
   onEnter?(): void
-  /** Resolves when `isTaken` has a fresh answer or, if `own` is given, when `stateOf` can answer for that contender. */
+  /**
+   * Resolves when `isTaken` has a fresh answer or, if `own` is given, when `stateOf` can answer for
+   * that contender.
+   */
   refresh?(own?: OwnContender): Promise<void>
   /** @throws The error of a read or of `ContendOptions.check`. */
   stateOf(own: OwnContender): ContenderState
@@ -56,7 +85,10 @@ export interface ContenderView {
   end(): void
 }
 
-/** Departed contenders are removed lazily: when the FIFO has this many entries more than twice the number of present contenders. */
+/**
+ * Departed contenders are removed lazily: when the FIFO has this many entries more than twice the
+ * number of present contenders.
+ */
 const DEPARTED_MAX = 64
 
 /** Call `advance` after each change, and before the next read. */
@@ -113,7 +145,9 @@ export class WaitQueue {
     this.#sequenceMax = contenders.at(-1)?.sequence ?? -1
   }
 
-  /** True if the contender sorts after all that were added so far, so that `append` keeps the order. */
+  /**
+   * True if the contender sorts after all that were added so far, so that `append` keeps the order.
+   */
   isLast({ sequence }: Contender): boolean {
     return sequence > this.#sequenceMax
   }
@@ -131,7 +165,10 @@ export class WaitQueue {
       this.replace([...this.present.values()])
   }
 
-  /** Admits the first waiting contenders, as far as the rule allows. Wakes their calls, and the calls of the contenders in `others`. */
+  /**
+   * Admits the first waiting contenders, as far as the rule allows. Wakes their calls, and the
+   * calls of the contenders in `others`.
+   */
   advance(others: Iterable<string>): void {
     const names = [...others]
     for (let next; (next = this.#waiting.first) !== undefined; this.#waiting.shift()) {

@@ -1,4 +1,7 @@
-/** The lines of `vivarium:queue`. Each begins with the queue's path, and names a job in the same way. */
+/**
+ * The lines of `vivarium:queue`. Each begins with the queue's path, and names a job in the same
+ * way.
+ */
 import { Log } from '../../app/api/log.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { idAndKeyOf } from './znodes/queue-format.js'

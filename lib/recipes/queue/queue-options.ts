@@ -40,10 +40,11 @@ const CARRIER_LENGTH_MAX = 1024
 /** The options of the {@link Queue} constructor. */
 export interface QueueOptions {
   /**
-   * If true, the items that this object puts leave no znode behind: the queue's znodes are deleted when it has no items and no
-   * dead letters. Use it for a queue per user or order, in all producers; consumers need no option. The items are as durable as
-   * others, but come after the non-temporary items of their priority. A `put` costs one more round trip, unless the session has
-   * made another within the last second.
+   * If true, the items that this object puts leave no znode behind: the queue's znodes are deleted
+   * when it has no items and no dead letters. Use it for a queue per user or order, in all
+   * producers; consumers need no option. The items are as durable as others, but come after the
+   * non-temporary items of their priority. A `put` costs one more round trip, unless the session
+   * has made another within the last second.
    *
    * @default false
    */
@@ -53,29 +54,35 @@ export interface QueueOptions {
 /** The options of `put`. */
 export interface PutOptions extends TimeoutOptions {
   /**
-   * An integer from 0 to 9,999. Items with lower numbers are taken first, and can starve those with higher numbers.
+   * An integer from 0 to 9,999. Items with lower numbers are taken first, and can starve those with
+   * higher numbers.
    *
    * @default 100
    */
   readonly priority?: number | undefined
   /**
-   * The time in ms before the item can be taken, by the leader's clock: up to 3,650 days, and a negative time means now. When the
-   * item is due, it goes behind all others of its priority.
+   * The time in ms before the item can be taken, by the leader's clock: up to 3,650 days, and a
+   * negative time means now. When the item is due, it goes behind all others of its priority.
    *
    * @default 0
    */
   readonly delay?: number | undefined
   /**
-   * An ordering key (FIFO group) of up to 1,024 characters. Items with the same key run one at a time, in the order of their
-   * `put`, in all processes and through retries and crashes. `priority` and `delay` do not change that order, so a delayed item
-   * holds up the later items of its key. A dead letter lets the next item pass.
+   * An ordering key (FIFO group) of up to 1,024 characters. Items with the same key run one at a
+   * time, in the order of their `put`, in all processes and through retries and crashes. `priority`
+   * and `delay` do not change that order, so a delayed item holds up the later items of its key. A
+   * dead letter lets the next item pass.
    */
   readonly key?: string | undefined
-  /** The number of failed attempts after which this item becomes a dead letter: a positive integer. Overrides the consumer's option. */
+  /**
+   * The number of failed attempts after which this item becomes a dead letter: a positive integer.
+   * Overrides the consumer's option.
+   */
   readonly attempts?: number | undefined
   /**
-   * The backoff in ms before this item's second attempt, from 0 to 3,600,000. It doubles with each failure, up to an hour.
-   * Overrides the consumer's option, except that the consumer's delay may apply while the shared state is full.
+   * The backoff in ms before this item's second attempt, from 0 to 3,600,000. It doubles with each
+   * failure, up to an hour. Overrides the consumer's option, except that the consumer's delay may
+   * apply while the shared state is full.
    */
   readonly retryDelay?: number | undefined
 }
@@ -83,16 +90,17 @@ export interface PutOptions extends TimeoutOptions {
 /** The options of `put` for an item with an id, which allows deduplication and debouncing. */
 export interface PutOnceOptions extends PutOptions {
   /**
-   * A deduplication id of up to 1,024 characters. While an item with this id is waiting, delayed or running, another `put` with
-   * the id does nothing, in any process. The id is free again when its item is done, cancelled or a dead letter. `get`, `cancel`
-   * and `runNow` find an item by its id.
+   * A deduplication id of up to 1,024 characters. While an item with this id is waiting, delayed or
+   * running, another `put` with the id does nothing, in any process. The id is free again when its
+   * item is done, cancelled or a dead letter. `get`, `cancel` and `runNow` find an item by its id.
    */
   readonly id: string | undefined
   /**
-   * If true, an existing item with this id gets the new data, `attempts` and `retryDelay`. It keeps its priority, key and
-   * position, and its counts of failures and crashes restart at zero. If it is running, it runs once more afterwards. A `delay`
-   * counts from this call, which debounces the item. Without `delay`, an item that has been delayed ever since it was added keeps
-   * its due time, and any other is due now. Requires `id`.
+   * If true, an existing item with this id gets the new data, `attempts` and `retryDelay`. It keeps
+   * its priority, key and position, and its counts of failures and crashes restart at zero. If it
+   * is running, it runs once more afterwards. A `delay` counts from this call, which debounces the
+   * item. Without `delay`, an item that has been delayed ever since it was added keeps its due
+   * time, and any other is due now. Requires `id`.
    *
    * @default false
    */
@@ -120,21 +128,27 @@ export interface ConsumeOptions extends RequestOptions, RetryOptions {
    */
   readonly concurrency?: number | undefined
   /**
-   * The time limit of one attempt in ms, from 1 ms to 24 days. After it, `item.signal` is aborted and the attempt fails with
-   * `ETIMEDOUT`. A function that ignores the signal may overlap with later attempts. By default there is no limit.
+   * The time limit of one attempt in ms, from 1 ms to 24 days. After it, `item.signal` is aborted
+   * and the attempt fails with `ETIMEDOUT`. A function that ignores the signal may overlap with
+   * later attempts. By default there is no limit.
    */
   readonly timeout?: number | undefined
   /**
-   * A rate limit: at most `limit` attempts start within any `interval` ms, in all consumers with this option together. An item
-   * counts as running while it waits briefly for its permit. By default there is no limit.
+   * A rate limit: at most `limit` attempts start within any `interval` ms, in all consumers with
+   * this option together. An item counts as running while it waits briefly for its permit. By
+   * default there is no limit.
    */
   readonly rate?: JobRate | undefined
   /**
-   * The retention of dead letters. While this consumer runs, it deletes the oldest ones beyond `count` and those older than
-   * `age`. It checks once a second, or less often if there are thousands. By default all dead letters are kept.
+   * The retention of dead letters. While this consumer runs, it deletes the oldest ones beyond
+   * `count` and those older than `age`. It checks once a second, or less often if there are
+   * thousands. By default all dead letters are kept.
    */
   readonly keepDead?: KeepDead | undefined
-  /** Called for each failed attempt, and when crashes (the option `deaths`) have made an item a dead letter. */
+  /**
+   * Called for each failed attempt, and when crashes (the option `deaths`) have made an item a dead
+   * letter.
+   */
   readonly onError?: ((error: unknown, item: QueueItem<Coordinator>) => void) | undefined
 }
 
@@ -153,9 +167,9 @@ export const CONSUME_OPTIONS: OptionSet<ConsumeOptions> = {
 /** The options of `pause`. */
 export interface PauseOptions extends TimeoutOptions {
   /**
-   * The time in ms after which the pause ends by itself, by the leader's clock and even if this process crashes. It may be up to
-   * 3,650 days, and a negative time counts as 0. It never shortens another pause, and `resume` ends it early. By default the
-   * pause lasts until `resume`.
+   * The time in ms after which the pause ends by itself, by the leader's clock and even if this
+   * process crashes. It may be up to 3,650 days, and a negative time counts as 0. It never shortens
+   * another pause, and `resume` ends it early. By default the pause lasts until `resume`.
    */
   readonly duration?: number | undefined
 }
@@ -219,7 +233,10 @@ export function checkPut(
   }
 }
 
-/** Returns the duration in ms; `Infinity` without one. A negative duration, as from a past date in `Retry-After`, becomes 0. */
+/**
+ * Returns the duration in ms; `Infinity` without one. A negative duration, as from a past date in
+ * `Retry-After`, becomes 0.
+ */
 export function checkPause(options: PauseOptions | undefined): number {
   checkTimeoutOptions(options, { duration: true, signal: true, timeout: true })
   if (options?.duration === undefined || options.duration === Infinity) return Infinity

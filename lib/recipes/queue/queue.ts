@@ -1,6 +1,6 @@
 /**
- * The public `Queue` class. It checks arguments, applies timeouts, and delegates to the directories beside it.
- * docs/internals/queue.md explains its znodes and its algorithm.
+ * The public `Queue` class. It checks arguments, applies timeouts, and delegates to the directories
+ * beside it. docs/internals/queue.md explains its znodes and its algorithm.
  *
  * @see org.apache.curator.framework.recipes.queue
  */
@@ -70,26 +70,32 @@ import { deleteItem, lockItem } from './dequeuing/dequeue.js'
 const PAGE_SIZE = 50
 
 /**
- * A durable, distributed job queue for any number of producers and consumers. It offers priorities, delayed jobs, retries with
- * exponential backoff, dead letters, deduplication by id, and ordering by key. A job is called an *item*.
+ * A durable, distributed job queue for any number of producers and consumers. It offers priorities,
+ * delayed jobs, retries with exponential backoff, dead letters, deduplication by id, and ordering
+ * by key. A job is called an *item*.
  *
  * There are two ways to take an item:
  *
- * - `take` and iteration, **at most once**: the item is deleted before it is returned, so it is never returned twice. If the
- *   process crashes before it has processed the item, the item is lost.
- * - `takeLocked` and `consume`, **at least once**: the item stays until it is processed, and is removed together with its lock
- *   in one transaction. If the process crashes or loses its session, the lock is released and another process gets the item,
- *   with a greater `item.token`. No item is lost, but an item can run twice, so make the work idempotent.
+ * - `take` and iteration, **at most once**: the item is deleted before it is returned, so it is
+ *   never returned twice. If the process crashes before it has processed the item, the item is
+ *   lost.
+ * - `takeLocked` and `consume`, **at least once**: the item stays until it is processed, and is
+ *   removed together with its lock in one transaction. If the process crashes or loses its session,
+ *   the lock is released and another process gets the item, with a greater `item.token`. No item is
+ *   lost, but an item can run twice, so make the work idempotent.
  *
- * All consumers of one queue should use the same way, because `take` can delete an item that another process has just locked.
+ * All consumers of one queue should use the same way, because `take` can delete an item that
+ * another process has just locked.
  *
- * Items are taken by priority, then in the order in which they were put. An item with a key also waits until the earlier items
- * of that key have left the queue. An item that is unlocked keeps its position. If two items are taken at the same time, either
- * may finish first. If retries and replaced items have kept another item of their priority waiting for a few seconds, they
- * alternate with first attempts.
+ * Items are taken by priority, then in the order in which they were put. An item with a key also
+ * waits until the earlier items of that key have left the queue. An item that is unlocked keeps its
+ * position. If two items are taken at the same time, either may finish first. If retries and
+ * replaced items have kept another item of their priority waiting for a few seconds, they alternate
+ * with first attempts.
  *
- * Every replica has all items in memory: use the queue for a hundred thousand items, not for millions. A client that takes items
- * watches their names, and keeps the data only of those that it takes.
+ * Every replica has all items in memory: use the queue for a hundred thousand items, not for
+ * millions. A client that takes items watches their names, and keeps the data only of those that it
+ * takes.
  *
  * @example
  * ```ts
@@ -113,14 +119,19 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   readonly #session: Coordinator
   readonly #isTemporary: boolean
   readonly #closing = new AbortController()
-  /** The latest session in which this object has waited for an item. `close` releases that session's index. */
+  /**
+   * The latest session in which this object has waited for an item. `close` releases that session's
+   * index.
+   */
   #lastSession: Coordinator | undefined
 
   /**
-   * Creates a handle for the queue at `path`. It sends no request: the znodes are created when they are first needed.
+   * Creates a handle for the queue at `path`. It sends no request: the znodes are created when they
+   * are first needed.
    *
-   * @param path Keep it within 3,500 bytes, including the namespace. The queue's znodes have longer paths, and no path may
-   * exceed 4 KiB. With a longer path, `put` may succeed although a later step fails with `BAD_ARGUMENTS`.
+   * @param path Keep it within 3,500 bytes, including the namespace. The queue's znodes have longer
+   *   paths, and no path may exceed 4 KiB. With a longer path, `put` may succeed although a later
+   *   step fails with `BAD_ARGUMENTS`.
    * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
    */
   constructor(session: S, path: string, options?: QueueOptions) {
@@ -133,13 +144,15 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Adds an item without an id. Resolves when the item is on the disks of a majority. Concurrent calls of one session take
-   * effect in the order of the calls. TypeScript also picks this overload if `options` is `any`.
+   * Adds an item without an id. Resolves when the item is on the disks of a majority. Concurrent
+   * calls of one session take effect in the order of the calls. TypeScript also picks this overload
+   * if `options` is `any`.
    *
    * @param data Text or bytes.
    * @returns The path of the item. A delayed item gets another path when it is due.
    * @throws ZooKeeperError `QUOTA_EXCEEDED` if the shared state, a quota or the queue is full.
-   * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or (`DATA_TOO_LARGE`) if the data exceeds its size limit.
+   * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or (`DATA_TOO_LARGE`) if the data
+   *   exceeds its size limit.
    */
   put(
     data: Data,
@@ -149,23 +162,27 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     },
   ): Promise<string>
   /**
-   * Adds an item with deduplication: the call does nothing if an item with that id is waiting, delayed or running. A dead letter
-   * does not count. With `replace: true`, the existing item gets the new data instead.
+   * Adds an item with deduplication: the call does nothing if an item with that id is waiting,
+   * delayed or running. A dead letter does not count. With `replace: true`, the existing item gets
+   * the new data instead.
    *
    * @param data Text or bytes.
    * @returns The path of the item; `undefined` if the call has done nothing.
    * @throws ZooKeeperError `QUOTA_EXCEEDED` if the shared state, a quota or the queue is full.
-   * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or (`DATA_TOO_LARGE`) if the data exceeds its size limit.
+   * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or (`DATA_TOO_LARGE`) if the data
+   *   exceeds its size limit.
    */
   put(data: Data, options: PutOnceOptions): Promise<string | undefined>
   /**
-   * Adds (enqueues) an item. Resolves when the item is on the disks of a majority. Concurrent calls of one session take effect
-   * in the order of the calls, except that a put with another id and key may overtake a replacement that has to wait.
+   * Adds (enqueues) an item. Resolves when the item is on the disks of a majority. Concurrent calls
+   * of one session take effect in the order of the calls, except that a put with another id and key
+   * may overtake a replacement that has to wait.
    *
    * @param data Text or bytes.
    * @returns The path of the item. A delayed item gets another path when it is due.
    * @throws ZooKeeperError `QUOTA_EXCEEDED` if the shared state, a quota or the queue is full.
-   * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or (`DATA_TOO_LARGE`) if the data exceeds its size limit.
+   * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or (`DATA_TOO_LARGE`) if the data
+   *   exceeds its size limit.
    */
   put(data: Data, options?: PutOptions): Promise<string>
   put(data: Data, options?: Partial<PutOnceOptions>): Promise<string | undefined> {
@@ -198,9 +215,9 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Removes the item with that id if it is waiting, delayed or awaiting a retry. A running item is not removed; an item counts
-   * as running from the moment a consumer locks it. A session's `put` and `cancel` calls for one id keep their order without
-   * `await`.
+   * Removes the item with that id if it is waiting, delayed or awaiting a retry. A running item is
+   * not removed; an item counts as running from the moment a consumer locks it. A session's `put`
+   * and `cancel` calls for one id keep their order without `await`.
    *
    * @returns true if this call has removed the item.
    */
@@ -209,9 +226,11 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Promotes the item with that id: ends its delay or its retry backoff. The item still waits for earlier items of its key.
+   * Promotes the item with that id: ends its delay or its retry backoff. The item still waits for
+   * earlier items of its key.
    *
-   * @returns false if no item with that id is delayed or awaits a retry, or if the retry is due already.
+   * @returns false if no item with that id is delayed or awaits a retry, or if the retry is due
+   *   already.
    */
   runNow(id: string, options?: TimeoutOptions): Promise<boolean> {
     return this.#change(id, options, endDelay)
@@ -239,17 +258,19 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Counts the items in each state, and the dead letters. The counts include everything that was committed before the call. The
-   * call may have to list all items, so its cost grows with the queue.
+   * Counts the items in each state, and the dead letters. The counts include everything that was
+   * committed before the call. The call may have to list all items, so its cost grows with the
+   * queue.
    */
   counts(options?: TimeoutOptions): Promise<QueueCounts> {
     return this.#read(options, () => fetchCounts(this.#session, this.path))
   }
 
   /**
-   * Resolves with the item that has this id, or else with the newest dead letter that has it, or else with `undefined`. It locks
-   * nothing. A process that takes no items has to list the queue's names at its first call for an id. Apart from that, a call for one id
-   * costs the same in a queue of any length.
+   * Resolves with the item that has this id, or else with the newest dead letter that has it, or
+   * else with `undefined`. It locks nothing. A process that takes no items has to list the queue's
+   * names at its first call for an id. Apart from that, a call for one id costs the same in a queue
+   * of any length.
    */
   get(id: string, options?: TimeoutOptions): Promise<ListedItem | undefined> {
     return attempt(() => {
@@ -259,9 +280,9 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Yields the items that are in `state` at the time of the call. It reads them in batches, and skips those that are
-   * gone by then. Delayed items are ordered by their due time, dead letters from the oldest, and others by priority and
-   * age. The timeout applies to each batch.
+   * Yields the items that are in `state` at the time of the call. It reads them in batches, and
+   * skips those that are gone by then. Delayed items are ordered by their due time, dead letters
+   * from the oldest, and others by priority and age. The timeout applies to each batch.
    */
   async *list(
     state: QueueState,
@@ -284,9 +305,10 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Pauses the queue in all processes: no further item is taken until {@link Queue.resume}, also after restarts. Running jobs
-   * finish, and `put` still works. `take` stops as soon as its process has learned of the pause. With the option `duration`, the
-   * pause ends by itself, even if this process crashes.
+   * Pauses the queue in all processes: no further item is taken until {@link Queue.resume}, also
+   * after restarts. Running jobs finish, and `put` still works. `take` stops as soon as its process
+   * has learned of the pause. With the option `duration`, the pause ends by itself, even if this
+   * process crashes.
    */
   pause(options?: PauseOptions): Promise<void> {
     return attempt(() => {
@@ -311,25 +333,29 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Moves the dead letters back into the queue (redrive), the oldest first, and resolves with their number. A dead letter stays
-   * if an item with its id is in the queue. The call works in batches of 200, and the timeout applies to each batch. If it
-   * rejects, some dead letters may be back already: call it again.
+   * Moves the dead letters back into the queue (redrive), the oldest first, and resolves with their
+   * number. A dead letter stays if an item with its id is in the queue. The call works in batches
+   * of 200, and the timeout applies to each batch. If it rejects, some dead letters may be back
+   * already: call it again.
    *
-   * @throws ZooKeeperError `QUOTA_EXCEEDED` if the shared state is full, and consumers free no space for 10 s.
-   * @throws ZooKeeperError `OUTCOME_UNKNOWN` if it is aborted or times out while it writes. One more batch may still take
-   * effect.
+   * @throws ZooKeeperError `QUOTA_EXCEEDED` if the shared state is full, and consumers free no
+   *   space for 10 s.
+   * @throws ZooKeeperError `OUTCOME_UNKNOWN` if it is aborted or times out while it writes. One
+   *   more batch may still take effect.
    */
   retryAll(options?: BulkOptions): Promise<number> {
     return this.#bulk(options, retryDeadLetters)
   }
 
   /**
-   * Removes (purges) the items that are in `state` at the time of the call, and resolves with their number. The call works in
-   * batches of 200, and the timeout applies to each batch. If it rejects, some items may be removed already: call it again.
+   * Removes (purges) the items that are in `state` at the time of the call, and resolves with their
+   * number. The call works in batches of 200, and the timeout applies to each batch. If it rejects,
+   * some items may be removed already: call it again.
    *
-   * @param state `'waiting'` (the default), `'delayed'` or `'dead'`. Running items cannot be removed.
-   * @throws ZooKeeperError `OUTCOME_UNKNOWN` if it is aborted or times out while it writes. One more batch may still take
-   * effect.
+   * @param state `'waiting'` (the default), `'delayed'` or `'dead'`. Running items cannot be
+   *   removed.
+   * @throws ZooKeeperError `OUTCOME_UNKNOWN` if it is aborted or times out while it writes. One
+   *   more batch may still take effect.
    */
   clear(state: Exclude<QueueState, 'running'> = 'waiting', options?: BulkOptions): Promise<number> {
     return this.#bulk(options, (bulk) => {
@@ -384,11 +410,12 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Waits for the first item, removes it, and resolves with its data. Delivery is at most once: the item is lost if the process
-   * crashes before it has processed the data. For at least once, use {@link Queue.consume} or {@link Queue.takeLocked}.
+   * Waits for the first item, removes it, and resolves with its data. Delivery is at most once: the
+   * item is lost if the process crashes before it has processed the data. For at least once, use
+   * {@link Queue.consume} or {@link Queue.takeLocked}.
    *
-   * While the call waits for an item, an abort rejects at once. After the delete was sent, an abort has no effect: the call
-   * waits for the response and returns the item, so that it is not lost.
+   * While the call waits for an item, an abort rejects at once. After the delete was sent, an abort
+   * has no effect: the call waits for the response and returns the item, so that it is not lost.
    *
    * @throws ZooKeeperError `SESSION_CLOSED` if the queue or the session is closed.
    */
@@ -397,9 +424,10 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Waits for the first available item and locks it for this session. Delivery is at least once: the item stays in the queue
-   * until you acknowledge it with {@link QueueItem.done}, and another process gets it if this session ends first. An aborted
-   * call rejects at once and leaves no lock behind.
+   * Waits for the first available item and locks it for this session. Delivery is at least once:
+   * the item stays in the queue until you acknowledge it with {@link QueueItem.done}, and another
+   * process gets it if this session ends first. An aborted call rejects at once and leaves no lock
+   * behind.
    *
    * @throws ZooKeeperError `SESSION_CLOSED` if the queue or the session is closed.
    */
@@ -428,20 +456,26 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Runs a worker that calls `consumer` for each item, up to `concurrency` at a time. An item is locked while it runs, and
-   * removed when `consumer` has resolved. Delivery is at least once, so make the work idempotent.
+   * Runs a worker that calls `consumer` for each item, up to `concurrency` at a time. An item is
+   * locked while it runs, and removed when `consumer` has resolved. Delivery is at least once, so
+   * make the work idempotent.
    *
-   * **Without the option `attempts`, the first failure ends the worker:** if `consumer` throws or exceeds its `timeout`, the
-   * item is unlocked and `consume` rejects with that error. With `attempts`, the item is retried with exponential backoff. It
-   * becomes a dead letter when it has failed `attempts` times, or when `deaths` processes have crashed while running it.
-   * An item that was put with its own `attempts` is retried even without the option, and does not end the worker.
+   * **Without the option `attempts`, the first failure ends the worker:** if `consumer` throws or
+   * exceeds its `timeout`, the item is unlocked and `consume` rejects with that error. With
+   * `attempts`, the item is retried with exponential backoff. It becomes a dead letter when it has
+   * failed `attempts` times, or when `deaths` processes have crashed while running it. An item that
+   * was put with its own `attempts` is retried even without the option, and does not end the
+   * worker.
    *
-   * If an item's lock is lost while it runs, `consume` continues with the next item. A success still counts if a blocked thread
-   * has caused the loss, `consumer` could not have noticed it, and no other process holds the item or has failed with it.
+   * If an item's lock is lost while it runs, `consume` continues with the next item. A success
+   * still counts if a blocked thread has caused the loss, `consumer` could not have noticed it, and
+   * no other process holds the item or has failed with it.
    *
-   * The promise never resolves. For a graceful shutdown, abort `signal`: the running items finish before the call rejects.
+   * The promise never resolves. For a graceful shutdown, abort `signal`: the running items finish
+   * before the call rejects.
    *
-   * @throws The error of `consumer`, if it throws and neither this call nor the item has the option `attempts`.
+   * @throws The error of `consumer`, if it throws and neither this call nor the item has the option
+   *   `attempts`.
    * @throws `signal.reason` if the signal is aborted.
    * @throws The error that ended the session, when it ends.
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
@@ -470,9 +504,9 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Returns the dead letters, the oldest first: the items that have failed too often or were given up with
-   * {@link QueueItem.bury}. The list includes everything that was committed before the call. It loads the data of all dead
-   * letters at once; `list('dead')` reads them in batches.
+   * Returns the dead letters, the oldest first: the items that have failed too often or were given
+   * up with {@link QueueItem.bury}. The list includes everything that was committed before the
+   * call. It loads the data of all dead letters at once; `list('dead')` reads them in batches.
    */
   deadLetters(options?: RequestOptions): Promise<DeadLetter[]> {
     return quiet(this.#session, options?.signal, this.#deadLetters(options))
@@ -485,8 +519,8 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Calls {@link Queue.take} in an endless loop and yields the data of each item, at most once. The session's `drain` waits
-   * until the loop's body has processed its current item.
+   * Calls {@link Queue.take} in an endless loop and yields the data of each item, at most once. The
+   * session's `drain` waits until the loop's body has processed its current item.
    */
   async *items(options?: RequestOptions): AsyncGenerator<Buffer, never, undefined> {
     for (;;) {
@@ -501,8 +535,9 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Takes an item for `items`, and registers the body of the caller's loop as a job for which `drain` waits. The job
-   * begins before the take ends, because a drain could otherwise finish between the two.
+   * Takes an item for `items`, and registers the body of the caller's loop as a job for which
+   * `drain` waits. The job begins before the take ends, because a drain could otherwise finish
+   * between the two.
    */
   async #takeForLoop(
     claim: Claim,
@@ -512,15 +547,18 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     return data && { data, endJob: this.#session.jobs.begin({ name: `a loop over ${this.path}` }) }
   }
 
-  /** Supports `for await (const data of queue)`, which is the same as {@link Queue.items}: delivery is at most once. */
+  /**
+   * Supports `for await (const data of queue)`, which is the same as {@link Queue.items}: delivery
+   * is at most once.
+   */
   [Symbol.asyncIterator](): AsyncGenerator<Buffer, never, undefined> {
     return this.items()
   }
 
   /**
-   * Rejects the waiting `take`, `takeLocked` and `consume` calls of this object with `SESSION_CLOSED`. Locked items stay locked,
-   * and the stored queue is unchanged. The watch is removed as soon as the session neither waits for an item of this queue nor
-   * holds one.
+   * Rejects the waiting `take`, `takeLocked` and `consume` calls of this object with
+   * `SESSION_CLOSED`. Locked items stay locked, and the stored queue is unchanged. The watch is
+   * removed as soon as the session neither waits for an item of this queue nor holds one.
    */
   close(): void {
     this.#closing.abort(refusalError({ code: 'SESSION_CLOSED', message: 'the queue is closed' }))

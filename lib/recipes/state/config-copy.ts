@@ -1,6 +1,6 @@
 /**
- * A process's parsed copy of the last complete values of a `ConfigSet`, which stores each value as the JSON of one child znode. An update
- * reads only the znodes that have changed.
+ * A process's parsed copy of the last complete values of a `ConfigSet`, which stores each value as
+ * the JSON of one child znode. An update reads only the znodes that have changed.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
@@ -19,7 +19,10 @@ export interface Layout {
   readonly path: string
   /** The names of the children that are not values. */
   readonly reserved: readonly string[]
-  /** The path of the znode that exists while the values are complete; `undefined` if they always are. */
+  /**
+   * The path of the znode that exists while the values are complete; `undefined` if they always
+   * are.
+   */
   readonly ready: string | undefined
 }
 
@@ -66,8 +69,8 @@ export class ConfigCopy {
   /**
    * Brings the copy up to date. Call this in each txn that a recursive watch of the path reports.
    *
-   * @returns false if the values are incomplete, or a client's cache (`mirror`) is not consistent. The copy then stays unchanged, as it
-   *   does if a read throws.
+   * @returns false if the values are incomplete, or a client's cache (`mirror`) is not consistent.
+   *   The copy then stays unchanged, as it does if a read throws.
    */
   update(session: Coordinator, mirror: Mirror): boolean {
     const { path, reserved, ready } = this.#layout
@@ -87,7 +90,9 @@ export class ConfigCopy {
     return true
   }
 
-  /** Returns the names that have changed since the last call; `undefined` if nothing has changed. */
+  /**
+   * Returns the names that have changed since the last call; `undefined` if nothing has changed.
+   */
   takeChanged(): string[] | undefined {
     const changed = this.#changed
     this.#changed = undefined

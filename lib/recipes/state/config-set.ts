@@ -1,12 +1,12 @@
 /**
  * Several values that change together. Each is the JSON data of one child of a path.
  *
- * The ZooKeeper paper (§2.3) uses a znode `ready` for this. A writer deletes it, writes the values one by one and
- * creates it again. A reader that sees `ready` sees a complete configuration.
+ * The ZooKeeper paper (§2.3) uses a znode `ready` for this. A writer deletes it, writes the values
+ * one by one and creates it again. A reader that sees `ready` sees a complete configuration.
  *
- * With a multi, `ready` is not needed: all writes are one txn, so a reader sees the state before or after it. The
- * option `{ ready: true }` is for changes that are too large for a multi, and for readers and writers that do not use
- * multi.
+ * With a multi, `ready` is not needed: all writes are one txn, so a reader sees the state before or
+ * after it. The option `{ ready: true }` is for changes that are too large for a multi, and for
+ * readers and writers that do not use multi.
  */
 import { assert } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -49,18 +49,26 @@ import { LiveObject, LiveWatch } from './live-object.js'
 
 const log = new Log('config')
 
-/** Name of the znode that exists while the values are complete. Used only with the option `ready`. */
+/**
+ * Name of the znode that exists while the values are complete. Used only with the option `ready`.
+ */
 const READY = 'ready'
 /**
- * Name of the ephemeral znode of the process that is changing the values. Other writers wait until it is deleted. If
- * the process dies, the ensemble deletes it.
+ * Name of the ephemeral znode of the process that is changing the values. Other writers wait until
+ * it is deleted. If the process dies, the ensemble deletes it.
  */
 const WRITING = 'writing'
-/** The kind of `serialized` section that each `change` holds until its response arrives. A later `replace` waits for it. */
+/**
+ * The kind of `serialized` section that each `change` holds until its response arrives. A later
+ * `replace` waits for it.
+ */
 const ANSWER = 'answer'
 const IN_FLIGHT_MAX = 500
 const EXTENT = 'atomicSubtree'
-/** The operations of a `change` besides those for its values: its own checks, and those that a client adds to detect the outcome. */
+/**
+ * The operations of a `change` besides those for its values: its own checks, and those that a
+ * client adds to detect the outcome.
+ */
 const OTHER_OPERATIONS_MAX = 6
 /** The errors with which a server may refuse the check that a value is absent. */
 const REFUSALS: readonly unknown[] = ['NO_AUTH', 'QUOTA_EXCEEDED', 'DATA_TOO_LARGE']
@@ -71,15 +79,16 @@ type Change = readonly [path: string, data: string | undefined]
 /** The options of a {@link ConfigSet}. */
 export interface ConfigSetOptions {
   /**
-   * If true, readers see new values only while the znode `<path>/ready` exists, and `replace` is allowed. Use it for changes beyond 1,000
-   * values or 4 MiB, or together with ZooKeeper clients that use no transactions. The names `ready` and `writing` are then reserved.
+   * If true, readers see new values only while the znode `<path>/ready` exists, and `replace` is
+   * allowed. Use it for changes beyond 1,000 values or 4 MiB, or together with ZooKeeper clients
+   * that use no transactions. The names `ready` and `writing` are then reserved.
    *
    * @default false
    */
   readonly ready?: boolean | undefined
   /**
-   * If true, `for await` loops continue when the session expires. If false, they throw `SESSION_EXPIRED`, unless the session itself was
-   * opened with `resume: true`.
+   * If true, `for await` loops continue when the session expires. If false, they throw
+   * `SESSION_EXPIRED`, unless the session itself was opened with `resume: true`.
    *
    * @default false
    */
@@ -88,24 +97,32 @@ export interface ConfigSetOptions {
 
 /** The events of a {@link ConfigSet}, with the signatures of their listeners. */
 export type ConfigSetEvents<S extends Coordinator = DefaultSession> = {
-  /** Values have changed. The listener gets all current values, and the names of the changed ones. Fires once for each transaction. */
+  /**
+   * Values have changed. The listener gets all current values, and the names of the changed ones.
+   * Fires once for each transaction.
+   */
   change: (values: ConfigValues, names: readonly string[]) => void
-  /** The session has ended with this error. The last values stay readable. After an expiry, `resume` can follow. */
+  /**
+   * The session has ended with this error. The last values stay readable. After an expiry, `resume`
+   * can follow.
+   */
   end: (error: Error) => void
   /** Fires after a session expiry, with the new session that the config set now uses. */
   resume: (session: S) => void
 }
 
 /**
- * Several named JSON values, such as feature flags, that change atomically and are kept up to date in every process. Each value is stored
- * in one child of the path.
+ * Several named JSON values, such as feature flags, that change atomically and are kept up to date
+ * in every process. Each value is stored in one child of the path.
  *
- * `values` is always a state that the ensemble was in, and with the option `ready` a complete one. A partial change never shows, also
- * after catching up by a snapshot. Each state is newer than the one shown before. Without the option `ready`, readers see each step if
- * another program changes the values znode by znode. A stored value that is not JSON shows as `undefined`, and the first such value
- * causes a warning.
+ * `values` is always a state that the ensemble was in, and with the option `ready` a complete one.
+ * A partial change never shows, also after catching up by a snapshot. Each state is newer than the
+ * one shown before. Without the option `ready`, readers see each step if another program changes
+ * the values znode by znode. A stored value that is not JSON shows as `undefined`, and the first
+ * such value causes a warning.
  *
- * On a client, `values` throws until the znodes are loaded, so await `ready()` first. A client can skip states.
+ * On a client, `values` throws until the znodes are loaded, so await `ready()` first. A client can
+ * skip states.
  *
  * @example
  * ```ts
@@ -166,7 +183,8 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
-   * A consistent snapshot of all values by name, read-only (deeply frozen); `undefined` until this process has seen complete values.
+   * A consistent snapshot of all values by name, read-only (deeply frozen); `undefined` until this
+   * process has seen complete values.
    *
    * @throws ZooKeeperError `CONNECTION_LOSS` on a client that has not loaded the values yet.
    */
@@ -177,8 +195,8 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
-   * Resolves with complete values that include all changes committed before the call. Warns (`process.emitWarning`) if
-   * the values are incomplete and no `replace` is in progress.
+   * Resolves with complete values that include all changes committed before the call. Warns
+   * (`process.emitWarning`) if the values are incomplete and no `replace` is in progress.
    */
   ready(options?: RequestOptions): Promise<ConfigValues> {
     const waiting = mirrored(this.#session, this.path, EXTENT, (mirror) =>
@@ -207,7 +225,8 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
-   * Warns if values exist without `ready` and no process is writing them. The process that wrote them may have died.
+   * Warns if values exist without `ready` and no process is writing them. The process that wrote
+   * them may have died.
    */
   #warnIfAbandoned(): void {
     if (this.#names().length === 0 || this.#isThere(this.#at(WRITING))) return
@@ -216,17 +235,19 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
-   * Changes all given values in one transaction, or none. `undefined` removes a value. Values that are not named stay.
-   * To remove an absent value, the transaction creates and deletes its znode, which watches see but readers of the set do not.
+   * Changes all given values in one transaction, or none. `undefined` removes a value. Values that
+   * are not named stay. To remove an absent value, the transaction creates and deletes its znode,
+   * which watches see but readers of the set do not.
    *
-   * Concurrent changes take effect one after the other. With the option `ready`, waits while a `replace` is in
-   * progress.
+   * Concurrent changes take effect one after the other. With the option `ready`, waits while a
+   * `replace` is in progress.
    *
-   * @throws TypeError (`BAD_ARGUMENTS`) if a name is reserved or has a slash, a value is not JSON, or there are more changes than
-   *   one transaction can have.
-   * @throws TypeError (`DATA_TOO_LARGE`) if a value has more than 1 MiB, or all values together have more than 4 MiB.
-   * @throws ZooKeeperError `NO_NODE` if the option `ready` is set and the present values are incomplete, for example
-   *   after a process died during `replace`. Call `replace` then.
+   * @throws TypeError (`BAD_ARGUMENTS`) if a name is reserved or has a slash, a value is not JSON,
+   *   or there are more changes than one transaction can have.
+   * @throws TypeError (`DATA_TOO_LARGE`) if a value has more than 1 MiB, or all values together
+   *   have more than 4 MiB.
+   * @throws ZooKeeperError `NO_NODE` if the option `ready` is set and the present values are
+   *   incomplete, for example after a process died during `replace`. Call `replace` then.
    */
   change(values: ConfigValues, options?: RequestOptions): Promise<void> {
     checkWriteBack(this.path, this.#readPartOf(values), ConfigSet.prototype, 'change')
@@ -239,12 +260,13 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   async #change(mirror: Mirror, values: ConfigValues, options?: RequestOptions): Promise<void> {
     checkRequestOptions(options)
     const changes = this.#encode(values)
-    // The sync is needed because another process may have written values that this change removes or replaces, and this
-    // process may not know them yet.
+    // The sync is needed because another process may have written values that this change removes
+    // or replaces, and this process may not know them yet.
     const syncing = handled(this.#session.patient.sync(this.path, options))
     const [session, signal] = [this.#session, options?.signal]
     await serializedAll(session, [this.path], signal, async (release) => {
-      // Wait for earlier changes that add or remove one of these names, because they would invalidate the planned operations.
+      // Wait for earlier changes that add or remove one of these names, because they would
+      // invalidate the planned operations.
       const paths = changes.map(([path]) => path)
       await serializedAll(session, paths, signal, () => syncing)
       const answer = new Deferred<void>()
@@ -254,7 +276,8 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
       const onSend = (): void => {
         for (const [path, data] of changes)
           if (data === undefined || !this.#isThere(path)) hold(path)
-        // Let the next change start, unless this one creates the set: all later changes are planned from that result.
+        // Let the next change start, unless this one creates the set: all later changes are planned
+        // from that result.
         if (this.#isThere(this.#layout.ready ?? this.path)) release()
       }
       await this.#commit(mirror, changes, signal, onSend).finally(() => answer.resolve())
@@ -284,7 +307,8 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
         if (!hasRemoval || !REFUSALS.includes(codeOf(error))) throw error
         return attempt(false)
       })
-      // Without the checks for absence, another process can add a value just before this change removes it. The change is then repeated.
+      // Without the checks for absence, another process can add a value just before this change
+      // removes it. The change is then repeated.
       const own = results.find((result) => 'stat' in result)?.stat.mzxid ?? Infinity
       const isEarlier = (path: string): boolean =>
         (this.#session.local.existsSync(path)?.czxid ?? Infinity) < own
@@ -293,7 +317,8 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
-   * Returns the operations of a `change`. Each fails if its znode was created or deleted since this call.
+   * Returns the operations of a `change`. Each fails if its znode was created or deleted since this
+   * call.
    *
    * @param absent The paths of the values that must still be absent.
    */
@@ -305,13 +330,16 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
-   * Replaces all values, and removes those that are not named. The values need not fit in one transaction: the method deletes the znode
-   * `ready`, writes them one by one, and creates the znode again. The call waits for other writers.
+   * Replaces all values, and removes those that are not named. The values need not fit in one
+   * transaction: the method deletes the znode `ready`, writes them one by one, and creates the
+   * znode again. The call waits for other writers.
    *
-   * No reader sees an incomplete state. Until the new values are complete, and also if the call fails, readers keep the former values,
-   * and `ready()` waits. If the writer crashes, `change` rejects with `NO_NODE` until the next `replace`.
+   * No reader sees an incomplete state. Until the new values are complete, and also if the call
+   * fails, readers keep the former values, and `ready()` waits. If the writer crashes, `change`
+   * rejects with `NO_NODE` until the next `replace`.
    *
-   * @throws TypeError (`BAD_ARGUMENTS`) if the set lacks the option `ready`, a name is invalid, or a value is not JSON.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the set lacks the option `ready`, a name is invalid, or
+   *   a value is not JSON.
    */
   replace(values: ConfigValues, options?: RequestOptions): Promise<void> {
     // A `replace` with a part of the present values is the usual way to remove the others.
@@ -326,7 +354,8 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
       throw badArguments("replace() needs a ConfigSet created with the option 'ready'")
     const encoded = this.#encode(values)
     const signal = options?.signal
-    // The ephemeral `writing` is deleted with its session. So after an expiry the writes must restart instead of continuing.
+    // The ephemeral `writing` is deleted with its session. So after an expiry the writes must
+    // restart instead of continuing.
     await serializedAll(this.#session, [this.path], signal, async () => {
       await serialized(this.#session, this.path, signal, async () => undefined, ANSWER)
       await inSessions(this.#session, { signal }, (session) =>
@@ -351,12 +380,14 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
       wasReady = this.#isThere(this.#at(READY))
       return this.#beginning(wasReady)
     }
-    // Restores `ready` only if it existed, because an earlier writer may have left incomplete values.
+    // Restores `ready` only if it existed, because an earlier writer may have left incomplete
+    // values.
     const undo = (): void =>
       void session.patient
         .multi(wasReady ? end : end.slice(0, 1))
         .catch(ignoring('undo an aborted replace of a config set', INTERRUPTED))
-    // The multi is sent without the signal: after an abort, its answer is needed to decide whether `undo` must run.
+    // The multi is sent without the signal: after an abort, its answer is needed to decide whether
+    // `undo` must run.
     const beginning = this.#attempt(session, mirror, undefined, plan, signal)
     const [, made] = await abortable(beginning, signal, undo)
     assert(made?.kind === 'create', 'the second operation of a replace must create `writing`')
@@ -381,7 +412,8 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
-   * Iterates over the current values, if there are any, and then over later states. A slow reader gets only the newest.
+   * Iterates over the current values, if there are any, and then over later states. A slow reader
+   * gets only the newest.
    */
   [Symbol.asyncIterator](): AsyncIterableIterator<ConfigValues, undefined> {
     this.#refresh()
@@ -393,7 +425,10 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
     return this.#watch.session
   }
 
-  /** Sends the operations that `plan` derives from the local state as one multi. Plans again after a conflict. */
+  /**
+   * Sends the operations that `plan` derives from the local state as one multi. Plans again after a
+   * conflict.
+   */
   async #attempt(
     session: Coordinator,
     mirror: Mirror,
@@ -413,8 +448,8 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
       try {
         return await session.patient.multi(ops, { signal })
       } catch (error) {
-        // These codes mean that another process wrote first. Its txn is applied locally by now, so the next plan sees
-        // it. NO_NODE can also mean that `this.path` does not exist yet.
+        // These codes mean that another process wrote first. Its txn is applied locally by now, so
+        // the next plan sees it. NO_NODE can also mean that `this.path` does not exist yet.
         const code = codeOf(error)
         if (code === 'NODE_EXISTS' || code === 'BAD_VERSION') {
           log.debug('%s: another write came first (%s), so a write is repeated', this.path, code)
@@ -433,13 +468,14 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
-   * Returns the operations that begin a `replace`: they create the znode `writing` and delete the znode `ready`. They
-   * fail if this process has stale information on whether `ready` exists.
+   * Returns the operations that begin a `replace`: they create the znode `writing` and delete the
+   * znode `ready`. They fail if this process has stale information on whether `ready` exists.
    */
   #beginning(isReady: boolean): Op[] {
     const ready = this.#at(READY)
     return [
-      // Increase the parent znode's version, so that the `#completenessChecks` of a concurrent `change` fail.
+      // Increase the parent znode's version, so that the `#completenessChecks` of a concurrent
+      // `change` fail.
       op.setData(this.path, ''),
       op.create(this.#at(WRITING), '', { ephemeral: true }),
       ...(isReady ? [] : [op.create(ready)]),
@@ -448,10 +484,11 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
-   * Returns operations that fail if the values are incomplete. If there are no values yet, the operations create the
-   * znode `ready` instead.
+   * Returns operations that fail if the values are incomplete. If there are no values yet, the
+   * operations create the znode `ready` instead.
    *
-   * @throws ZooKeeperError `NO_NODE` if the local state already shows that the values are incomplete.
+   * @throws ZooKeeperError `NO_NODE` if the local state already shows that the values are
+   *   incomplete.
    */
   #completenessChecks(): Op[] {
     const ready = this.#at(READY)
@@ -493,7 +530,10 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
     return isThere ? op.setData(path, data) : op.create(path, data)
   }
 
-  /** For `checkWriteBack`: if all given values are identical to those that readers got from this set, returns one such object. */
+  /**
+   * For `checkWriteBack`: if all given values are identical to those that readers got from this
+   * set, returns one such object.
+   */
   #readPartOf(values: ConfigValues): unknown {
     const shown = this.#copy.builtValues
     if (shown === undefined || typeof values !== 'object' || values === null) return undefined
@@ -518,8 +558,8 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   #onChange(event: WatchEvent | undefined): void {
     if (event === undefined) return this.#notify()
     const { zxid } = event
-    // A txn can cause several events. At the first one the local state already has the whole txn, so the others are
-    // ignored.
+    // A txn can cause several events. At the first one the local state already has the whole txn,
+    // so the others are ignored.
     if (zxid !== this.#eventZxid) this.#notify()
     this.#eventZxid = zxid
   }
@@ -554,7 +594,8 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
     try {
       this.#copy.update(this.#session, mirror)
     } catch (error) {
-      // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
+      // Reads fail while the replica has diverged or the session is ending. A `state` event follows
+      // in both cases.
       ignore(error, 'read a config set', 'CONNECTION_LOSS', SESSION_ENDED)
     }
   }
@@ -572,7 +613,10 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 }
 
-/** Returns operations that change nothing, but fail with `NODE_EXISTS` if the znode exists. An ephemeral fits even into a full state. */
+/**
+ * Returns operations that change nothing, but fail with `NODE_EXISTS` if the znode exists. An
+ * ephemeral fits even into a full state.
+ */
 function checkAbsent(path: string): Op[] {
   return [op.create(path, '', { ephemeral: true }), op.delete(path)]
 }

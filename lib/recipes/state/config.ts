@@ -1,6 +1,6 @@
 /**
- * One JSON value that is validated and kept up to date, for many readers and few writers. Values that must change
- * together belong in one Config or in a ConfigSet.
+ * One JSON value that is validated and kept up to date, for many readers and few writers. Values
+ * that must change together belong in one Config or in a ConfigSet.
  *
  * @see org.apache.curator.framework.recipes.shared.SharedValue
  */
@@ -44,25 +44,30 @@ const log = new Log('config')
 /** After this many conflicts, an update checks whether it may write at all. */
 const ATTEMPTS_BEFORE_CHECK = 4
 
-/** A validation function, like `parse` of a zod schema: returns the value to use, or throws if the value is invalid. */
+/**
+ * A validation function, like `parse` of a zod schema: returns the value to use, or throws if the
+ * value is invalid.
+ */
 export type Validate<T> = (value: unknown) => T
 
 /** The options of a {@link Config}. */
 export interface ConfigOptions<T> extends PreserveOptions {
   /**
-   * Checks each value that is read or written: returns the value to use, or throws, like `parse` of a zod schema. To add a field, let
-   * this function fill in a default, because older processes still write values without the field.
+   * Checks each value that is read or written: returns the value to use, or throws, like `parse` of
+   * a zod schema. To add a field, let this function fill in a default, because older processes
+   * still write values without the field.
    */
   readonly validate: Validate<T>
   /**
-   * The default value, used until a valid one is read from the znode. `ready()` writes it if the znode is missing or empty. Without this
-   * option, `ready()` waits until some process writes a value.
+   * The default value, used until a valid one is read from the znode. `ready()` writes it if the
+   * znode is missing or empty. Without this option, `ready()` waits until some process writes a
+   * value.
    * An empty znode counts as having no value, unless `validate` accepts `null`.
    */
   readonly initial?: T
   /**
-   * If true, `for await` loops continue when the session expires. If false, they throw `SESSION_EXPIRED`, unless the session itself was
-   * opened with `resume: true`.
+   * If true, `for await` loops continue when the session expires. If false, they throw
+   * `SESSION_EXPIRED`, unless the session itself was opened with `resume: true`.
    *
    * @default false
    */
@@ -78,7 +83,10 @@ export const CONFIG_OPTIONS: OptionSet<ConfigOptions<unknown>> = {
 
 /** The options of a config's `set`. */
 export interface SetOptions extends RequestOptions {
-  /** Compare-and-set: the call rejects with `BAD_VERSION` unless the znode has this version. The default, −1, matches any version. */
+  /**
+   * Compare-and-set: the call rejects with `BAD_VERSION` unless the znode has this version. The
+   * default, −1, matches any version.
+   */
   readonly version?: number | undefined
 }
 
@@ -87,11 +95,14 @@ export type ConfigEvents<T, S extends Coordinator = DefaultSession> = {
   /** Some process has stored a valid value. `version` is the znode's new version. */
   change: (value: T, version: number) => void
   /**
-   * The stored value is invalid or was deleted, so `value` stays as it was. `error` is the reason. Without a listener,
-   * an invalid value causes a warning.
+   * The stored value is invalid or was deleted, so `value` stays as it was. `error` is the reason.
+   * Without a listener, an invalid value causes a warning.
    */
   invalid: (error: unknown) => void
-  /** The session has ended with this error. The last value stays readable. After an expiry, `resume` can follow. */
+  /**
+   * The session has ended with this error. The last value stays readable. After an expiry, `resume`
+   * can follow.
+   */
   end: (error: Error) => void
   /** Fires after a session expiry, with the new session that the config now uses. */
   resume: (session: S) => void
@@ -105,19 +116,22 @@ interface Shown<T> {
 }
 
 /**
- * Dynamic configuration: one validated JSON value that is kept up to date in every process, without a restart.
+ * Dynamic configuration: one validated JSON value that is kept up to date in every process, without
+ * a restart.
  *
- * `value` is always a result of `validate`, and is the newest valid value that this process knows. If an invalid value is stored, the
- * last valid one stays in use, and `invalid` fires. Changes are reported in order, each before the next transaction is applied. `update`
- * is a compare-and-set, so it never overwrites a concurrent change.
+ * `value` is always a result of `validate`, and is the newest valid value that this process knows.
+ * If an invalid value is stored, the last valid one stays in use, and `invalid` fires. Changes are
+ * reported in order, each before the next transaction is applied. `update` is a compare-and-set, so
+ * it never overwrites a concurrent change.
  *
- * Processes do not see a change at the same instant, so `value` may lag behind another process's write. After `await config.ready()` it
- * is at least as new as that call.
+ * Processes do not see a change at the same instant, so `value` may lag behind another process's
+ * write. After `await config.ready()` it is at least as new as that call.
  *
- * When the session expires, the object continues in the next one. Without a session the last value stays readable and `live` is false.
+ * When the session expires, the object continues in the next one. Without a session the last value
+ * stays readable and `live` is false.
  *
- * On a client, the getters throw `CONNECTION_LOSS` until the znode is loaded, so await `ready()` first. There, changes in quick
- * succession may be reported as one.
+ * On a client, the getters throw `CONNECTION_LOSS` until the znode is loaded, so await `ready()`
+ * first. There, changes in quick succession may be reported as one.
  *
  * @example
  * ```ts
@@ -159,7 +173,10 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
   /** False on a client until it has read the znode. */
   #isLoaded = false
 
-  /** @internal Returns the value that the config has last shown. Unlike `value`, it reads nothing and never throws. */
+  /**
+   * @internal Returns the value that the config has last shown. Unlike `value`, it reads nothing
+   *   and never throws.
+   */
   static shownValue<T>(config: Config<T, Coordinator>): T | undefined {
     return config.#shown?.value
   }
@@ -203,15 +220,17 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
-   * The newest valid value, from memory. It is read-only: all readers share it, and the parts that `validate` passes through are frozen.
-   * Use `update` to change it.
+   * The newest valid value, from memory. It is read-only: all readers share it, and the parts that
+   * `validate` passes through are frozen. Use `update` to change it.
    *
-   * @throws The error in `fault`, if there was no valid value since this object was created and no `initial` was given.
+   * @throws The error in `fault`, if there was no valid value since this object was created and no
+   *   `initial` was given.
    */
   get value(): T {
     this.#refreshOrThrow()
     if (this.#shown !== undefined) return this.#shown.value
-    // If no read has succeeded yet (the replica has diverged), read again to throw the session's error.
+    // If no read has succeeded yet (the replica has diverged), read again to throw the session's
+    // error.
     if (this.#lastStat === undefined) this.#session.local.existsSync(this.path)
     throw this.#fault
   }
@@ -222,17 +241,21 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
     return this.#shown?.version ?? -1
   }
 
-  /** The error that explains why the stored value is invalid or missing; `undefined` if there is no such error. */
+  /**
+   * The error that explains why the stored value is invalid or missing; `undefined` if there is no
+   * such error.
+   */
   get fault(): unknown {
     this.#refreshOrThrow()
     return this.#fault
   }
 
   /**
-   * Resolves with a value that includes all changes committed before the call. If the znode is missing or empty, writes
-   * `initial`; without `initial`, waits until a valid value is written.
+   * Resolves with a value that includes all changes committed before the call. If the znode is
+   * missing or empty, writes `initial`; without `initial`, waits until a valid value is written.
    *
-   * @throws ZooKeeperError `BAD_DATA` if the value at the time of the call is invalid and has not changed since.
+   * @throws ZooKeeperError `BAD_DATA` if the value at the time of the call is invalid and has not
+   *   changed since.
    */
   ready(options?: RequestOptions): Promise<T> {
     return quiet(this.#session, options?.signal, this.#ready(options))
@@ -255,8 +278,8 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
       log.debug('%s has no value, so ready() waits until one is written', this.path)
     const read = (): Shown<T> | undefined => {
       const shown = this.#shownNow()
-      // Reject if the invalid value was already stored when `ready` was called, because it may stay forever. Keep
-      // waiting if it was written later, because its writer may still correct it.
+      // Reject if the invalid value was already stored when `ready` was called, because it may stay
+      // forever. Keep waiting if it was written later, because its writer may still correct it.
       const isOld = !hasNoValue && this.#lastStat?.mzxid === there?.mzxid
       if (shown === undefined && isOld) throw invalid(this.path, this.#fault)
       return shown
@@ -264,7 +287,10 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
     return (await awaitState(session, this.path, read, options?.signal)).value
   }
 
-  /** Syncs, and returns the znode's stat as of that sync. The znode may have changed again when this resolves. */
+  /**
+   * Syncs, and returns the znode's stat as of that sync. The znode may have changed again when this
+   * resolves.
+   */
   async #statAtCall(options: RequestOptions | undefined): Promise<Stat | null> {
     for (;;) {
       const syncing = this.#session.patient.sync(this.path, options)
@@ -282,8 +308,9 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
-   * Validates and stores a new value. Without the option `version`, it overwrites concurrent changes, and creates the znode if necessary.
-   * A session's calls of `set` keep their order, but a `set` can overtake an earlier `update`.
+   * Validates and stores a new value. Without the option `version`, it overwrites concurrent
+   * changes, and creates the znode if necessary. A session's calls of `set` keep their order, but a
+   * `set` can overtake an earlier `update`.
    *
    * @returns The new version.
    * @throws The error of `validate`, if it refuses `value`.
@@ -304,15 +331,18 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
-   * Atomically replaces the value by the result of `change` (read-modify-write). If another write comes in between, `change` runs again
-   * with the new value. A session's updates keep their order if their functions are synchronous.
+   * Atomically replaces the value by the result of `change` (read-modify-write). If another write
+   * comes in between, `change` runs again with the new value. A session's updates keep their order
+   * if their functions are synchronous.
    *
-   * @param change Gets the stored value, or `initial` if there is no znode. If it modifies a frozen part, it runs again with a copy. It
-   *   must not modify `initial`, or an object that `validate` has built.
+   * @param change Gets the stored value, or `initial` if there is no znode. If it modifies a frozen
+   *   part, it runs again with a copy. It must not modify `initial`, or an object that `validate`
+   *   has built.
    * @returns The new value.
-   * @throws The error of `change` or `validate`, if one of them throws. `validate` checks the stored value too, so that an invalid one is
-   *   not overwritten unnoticed.
-   * @throws ZooKeeperError `BAD_DATA` if the stored value is not JSON, or if the option `preserve` cannot keep stored fields.
+   * @throws The error of `change` or `validate`, if one of them throws. `validate` checks the
+   *   stored value too, so that an invalid one is not overwritten unnoticed.
+   * @throws ZooKeeperError `BAD_DATA` if the stored value is not JSON, or if the option `preserve`
+   *   cannot keep stored fields.
    * @throws ZooKeeperError `NO_NODE` if there is no znode and no `initial`.
    */
   update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
@@ -335,7 +365,8 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
       await abortable(setting, signal)
       const observed = (value: T): T | Promise<T> => {
         const result = change(value)
-        // An asynchronous `change` must not block the session's later updates, because it may be waiting for one of them.
+        // An asynchronous `change` must not block the session's later updates, because it may be
+        // waiting for one of them.
         if (typeof (result as Partial<Promise<T>> | null | undefined)?.then === 'function')
           release()
         return result
@@ -382,8 +413,9 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
-   * Iterates over the current value, if there is one, and then over later ones. A slow reader gets only the newest. The
-   * loop ends after `close`. If the session ends, the loop throws its error, except after an expiry with `resume` set.
+   * Iterates over the current value, if there is one, and then over later ones. A slow reader gets
+   * only the newest. The loop ends after `close`. If the session ends, the loop throws its error,
+   * except after an expiry with `resume` set.
    */
   [Symbol.asyncIterator](): AsyncIterableIterator<T, undefined> {
     this.#refresh()
@@ -424,8 +456,8 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /**
-   * Calls the listeners for all changes found so far. Only the callbacks of the watch call this method, so no listener
-   * runs inside a getter such as `value`.
+   * Calls the listeners for all changes found so far. Only the callbacks of the watch call this
+   * method, so no listener runs inside a getter such as `value`.
    */
   #notify(): void {
     this.#refresh()
@@ -457,7 +489,8 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
       if (stat && before && isSameData(stat, before)) return
       this.#loadValue(stat)
     } catch (error) {
-      // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
+      // Reads fail while the replica has diverged or the session is ending. A `state` event follows
+      // in both cases.
       ignore(error, 'read a config', 'CONNECTION_LOSS', SESSION_ENDED)
     }
   }

@@ -1,15 +1,17 @@
 /**
  * Lets several processes add to one `Counter` at the same time, without starvation.
  *
- * With a compare-and-set alone, the process with the lowest latency to the leader would always succeed, and the others never. So each
- * process writes its addition as a znode into a queue. The first process in the queue applies all queued additions: one transaction sets
- * the counter and writes each addition's *answer*, the resulting sum, into that addition's znode.
+ * With a compare-and-set alone, the process with the lowest latency to the leader would always
+ * succeed, and the others never. So each process writes its addition as a znode into a queue. The
+ * first process in the queue applies all queued additions: one transaction sets the counter and
+ * writes each addition's *answer*, the resulting sum, into that addition's znode.
  *
- * Nobody may add on behalf of a session that must not write the counter. So a counter that an ACL protects has a separate queue, whose
- * ACL admits only the counter's writers. Anybody can create a znode of that name, so each process checks the queue's ACL.
+ * Nobody may add on behalf of a session that must not write the counter. So a counter that an ACL
+ * protects has a separate queue, whose ACL admits only the counter's writers. Anybody can create a
+ * znode of that name, so each process checks the queue's ACL.
  *
- * A replica watches the whole queue. A client watches only its own addition and the one before it, because a thousand clients would
- * otherwise each read every addition.
+ * A replica watches the whole queue. A client watches only its own addition and the one before it,
+ * because a thousand clients would otherwise each read every addition.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
@@ -41,19 +43,26 @@ import { LABEL } from '../common/znode-names.js'
 
 const log = new Log('config')
 
-/** A process waits this many round trips per addition queued ahead of its own. Then it applies them all itself. */
+/**
+ * A process waits this many round trips per addition queued ahead of its own. Then it applies them
+ * all itself.
+ */
 const TAKEOVER_ROUNDS = 3
 /** A client waits this many times as long, because a client must read before it writes. */
 const CLIENT_FACTOR = 3
-/** A round trip that took longer may have included an election, and says nothing about the next ones. */
+/**
+ * A round trip that took longer may have included an election, and says nothing about the next
+ * ones.
+ */
 const ROUND_TRIP_MS_MAX = 50
 /** The greatest number of additions in one transaction. */
 const ADDITIONS_MAX = 500
 /** More than the bytes that one addition takes in that transaction, without a chroot. */
 const ADDITION_BYTES = 128
 /**
- * Each queued addition is a znode that holds the amount. The process that applies the addition overwrites the amount
- * with `=` and the sum. If the sum is not a safe integer, it writes `!` and the current value instead.
+ * Each queued addition is a znode that holds the amount. The process that applies the addition
+ * overwrites the amount with `=` and the sum. If the sum is not a safe integer, it writes `!` and
+ * the current value instead.
  */
 const SUM = '='
 const REFUSED = '!'
@@ -71,11 +80,17 @@ export interface CounterRef {
   readonly session: Coordinator
   /** The path of the counter's znode. */
   readonly path: string
-  /** The czxid of the counter's znode. It distinguishes the counter from a later one at the same path. */
+  /**
+   * The czxid of the counter's znode. It distinguishes the counter from a later one at the same
+   * path.
+   */
   readonly czxid: number
   /** The version of that znode's ACL. */
   readonly aversion: number
-  /** The identities that may write the counter, as an ACL with all permissions; `undefined` if everybody may write. */
+  /**
+   * The identities that may write the counter, as an ACL with all permissions; `undefined` if
+   * everybody may write.
+   */
   readonly writers: readonly Acl[] | undefined
   readonly parse: (found: Znode<string> | undefined) => Count
 }
@@ -87,7 +102,9 @@ interface Queued {
 
 type AclVersion = Pick<CounterRef, 'czxid' | 'aversion'>
 
-/** True if other sessions have queued additions for the counter now, as far as this replica sees. */
+/**
+ * True if other sessions have queued additions for the counter now, as far as this replica sees.
+ */
 export function isContended(session: Coordinator, znode: AclVersion): boolean {
   try {
     return queuesOf(znode).some((queue) => hasOthers(session, childrenOf(session, queue)))
@@ -118,7 +135,10 @@ export function writersOf(acl: readonly Acl[]): Acl[] | undefined {
   return writers.map((writer) => ({ ...writer, perms: PERMS.ALL }))
 }
 
-/** True if only the counter's writers have ever had a permission on its queue. The caller's addition keeps the queue's znode alive. */
+/**
+ * True if only the counter's writers have ever had a permission on its queue. The caller's addition
+ * keeps the queue's znode alive.
+ */
 async function isQueueTrusted(counter: CounterRef): Promise<boolean> {
   const { session, writers } = counter
   if (writers === undefined) return true
@@ -139,10 +159,11 @@ function hasOthers({ id }: Coordinator, names: readonly string[]): boolean {
 /**
  * Queues the addition of `n`, and waits until some process has applied it.
  *
- * @returns The sum; `undefined` if nothing was added, because the counter's znode is gone or has another ACL, the sum was not a safe
- *   integer, or the session cannot use the queue.
- * @throws ZooKeeperError `OUTCOME_UNKNOWN` if the call is aborted, the session is closed or its end is learned from a snapshot, or the
- *   addition's znode is deleted. Another process may have applied the addition.
+ * @returns The sum; `undefined` if nothing was added, because the counter's znode is gone or has
+ *   another ACL, the sum was not a safe integer, or the session cannot use the queue.
+ * @throws ZooKeeperError `OUTCOME_UNKNOWN` if the call is aborted, the session is closed or its end
+ *   is learned from a snapshot, or the addition's znode is deleted. Another process may have
+ *   applied the addition.
  */
 export async function addThroughQueue(
   counter: CounterRef,
@@ -175,8 +196,8 @@ export async function addThroughQueue(
 /** How a session waits for the answer to its addition. */
 interface Waiting {
   /**
-   * Normally the first process in the queue applies all additions. That process may be blocked, so this process applies them itself after
-   * `takeoverMs` per addition ahead of its own.
+   * Normally the first process in the queue applies all additions. That process may be blocked, so
+   * this process applies them itself after `takeoverMs` per addition ahead of its own.
    *
    * @param own The path of this session's addition.
    * @returns `undefined` if the addition was refused, or the counter's znode is gone.
@@ -186,7 +207,10 @@ interface Waiting {
     own: string,
     takeoverMs: number,
   ) => Promise<number | undefined>
-  /** After the end of the session: returns the last known data of that addition, or `undefined` if it had no answer. */
+  /**
+   * After the end of the session: returns the last known data of that addition, or `undefined` if
+   * it had no answer.
+   */
   readonly answerAt: (own: string | undefined, end: Error) => string | undefined
   readonly stop?: () => void
 }
@@ -223,7 +247,10 @@ async function add(counter: CounterRef, n: number): Promise<number | undefined> 
   }
 }
 
-/** An addition's ephemeral is deleted with its session. So a replica records the answer, in case the session ends before it is read. */
+/**
+ * An addition's ephemeral is deleted with its session. So a replica records the answer, in case the
+ * session ends before it is read.
+ */
 function watchAnswers(session: Coordinator, queue: string): Waiting {
   const answers = new Map<string | undefined, string>()
   const onEvent = ({ type, path }: WatchEvent): void => {
@@ -242,7 +269,8 @@ function watchAnswers(session: Coordinator, queue: string): Waiting {
       answers.set(path, UNREAD)
     }
   }
-  // If the expiry was learned from a snapshot, the error has a `cause`. The watch may then have missed the answer.
+  // If the expiry was learned from a snapshot, the error has a `cause`. The watch may then have
+  // missed the answer.
   const answerAt = (own: string | undefined, end: Error): string | undefined =>
     answers.get(own) ??
     (codeOf(end) === 'SESSION_EXPIRED' && end.cause === undefined ? undefined : UNREAD)
@@ -338,7 +366,10 @@ function isSameCounter({ czxid, aversion }: CounterRef, stat: Stat | null): stat
   return stat?.czxid === czxid && stat.aversion === aversion
 }
 
-/** Takes the addition out of the queue. Returns false if another process has answered or deleted it first. */
+/**
+ * Takes the addition out of the queue. Returns false if another process has answered or deleted it
+ * first.
+ */
 async function withdraw(session: Coordinator, own: string): Promise<boolean> {
   try {
     await session.patient.delete(own, 0)
@@ -369,7 +400,10 @@ function sumIn(answer: string): number | undefined {
   return answer.startsWith(SUM) ? Number(answer.slice(SUM.length)) : undefined
 }
 
-/** Returns the paths of the queue for a counter that everybody may write, and of the queue for a protected counter. */
+/**
+ * Returns the paths of the queue for a counter that everybody may write, and of the queue for a
+ * protected counter.
+ */
 function queuesOf({ czxid, aversion }: AclVersion): readonly [string, string] {
   return [`/counters/${czxid}`, `/counters/${czxid}-${aversion}`]
 }
@@ -378,7 +412,10 @@ function queueOf(counter: CounterRef): string {
   return queuesOf(counter)[counter.writers === undefined ? 0 : 1]
 }
 
-/** Queues the addition of `n`. Returns the path of its znode; `undefined` if an ACL or a quota forbids the create. */
+/**
+ * Queues the addition of `n`. Returns the path of its znode; `undefined` if an ACL or a quota
+ * forbids the create.
+ */
 async function writeAddition(counter: CounterRef, n: number): Promise<string | undefined> {
   const { session, writers: acl } = counter
   try {
@@ -421,8 +458,8 @@ function unanswered(path: string, data: string | undefined): Queued[] {
 }
 
 /**
- * Applies the queued additions in one transaction. It fails if the counter or an addition has changed meanwhile, and the first process in
- * the queue then tries again.
+ * Applies the queued additions in one transaction. It fails if the counter or an addition has
+ * changed meanwhile, and the first process in the queue then tries again.
  */
 async function addAll(
   { session, path }: CounterRef,

@@ -1,7 +1,8 @@
 /**
- * `Counter`: an integer in one znode, to which several processes add by compare-and-set. The data is decimal text, so that people and
- * other clients can read it. `CounterCalls` batches the calls of one session. Under contention between sessions, additions go through a
- * queue of znodes (counter-queue.ts).
+ * `Counter`: an integer in one znode, to which several processes add by compare-and-set. The data
+ * is decimal text, so that people and other clients can read it. `CounterCalls` batches the calls
+ * of one session. Under contention between sessions, additions go through a queue of znodes
+ * (counter-queue.ts).
  *
  * @see org.apache.curator.framework.recipes.atomic.DistributedAtomicLong, …shared.SharedCount
  */
@@ -32,24 +33,28 @@ const log = new Log('config')
 const DECIMAL = /^(-?\d+)?$/
 
 /**
- * Releases the cached znode of a garbage-collected counter. A service may create a counter per request, and never close it.
- * The registry belongs to the thread, like the garbage collector. Nothing is looked up in it.
+ * Releases the cached znode of a garbage-collected counter. A service may create a counter per
+ * request, and never close it. The registry belongs to the thread, like the garbage collector.
+ * Nothing is looked up in it.
  */
 const dropped = new FinalizationRegistry<Mirror>((mirror) => mirror.release())
 
 /**
- * A distributed atomic counter, for example for invoice numbers. It corresponds to Curator's `DistributedAtomicLong`. For a count per
- * key, use `add` of a {@link Store}.
+ * A distributed atomic counter, for example for invoice numbers. It corresponds to Curator's
+ * `DistributedAtomicLong`. For a count per key, use `add` of a {@link Store}.
  *
- * Each `add` counts exactly once, also under contention and after crashes. Its outcome is unknown (`OUTCOME_UNKNOWN`) only if `signal`
- * was aborted, the session or the replica has ended, or a server that checks only versions has applied the write to a recreated znode.
+ * Each `add` counts exactly once, also under contention and after crashes. Its outcome is unknown
+ * (`OUTCOME_UNKNOWN`) only if `signal` was aborted, the session or the replica has ended, or a
+ * server that checks only versions has applied the write to a recreated znode.
  *
- * The calls of one session take effect in their order, and concurrent additions share a write. Processes that add at the same time are
- * served in order, through a queue below `/counters`. The znode holds the value as decimal text. If the znode is deleted, the count
- * starts at 0 again. If an ACL protects the counter, that queue admits only its writers.
+ * The calls of one session take effect in their order, and concurrent additions share a write.
+ * Processes that add at the same time are served in order, through a queue below `/counters`. The
+ * znode holds the value as decimal text. If the znode is deleted, the count starts at 0 again. If
+ * an ACL protects the counter, that queue admits only its writers.
  *
- * `value` may not yet include the latest writes of other processes: call `await counter.ready()` first if it must. A client caches the
- * znode from `ready` until `close`. Only `value` needs that cache.
+ * `value` may not yet include the latest writes of other processes: call `await counter.ready()`
+ * first if it must. A client caches the znode from `ready` until `close`. Only `value` needs that
+ * cache.
  *
  * @example
  * ```ts
@@ -69,15 +74,22 @@ export class Counter {
   readonly #session: Coordinator
   readonly #znode: CounterZnode
   #mirror: Mirror | undefined
-  /** On a client: the stat at the latest read. The name of the queue of additions is derived from it. */
+  /**
+   * On a client: the stat at the latest read. The name of the queue of additions is derived from
+   * it.
+   */
   #lastStat: Stat | undefined
-  /** On a client: the ACL that was fetched last, with the znode's stat and the session's credentials at that time. */
+  /**
+   * On a client: the ACL that was fetched last, with the znode's stat and the session's credentials
+   * at that time.
+   */
   #fetchedAcl:
     | { readonly acl: readonly Acl[]; readonly stat: Stat; readonly auth: unknown }
     | undefined
 
   /**
-   * Creates an object for the counter at `path`. It sends no request: the first `add` or `set` creates the znode.
+   * Creates an object for the counter at `path`. It sends no request: the first `add` or `set`
+   * creates the znode.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) for an invalid path.
    */
@@ -97,7 +109,8 @@ export class Counter {
    * The current value from this process's memory; 0 if the znode does not exist.
    *
    * @throws ZooKeeperError `BAD_DATA` if the data is not a safe integer.
-   * @throws The error of `session.getDataSync` if the read fails, for example after the session has ended.
+   * @throws The error of `session.getDataSync` if the read fails, for example after the session has
+   *   ended.
    * @throws ZooKeeperError `CONNECTION_LOSS` on a client before `ready` and after `close`.
    */
   get value(): number {
@@ -107,7 +120,10 @@ export class Counter {
     return this.#read().value
   }
 
-  /** Resolves with a value that includes all additions committed before the call. From then on a client can read `value`. */
+  /**
+   * Resolves with a value that includes all additions committed before the call. From then on a
+   * client can read `value`.
+   */
   ready(options?: RequestOptions): Promise<number> {
     return quiet(this.#session, options?.signal, this.#ready(options))
   }
@@ -125,7 +141,10 @@ export class Counter {
     })
   }
 
-  /** Drops a client's cache of the znode, which `value` needs. `add` and `set` still work. On a replica, a counter need not be closed. */
+  /**
+   * Drops a client's cache of the znode, which `value` needs. `add` and `set` still work. On a
+   * replica, a counter need not be closed.
+   */
   close(): void {
     if (this.#mirror === undefined) return
     dropped.unregister(this)
@@ -139,14 +158,16 @@ export class Counter {
   }
 
   /**
-   * Atomically adds the integer `n`, which may be negative. Concurrent calls each get their own sum. An abort ends only its own call:
-   * with the signal's reason if the addition has certainly not counted, and otherwise with `OUTCOME_UNKNOWN`.
+   * Atomically adds the integer `n`, which may be negative. Concurrent calls each get their own
+   * sum. An abort ends only its own call: with the signal's reason if the addition has certainly
+   * not counted, and otherwise with `OUTCOME_UNKNOWN`.
    *
-   * If the counter's ACL has passwords, a client needs the permission `ADMIN` to queue its additions. Without it, processes with a lower
-   * latency can keep the client waiting.
+   * If the counter's ACL has passwords, a client needs the permission `ADMIN` to queue its
+   * additions. Without it, processes with a lower latency can keep the client waiting.
    *
    * @returns The value after this addition.
-   * @throws TypeError (`BAD_ARGUMENTS`) if `n` or the sum is not a safe integer; then the count is unchanged.
+   * @throws TypeError (`BAD_ARGUMENTS`) if `n` or the sum is not a safe integer; then the count is
+   *   unchanged.
    * @throws ZooKeeperError `BAD_DATA` if the znode's data is not a safe integer.
    */
   add(n: number, options?: RequestOptions): Promise<number> {
@@ -194,7 +215,8 @@ export class Counter {
     first: AbortSignal | undefined,
   ): Promise<Attempt> {
     const session = this.#session
-    // A replica reads without an await, so that its first attempt is sent before later requests of the session.
+    // A replica reads without an await, so that its first attempt is sent before later requests of
+    // the session.
     const fetched = session.hasWholeTree ? undefined : await this.#fetch(first)
     const count = fetched ?? this.#read()
     const { stat } = count
@@ -261,7 +283,10 @@ export class Counter {
     return this.#parse(textOf(this.#session, this.path))
   }
 
-  /** Reads the znode and its queue of additions from the server. From the second call on, both reads share a round trip. */
+  /**
+   * Reads the znode and its queue of additions from the server. From the second call on, both reads
+   * share a round trip.
+   */
   async #fetch(signal: AbortSignal | undefined): Promise<Count & { readonly isShared: boolean }> {
     const session = this.#session
     for (;;) {
@@ -309,8 +334,9 @@ function checkCount(what: string, value: unknown): void {
 }
 
 /**
- * The outcome of one attempt: the sum, or why nothing was added. `overtaken`: another process has changed the counter first. `unqueued`:
- * the queue of additions has not applied it. `undefined`: the znode or its ACL has changed, or there was no attempt yet.
+ * The outcome of one attempt: the sum, or why nothing was added. `overtaken`: another process has
+ * changed the counter first. `unqueued`: the queue of additions has not applied it. `undefined`:
+ * the znode or its ACL has changed, or there was no attempt yet.
  */
 type Attempt = number | 'overtaken' | 'unqueued' | undefined
 
@@ -354,15 +380,19 @@ function callCounter(call: CounterCall): Promise<number | undefined> {
 }
 
 /**
- * The pending calls of one session for one counter. They take effect in their order, with one write at a time. Consecutive additions
- * share a write, and each gets the sum that it would have got alone.
+ * The pending calls of one session for one counter. They take effect in their order, with one write
+ * at a time. Consecutive additions share a write, and each gets the sum that it would have got
+ * alone.
  */
 class CounterCalls {
   /** In the order of the calls. */
   readonly #pending = new Set<Pending>()
   /** The calls of the write that is in flight. */
   readonly #sent = new Set<Pending>()
-  /** The signal that may cancel that write. It is set only if all calls of the write have the same signal. */
+  /**
+   * The signal that may cancel that write. It is set only if all calls of the write have the same
+   * signal.
+   */
   #signal: AbortSignal | undefined
   #last: Attempt
 
@@ -411,7 +441,10 @@ class CounterCalls {
     this.#sent.clear()
   }
 
-  /** Batches the first addition with the following ones, while the sums are safe integers. An unsafe first one is left to `checked`. */
+  /**
+   * Batches the first addition with the following ones, while the sums are safe integers. An unsafe
+   * first one is left to `checked`.
+   */
   #choose(first: CounterCall, value: number): Addition {
     let amount = 0
     for (const pending of this.#pending) {
@@ -429,9 +462,9 @@ class CounterCalls {
   }
 
   /**
-   * Gives each addition of the write its own sum. Another process may have changed the value before this write, so that an intermediate
-   * sum is not a safe integer. That addition then counts after the others. One of the remaining additions always fits, because their
-   * total does.
+   * Gives each addition of the write its own sum. Another process may have changed the value before
+   * this write, so that an intermediate sum is not a safe integer. That addition then counts after
+   * the others. One of the remaining additions always fits, because their total does.
    */
   #resolveAdditions(sum: number): void {
     let amount = 0

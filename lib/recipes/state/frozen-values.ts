@@ -1,7 +1,8 @@
 /**
- * Values of stores and settings are frozen, because all readers of a process share them. Outside strict mode, JavaScript
- * ignores an assignment to a frozen object without an error. So an `update` whose function changes its argument is repeated with
- * a copy, and a write that may have lost such an assignment causes a warning.
+ * Values of stores and settings are frozen, because all readers of a process share them. Outside
+ * strict mode, JavaScript ignores an assignment to a frozen object without an error. So an `update`
+ * whose function changes its argument is repeated with a copy, and a write that may have lost such
+ * an assignment causes a warning.
  */
 import { warnOnce } from '../../app/api/warning.js'
 import { ignore } from '../../app/api/ignored-errors.js'
@@ -13,10 +14,11 @@ const FROZEN_MESSAGE =
   /read.?only property|not extensible|(cannot|unable to) (delete|redefine|remove) prop/i
 
 /**
- * Wraps the function of an `update`, so that it may modify its argument. The function first gets the frozen value, because programs
- * compare its parts by identity with those of earlier reads. If the function may have tried to modify that value, it runs again with a
- * copy. For a caller in strict mode, the second run happens only after an error, because it could otherwise needlessly repeat a function
- * that is slow or has side effects.
+ * Wraps the function of an `update`, so that it may modify its argument. The function first gets
+ * the frozen value, because programs compare its parts by identity with those of earlier reads. If
+ * the function may have tried to modify that value, it runs again with a copy. For a caller in
+ * strict mode, the second run happens only after an error, because it could otherwise needlessly
+ * repeat a function that is slow or has side effects.
  *
  * @param method The name of the method of `prototype` that the program has called.
  */
@@ -102,7 +104,10 @@ function isFrozenError(error: unknown): boolean {
 
 /** A copy of a value, which the function of an `update` may change. */
 class Draft<T> {
-  /** Arrays and plain objects are copied. Other objects, which only `validate` can have made, are shared with the original. */
+  /**
+   * Arrays and plain objects are copied. Other objects, which only `validate` can have made, are
+   * shared with the original.
+   */
   readonly value: T
   /** The copy of each array and plain object. */
   readonly #copies = new Map<unknown, Fields>()
@@ -150,8 +155,9 @@ function isPlain(value: unknown): value is object {
 }
 
 /**
- * Warns that an assignment may have been lost. Call this when a program writes the very object that it has read. In strict mode an
- * assignment to that object would have thrown, so such a caller means to write the same value again, and gets no warning.
+ * Warns that an assignment may have been lost. Call this when a program writes the very object that
+ * it has read. In strict mode an assignment to that object would have thrown, so such a caller
+ * means to write the same value again, and gets no warning.
  *
  * @param method The name of the method of `prototype` that the program has called.
  */
@@ -170,7 +176,10 @@ export function checkWriteBack<Name extends string>(
   )
 }
 
-/** True if the caller of `method` is not in strict mode. V8's stack trace API exposes a frame's function only in that case. */
+/**
+ * True if the caller of `method` is not in strict mode. V8's stack trace API exposes a frame's
+ * function only in that case.
+ */
 function isCallerSloppy(method: (...args: never[]) => unknown): boolean {
   const saved = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace')
   const prepare = (_: Error, frames: NodeJS.CallSite[]): boolean =>

@@ -1,7 +1,7 @@
 /**
- * Implements `Config.set`: an upsert of a znode that keeps the order of a session's calls. Each write is sent at once, without waiting
- * for earlier ones. If a write must be retried because the znode or its parent was missing, later calls wait, and are then all sent
- * together with the retry.
+ * Implements `Config.set`: an upsert of a znode that keeps the order of a session's calls. Each
+ * write is sent at once, without waiting for earlier ones. If a write must be retried because the
+ * znode or its parent was missing, later calls wait, and are then all sent together with the retry.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
@@ -88,7 +88,8 @@ class Overwrites {
     const calls = [...this.#waiting].sort((left, right) => left.number - right.number)
     this.#waiting.clear()
     for (const call of calls) {
-      // A later write has succeeded, because another process has created the znode in between. This one counts as overwritten by it.
+      // A later write has succeeded, because another process has created the znode in between. This
+      // one counts as overwritten by it.
       if (call.number < this.#written.number) call.answer.resolve(this.#written.version)
       else void this.#send(call, this.#running === 0)
     }
@@ -99,7 +100,8 @@ class Overwrites {
   async #tryWrite({ data, version, signal }: Write, creates: boolean): Promise<number | undefined> {
     const [session, path] = [this.#session, this.#path]
     const setting = session.patient.setData(path, data, version, { signal })
-    // The create is sent without waiting for the response to `setData`, so that the write keeps its place in the session's order.
+    // The create is sent without waiting for the response to `setData`, so that the write keeps its
+    // place in the session's order.
     const creating = creates ? handled(session.patient.create(path, data, { signal })) : undefined
     try {
       const stat = await setting

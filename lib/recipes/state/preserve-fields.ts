@@ -1,9 +1,11 @@
 /**
- * Implements the option `preserve` of `Store` and `Config`. `validate` can hide stored fields from the function of an `update`, as an
- * older schema does after a rollback. Writing that function's result would then lose those fields. With `preserve`, a three-way merge
- * puts them back, and the update rejects if the merge is ambiguous. Without the option, a warning reports the loss.
+ * Implements the option `preserve` of `Store` and `Config`. `validate` can hide stored fields from
+ * the function of an `update`, as an older schema does after a rollback. Writing that function's
+ * result would then lose those fields. With `preserve`, a three-way merge puts them back, and the
+ * update rejects if the merge is ambiguous. Without the option, a warning reports the loss.
  *
- * The three inputs are `stored` (the stored JSON), `seen` (what `validate` made of it) and `next` (the function's result).
+ * The three inputs are `stored` (the stored JSON), `seen` (what `validate` made of it) and `next`
+ * (the function's result).
  */
 import { isBytes } from '../../core/base/kind.js'
 import { refusalError } from '../../app/api/refusal.js'
@@ -18,9 +20,10 @@ const WARNINGS_MAX = 20
 /** The option that protects stored data from a process with an older schema. */
 export interface PreserveOptions {
   /**
-   * If true, `update` keeps the stored fields that `validate` leaves out, as an older schema does after a rollback. The update rejects
-   * with `BAD_DATA` if it cannot tell where those fields belong, or if a store's `validate` refuses the stored value. If false, the
-   * fields are dropped, and a warning reports the loss.
+   * If true, `update` keeps the stored fields that `validate` leaves out, as an older schema does
+   * after a rollback. The update rejects with `BAD_DATA` if it cannot tell where those fields
+   * belong, or if a store's `validate` refuses the stored value. If false, the fields are dropped,
+   * and a warning reports the loss.
    *
    * @default false
    */
@@ -37,16 +40,24 @@ type Fields = Record<string, unknown>
 
 /** An object or an array within a value. */
 interface Part {
-  /** The object itself, as the function of the update has received or returned it. `plain` is its JSON copy, and `text` its JSON. */
+  /**
+   * The object itself, as the function of the update has received or returned it. `plain` is its
+   * JSON copy, and `text` its JSON.
+   */
   readonly object: unknown
   readonly plain: object
   readonly text: string
-  /** The property names that lead to this part. All items of an array have the character 0 as their name. */
+  /**
+   * The property names that lead to this part. All items of an array have the character 0 as their
+   * name.
+   */
   readonly at: string
   readonly hasHidden: boolean
 }
 
-/** The warnings of lost data that a session has emitted. Each of its namespaces counts separately. */
+/**
+ * The warnings of lost data that a session has emitted. Each of its namespaces counts separately.
+ */
 class LossWarnings {
   readonly #messages = new WeakMap<Coordinator, Set<string>>()
 
@@ -58,7 +69,10 @@ class LossWarnings {
   }
 }
 
-/** Call this before an update overwrites a value that `validate` refuses. Warns, or throws `BAD_DATA` with the option `preserve`. */
+/**
+ * Call this before an update overwrites a value that `validate` refuses. Warns, or throws
+ * `BAD_DATA` with the option `preserve`.
+ */
 export function beforeReplacingInvalid(context: UpdateContext): void {
   if (context.preserve === true) throw refusal(context, "'validate' refuses the stored value")
   warnOfLoss(context, "a stored value that 'validate' refuses")
@@ -91,7 +105,8 @@ export function preserving(
         warnOfLoss(context, "stored fields that 'validate' leaves out")
       return next
     }
-    // A preserved field must not change the value that readers get, which could happen if `validate` renames that field.
+    // A preserved field must not change the value that readers get, which could happen if
+    // `validate` renames that field.
     const read = (value: unknown): unknown => tryCopy(validate(tryCopy(value)))
     const wanted = read(plain)
     const isClear = whole !== undefined && !movesHidden(parts, partsOf(next, plain))
@@ -103,7 +118,10 @@ export function preserving(
   }
 }
 
-/** Applies the change from `seen` to `next` to `stored`. Returns `undefined` if the result is ambiguous. */
+/**
+ * Applies the change from `seen` to `next` to `stored`. Returns `undefined` if the result is
+ * ambiguous.
+ */
 function merge(stored: unknown, seen: unknown, next: unknown): unknown {
   if (isFields(stored) && isFields(seen) && isFields(next)) {
     const fields = new Map(Object.entries(next))
@@ -121,7 +139,10 @@ function merge(stored: unknown, seen: unknown, next: unknown): unknown {
   return isSame(seen, next) ? stored : undefined
 }
 
-/** Merges arrays. Items have no names, so only an unchanged item can be matched with its stored form. */
+/**
+ * Merges arrays. Items have no names, so only an unchanged item can be matched with its stored
+ * form.
+ */
 function mergeItems(stored: unknown[], seen: unknown[], next: unknown[]): unknown {
   const unused = new Map<string, number[]>(seen.map((item) => [toJson(item), []]))
   for (const [at, item] of seen.entries()) unused.get(toJson(item))!.push(at)
@@ -130,7 +151,8 @@ function mergeItems(stored: unknown[], seen: unknown[], next: unknown[]): unknow
   const [hasNew, remaining] = [sources.includes(undefined), new Set(texts)]
   for (const [at, item] of seen.entries()) {
     const text = toJson(item)
-    // A missing item may have been edited into a new one. Among equal items, it is unknown which one was removed.
+    // A missing item may have been edited into a new one. Among equal items, it is unknown which
+    // one was removed.
     const isInDoubt = unused.get(text)!.length > 0 && (hasNew || remaining.has(text))
     if (isInDoubt && hides(stored[at], item)) return undefined
   }
@@ -155,8 +177,8 @@ function partsOf(object: unknown, plain: unknown, stored?: unknown, at = ''): Pa
 }
 
 /**
- * True if the update seems to have moved a part with hidden fields. `merge` matches by name, so it cannot follow a part that is renamed
- * or enters another array.
+ * True if the update seems to have moved a part with hidden fields. `merge` matches by name, so it
+ * cannot follow a part that is renamed or enters another array.
  */
 function movesHidden(before: Part[], after: Part[]): boolean {
   const [left, added] = [without(before, after, stateOf), without(after, before, stateOf)]
@@ -188,7 +210,10 @@ function without(parts: Part[], others: Part[], keyOf: (part: Part) => string): 
   return parts.filter((part) => !keys.has(keyOf(part)))
 }
 
-/** True if `seen` lacks or replaces anything of `stored`. A default value that `validate` has added does not count. */
+/**
+ * True if `seen` lacks or replaces anything of `stored`. A default value that `validate` has added
+ * does not count.
+ */
 function hides(stored: unknown, seen: unknown): boolean {
   if (!areAlike(stored, seen)) return stored !== seen
   return Object.entries(stored as Fields).some(([name, value]) =>

@@ -1,12 +1,15 @@
 /**
- * Decides how large a *key set*, the keys of one store or rate limiter, may become. Untrusted users can choose the keys, so no set may
- * fill the heap or the replicated state, and each set leaves free space for the others. The writing process decides, so the limits are
- * not part of the stored format.
+ * Decides how large a *key set*, the keys of one store or rate limiter, may become. Untrusted users
+ * can choose the keys, so no set may fill the heap or the replicated state, and each set leaves
+ * free space for the others. The writing process decides, so the limits are not part of the stored
+ * format.
  *
- * All sets share one budget in the heap, and one in the state (common/budgets.ts). A set is full when the free part of a budget is less
- * than a quarter of the set's own size; a large set that evicts (a *cache*) also leaves the last eighth free. A reserve of a further
- * eighth serves existing keys, tiny stores and small rate limits. No set is full below its assured size (key-shares.ts). While a member
- * of 0.3.0 is running, the limits of that release apply too (key-old-limits.ts).
+ * All sets share one budget in the heap, and one in the state (common/budgets.ts). A set is full
+ * when the free part of a budget is less than a quarter of the set's own size; a large set that
+ * evicts (a *cache*) also leaves the last eighth free. A reserve of a further eighth serves
+ * existing keys, tiny stores and small rate limits. No set is full below its assured size
+ * (key-shares.ts). While a member of 0.3.0 is running, the limits of that release apply too
+ * (key-old-limits.ts).
  */
 import { refusalError } from '../../app/api/refusal.js'
 import { warn } from '../../app/api/warning.js'
@@ -22,7 +25,10 @@ import { log } from './key-log.js'
 const SPARE_SHARE = 1 / 4
 const EVICTING_SHARE = 7 / 8
 const WITH_RESERVE = 9 / 8
-/** Assured sizes may exceed a budget by this fraction of their pool. Later sets get that much, however large the first set is. */
+/**
+ * Assured sizes may exceed a budget by this fraction of their pool. Later sets get that much,
+ * however large the first set is.
+ */
 const ASSURED_EXCESS_SHARE = 1 / 3
 /** The pool for assured sizes in the state, as a fraction of the state's limit. */
 const STATE_POOL_SHARE = 1 / 3
@@ -31,26 +37,49 @@ const SAVED_BYTES_PER_KEY = 72
 /** A store may use the reserve up to this size, and a rate limit up to this share of the budget. */
 const TINY_BYTES = 64 * 1024
 const SMALL_LIMIT_SHARE = 1 / 16
-/** A cache of up to this share of the budget needs to leave only the same share free. Up to these bytes it may use the reserve. */
+/**
+ * A cache of up to this share of the budget needs to leave only the same share free. Up to these
+ * bytes it may use the reserve.
+ */
 const SMALL_CACHE_SHARE = 1 / 32
 const CACHE_BYTES_MIN = 4096
-/** A budget can shrink after caches have filled it. A store then still gets `BYTES_MIN`, until the budget is exceeded by this factor. */
+/**
+ * A budget can shrink after caches have filled it. A store then still gets `BYTES_MIN`, until the
+ * budget is exceeded by this factor.
+ */
 const BYTES_MIN = 16 * 1024
 const FALLEN_FACTOR = 3 / 2
-/** A set takes at most this share of the state's limit, because a compaction needs room for its batches and two checkpoints. */
+/**
+ * A set takes at most this share of the state's limit, because a compaction needs room for its
+ * batches and two checkpoints.
+ */
 export const OWN_STATE_SHARE: number = 1 / 5
-/** Decoded values may take the free part of the heap's budget, within these shares of that budget. */
+/**
+ * Decoded values may take the free part of the heap's budget, within these shares of that budget.
+ */
 const DECODED_SHARE_MIN = 1 / 32
 const DECODED_SHARE_MAX = 1 / 6
-/** A compaction keeps its set's old rows in the heap. Idle compactions wait while running ones take more than this share of the budget. */
+/**
+ * A compaction keeps its set's old rows in the heap. Idle compactions wait while running ones take
+ * more than this share of the budget.
+ */
 const COMPACTING_SHARE = 1 / 16
-/** An eviction shrinks a set to this fraction of its limit, so that not every batch needs an eviction. */
+/**
+ * An eviction shrinks a set to this fraction of its limit, so that not every batch needs an
+ * eviction.
+ */
 const EVICTED_FULLNESS = 0.99
 /** A set of up to this size stays readable even if the heap overflows. */
 const SPARED_BYTES = 256 * 1024
-/** Dropping one set does not free the memory of the others. So this fraction of their size must stay free. */
+/**
+ * Dropping one set does not free the memory of the others. So this fraction of their size must stay
+ * free.
+ */
 const MARGIN_SHARE = 1 / 8
-/** This many bytes of long values are moved out of the heap when less than `MOVING_SHARE` of the heap is free. */
+/**
+ * This many bytes of long values are moved out of the heap when less than `MOVING_SHARE` of the
+ * heap is free.
+ */
 const MOVED_BYTES = 4 * 1024 * 1024
 const MOVING_SHARE = 1 / 8
 const MAP_ENTRY_BYTES = 28
@@ -60,7 +89,9 @@ const REARM_FULLNESS = 0.7
 
 interface Measure {
   readonly limit: Size
-  /** The set's size as a fraction of its limit, in the heap or in the state, whichever is fuller. */
+  /**
+   * The set's size as a fraction of its limit, in the heap or in the state, whichever is fuller.
+   */
   readonly fullness: number
   /** True if the values of existing keys may become longer. */
   readonly mayGrow: boolean
@@ -82,7 +113,10 @@ interface Growth extends Size {
   keys: number
 }
 
-/** The accounts of the sets in the heap. They belong to the thread, because all its sessions share that heap. */
+/**
+ * The accounts of the sets in the heap. They belong to the thread, because all its sessions share
+ * that heap.
+ */
 const thread = {
   /** Empty if the heap has no limit. */
   capacities: new Set<KeyCapacity>(),
@@ -96,7 +130,10 @@ const thread = {
 export class KeyCapacity {
   /** True if an object of this process uses the keys with the option `evict`. */
   evicts = false
-  /** True if the keys are the counters of a rate limit, which would limit nothing if it had no space for them. */
+  /**
+   * True if the keys are the counters of a rate limit, which would limit nothing if it had no space
+   * for them.
+   */
   isLimit: boolean
   /** True if this set had more of the heap than all others together when it overflowed. */
   hasFilledHeap = false
@@ -112,7 +149,9 @@ export class KeyCapacity {
   #counted: Size = { bytes: 0, heapBytes: 0 }
   /** The growth that in-flight commands will cause. */
   readonly #inFlight: Growth = { bytes: 0, heapBytes: 0, keys: 0 }
-  /** The size that evictions allow: the limit, or the lowest size of a set that was found above it. */
+  /**
+   * The size that evictions allow: the limit, or the lowest size of a set that was found above it.
+   */
   readonly #allowed: Size = { bytes: Infinity, heapBytes: Infinity }
   #isClosed = false
 
@@ -131,7 +170,9 @@ export class KeyCapacity {
     return bytes <= COMPACTING_SHARE * heapBudget.bytesFor(this.#keySet.session)
   }
 
-  /** Counts the set as being compacted. Returns the function to call when the compaction has ended. */
+  /**
+   * Counts the set as being compacted. Returns the function to call when the compaction has ended.
+   */
   beginCompaction(): () => void {
     const { session } = this.#keySet
     const add = (bytes: number): void => {
@@ -145,9 +186,11 @@ export class KeyCapacity {
   }
 
   /**
-   * Updates the budgets. Call this after the table has changed, and with `undefined` if the keys cannot be read.
+   * Updates the budgets. Call this after the table has changed, and with `undefined` if the keys
+   * cannot be read.
    *
-   * @throws ZooKeeperError `QUOTA_EXCEEDED` if the heap cannot hold the table. Its writers may have had a larger heap.
+   * @throws ZooKeeperError `QUOTA_EXCEEDED` if the heap cannot hold the table. Its writers may have
+   *   had a larger heap.
    */
   count(table: KeyTable | undefined): void {
     if (this.#isClosed) return
@@ -169,7 +212,8 @@ export class KeyCapacity {
   }
 
   /**
-   * Call this before keys are added. A `Map` doubles in one step at each power of two, which can crash the process.
+   * Call this before keys are added. A `Map` doubles in one step at each power of two, which can
+   * crash the process.
    *
    * @throws Like `count`.
    */
@@ -198,8 +242,9 @@ export class KeyCapacity {
   }
 
   /**
-   * Moves some long values out of the heap, once each time that the heap fills up. Release 0.2.0 could fill the heap completely, and its
-   * code needed less memory. Today's smaller rows make up for that difference, unless the values are long.
+   * Moves some long values out of the heap, once each time that the heap fills up. Release 0.2.0
+   * could fill the heap completely, and its code needed less memory. Today's smaller rows make up
+   * for that difference, unless the values are long.
    */
   #moveValues(): void {
     const { session } = this.#keySet
@@ -221,7 +266,10 @@ export class KeyCapacity {
     this.#isClosed = true
   }
 
-  /** Call this when a row caches the decoded value of `text`. If the decoded values take too much memory, all of them are dropped. */
+  /**
+   * Call this when a row caches the decoded value of `text`. If the decoded values take too much
+   * memory, all of them are dropped.
+   */
   onDecoded(text: string): void {
     thread.decodedBytes += 96 + 4 * text.length
     const budget = heapBudget.bytesFor(this.#keySet.session)
@@ -232,7 +280,10 @@ export class KeyCapacity {
       for (const row of capacity.#table?.rows.values() ?? []) row.decoded = undefined
   }
 
-  /** Reserves capacity for commands that are sent without waiting for earlier ones. Returns the function that releases it. */
+  /**
+   * Reserves capacity for commands that are sent without waiting for earlier ones. Returns the
+   * function that releases it.
+   */
   reserve(commands: readonly Command[]): () => void {
     const { bytes, heapBytes, keys } = this.#growthBy(commands)
     const add = (sign: 1 | -1): void => {
@@ -245,8 +296,8 @@ export class KeyCapacity {
   }
 
   /**
-   * Emits the warning near the limit. For a full set, returns a function that gives the error for each command that does not fit. Returns
-   * `undefined` if all commands fit.
+   * Emits the warning near the limit. For a full set, returns a function that gives the error for
+   * each command that does not fit. Returns `undefined` if all commands fit.
    */
   refusals(): ((command: Command) => Error | undefined) | undefined {
     const { fullness, mayGrow, describe } = this.#measure()
@@ -278,8 +329,9 @@ export class KeyCapacity {
   }
 
   /**
-   * Returns how many of the newest keys may stay after these commands; `undefined` if all may. A set that was found above
-   * its limit shrinks only by the size of the commands, so that one write never deletes much of what was stored.
+   * Returns how many of the newest keys may stay after these commands; `undefined` if all may. A
+   * set that was found above its limit shrinks only by the size of the commands, so that one write
+   * never deletes much of what was stored.
    */
   keysThatFit(commands: readonly Command[]): number | undefined {
     const { fullness, limit, mayGrow, describe } = this.#measure()
@@ -304,7 +356,8 @@ export class KeyCapacity {
       heapBytes -= heapBytesOf(row)
       count -= 1
     }
-    // A rate limiter's commands add their keys after the eviction, which uses one dummy key (key-writes.ts).
+    // A rate limiter's commands add their keys after the eviction, which uses one dummy key
+    // (key-writes.ts).
     if (this.#keySet.kind === 'limits') return count + 1
     const shareOver = Math.max(bytes / growth.bytes, heapBytes / growth.heapBytes, 0)
     return Math.max(count + Math.floor((1 - shareOver) * growth.keys), 1)
@@ -329,7 +382,8 @@ export class KeyCapacity {
     if (budget === Infinity) return Infinity
     const freeOf = (share: number): number => share * budget - othersBytes
     const hardLimit = hardLimitOf(memory)
-    // The assured sizes of later sets must fit too, because V8 can abort a busy process whose heap is 80 % full.
+    // The assured sizes of later sets must fit too, because V8 can abort a busy process whose heap
+    // is 80 % full.
     const unassured = Math.min(
       ((this.evicts ? EVICTING_SHARE : 1) * spareBytes - othersBytes) / (1 + SPARE_SHARE),
       WITH_RESERVE * spareBytes - othersBytes - own.owedBytes(poolBytes, this.evicts),
@@ -380,7 +434,8 @@ export class KeyCapacity {
         old.limitIn('heapBytes', ofHeap.poolBytes, this.evicts),
       )
     }
-    // A set's limit shrinks while other sets grow, so the reserve for existing keys does not depend on that limit.
+    // A set's limit shrinks while other sets grow, so the reserve for existing keys does not depend
+    // on that limit.
     const hasReserve =
       own.bytes < Math.min(WITH_RESERVE * ownBytesMax, hardLimitOf(ofState)) &&
       own.heapBytes < hardLimitOf(ofHeap) &&
@@ -400,7 +455,10 @@ export class KeyCapacity {
   }
 }
 
-/** The bytes that the other sets leave of the budget plus its reserve, or of the space for assured sizes if that is greater. */
+/**
+ * The bytes that the other sets leave of the budget plus its reserve, or of the space for assured
+ * sizes if that is greater.
+ */
 function hardLimitOf({ budget, spareBytes, poolBytes, othersBytes }: Memory): number {
   if (budget === Infinity) return Infinity
   return (

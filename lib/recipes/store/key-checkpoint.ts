@@ -1,6 +1,7 @@
 /**
- * Loads a checkpoint, which is a snapshot of all keys of a store or rate limiter, into an empty table. The work is split into slices so
- * that the event loop can run in between. key-znodes.ts has the format, and key-compaction.ts writes checkpoints.
+ * Loads a checkpoint, which is a snapshot of all keys of a store or rate limiter, into an empty
+ * table. The work is split into slices so that the event loop can run in between. key-znodes.ts has
+ * the format, and key-compaction.ts writes checkpoints.
  */
 import type { ReplyCache } from './key-replies.js'
 import type { KeyCapacity } from './key-capacity.js'
@@ -22,7 +23,9 @@ interface Target {
   readonly base: number
 }
 
-/** Loads the checkpoint step by step. Each step yields the amount of work that it has done, in keys. */
+/**
+ * Loads the checkpoint step by step. Each step yields the amount of work that it has done, in keys.
+ */
 export function* readCheckpoint(keySet: KeySetRef, target: Target): Generator<number, void> {
   const { session } = keySet
   const { table, capacity, base } = target

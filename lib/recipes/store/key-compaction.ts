@@ -1,7 +1,8 @@
 /**
- * Log compaction for a store or rate limiter: replaces the batches of commands by a checkpoint, which is a snapshot of all keys
- * (key-znodes.ts). An ephemeral serves as a lock, so that one session compacts at a time. Each write checks that lock, so a session that
- * has lost it can write no more. The znodes describe the same keys after each step, so a process may crash at any point.
+ * Log compaction for a store or rate limiter: replaces the batches of commands by a checkpoint,
+ * which is a snapshot of all keys (key-znodes.ts). An ephemeral serves as a lock, so that one
+ * session compacts at a time. Each write checks that lock, so a session that has lost it can write
+ * no more. The znodes describe the same keys after each step, so a process may crash at any point.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { assert } from '../../core/base/assert.js'
@@ -34,7 +35,10 @@ import { log } from './key-log.js'
 
 /** A checkpoint's part has at most this many UTF-16 code units, unless it has a single item. */
 const PART_UNITS_MAX = 256 * 1024
-/** A reading client may block an overdue compaction for this time, and until the batches take this fraction of the state's limit. */
+/**
+ * A reading client may block an overdue compaction for this time, and until the batches take this
+ * fraction of the state's limit.
+ */
 const HOLD_MS_MAX = 3000
 const HOLD_SHARE = 1 / 10
 const MOVED_BATCHES_MAX = 100
@@ -42,7 +46,8 @@ const MOVED_BATCHES_MAX = 100
 /**
  * Takes the lock, writes a checkpoint, and deletes the znodes that it replaces.
  *
- * @param acked The position of a batch whose results this process has received, and now acknowledges.
+ * @param acked The position of a batch whose results this process has received, and now
+ *   acknowledges.
  * @throws ZooKeeperError `NODE_EXISTS` if another session is compacting, or the error of a write.
  */
 export async function compact(
@@ -55,7 +60,8 @@ export async function compact(
   const lock = lockPath(keySet)
   if (keySet.mirror?.isKnown === false) await keySet.mirror.prepare()
   const sentAt = session.clock.wall()
-  // The empty batch removes the expired keys, and gives the checkpoint a position that no other has.
+  // The empty batch removes the expired keys, and gives the checkpoint a position that no other
+  // has.
   const [made] = await send(keySet, [
     op.create(lock, '', { ephemeral: true }),
     createBatch(keySet, [], acked),
@@ -68,7 +74,8 @@ export async function compact(
     // The table and the list of znodes must be from the same point in time.
     if (keySet.mirror?.isExact === false) throw notReady(keySet.path)
     const table = copy.read()
-    // Batches are still applied while the checkpoint is written, so their commands must not modify the rows in place.
+    // Batches are still applied while the checkpoint is written, so their commands must not modify
+    // the rows in place.
     table.keepsRows = true
     await replaceBatches(keySet, copy, czxid).finally(() => (table.keepsRows = false))
   } catch (error) {
@@ -81,7 +88,10 @@ export async function compact(
   }
 }
 
-/** Deletes the parts of a checkpoint without a head. They would keep the state full until the next compaction. */
+/**
+ * Deletes the parts of a checkpoint without a head. They would keep the state full until the next
+ * compaction.
+ */
 async function deleteParts(keySet: KeySetRef, czxid: number): Promise<void> {
   if (keySet.mirror?.isExact === false) return
   const { others } = listKeysZnodes(keySet)
@@ -93,8 +103,8 @@ async function deleteParts(keySet: KeySetRef, czxid: number): Promise<void> {
 }
 
 /**
- * Deletes the compaction lock if a reading client (key-mirror.ts) has held it for too long, or if the batches take too much of the state.
- * Never rejects.
+ * Deletes the compaction lock if a reading client (key-mirror.ts) has held it for too long, or if
+ * the batches take too much of the state. Never rejects.
  */
 export async function breakHold(keySet: KeySetRef, { table, logBytes }: KeyCopy): Promise<void> {
   const { session } = keySet
@@ -115,7 +125,8 @@ export async function breakHold(keySet: KeySetRef, { table, logBytes }: KeyCopy)
 }
 
 /**
- * Deletes all keys if they do not fit into this process's heap. To other processes this looks like a manual deletion of the znodes.
+ * Deletes all keys if they do not fit into this process's heap. To other processes this looks like
+ * a manual deletion of the znodes.
  *
  * @param begin Called right before the first write. If it returns false, the keys are not deleted.
  */
@@ -152,15 +163,19 @@ async function catchUp({ mirror }: KeySetRef, copy: KeyCopy): Promise<void> {
   } while (mirror?.isKnown === false && mirror.stat !== undefined)
 }
 
-/** @param czxid The czxid of the lock. If the path is deleted, another session can create a lock of the same name. */
+/**
+ * @param czxid The czxid of the lock. If the path is deleted, another session can create a lock of
+ *   the same name.
+ */
 async function replaceBatches(keySet: KeySetRef, copy: KeyCopy, czxid: number): Promise<void> {
   const { path } = keySet
   const { rows, time, shiftMs } = copy.table
   dropReplies(keySet, copy.replies, time)
   const { base } = copy
   const { batches, others } = listKeysZnodes(keySet)
-  // After an import has reset the sequence number, the checkpoint moves to a lower position. It must then replace all batches in one multi,
-  // or the remaining ones would be applied a second time. So a long log is first compacted at its current position.
+  // After an import has reset the sequence number, the checkpoint moves to a lower position. It
+  // must then replace all batches in one multi, or the remaining ones would be applied a second
+  // time. So a long log is first compacted at its current position.
   const isMoved =
     copy.isSequenceLow && (batches.length <= MOVED_BATCHES_MAX || copy.position === base)
   const position = isMoved ? nextPosition(keySet) - 1 : copy.position
@@ -171,7 +186,10 @@ async function replaceBatches(keySet: KeySetRef, copy: KeyCopy, czxid: number): 
   const write = async (ops: Iterable<Op>): Promise<void> => {
     for (const multi of multisOf(keySet.session, start, ops)) await send(keySet, multi)
   }
-  /** Yields deletions: with `areNeeded`, of the current checkpoint and its log; otherwise of the leftovers of earlier compactions. */
+  /**
+   * Yields deletions: with `areNeeded`, of the current checkpoint and its log; otherwise of the
+   * leftovers of earlier compactions.
+   */
   function* deletions(areNeeded: boolean): Generator<Op> {
     for (const { name, role, position: at } of others)
       if (role !== 'lock' && (at === base) === areNeeded) yield op.delete(joinPath(path, name))
@@ -191,7 +209,8 @@ async function replaceBatches(keySet: KeySetRef, copy: KeyCopy, czxid: number): 
   let texts: string[] = []
   let units = 0
   for (const list of items) {
-    // Popping the rows lets the garbage collector free those that were replaced meanwhile, as soon as they are written.
+    // Popping the rows lets the garbage collector free those that were replaced meanwhile, as soon
+    // as they are written.
     list.reverse()
     for (let item = list.pop(); item !== undefined; item = list.pop()) {
       const text = JSON.stringify('results' in item ? item : fieldsOf(item))
@@ -220,7 +239,10 @@ async function replaceBatches(keySet: KeySetRef, copy: KeyCopy, czxid: number): 
   )
 }
 
-/** Sends a multi without first flushing the store's waiting calls, which must keep waiting for the compaction. */
+/**
+ * Sends a multi without first flushing the store's waiting calls, which must keep waiting for the
+ * compaction.
+ */
 function send({ session }: KeySetRef, ops: readonly Op[]): ReturnType<Coordinator['multi']> {
   return session.scope.held.overtake(() => session.multi(ops))
 }

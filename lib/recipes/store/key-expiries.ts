@@ -1,10 +1,11 @@
 /**
- * The TTL index of a store or rate limiter: a binary min-heap of the rows (keys) that expire. Each row holds its own index, so it costs a
- * quarter of the memory that it would in a `KeyedHeap`.
+ * The TTL index of a store or rate limiter: a binary min-heap of the rows (keys) that expire. Each
+ * row holds its own index, so it costs a quarter of the memory that it would in a `KeyedHeap`.
  *
- * The heap is ordered by *rank*, a lower bound of a row's expiry. `SlotHeap` cannot be used, because it orders values by their own
- * fields. Here the ranks are in a separate array, so that a write can extend an expiry without moving the row, and `expiredAt` lists the
- * expired rows without removing them.
+ * The heap is ordered by *rank*, a lower bound of a row's expiry. `SlotHeap` cannot be used,
+ * because it orders values by their own fields. Here the ranks are in a separate array, so that a
+ * write can extend an expiry without moving the row, and `expiredAt` lists the expired rows without
+ * removing them.
  */
 import { assert } from '../../core/base/assert.js'
 
@@ -17,16 +18,23 @@ export interface Expiring {
 
 export class KeyExpiries<Row extends Expiring> {
   readonly #rows: Row[] = []
-  /** A row's rank is at most its expiry. Most writes extend an expiry, and so need not move the row. */
+  /**
+   * A row's rank is at most its expiry. Most writes extend an expiry, and so need not move the row.
+   */
   readonly #ranks: number[] = []
-  /** False once stored data had an expiry that is not a number. Such ranks have no order that could be asserted. */
+  /**
+   * False once stored data had an expiry that is not a number. Such ranks have no order that could
+   * be asserted.
+   */
   #hasOrder = true
 
   get size(): number {
     return this.#rows.length
   }
 
-  /** Call this for a new or changed row. A row that replaces another must have the old row's `slot`. */
+  /**
+   * Call this for a new or changed row. A row that replaces another must have the old row's `slot`.
+   */
   update(row: Row): void {
     const { slot, expiresAt } = row
     if (typeof expiresAt !== 'number' || Number.isNaN(expiresAt)) this.#hasOrder = false
@@ -65,7 +73,10 @@ export class KeyExpiries<Row extends Expiring> {
     return due.filter(({ expiresAt }) => expiresAt <= now)
   }
 
-  /** Asserts that no expired row is left. Call this after the rows that have expired by `now` were deleted. */
+  /**
+   * Asserts that no expired row is left. Call this after the rows that have expired by `now` were
+   * deleted.
+   */
   checkNoneExpired(now: number): void {
     assert(
       this.size === 0 || this.#ranks[0]! > now || !this.#hasOrder,

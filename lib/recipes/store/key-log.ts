@@ -1,4 +1,7 @@
-/** The debug log of stores and keyed rate limiters. It has counts, but never keys, which are often secrets. */
+/**
+ * The debug log of stores and keyed rate limiters. It has counts, but never keys, which are often
+ * secrets.
+ */
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { Log, errorName } from '../../app/api/log.js'
 import { parentOf } from '../../core/protocol/path.js'
@@ -8,8 +11,9 @@ import { peekStat } from '../common/reads.js'
 export const log: Log = new Log('store')
 
 /**
- * Describes the failure of a batch, a load or a compaction. Two codes come with their message, which names the limit or
- * the znode. Do not pass the error of a single command, whose message has its key.
+ * Describes the failure of a batch, a load or a compaction. Two codes come with their message,
+ * which names the limit or the znode. Do not pass the error of a single command, whose message has
+ * its key.
  */
 export function failureText(error: unknown): string {
   const code = codeOf(error)
@@ -18,7 +22,10 @@ export function failureText(error: unknown): string {
     : errorName(error)
 }
 
-/** Logs the quota that covers a key set, because a refusal does not name it. A client could only find it by a request. */
+/**
+ * Logs the quota that covers a key set, because a refusal does not name it. A client could only
+ * find it by a request.
+ */
 export function logQuota(session: Coordinator, path: string): void {
   if (!log.isEnabled || !session.hasWholeTree) return
   for (let at = session.scope.toTreePath(path); at !== '/'; at = parentOf(at)) {

@@ -1,11 +1,13 @@
 /**
- * A client's cache of the znodes of one store or rate limiter (key-znodes.ts): the children of its path, the path's ACL, and its next
- * sequence number. A replica needs no such cache, because it reads all that from its tree.
+ * A client's cache of the znodes of one store or rate limiter (key-znodes.ts): the children of its
+ * path, the path's ACL, and its next sequence number. A replica needs no such cache, because it
+ * reads all that from its tree.
  *
- * The cached children describe the keys only while the cache is consistent, that is, shows one point in time (`isExact`). Otherwise it
- * could lack both a batch that a compaction has deleted and the checkpoint that replaces the batch. If compactions follow each other
- * within a round trip, the cache never becomes consistent. The client then takes the compaction lock until it has caught up. No writer
- * waits for that lock, and a writer deletes the lock if the log grows too long.
+ * The cached children describe the keys only while the cache is consistent, that is, shows one
+ * point in time (`isExact`). Otherwise it could lack both a batch that a compaction has deleted and
+ * the checkpoint that replaces the batch. If compactions follow each other within a round trip, the
+ * cache never becomes consistent. The client then takes the compaction lock until it has caught up.
+ * No writer waits for that lock, and a writer deletes the lock if the log grows too long.
  */
 import type { Created } from '../../app/api/outcome.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -26,17 +28,28 @@ import { maskedAclError, readAcl, throwUnlessUnknown } from '../common/inherited
 import { INTERRUPTED, ignore, ignoring } from '../../app/api/ignored-errors.js'
 import { log } from './key-log.js'
 
-/** A client that holds the lock releases it after this many round trips without a consistent cache. */
+/**
+ * A client that holds the lock releases it after this many round trips without a consistent cache.
+ */
 const WAITS_MAX = 3
-/** A client leaves compactions to other processes for this long after it could not keep up with them. */
+/**
+ * A client leaves compactions to other processes for this long after it could not keep up with
+ * them.
+ */
 const OUTRUN_MS = 2000
 
-/** The data of a compaction lock that a reading client holds. A writer may delete such a lock, because no checkpoint depends on it. */
+/**
+ * The data of a compaction lock that a reading client holds. A writer may delete such a lock,
+ * because no checkpoint depends on it.
+ */
 export const HOLD = 'hold'
 
 export class KeyMirror {
   acl: readonly Acl[] | undefined
-  /** The position that the next batch gets, if an import has reset it to that of the last batch or lower; otherwise `Infinity`. */
+  /**
+   * The position that the next batch gets, if an import has reset it to that of the last batch or
+   * lower; otherwise `Infinity`.
+   */
   nextPosition: number = Infinity
   readonly #session: Coordinator
   readonly #path: string
@@ -46,9 +59,15 @@ export class KeyMirror {
   #aclStat: Stat | undefined
   /** The session's credentials at that time, if the server has masked the ACL's password hashes. */
   #maskedFor: unknown
-  /** The position of the last batch, while the server has yet to confirm that the next sequence number is greater. */
+  /**
+   * The position of the last batch, while the server has yet to confirm that the next sequence
+   * number is greater.
+   */
   #unconfirmed: { readonly position: number } | undefined
-  /** The czxid of the znode, once it is known to be near the end of Apache ZooKeeper's sequence numbers. */
+  /**
+   * The czxid of the znode, once it is known to be near the end of Apache ZooKeeper's sequence
+   * numbers.
+   */
   #exhaustedCzxid: number | undefined
   #preparing: Promise<void> | undefined
   #change: Deferred<void> | undefined
@@ -84,7 +103,10 @@ export class KeyMirror {
     return stat.czxid === this.#aclStat?.czxid && stat.aversion === this.#aclStat.aversion
   }
 
-  /** True if the sequence numbers have run out, so that new batches must be unnumbered (key-znodes.ts). */
+  /**
+   * True if the sequence numbers have run out, so that new batches must be unnumbered
+   * (key-znodes.ts).
+   */
   get isExhausted(): boolean {
     const { stat } = this
     if (stat === undefined || !this.#session.origin.isZooKeeper()) return false
@@ -92,7 +114,10 @@ export class KeyMirror {
     return stat.czxid === this.#exhaustedCzxid
   }
 
-  /** Call this if the server has given a batch no usable sequence number. The cached stat may be too old to show that. */
+  /**
+   * Call this if the server has given a batch no usable sequence number. The cached stat may be too
+   * old to show that.
+   */
   markExhausted(): void {
     this.#exhaustedCzxid = this.stat?.czxid
   }
@@ -126,8 +151,9 @@ export class KeyMirror {
   }
 
   /**
-   * Checks that the next sequence number is above `position`, that of the last batch. The cached `cversion` can be too low, so only the
-   * server can confirm that an import has lost the sequence number.
+   * Checks that the next sequence number is above `position`, that of the last batch. The cached
+   * `cversion` can be too low, so only the server can confirm that an import has lost the sequence
+   * number.
    */
   checkPosition(position: number): void {
     const { stat } = this
@@ -136,7 +162,10 @@ export class KeyMirror {
     this.#unconfirmed = isLow ? { position } : undefined
   }
 
-  /** Fetches the ACL and the sequence number. Resolves when `isKnown` is true, or the cache has no znode at the path. */
+  /**
+   * Fetches the ACL and the sequence number. Resolves when `isKnown` is true, or the cache has no
+   * znode at the path.
+   */
   async prepare(): Promise<void> {
     while (!this.isKnown && this.stat !== undefined) {
       this.#preparing ??= this.#fetchAcl().finally(() => (this.#preparing = undefined))
@@ -177,10 +206,11 @@ export class KeyMirror {
   }
 
   /**
-   * Finds the next sequence number by creating a sequential child. A gateway's stat has only the low bits of that number, but the name of
-   * a new child has all bits.
+   * Finds the next sequence number by creating a sequential child. A gateway's stat has only the
+   * low bits of that number, but the name of a new child has all bits.
    *
-   * @returns `NaN` if the probe must be repeated; `Infinity` if this session may not write, and so needs no number.
+   * @returns `NaN` if the probe must be repeated; `Infinity` if this session may not write, and so
+   *   needs no number.
    */
   async #probeNumber(): Promise<number> {
     const { patient, scope } = this.#session.current
@@ -211,7 +241,8 @@ export class KeyMirror {
     try {
       while (await this.#isStillInexact()) await this.#holdCompactions()
     } catch (error) {
-      // The session has ended, or may not take the lock. The cache then becomes consistent when the compactions pause.
+      // The session has ended, or may not take the lock. The cache then becomes consistent when the
+      // compactions pause.
       ignore(error, 'block the compactions of a store', 'NO_AUTH', 'NO_NODE', INTERRUPTED)
     }
     this.#isSeeking = false

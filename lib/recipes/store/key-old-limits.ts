@@ -1,22 +1,29 @@
 /**
- * The size limits that release 0.3.0 sets for a key set, that is, for the keys of one store or rate limiter. They apply in addition to
- * those of key-capacity.ts while a member of that release is running. Such a process counts each key with about twice the heap, and has a
- * smaller budget. If a newer writer filled one set beyond that budget, the old process would refuse new keys in all its other sets.
+ * The size limits that release 0.3.0 sets for a key set, that is, for the keys of one store or rate
+ * limiter. They apply in addition to those of key-capacity.ts while a member of that release is
+ * running. Such a process counts each key with about twice the heap, and has a smaller budget. If a
+ * newer writer filled one set beyond that budget, the old process would refuse new keys in all its
+ * other sets.
  *
- * In 0.3.0, all sets share a *pool* of bytes in each of two memories: the heap and the replicated state. One set may take two thirds of
- * what the other sets have left of the pool.
+ * In 0.3.0, all sets share a *pool* of bytes in each of two memories: the heap and the replicated
+ * state. One set may take two thirds of what the other sets have left of the pool.
  */
 import { RELEASE_030_PROTOCOL } from '../../core/protocol/member.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { KeyTable, Size } from './key-table.js'
 
 const OWN_SHARE = 2 / 3
-/** A set that evicts leaves enough free space for the sets without `evict` to grow by this fraction of their size. */
+/**
+ * A set that evicts leaves enough free space for the sets without `evict` to grow by this fraction
+ * of their size.
+ */
 const YIELDED_SHARE = 3 / 4
 /** The minimum limit of a set: in bytes, or as a fraction of the pool if the set evicts. */
 const BYTES_MIN = 64 * 1024
 const EVICTING_SHARE_MIN = 1 / 16
-/** The minimum limits apply, and existing keys may grow, until the pool is exceeded by this factor. */
+/**
+ * The minimum limits apply, and existing keys may grow, until the pool is exceeded by this factor.
+ */
 const WITH_RESERVE = 9 / 8
 
 /** The bytes that all sets take in one memory, and the bytes of the sets without `evict`. */

@@ -1,27 +1,46 @@
 /**
- * The sliding window of one key of a rate limiter: the points that the key has consumed. Each point counts against the limit for one
- * interval. The functions get the time as an argument, so all processes compute the same results.
+ * The sliding window of one key of a rate limiter: the points that the key has consumed. Each point
+ * counts against the limit for one interval. The functions get the time as an argument, so all
+ * processes compute the same results.
  */
 
-/** A flat list of pairs, sorted by time: an expiry time, and the number of points that stop counting at that time. */
+/**
+ * A flat list of pairs, sorted by time: an expiry time, and the number of points that stop counting
+ * at that time.
+ */
 export type Points = readonly number[]
 
-/** The decision of a rate limiter for one key. It has the numbers for the HTTP headers `RateLimit` and `Retry-After`. */
+/**
+ * The decision of a rate limiter for one key. It has the numbers for the HTTP headers `RateLimit`
+ * and `Retry-After`.
+ */
 export interface Consumption {
   /** True if the points fit into the limit. A refused call consumes no points. */
   readonly allowed: boolean
   /** The number of points that the key can still consume now. */
   readonly remaining: number
-  /** The time in ms until the refused points would fit; 0 if they were allowed, `Infinity` if they exceed the limit itself. */
+  /**
+   * The time in ms until the refused points would fit; 0 if they were allowed, `Infinity` if they
+   * exceed the limit itself.
+   */
   readonly retryAfter: number
-  /** The time in ms until all consumed points have expired, so that the key has its whole limit again. */
+  /**
+   * The time in ms until all consumed points have expired, so that the key has its whole limit
+   * again.
+   */
   readonly resetAfter: number
 }
 
-/** Bounds a key's memory: once it has this many pairs, new points are merged into buckets of 1/`BUCKETS` of the interval. */
+/**
+ * Bounds a key's memory: once it has this many pairs, new points are merged into buckets of
+ * 1/`BUCKETS` of the interval.
+ */
 const BUCKETS = 16
 
-/** Decides whether `wanted` points fit into the limit, without changing `points`. If they fit, the result counts them as consumed. */
+/**
+ * Decides whether `wanted` points fit into the limit, without changing `points`. If they fit, the
+ * result counts them as consumed.
+ */
 export function checkPoints(
   points: Points,
   now: number,
@@ -45,7 +64,10 @@ export function checkPoints(
   return { allowed: false, remaining: Math.max(left, 0), retryAfter, resetAfter }
 }
 
-/** Adds points in place. In a long list they may be merged into the last pair, whose points then count a little longer. */
+/**
+ * Adds points in place. In a long list they may be merged into the last pair, whose points then
+ * count a little longer.
+ */
 export function addPoints(points: number[], now: number, count: number, intervalMs: number): void {
   const first = firstCounted(points, now)
   if (first > 0) points.splice(0, first)

@@ -1,9 +1,11 @@
 /**
- * The reply cache of a store or rate limiter. Each process keeps the results of every applied batch of commands, and copies them into
- * checkpoints, because the batch's writer may skip its own batch when it catches up by a snapshot.
+ * The reply cache of a store or rate limiter. Each process keeps the results of every applied batch
+ * of commands, and copies them into checkpoints, because the batch's writer may skip its own batch
+ * when it catches up by a snapshot.
  *
- * This file decides when a reply can be dropped: when its writer has acknowledged it, or when the writer's session has ended. A process
- * that cannot see that session, such as a client, keeps the reply until its deadline `until`.
+ * This file decides when a reply can be dropped: when its writer has acknowledged it, or when the
+ * writer's session has ended. A process that cannot see that session, such as a client, keeps the
+ * reply until its deadline `until`.
  */
 import { storedIdOf } from './key-znodes.js'
 import type { BatchReply, KeySetRef, StoredId } from './key-znodes.js'
@@ -25,8 +27,8 @@ export function acknowledgeReplies(replies: ReplyCache, writer: StoredId, done: 
 }
 
 /**
- * Call this for a batch that was just written. If the batch names a session that has ended, the writer has resumed and sent it in a later
- * session. The reply is then kept until its deadline.
+ * Call this for a batch that was just written. If the batch names a session that has ended, the
+ * writer has resumed and sent it in a later session. The reply is then kept until its deadline.
  */
 export function checkWriter(keySet: KeySetRef, replies: ReplyCache, position: number): void {
   const reply = replies.get(position)

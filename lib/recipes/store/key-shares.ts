@@ -1,16 +1,25 @@
 /**
- * Computes the *assured size* of a key set (the keys of one store or rate limiter): the capacity that the set has even if the application
- * or an earlier set uses much memory. Programs written for 0.3.0 rely on this capacity.
+ * Computes the *assured size* of a key set (the keys of one store or rate limiter): the capacity
+ * that the set has even if the application or an earlier set uses much memory. Programs written for
+ * 0.3.0 rely on this capacity.
  *
- * The sets divide a fixed *pool* of the heap, and another of the replicated state. A set is assured of two thirds of what the others have
- * left of the pool. The bytes that a set has beyond its assured size are not charged to the pool. A key is charged with its size in
- * 0.3.0, so a set is assured of as many keys as in that release. With more keys, the heap would overflow beside a large application.
+ * The sets divide a fixed *pool* of the heap, and another of the replicated state. A set is assured
+ * of two thirds of what the others have left of the pool. The bytes that a set has beyond its
+ * assured size are not charged to the pool. A key is charged with its size in 0.3.0, so a set is
+ * assured of as many keys as in that release. With more keys, the heap would overflow beside a
+ * large application.
  */
 
 const OWN_SHARE = 2 / 3
-/** A set that evicts leaves enough free space for the sets without `evict` to grow by this fraction of their size. */
+/**
+ * A set that evicts leaves enough free space for the sets without `evict` to grow by this fraction
+ * of their size.
+ */
 const YIELDED_SHARE = 3 / 4
-/** A set that evicts gets at least this fraction of the pool, until the pool is overdrawn by two such shares. */
+/**
+ * A set that evicts gets at least this fraction of the pool, until the pool is overdrawn by two
+ * such shares.
+ */
 const EVICTING_SHARE_MIN = 1 / 16
 const OVERDRAWN_SHARES = 2
 
@@ -35,8 +44,8 @@ export class KeyShare {
   /**
    * Returns this set's assured size.
    *
-   * @param freeBytes The space that the other sets really leave free. They can exceed all limits, if a process with more memory has
-   *   written them.
+   * @param freeBytes The space that the other sets really leave free. They can exceed all limits,
+   *   if a process with more memory has written them.
    */
   assuredBytes(poolBytes: number, evicts: boolean, freeBytes: number): number {
     return this.#shareOf(poolBytes, evicts, this.#weight * freeBytes) / this.#weight

@@ -1,9 +1,10 @@
 /**
- * Removes expired keys from idle key sets. A key set is all keys of one store or rate limiter; it is idle if the session does not have it
- * open (shared-keys.ts). An idle set costs no watch, no timer and no copy of its keys, only a small record here.
+ * Removes expired keys from idle key sets. A key set is all keys of one store or rate limiter; it
+ * is idle if the session does not have it open (shared-keys.ts). An idle set costs no watch, no
+ * timer and no copy of its keys, only a small record here.
  *
- * The sweeper polls each idle set's stat, with backoff. It briefly opens and compacts the set when a key has expired, or when another
- * process has written to the set and then stopped.
+ * The sweeper polls each idle set's stat, with backoff. It briefly opens and compacts the set when
+ * a key has expired, or when another process has written to the set and then stopped.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { KeyedHeap } from '../../core/base/keyed-heap.js'
@@ -19,15 +20,24 @@ import { log } from './key-log.js'
 
 const TICK_MS = 2000
 const SETS_AT_ONCE = 32
-/** The interval at which a set is polled for writes of other processes. It doubles after each poll that finds none. */
+/**
+ * The interval at which a set is polled for writes of other processes. It doubles after each poll
+ * that finds none.
+ */
 const POLL_MS_MIN = 15_000
 export const PAUSE_MS_MAX = 600_000
 /** The rate limit for background work on one set, in bytes read or written per ms. */
 export const IDLE_BYTES_PER_MS = 20
-/** The parent znode of the sets is listed again after this time, plus some time for each of its children. */
+/**
+ * The parent znode of the sets is listed again after this time, plus some time for each of its
+ * children.
+ */
 const LIST_MS = 30_000
 const LIST_MS_PER_NAME = 30
-/** A set is opened only if this many times its stored size is free in V8's heap. A set of short keys takes about half of that once loaded. */
+/**
+ * A set is opened only if this many times its stored size is free in V8's heap. A set of short keys
+ * takes about half of that once loaded.
+ */
 const HEAP_FACTOR = 10
 
 /** What a process remembers about an idle set. */
@@ -37,14 +47,22 @@ export interface IdleSet<Saved> extends Omit<KeySetRef, 'mirror'> {
   /**
    * When to open the set, by the monotonic clock.
    *
-   * - A time: a set that closes passes the time of its next work, such as a key's expiry (shared-keys.ts).
-   * - `undefined`: its current keys are unknown, as after another process's write. The next poll that finds no new write sets a time.
+   * - A time: a set that closes passes the time of its next work, such as a key's expiry
+   *   (shared-keys.ts).
+   * - `undefined`: its current keys are unknown, as after another process's write. The next poll
+   *   that finds no new write sets a time.
    * - `Infinity`: there is nothing to do until the next write.
    */
   openAt?: number | undefined
-  /** The set's size, which stays charged to the budget that all sets share in the replicated state (common/budgets.ts). */
+  /**
+   * The set's size, which stays charged to the budget that all sets share in the replicated state
+   * (common/budgets.ts).
+   */
   readonly bytes: number
-  /** State that the set saves when it closes, and gets back when it is opened. It is opaque to the sweeper. */
+  /**
+   * State that the set saves when it closes, and gets back when it is opened. It is opaque to the
+   * sweeper.
+   */
   readonly memo?: Saved | undefined
 }
 
@@ -55,7 +73,10 @@ interface Entry<Saved> extends IdleSet<Saved> {
 /** The sets that the session has open. */
 interface OpenSets {
   has(keySet: KeySetRef): boolean
-  /** Opens the set, which removes it from the sweeper, and compacts it. The set adds itself again when it closes. */
+  /**
+   * Opens the set, which removes it from the sweeper, and compacts it. The set adds itself again
+   * when it closes.
+   */
   sweep(keySet: KeySetRef): Promise<void>
 }
 
@@ -93,7 +114,10 @@ export class KeySweeper<Saved> {
     return entry.memo
   }
 
-  /** Until the session ends, also sweeps the sets at the children of `path`, even if the session has never used them. Never rejects. */
+  /**
+   * Until the session ends, also sweeps the sets at the children of `path`, even if the session has
+   * never used them. Never rejects.
+   */
   async sweepChildren({ session, path: parent, kind }: KeySetRef): Promise<void> {
     for (let pauseMs = TICK_MS; await this.#pause(pauseMs);) {
       const names = await fetchChildren(session, parent).catch((error: unknown) => {
@@ -154,7 +178,10 @@ export class KeySweeper<Saved> {
     if (isStillTracked()) this.#schedule(entry)
   }
 
-  /** Opens and compacts the set, or sets `openAt` instead: if the set is empty, has no time yet, or does not fit into the heap. */
+  /**
+   * Opens and compacts the set, or sets `openAt` instead: if the set is empty, has no time yet, or
+   * does not fit into the heap.
+   */
   async #openOrPostpone(entry: Entry<Saved>, isStillTracked: () => boolean): Promise<void> {
     const { session } = entry
     const bytes = await storedBytesOf(entry)
@@ -201,7 +228,10 @@ function entryIdOf({ session, path, kind }: KeySetRef): string {
   return kind + session.scope.toTreePath(path)
 }
 
-/** Returns the total size of the set's znodes; 0 if it has none, as when the path belongs to another recipe. */
+/**
+ * Returns the total size of the set's znodes; 0 if it has none, as when the path belongs to another
+ * recipe.
+ */
 async function storedBytesOf({ session, path, kind }: KeySetRef): Promise<number> {
   const names = await fetchChildren(session, path)
   const own = names.filter((name) => parseZnodeName(name)?.kind === kind)

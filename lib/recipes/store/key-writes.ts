@@ -1,10 +1,12 @@
 /**
- * The write path of a store or rate limiter. It collects one session's calls for a key set (the keys of one path), writes their commands
- * as a *batch* znode, and settles each call with the result that the local copy (key-copy.ts) gets by applying the batch.
+ * The write path of a store or rate limiter. It collects one session's calls for a key set (the
+ * keys of one path), writes their commands as a *batch* znode, and settles each call with the
+ * result that the local copy (key-copy.ts) gets by applying the batch.
  *
- * Normally one batch is in flight at a time. The calls that are made meanwhile, and until the end of that tick of the event loop, form
- * the next batch. But when the session is about to send another request, a store first sends all its waiting calls, so that they keep
- * their place in the session's order.
+ * Normally one batch is in flight at a time. The calls that are made meanwhile, and until the end
+ * of that tick of the event loop, form the next batch. But when the session is about to send
+ * another request, a store first sends all its waiting calls, so that they keep their place in the
+ * session's order.
  */
 // oxlint-disable max-lines -- the steps of a batch share its queue and counters
 import { handled } from '../../app/api/deferred.js'
@@ -34,22 +36,37 @@ import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
 import { failureText, log, logQuota } from './key-log.js'
 
 const COMMANDS_MAX = 1000
-/** An upper bound for the bytes of a command without its key and value, plus the bytes of an empty batch. */
+/**
+ * An upper bound for the bytes of a command without its key and value, plus the bytes of an empty
+ * batch.
+ */
 const COMMAND_BYTES = 256
 
-/** The dummy key that triggers an eviction in a rate limiter. No caller can use this key, because it is too long. */
+/**
+ * The dummy key that triggers an eviction in a rate limiter. No caller can use this key, because it
+ * is too long.
+ */
 const NO_KEY = '-'.repeat(KEY_UNITS_MAX + 1)
 
-/** A placeholder command for a call that only wants a sync. It is compared by identity, and never written. */
+/**
+ * A placeholder command for a call that only wants a sync. It is compared by identity, and never
+ * written.
+ */
 export const SYNC: Command = ['refund', '', 0]
 
 /** Converts a command's result into the caller's result, or throws the caller's error. */
 export type Convert<T> = (result: Result, key: string) => T
 
 export interface CallOptions extends TimeoutOptions {
-  /** For a `take`: in a full set, the oldest keys are evicted. Other commands request eviction by a negative `keyLimit`. */
+  /**
+   * For a `take`: in a full set, the oldest keys are evicted. Other commands request eviction by a
+   * negative `keyLimit`.
+   */
   readonly evicts?: boolean | undefined
-  /** True if the calling object has the option `evict`. Its deletions may then empty a set that overflows the heap. */
+  /**
+   * True if the calling object has the option `evict`. Its deletions may then empty a set that
+   * overflows the heap.
+   */
   readonly isOfCache?: boolean | undefined
 }
 
@@ -62,7 +79,10 @@ interface Call {
   readonly isOfCache: boolean
 }
 
-/** Lets shared-keys.ts delay writes for compactions. Each hook may return a promise to wait for, and must not fail. */
+/**
+ * Lets shared-keys.ts delay writes for compactions. Each hook may return a promise to wait for, and
+ * must not fail.
+ */
 export interface BatchHooks {
   readonly beforeWrite: () => Promise<void> | undefined
   /** Called after a batch was written, and before its calls are settled. */
@@ -81,12 +101,20 @@ export class KeyWrites {
   #isBusy = false
   /** Resolves when the calls that `#sendAll` has sent ahead of their normal time are settled. */
   #sentEarly: Promise<unknown> | undefined
-  /** The number of calls that have timed out or were aborted since such calls were last removed from `#waiting`. */
+  /**
+   * The number of calls that have timed out or were aborted since such calls were last removed from
+   * `#waiting`.
+   */
   #dropped = 0
-  /** Local serial numbers: of the last batch that was sent, and of the last batch that was written. */
+  /**
+   * Local serial numbers: of the last batch that was sent, and of the last batch that was written.
+   */
   #sent = 0
   #written = 0
-  /** The number of batches that wait for a retry, or for preparations such as a client's first read. No later batch is sent meanwhile. */
+  /**
+   * The number of batches that wait for a retry, or for preparations such as a client's first read.
+   * No later batch is sent meanwhile.
+   */
   #retrying = 0
 
   constructor(keySet: KeySetRef, copy: KeyCopy, hooks: BatchHooks) {
@@ -99,7 +127,10 @@ export class KeyWrites {
     return this.#isBusy
   }
 
-  /** The position to acknowledge in the next batch: that of this process's last batch, as long as its reply is still cached. */
+  /**
+   * The position to acknowledge in the next batch: that of this process's last batch, as long as
+   * its reply is still cached.
+   */
   get acked(): number | undefined {
     const cached = this.#copy.replies.get(this.last?.position ?? -1)
     if (cached?.zxid !== this.last?.zxid) this.last = undefined
@@ -116,7 +147,8 @@ export class KeyWrites {
     const { signal } = options
     if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
     if (this.#copy.failure !== undefined) return handled(Promise.reject(this.#copy.failure))
-    // A replica loads its keys without waiting for any other process, so that time does not count towards the timeout.
+    // A replica loads its keys without waiting for any other process, so that time does not count
+    // towards the timeout.
     const loading = this.#keySet.mirror === undefined ? this.#copy.loadInSlices() : undefined
     const answer = new BatchedCall<unknown>(this.#keySet, options, this.#onDrop, loading)
     const evicts = options.evicts === true || isEvicting(keyLimitOf(command))
@@ -128,7 +160,10 @@ export class KeyWrites {
     return answer.promise as Promise<T>
   }
 
-  /** Returns the refusal of a `take` if the local copy already shows that its points do not fit. Such a call needs no write. */
+  /**
+   * Returns the refusal of a `take` if the local copy already shows that its points do not fit.
+   * Such a call needs no write.
+   */
   refusalOf(command: Command): Consumption | undefined {
     if (command[0] !== 'take' || this.#copy.loadInSlices() !== undefined) return undefined
     const { 1: key, 2: count, 3: limit, 4: intervalMs } = command
@@ -148,14 +183,18 @@ export class KeyWrites {
   }
 
   /**
-   * Brings the time of all copies up to the leader's clock. A table takes its time only from the batches that it applies, so
-   * that all processes expire the same keys. So this writes a batch, which is empty if no call is waiting.
+   * Brings the time of all copies up to the leader's clock. A table takes its time only from the
+   * batches that it applies, so that all processes expire the same keys. So this writes a batch,
+   * which is empty if no call is waiting.
    */
   publishLeaderTime(): void {
     this.flush()
   }
 
-  /** Starts sending the waiting calls, unless that is already in progress. If no call is waiting, writes an empty batch. */
+  /**
+   * Starts sending the waiting calls, unless that is already in progress. If no call is waiting,
+   * writes an empty batch.
+   */
   flush(): void {
     if (this.#isBusy) return
     this.#isBusy = true
@@ -173,8 +212,9 @@ export class KeyWrites {
     const { clock } = this.#keySet.session
     if (isEmpty) await this.#send([], true)
     while (this.#waiting.length > 0 || this.#sentEarly !== undefined) {
-      // Wait for the end of the tick, so that its calls, such as those that a sync has just unblocked, share a txn. A sync waits for the
-      // end of the tick by itself, so a batch that ends with a sync need not wait here.
+      // Wait for the end of the tick, so that its calls, such as those that a sync has just
+      // unblocked, share a txn. A sync waits for the end of the tick by itself, so a batch that
+      // ends with a sync need not wait here.
       const isWriting = this.#waiting.length > 0 && this.#waiting.last?.command !== SYNC
       if (isWriting) await new Promise<void>((resolve) => clock.afterTurn(resolve))
       const preparing = this.#hooks.beforeWrite()
@@ -187,7 +227,10 @@ export class KeyWrites {
     this.#isBusy = false
   }
 
-  /** Removes timed-out and aborted calls from `#waiting`. During an outage no batch is sent, so they would pile up. */
+  /**
+   * Removes timed-out and aborted calls from `#waiting`. During an outage no batch is sent, so they
+   * would pile up.
+   */
   readonly #onDrop = (): void => {
     this.#dropped += 1
     if (2 * this.#dropped < this.#waiting.length) return
@@ -200,7 +243,10 @@ export class KeyWrites {
     }
   }
 
-  /** Sends all waiting calls now. Also runs on `close`: like any other write, a call that was made before `close` takes effect. */
+  /**
+   * Sends all waiting calls now. Also runs on `close`: like any other write, a call that was made
+   * before `close` takes effect.
+   */
   readonly #sendAll = (): void => {
     while (this.#waiting.length > 0) {
       const calls = this.#takeCalls()
@@ -213,7 +259,8 @@ export class KeyWrites {
   /** Called before the session's next request, which must not overtake the waiting calls. */
   readonly #sendInOrder = (): void => {
     if (this.#retrying > 0) return
-    // Only a write must finish loading the keys at once. Syncs can be sent while the load continues in slices.
+    // Only a write must finish loading the keys at once. Syncs can be sent while the load continues
+    // in slices.
     const isReading = this.#copy.loadInSlices() !== undefined
     if (isReading && this.#waiting.toArray().every(({ command }) => command === SYNC))
       this.#sendAll()
@@ -232,7 +279,8 @@ export class KeyWrites {
     )
     try {
       const syncing = request.send((signal) => syncAhead(this.#keySet, signal))
-      // The batch may need a retry, so the sync alone does not prove that the batch was written. Wait for both.
+      // The batch may need a retry, so the sync alone does not prove that the batch was written.
+      // Wait for both.
       await (sending === undefined ? syncing : Promise.all([sending, syncing]))
       this.#copy.checkAccess()
       const reading = this.#keySet.mirror === undefined ? this.#copy.load() : this.#catchUp()
@@ -245,7 +293,10 @@ export class KeyWrites {
     if (sending !== undefined) await sending
   }
 
-  /** Lets a client's copy catch up. Also fetches the ACL, so that the next write need not wait for it. */
+  /**
+   * Lets a client's copy catch up. Also fetches the ACL, so that the next write need not wait for
+   * it.
+   */
   async #catchUp(): Promise<void> {
     const { session, mirror } = this.#keySet
     await this.#copy.catchUp()
@@ -253,7 +304,10 @@ export class KeyWrites {
     await mirror?.prepare().catch(ignoring('fetch the ACL of a store', 'NO_AUTH', INTERRUPTED))
   }
 
-  /** Prepares a client for writing: reads the znodes, creates the path if it is missing, and fetches its ACL. */
+  /**
+   * Prepares a client for writing: reads the znodes, creates the path if it is missing, and fetches
+   * its ACL.
+   */
   async #prepareClient(): Promise<void> {
     const { mirror, path } = this.#keySet
     log.debug('%s: writes wait until this client has read the keys and the ACL', path)
@@ -272,7 +326,10 @@ export class KeyWrites {
     }
   }
 
-  /** Deletes all keys if they do not fit into the heap, so that a `clear` or a write that evicts can still succeed. */
+  /**
+   * Deletes all keys if they do not fit into the heap, so that a `clear` or a write that evicts can
+   * still succeed.
+   */
   async #deleteOverflow(calls: readonly Call[]): Promise<void> {
     const begin = (): boolean => {
       // A cache must not lose its keys because other sets have filled the heap.
@@ -301,7 +358,8 @@ export class KeyWrites {
     const calls: Call[] = []
     const refusals = this.#copy.capacity.refusals()
     const bytesMax = payloadBytesOf(session) - 2 * (COMMAND_BYTES + NO_KEY.length)
-    // During an outage a call with a timeout gets a batch of its own, so that the timeout can cancel that batch.
+    // During an outage a call with a timeout gets a batch of its own, so that the timeout can
+    // cancel that batch.
     const isOutage = session.state !== 'connected'
     let bytes = 0
     for (let call = this.#waiting.first; call !== undefined; call = this.#waiting.first) {
@@ -346,7 +404,8 @@ export class KeyWrites {
           failureText(error),
         )
       if (codeOf(error) === 'QUOTA_EXCEEDED') logQuota(this.#keySet.session, this.#keySet.path)
-      // When the replicated state is full, deletions are retried with its reserve, so that keys can still be deleted.
+      // When the replicated state is full, deletions are retried with its reserve, so that keys can
+      // still be deleted.
       if (codeOf(error) === 'QUOTA_EXCEEDED' && !usesReserve) retries = calls.filter(isDeletion)
       if (calls[0]?.answer.request?.isAbandoned === true) await this.#awaitAbandoned(error)
       else
@@ -359,7 +418,10 @@ export class KeyWrites {
     await this.#send(retries, true)
   }
 
-  /** Waits while a timed-out batch is still in flight. Later calls must stay queued here, where a timeout can still cancel them. */
+  /**
+   * Waits while a timed-out batch is still in flight. Later calls must stay queued here, where a
+   * timeout can still cancel them.
+   */
   async #awaitAbandoned(error: unknown): Promise<void> {
     if (codeOf(error) === 'OUTCOME_UNKNOWN')
       await syncAhead(this.#keySet).catch(
@@ -413,9 +475,10 @@ export class KeyWrites {
   }
 
   /**
-   * Returns the commands to write. In a full set, the commands that evict get the number of keys that fit as their `keyLimit`. So all
-   * processes evict the same keys, also processes of an earlier release. A `take` has no such field, so its batch first adds a dummy key
-   * with that limit, and deletes the key again.
+   * Returns the commands to write. In a full set, the commands that evict get the number of keys
+   * that fit as their `keyLimit`. So all processes evict the same keys, also processes of an
+   * earlier release. A `take` has no such field, so its batch first adds a dummy key with that
+   * limit, and deletes the key again.
    */
   #commandsOf(calls: readonly Call[]): Command[] {
     const commands = calls.map(({ command }) => command)
@@ -434,10 +497,11 @@ export class KeyWrites {
   }
 
   /**
-   * Sends a batch's multi. Retries if the path was missing, after creating it, or if the batch got no usable sequence number. Rejects if
-   * a retry would be applied after a later batch.
+   * Sends a batch's multi. Retries if the path was missing, after creating it, or if the batch got
+   * no usable sequence number. Rejects if a retry would be applied after a later batch.
    *
-   * @param opsOf Builds the operations again, with a numbered or unnumbered name as is now needed (key-znodes.ts).
+   * @param opsOf Builds the operations again, with a numbered or unnumbered name as is now needed
+   *   (key-znodes.ts).
    */
   async #commit(
     first: readonly Op[],
@@ -504,7 +568,10 @@ function settle({ command, convert, answer }: Call, result: Result): void {
   }
 }
 
-/** True if the call may delete all keys of a set that overflows the heap. A process that cannot load the keys cannot find the oldest. */
+/**
+ * True if the call may delete all keys of a set that overflows the heap. A process that cannot load
+ * the keys cannot find the oldest.
+ */
 function mayDeleteAll(call: Call): boolean {
   return isClear(call) || call.evicts || (call.isOfCache && call.command !== SYNC)
 }
@@ -525,7 +592,10 @@ function keyLimitOf(command: Command): number {
   return command[0] === 'set' || command[0] === 'replace' || command[0] === 'add' ? command[4] : 0
 }
 
-/** JSON needs at most six bytes for a UTF-16 code unit of a key, and three for a unit of a value that is itself JSON text. */
+/**
+ * JSON needs at most six bytes for a UTF-16 code unit of a key, and three for a unit of a value
+ * that is itself JSON text.
+ */
 function bytesAtMost([, key, value]: Command): number {
   return COMMAND_BYTES + 6 * key.length + (typeof value === 'string' ? 3 * value.length : 0)
 }

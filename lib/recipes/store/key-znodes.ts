@@ -1,20 +1,25 @@
 /**
- * The stored format of a *key set*: all keys of one store or one keyed rate limiter. A key set is a log of command batches plus a
- * snapshot, the *checkpoint*. Its znodes are children of the recipe's path, and contain JSON.
+ * The stored format of a *key set*: all keys of one store or one keyed rate limiter. A key set is a
+ * log of command batches plus a snapshot, the *checkpoint*. Its znodes are children of the recipe's
+ * path, and contain JSON.
  *
- * - `<kind>-batch-<position>`: the commands of one write. The position is the znode's sequence number.
- * - `<kind>-keys-<position>`: the *head* of a checkpoint, which has the keys as they were after the batch at that position. The head is
- *   written last, so a checkpoint without a head is incomplete.
+ * - `<kind>-batch-<position>`: the commands of one write. The position is the znode's sequence
+ *   number.
+ * - `<kind>-keys-<position>`: the *head* of a checkpoint, which has the keys as they were after the
+ *   batch at that position. The head is written last, so a checkpoint without a head is incomplete.
  * - `<kind>-keys-<position>-<part>`: further keys of that checkpoint.
  * - `<kind>-compacting`: the compaction lock, an ephemeral of the session that writes a checkpoint.
  *
- * Each process gets the current keys by loading the newest checkpoint into a table (key-table.ts) and applying all later batches. A
- * command is a tuple `[kind, key, value, ...options]`. In a batch, consecutive commands that differ only in key and value form a `Run`.
+ * Each process gets the current keys by loading the newest checkpoint into a table (key-table.ts)
+ * and applying all later batches. A command is a tuple `[kind, key, value, ...options]`. In a
+ * batch, consecutive commands that differ only in key and value form a `Run`.
  *
- * When Apache ZooKeeper's sequence numbers run out, writers create *unnumbered* batches: `<kind>-batch-<id>`, with a unique id of more
- * than 20 digits instead of a sequence number. From the first such batch on, the position of every batch is `ZXID_POSITIONS` plus its
- * czxid. Unnumbered batches, and checkpoints at such positions, have format 2. Earlier releases mistake the id for a position, and so
- * read the batch and refuse its format. They would silently skip a name of another shape.
+ * When Apache ZooKeeper's sequence numbers run out, writers create *unnumbered* batches:
+ * `<kind>-batch-<id>`, with a unique id of more than 20 digits instead of a sequence number. From
+ * the first such batch on, the position of every batch is `ZXID_POSITIONS` plus its czxid.
+ * Unnumbered batches, and checkpoints at such positions, have format 2. Earlier releases mistake
+ * the id for a position, and so read the batch and refuse its format. They would silently skip a
+ * name of another shape.
  */
 import { InvariantError } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -36,7 +41,10 @@ export interface KeySetRef {
   readonly session: Coordinator
   readonly path: string
   readonly kind: KeysKind
-  /** On a client, the cached znodes of the key set. `undefined` on a replica, which reads its own tree. */
+  /**
+   * On a client, the cached znodes of the key set. `undefined` on a replica, which reads its own
+   * tree.
+   */
   readonly mirror?: KeyMirror | undefined
 }
 
@@ -46,7 +54,10 @@ export type StoredId = number | string
 /** The JSON of a batch's znode. */
 export interface CommandBatch {
   readonly session: StoredId
-  /** The batch's unique id, which keeps the versions of keys unique if positions restart. Batches of 0.2.0 have a number. */
+  /**
+   * The batch's unique id, which keeps the versions of keys unique if positions restart. Batches of
+   * 0.2.0 have a number.
+   */
   readonly seen: number | string
   /** An acknowledgement: the writer has received the results of its batches up to this position. */
   readonly done?: number | undefined
@@ -55,12 +66,18 @@ export interface CommandBatch {
   readonly commands: readonly (Command | Run)[]
 }
 
-/** The results of a batch's commands. Checkpoints keep them for a writer that catches up by a snapshot, and so skips its own batch. */
+/**
+ * The results of a batch's commands. Checkpoints keep them for a writer that catches up by a
+ * snapshot, and so skips its own batch.
+ */
 export interface BatchReply {
   readonly position: number
   /** The batch's czxid. Unlike the position, it never repeats. */
   readonly zxid: number
-  /** A process that cannot see whether the writer's session is alive, such as a client, drops the reply after this `KeyTable.time`. */
+  /**
+   * A process that cannot see whether the writer's session is alive, such as a client, drops the
+   * reply after this `KeyTable.time`.
+   */
   readonly until?: number | undefined
   readonly session: StoredId
   readonly results: readonly Result[]
@@ -94,13 +111,19 @@ export interface ParsedName {
   readonly name: string
   readonly kind: KeysKind
   readonly role: 'batch' | 'head' | 'part' | 'lock'
-  /** −1 for the lock, and for a batch with a negative sequence number, which is ignored. For other batches, use `positionAfter`. */
+  /**
+   * −1 for the lock, and for a batch with a negative sequence number, which is ignored. For other
+   * batches, use `positionAfter`.
+   */
   readonly position: number
 }
 
 const FORMAT = 1
 const UNNUMBERED_FORMAT = 2
-/** Positions from this value on are derived from zxids. Sequence numbers would need more than a hundred years to reach it. */
+/**
+ * Positions from this value on are derived from zxids. Sequence numbers would need more than a
+ * hundred years to reach it.
+ */
 export const ZXID_POSITIONS: number = 2 ** 48
 const SEQUENCE_DIGITS = 10
 const SESSION_DIGITS = 20
@@ -121,7 +144,10 @@ export function parseZnodeName(name: string): ParsedName | undefined {
 
 /** A listing of a key set's znodes, sorted by position. */
 export interface KeysZnodes {
-  /** The names of the batches. There can be so many that parsing them all would block the event loop. */
+  /**
+   * The names of the batches. There can be so many that parsing them all would block the event
+   * loop.
+   */
   readonly batches: string[]
   readonly others: readonly ParsedName[]
 }
@@ -146,8 +172,8 @@ export function listKeysZnodes(keySet: KeySetRef): KeysZnodes {
 }
 
 /**
- * True if the list has a strict order by sequence numbers. After an import or a write by hand, other names or czxids can
- * give two batches one position, or a later batch a lower one.
+ * True if the list has a strict order by sequence numbers. After an import or a write by hand,
+ * other names or czxids can give two batches one position, or a later batch a lower one.
  */
 export function isBySequence({ kind }: KeySetRef, { batches, others }: KeysZnodes): boolean {
   const length = `${kind}-batch-`.length + SEQUENCE_DIGITS
@@ -175,15 +201,20 @@ export function isUnnumbered(batch: string): boolean {
   return batch.length - (batch.lastIndexOf('-') + 1) > SESSION_DIGITS
 }
 
-/** Returns the digits in a batch's name as a number. The id of an unnumbered batch is greater than all positions. */
+/**
+ * Returns the digits in a batch's name as a number. The id of an unnumbered batch is greater than
+ * all positions.
+ */
 export function numberOf(batch: string): number {
   return batch.includes('--') ? -1 : Number(batch.slice(batch.lastIndexOf('-') + 1))
 }
 
 /**
- * Returns the position of a batch; −1 if the batch is to be ignored, or if its czxid is needed and its znode is gone.
+ * Returns the position of a batch; −1 if the batch is to be ignored, or if its czxid is needed and
+ * its znode is gone.
  *
- * @param previous The position of the preceding batch or checkpoint. Once that is derived from a zxid, all later positions are.
+ * @param previous The position of the preceding batch or checkpoint. Once that is derived from a
+ *   zxid, all later positions are.
  */
 export function positionAfter(keySet: KeySetRef, batch: string, previous: number): number {
   const number = numberOf(batch)
@@ -192,13 +223,19 @@ export function positionAfter(keySet: KeySetRef, batch: string, previous: number
   return czxid === undefined ? -1 : ZXID_POSITIONS + czxid
 }
 
-/** The position that the next batch gets; `Infinity` if the path is missing. `created` counts all children that the znode has ever had. */
+/**
+ * The position that the next batch gets; `Infinity` if the path is missing. `created` counts all
+ * children that the znode has ever had.
+ */
 export function nextPosition({ session: { scope }, path, mirror }: KeySetRef): number {
   if (mirror !== undefined) return mirror.nextPosition
   return scope.peek(path)?.created ?? Infinity
 }
 
-/** Sends a sync ahead of the writes that the session's stores are still batching (app/session/requests/held-writes.ts). */
+/**
+ * Sends a sync ahead of the writes that the session's stores are still batching
+ * (app/session/requests/held-writes.ts).
+ */
 export function syncAhead({ session }: KeySetRef, signal?: AbortSignal): Promise<void> {
   return session.scope.held.overtake(() => session.patient.sync('/', { signal }))
 }
@@ -268,8 +305,8 @@ export function createCheckpointPart(
 }
 
 /**
- * Returns operations that change nothing, but let their multi succeed when the replicated state has reached its size limit: a multi that
- * creates an ephemeral may use a reserve above that limit.
+ * Returns operations that change nothing, but let their multi succeed when the replicated state has
+ * reached its size limit: a multi that creates an ephemeral may use a reserve above that limit.
  */
 export function useReserve({ path, kind }: KeySetRef): Op[] {
   const ephemeral = joinPath(path, `${kind}-reserve`)
@@ -305,7 +342,10 @@ export function readKeysZnode<T, R>(
   })
 }
 
-/** Runs `use`, which processes the content of the znode at `path`, and reports its failure as `BAD_DATA`. */
+/**
+ * Runs `use`, which processes the content of the znode at `path`, and reports its failure as
+ * `BAD_DATA`.
+ */
 export function asKeysData<R>(path: string, use: () => R): R {
   try {
     return use()
@@ -317,8 +357,8 @@ export function asKeysData<R>(path: string, use: () => R): R {
 }
 
 /**
- * Consecutive commands of one kind with the same options, stored column by column. A value is the field after the key. Runs make a batch
- * smaller, and every process parses it faster.
+ * Consecutive commands of one kind with the same options, stored column by column. A value is the
+ * field after the key. Runs make a batch smaller, and every process parses it faster.
  */
 export type Run = readonly [
   kind: Command[0],
@@ -327,7 +367,10 @@ export type Run = readonly [
   ...options: unknown[],
 ]
 
-/** Merges consecutive similar commands into runs. A command without a similar neighbour stays as it is. */
+/**
+ * Merges consecutive similar commands into runs. A command without a similar neighbour stays as it
+ * is.
+ */
 function joinRuns(commands: readonly Command[]): (Command | Run)[] {
   const items: (Command | Run)[] = []
   for (let start = 0, end = 1; start < commands.length; start = end++) {

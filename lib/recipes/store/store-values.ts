@@ -1,6 +1,7 @@
 /**
- * Encodes the values of a store for its log and its checkpoints. A number stays a number, so that `add` can add to it. Any other JSON
- * value is stored as its text, and bytes as `b` followed by Base64. So only a process that reads a value has to parse it.
+ * Encodes the values of a store for its log and its checkpoints. A number stays a number, so that
+ * `add` can add to it. Any other JSON value is stored as its text, and bytes as `b` followed by
+ * Base64. So only a process that reads a value has to parse it.
  */
 import { isBytes } from '../../core/base/kind.js'
 import { argumentError, copyData } from '../../app/api/arguments.js'
@@ -8,12 +9,17 @@ import { deepFreeze } from '../../app/api/data.js'
 import type { Stored } from './key-table.js'
 import { toJson } from '../common/requests.js'
 
-/** Escaped as a JSON string, a value takes up to twice this size, and must still fit into a znode. */
+/**
+ * Escaped as a JSON string, a value takes up to twice this size, and must still fit into a znode.
+ */
 const VALUE_BYTES_MAX = 500_000
 /** The prefix of bytes. No JSON text begins with this letter. */
 const BYTES = 'b'
 
-/** A value that is already serialized. A caller that needs the JSON text anyway passes this wrapper, and saves a second conversion. */
+/**
+ * A value that is already serialized. A caller that needs the JSON text anyway passes this wrapper,
+ * and saves a second conversion.
+ */
 export class JsonText {
   readonly text: string
 

@@ -1,9 +1,11 @@
 /**
- * Keeps the calls of a store in order around `update`, for the stores of `open`, whose updates start with a sync. A write of a key waits
- * for the earlier updates of that key, and later calls of the store wait behind that write.
+ * Keeps the calls of a store in order around `update`, for the stores of `open`, whose updates
+ * start with a sync. A write of a key waits for the earlier updates of that key, and later calls of
+ * the store wait behind that write.
  *
- * The session's other requests cannot wait, and must not overtake a write. So such a request starts all waiting calls at once. That is
- * the difference from `serialized`, in which a call always waits until the previous one has settled.
+ * The session's other requests cannot wait, and must not overtake a write. So such a request starts
+ * all waiting calls at once. That is the difference from `serialized`, in which a call always waits
+ * until the previous one has settled.
  */
 import { Deferred, attempt } from '../../app/api/deferred.js'
 import { onAbort } from '../../app/api/abort.js'
@@ -27,7 +29,10 @@ export class UpdateOrder {
   readonly #onIdle: () => void
   /** The number of running updates of each key. */
   readonly #updates = new Map<Key, number>()
-  /** The keys whose update waits for the application's function. They block nothing, because that function may itself wait for a write. */
+  /**
+   * The keys whose update waits for the application's function. They block nothing, because that
+   * function may itself wait for a write.
+   */
   readonly #paused = new Map<Key, number>()
   readonly #waiting = new Set<Waiting>()
   readonly #waitingKeys = new Map<Key, number>()
@@ -76,7 +81,10 @@ export class UpdateOrder {
     return result.promise
   }
 
-  /** An update waits only for writes of its own key. So the updates of many keys still share their requests. */
+  /**
+   * An update waits only for writes of its own key. So the updates of many keys still share their
+   * requests.
+   */
   update<T>(key: string, signal: AbortSignal | undefined, run: () => Promise<T>): Promise<T> {
     const counted = (): Promise<T> => this.#during(this.#updates, key, run)
     const isBehind = this.#waitingKeys.has(key) || this.#waitingKeys.has(ALL_KEYS)
@@ -84,7 +92,8 @@ export class UpdateOrder {
   }
 
   /**
-   * Wraps the promise of an update's function. Writes of the key wait for that promise only until the end of this tick of the event loop.
+   * Wraps the promise of an update's function. Writes of the key wait for that promise only until
+   * the end of this tick of the event loop.
    */
   changing<T>(key: string, result: Promise<T>): Promise<T> {
     let isOver = false

@@ -1,10 +1,11 @@
 /**
- * Delivers the writes of a topic to a subscriber on a client. While a client is registered (topic-registration.ts), publishers store each
- * write as a child znode, a *kept write*. This feed reads those from the client's cache of the topic's znodes, whenever that cache is
- * consistent.
+ * Delivers the writes of a topic to a subscriber on a client. While a client is registered
+ * (topic-registration.ts), publishers store each write as a child znode, a *kept write*. This feed
+ * reads those from the client's cache of the topic's znodes, whenever that cache is consistent.
  *
- * The cache has no trace of a kept write that was created and deleted before the client saw it, so only the server can reveal such a gap.
- * The feed asks the server after each change of the session's state, and when a stat suggests a gap. It delivers nothing meanwhile.
+ * The cache has no trace of a kept write that was created and deleted before the client saw it, so
+ * only the server can reveal such a gap. The feed asks the server after each change of the
+ * session's state, and when a stat suggests a gap. It delivers nothing meanwhile.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
@@ -33,7 +34,9 @@ import { Log } from '../../app/api/log.js'
 const log = new Log('topic')
 
 const SWEEP_MS = 1000
-/** A subscription starts when publishers have seen its registration, or after this many round trips. */
+/**
+ * A subscription starts when publishers have seen its registration, or after this many round trips.
+ */
 const START_ROUNDS_MAX = 20
 const CAUSE = 'they were gone before this client could read them'
 
@@ -52,9 +55,15 @@ export class ClientFeed {
   #serverStat: Stat | undefined
   /** The count of created children according to that response, or to a later read of the cache. */
   #counted: Position | undefined
-  /** The names of the kept writes that were added to the cache since the last read, and are still there. */
+  /**
+   * The names of the kept writes that were added to the cache since the last read, and are still
+   * there.
+   */
   readonly #newNames = new Set<string>()
-  /** The stat of the znode, once it is known to be near the end of Apache ZooKeeper's sequence numbers. */
+  /**
+   * The stat of the znode, once it is known to be near the end of Apache ZooKeeper's sequence
+   * numbers.
+   */
   #exhausted: Stat | undefined
   /** The czxid of the znode `subscribers` at the last read. */
   #parentZxid: number | undefined
@@ -123,7 +132,8 @@ export class ClientFeed {
     const [before, serverStat, counted] = [this.#last, this.#serverStat, this.#counted]
     if (before === undefined || serverStat === undefined || counted === undefined) return
     const stat = this.#session.local.existsSync(this.#reader.path)
-    // The registration keeps the znode alive. So if the znode is gone, somebody has deleted it, or this session has expired.
+    // The registration keeps the znode alive. So if the znode is gone, somebody has deleted it, or
+    // this session has expired.
     if (stat === null || !isSameZnode(stat, serverStat)) return this.#check()
     const now = this.#positionOf(stat, counted)
     const isListed = this.#isExhausted(now)
@@ -137,7 +147,8 @@ export class ClientFeed {
     this.#counted = this.#last
     const subscribers = this.#session.local.existsSync(subscribersPath(this.#reader.path))
     const parentZxid = subscribers?.czxid ?? this.#parentZxid
-    // While `subscribers` was missing, a restore may have reassigned the sequence numbers of known writes.
+    // While `subscribers` was missing, a restore may have reassigned the sequence numbers of known
+    // writes.
     const isNewParent = parentZxid !== (this.#parentZxid ?? parentZxid)
     this.#parentZxid = parentZxid
     const isSame = isSameZnode(stat, before.stat)
@@ -168,7 +179,10 @@ export class ClientFeed {
     return { path, zxid: this.#session.local.existsSync(path)!.czxid }
   }
 
-  /** A gateway's stat has only the low bits of the next sequence number. The high bits come from an earlier count of the same znode. */
+  /**
+   * A gateway's stat has only the low bits of the next sequence number. The high bits come from an
+   * earlier count of the same znode.
+   */
   #nextNumberOf(stat: Stat, known: Position | undefined): number {
     const isComparable = known !== undefined && isSameZnode(known.stat, stat)
     if (!isComparable || this.#session.origin.isZooKeeper()) return nextNumberOf(stat)
@@ -188,7 +202,10 @@ export class ClientFeed {
       this.#last = { ...last, created: last.created + shift }
   }
 
-  /** Counts the created children from the server's response and from the kept writes that have arrived since. */
+  /**
+   * Counts the created children from the server's response and from the kept writes that have
+   * arrived since.
+   */
   #positionOf(stat: Stat, counted: Position): Position {
     let { created, countedZxid } = counted
     for (const name of this.#newNames) {
@@ -200,7 +217,10 @@ export class ClientFeed {
     return { stat, created, countedZxid }
   }
 
-  /** Registers again if the registration is missing, and asks the server whether kept writes were missed. */
+  /**
+   * Registers again if the registration is missing, and asks the server whether kept writes were
+   * missed.
+   */
   readonly #check = (): void => {
     this.#isCheckDue = true
     this.#checking ??= this.#checkAll()
@@ -276,8 +296,8 @@ export class ClientFeed {
 }
 
 /**
- * Advances a position past kept writes that may be unnumbered. After its last sequence number, Apache ZooKeeper updates neither the count
- * of children nor `pzxid`.
+ * Advances a position past kept writes that may be unnumbered. After its last sequence number,
+ * Apache ZooKeeper updates neither the count of children nor `pzxid`.
  */
 function afterWrites(before: Position, now: Position, kept: readonly Write[]): Position {
   if (!isSameZnode(before.stat, now.stat)) return now

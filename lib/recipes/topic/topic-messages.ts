@@ -1,16 +1,19 @@
 /**
  * The stored format of a topic's messages.
  *
- * A write replaces the data of one znode, with one message in each line. A line is JSON, or `b` and bytes in Base64. Subscribers on
- * replicas read the data while the txn is applied, so the tree keeps no history. The znode's version counts the writes.
+ * A write replaces the data of one znode, with one message in each line. A line is JSON, or `b` and
+ * bytes in Base64. Subscribers on replicas read the data while the txn is applied, so the tree
+ * keeps no history. The znode's version counts the writes.
  *
- * A client can read only after the txn, when the data may already be overwritten. So it registers its subscription below the znode's
- * child `subscribers`. While a registration exists, each write is *kept* instead: it creates a sequential child `kept-<number>`, which a
- * subscriber deletes later.
+ * A client can read only after the txn, when the data may already be overwritten. So it registers
+ * its subscription below the znode's child `subscribers`. While a registration exists, each write
+ * is *kept* instead: it creates a sequential child `kept-<number>`, which a subscriber deletes
+ * later.
  *
- * When Apache ZooKeeper's sequence numbers run out, a kept write is *unnumbered*: one multi creates `kept-by-<unique id>` and sets the
- * data to `KEPT_MARKER`. The czxids then give the order, and the version shows whether a write is missing. The marker is not a valid
- * line, so a subscriber of an earlier release reports missed messages.
+ * When Apache ZooKeeper's sequence numbers run out, a kept write is *unnumbered*: one multi creates
+ * `kept-by-<unique id>` and sets the data to `KEPT_MARKER`. The czxids then give the order, and the
+ * version shows whether a write is missing. The marker is not a valid line, so a subscriber of an
+ * earlier release reports missed messages.
  */
 import { isBytes } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
@@ -33,7 +36,10 @@ export function subscribersPath(path: string): string {
   return joinPath(path, 'subscribers')
 }
 
-/** Returns the path of a kept write. Without `number`, the result is the prefix for a sequential create. */
+/**
+ * Returns the path of a kept write. Without `number`, the result is the prefix for a sequential
+ * create.
+ */
 export function keptPath(path: string, number?: number): string {
   return joinPath(path, KEPT + (number?.toString().padStart(DIGITS, '0') ?? ''))
 }
@@ -51,7 +57,10 @@ export function isUnnumbered(name: string): boolean {
   return name.startsWith(UNNUMBERED)
 }
 
-/** True for the name of any kept write, also for one that has got a negative number from Apache ZooKeeper. */
+/**
+ * True for the name of any kept write, also for one that has got a negative number from Apache
+ * ZooKeeper.
+ */
 export function isKept(name: string): boolean {
   return /^kept--?\d{10,}$/.test(name) || isUnnumbered(name)
 }

@@ -1,9 +1,11 @@
 /**
- * Sends the `publish` calls of one session to one topic. Consecutive calls are batched into one write, unless another request of the
- * session comes between them. So each message keeps the place of its call in the session's order.
+ * Sends the `publish` calls of one session to one topic. Consecutive calls are batched into one
+ * write, unless another request of the session comes between them. So each message keeps the place
+ * of its call in the session's order.
  *
- * A write normally overwrites the znode of the messages. While a client subscribes, it is *kept* as a child instead (topic-messages.ts).
- * The leader deletes that znode when the topic is idle, so a publisher may have to create it and retry.
+ * A write normally overwrites the znode of the messages. While a client subscribes, it is *kept* as
+ * a child instead (topic-messages.ts). The leader deletes that znode when the topic is idle, so a
+ * publisher may have to create it and retry.
  */
 import { microtask } from '../../app/api/microtask.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -41,7 +43,10 @@ interface Message {
 
 interface MessageBatch {
   messages: Message[]
-  /** The signal that all calls of the batch share. `undefined` for calls with timeouts, because each of those can end on its own. */
+  /**
+   * The signal that all calls of the batch share. `undefined` for calls with timeouts, because each
+   * of those can end on its own.
+   */
   readonly signal: AbortSignal | undefined
   readonly isTimed: boolean
   request: SharedRequest | undefined
@@ -69,8 +74,9 @@ class Publisher {
   #open: MessageBatch | undefined
   #inFlight = 0
   /**
-   * `refused`: the batches to retry, because the znode was missing or its sequence numbers have run out. `later`: the batches that must
-   * not overtake those. All are sent when no write is in flight.
+   * `refused`: the batches to retry, because the znode was missing or its sequence numbers have run
+   * out. `later`: the batches that must not overtake those. All are sent when no write is in
+   * flight.
    */
   #deferred:
     | { readonly refused: Map<MessageBatch, unknown>; readonly later: Set<MessageBatch> }
@@ -99,7 +105,8 @@ class Publisher {
     const open = this.#open
     const isTimed = (options.timeout ?? Infinity) !== Infinity
     const signal = isTimed ? undefined : options.signal
-    // An abort cancels a whole write, so only calls with the same signal share a batch. In an outage, a timeout cancels one too.
+    // An abort cancels a whole write, so only calls with the same signal share a batch. In an
+    // outage, a timeout cancels one too.
     const fits =
       open !== undefined &&
       open.signal === signal &&
@@ -114,7 +121,10 @@ class Publisher {
     return answer.promise
   }
 
-  /** Forgets a deferred batch once all its calls have timed out. A disconnected client would otherwise keep it for the whole outage. */
+  /**
+   * Forgets a deferred batch once all its calls have timed out. A disconnected client would
+   * otherwise keep it for the whole outage.
+   */
   #onDrop(batch: MessageBatch): void {
     if (!batch.messages.findLast(({ answer }) => answer.isOpen)) this.#deferred?.later.delete(batch)
   }
@@ -131,7 +141,10 @@ class Publisher {
     return batch
   }
 
-  /** Defers the batches until a client knows whether to write them as kept writes, and with which ACL. */
+  /**
+   * Defers the batches until a client knows whether to write them as kept writes, and with which
+   * ACL.
+   */
   async #prepare(subscribers: TopicSubscribers, batches: readonly MessageBatch[]): Promise<void> {
     log.debug('%s: messages wait until this client knows the subscribers and the ACL', this.#topic)
     const later = new Set(batches)
@@ -214,7 +227,10 @@ class Publisher {
       : undefined
   }
 
-  /** True unless the znode was written so recently that its TTL cannot expire before this write arrives. */
+  /**
+   * True unless the znode was written so recently that its TTL cannot expire before this write
+   * arrives.
+   */
   #mayExpire(): boolean {
     const { scope, clock, state } = this.#session
     const znode = scope.peek(this.#path)
@@ -225,12 +241,13 @@ class Publisher {
   }
 
   /**
-   * Sends the requests after which the znode exists and has a fresh TTL. A new znode gets the ACL of the topic's path. `#creating`
-   * resolves with the error if the creation fails permanently.
+   * Sends the requests after which the znode exists and has a fresh TTL. A new znode gets the ACL
+   * of the topic's path. `#creating` resolves with the error if the creation fails permanently.
    */
   #create(): void {
     const session = this.#session
-    // If the znode exists, the create fails, and the znode could expire right after that. An empty write renews its TTL.
+    // If the znode exists, the create fails, and the znode could expire right after that. An empty
+    // write renews its TTL.
     session
       .setData(this.#path, '')
       .catch(ignoring('renew the TTL of a topic', 'NO_NODE', 'NO_AUTH', INTERRUPTED))
@@ -250,8 +267,8 @@ class Publisher {
   }
 
   /**
-   * Called after a successful write. If earlier batches were refused, another session has created the znode in between. They are
-   * rejected, because a retry would deliver them out of order.
+   * Called after a successful write. If earlier batches were refused, another session has created
+   * the znode in between. They are rejected, because a retry would deliver them out of order.
    */
   #rejectOvertaken(): void {
     if (this.#deferred === undefined) return

@@ -1,6 +1,7 @@
 /**
- * The registration of a client's subscription to a topic: an ephemeral below the znode `subscribers`. A client cannot read a write before
- * the next one overwrites it. So while any registration exists, publishers store each write as a child znode, a *kept write*
+ * The registration of a client's subscription to a topic: an ephemeral below the znode
+ * `subscribers`. A client cannot read a write before the next one overwrites it. So while any
+ * registration exists, publishers store each write as a child znode, a *kept write*
  * (topic-messages.ts). The subscriber with the oldest registration deletes old kept writes.
  */
 import { codeOf } from '../../core/base/kind.js'
@@ -16,7 +17,9 @@ import { withReserve } from '../common/reserve.js'
 import { createMessages } from './topic-subscribers.js'
 import { isKept, subscribersPath } from './topic-messages.js'
 
-/** The retention of kept writes. A subscriber can be disconnected for this long, and miss nothing. */
+/**
+ * The retention of kept writes. A subscriber can be disconnected for this long, and miss nothing.
+ */
 const KEEP_MS = 10_000
 const KEPT_BYTES_MAX = 32 * 1024 * 1024
 /** The bytes that a znode takes in the state besides its data. */
@@ -26,7 +29,10 @@ export class TopicRegistration {
   readonly #session: Coordinator
   readonly #path: string
   #ownPath: string | undefined
-  /** The newest kept write, and when this process first saw it. Ages are measured from there, because the server's clock may differ. */
+  /**
+   * The newest kept write, and when this process first saw it. Ages are measured from there,
+   * because the server's clock may differ.
+   */
   #newest = { czxid: 0, ctime: 0, seenAt: 0 }
 
   /** @param path The znode of the messages. The caller has a mirror of its subtree. */
@@ -63,20 +69,27 @@ export class TopicRegistration {
     })
   }
 
-  /** Unregisters. The last subscriber also deletes all kept writes. The client's cache is read only before the first `await`. */
+  /**
+   * Unregisters. The last subscriber also deletes all kept writes. The client's cache is read only
+   * before the first `await`.
+   */
   async remove(): Promise<void> {
     let kept: string[] = []
     try {
       const isLast = this.#registrations().every(({ path }) => path === this.#ownPath)
       if (isLast) kept = this.#kept().map(({ path }) => path)
     } catch (error) {
-      // A subscriber that may no longer read must still unregister, or publishers would keep their writes for it.
+      // A subscriber that may no longer read must still unregister, or publishers would keep their
+      // writes for it.
       ignore(error, 'list the subscribers', 'NO_AUTH', INTERRUPTED)
     }
     await Promise.all([this.#delete(), this.#deleteAll(kept)])
   }
 
-  /** Deletes the kept writes that exceed the retention time or size, if this is the oldest registration. */
+  /**
+   * Deletes the kept writes that exceed the retention time or size, if this is the oldest
+   * registration.
+   */
   async sweep(): Promise<void> {
     if (this.#registrations()[0]?.path !== this.#ownPath) return
     const kept = this.#kept()
@@ -99,7 +112,10 @@ export class TopicRegistration {
     if (ownPath !== undefined) await this.#deleteAll([ownPath])
   }
 
-  /** Ignores znodes that another subscriber or the leader has deleted first. The next sweep deletes any that remain. */
+  /**
+   * Ignores znodes that another subscriber or the leader has deleted first. The next sweep deletes
+   * any that remain.
+   */
   async #deleteAll(paths: readonly string[]): Promise<void> {
     const session = this.#session
     const ops = paths.map((path) => op.delete(path))

@@ -1,6 +1,7 @@
 /**
- * What a client must know before it publishes to a topic: whether any client subscribes, and the ACL of the messages. While a client
- * subscribes, each write must be *kept* as a child znode with that ACL (topic-messages.ts). A replica finds both facts in its tree.
+ * What a client must know before it publishes to a topic: whether any client subscribes, and the
+ * ACL of the messages. While a client subscribes, each write must be *kept* as a child znode with
+ * that ACL (topic-messages.ts). A replica finds both facts in its tree.
  */
 import { codeOf } from '../../core/base/kind.js'
 import type { Acl } from '../../core/protocol/acl.js'
@@ -17,7 +18,10 @@ import { peekStat } from '../common/reads.js'
 import { maskedAclError, readAcl, throwUnlessUnknown } from '../common/inherited-acl.js'
 import { IDLE_MS, subscribersPath } from './topic-messages.js'
 
-/** A client caches this information for this long after its last message. The znode of the messages lives longer. */
+/**
+ * A client caches this information for this long after its last message. The znode of the messages
+ * lives longer.
+ */
 const LINGER_MS = IDLE_MS / 3
 
 export class TopicSubscribers {
@@ -25,9 +29,15 @@ export class TopicSubscribers {
   readonly #session: Coordinator
   readonly #path: string
   readonly #users: Users
-  /** The subscriptions of this session that have not started yet. The session's messages wait for them. */
+  /**
+   * The subscriptions of this session that have not started yet. The session's messages wait for
+   * them.
+   */
   readonly #starting = new Set<Promise<void>>()
-  /** The ACL of the messages, if this client can copy it, and the czxid that the znode `subscribers` had when the ACL was fetched. */
+  /**
+   * The ACL of the messages, if this client can copy it, and the czxid that the znode `subscribers`
+   * had when the ACL was fetched.
+   */
   #known: { readonly acl: readonly Acl[] | undefined; readonly czxid: number } | undefined
   /** The next number for a kept write, as far as this client has seen. */
   #nextNumber = 0
@@ -64,12 +74,18 @@ export class TopicSubscribers {
     return (this.#subscribersStat?.numChildren ?? 0) > 0 ? this.#known?.acl : undefined
   }
 
-  /** True if the sequence numbers have run out, so that kept writes must be unnumbered (topic-messages.ts). */
+  /**
+   * True if the sequence numbers have run out, so that kept writes must be unnumbered
+   * (topic-messages.ts).
+   */
   get isExhausted(): boolean {
     return this.#nextNumber >= ZOOKEEPER_SEQUENCE_HIGH && this.#session.origin.isZooKeeper()
   }
 
-  /** @param number The sequence number of a kept write of this client; `undefined` if the server had no usable number. */
+  /**
+   * @param number The sequence number of a kept write of this client; `undefined` if the server had
+   *   no usable number.
+   */
   onKept(number: number | undefined): void {
     this.#nextNumber = Math.max(this.#nextNumber, (number ?? Infinity) + 1)
   }
@@ -84,7 +100,9 @@ export class TopicSubscribers {
     }
   }
 
-  /** Makes this session's messages wait until a subscription has started. `started` must not reject. */
+  /**
+   * Makes this session's messages wait until a subscription has started. `started` must not reject.
+   */
   waitFor(started: Promise<void>): void {
     const stop = this.use()
     this.#starting.add(started)
@@ -111,8 +129,9 @@ export class TopicSubscribers {
   }
 
   /**
-   * Call this when a write has failed with `NO_NODE`. Returns `again` if the write must be retried. At Apache ZooKeeper all subscribers
-   * are clients, which create the znode, so a missing znode means that `nobody` subscribes.
+   * Call this when a write has failed with `NO_NODE`. Returns `again` if the write must be retried.
+   * At Apache ZooKeeper all subscribers are clients, which create the znode, so a missing znode
+   * means that `nobody` subscribes.
    */
   onMissing(): 'nobody' | 'again' {
     if (!this.hasTtl) return 'nobody'
@@ -125,7 +144,10 @@ export class TopicSubscribers {
   }
 }
 
-/** Creates the znode of the messages from a client, with the ACL of the topic's path. The caller must check that it exists afterwards. */
+/**
+ * Creates the znode of the messages from a client, with the ACL of the topic's path. The caller
+ * must check that it exists afterwards.
+ */
 export async function createMessages(
   session: Coordinator,
   path: string,

@@ -1,6 +1,7 @@
 /**
- * A subscription to a topic, as an async iterator. A *feed* supplies the topic's writes, each with one message per line: topic-writes.ts
- * on a replica, and topic-client-feed.ts on a client. The writes are buffered as text, so each subscriber decodes its own values.
+ * A subscription to a topic, as an async iterator. A *feed* supplies the topic's writes, each with
+ * one message per line: topic-writes.ts on a replica, and topic-client-feed.ts on a client. The
+ * writes are buffered as text, so each subscriber decodes its own values.
  */
 import { BufferedIterator } from '../../app/api/buffered-iterator.js'
 import { bindContext, withoutContext } from '../../app/api/caller-context.js'
@@ -28,34 +29,44 @@ export interface SubscribeOptions {
   /** Aborting this signal ends the subscription. The iterator then throws the signal's reason. */
   readonly signal?: AbortSignal | undefined
   /**
-   * Called with a `MESSAGES_MISSED` error at the point in the stream where messages may be missing. The subscription then continues, so
-   * reload your state or drop your cache here. Without this option, the iterator throws the error.
+   * Called with a `MESSAGES_MISSED` error at the point in the stream where messages may be missing.
+   * The subscription then continues, so reload your state or drop your cache here. Without this
+   * option, the iterator throws the error.
    *
-   * A gap occurs if the buffer overflows, if the process has caught up by a snapshot, if a client was disconnected for more than about 10
-   * s, or if another program has written something that is not a message.
+   * A gap occurs if the buffer overflows, if the process has caught up by a snapshot, if a client
+   * was disconnected for more than about 10 s, or if another program has written something that is
+   * not a message.
    */
   readonly onMissed?: ((error: ZooKeeperError) => void) | undefined
   /**
-   * The approximate number of bytes that are buffered for a slow subscriber, a positive integer. Further messages are dropped, and the
-   * subscriber gets `MESSAGES_MISSED`. Publishers never wait for subscribers.
+   * The approximate number of bytes that are buffered for a slow subscriber, a positive integer.
+   * Further messages are dropped, and the subscriber gets `MESSAGES_MISSED`. Publishers never wait
+   * for subscribers.
    *
    * @default 33554432 (32 MiB)
    */
   readonly maxBufferBytes?: number | undefined
 }
 
-/** The messages of a {@link Topic}, for a `for await` loop. Leaving the loop, or an `await using` block, unsubscribes. */
+/**
+ * The messages of a {@link Topic}, for a `for await` loop. Leaving the loop, or an `await using`
+ * block, unsubscribes.
+ */
 export interface Subscription<T> extends AsyncIterableIterator<T, undefined>, AsyncDisposable {
   /**
-   * Resolves when the subscription receives the messages of all processes, or has ended. On a replica that is the case from the start. On
-   * a client, only the messages of its own session are guaranteed until then.
+   * Resolves when the subscription receives the messages of all processes, or has ended. On a
+   * replica that is the case from the start. On a client, only the messages of its own session are
+   * guaranteed until then.
    */
   ready(options?: RequestOptions): Promise<this>
   /** Unsubscribes, and drops the buffered messages. */
   return(): Promise<IteratorResult<T, undefined>>
 }
 
-/** Four times what a replica sends to a thread at once, so that a burst does not fill the buffer of a quick subscriber. */
+/**
+ * Four times what a replica sends to a thread at once, so that a burst does not fill the buffer of
+ * a quick subscriber.
+ */
 const BUFFER_BYTES = 32 * 1024 * 1024
 /** The memory that one write takes in the buffer, besides its text. */
 const WRITE_BYTES = 32

@@ -1,17 +1,22 @@
 /**
- * The read side of a topic. It compares two states of the znode of the messages, reports the writes between them, and detects gaps.
+ * The read side of a topic. It compares two states of the znode of the messages, reports the writes
+ * between them, and detects gaps.
  *
  * A write has one message in each line, and is stored in one of three forms (topic-messages.ts):
  *
  * - A *set* overwrites the znode's data, and raises its version. Only the latest set can be read.
- * - A *kept* write creates the sequential child `kept-<number>`, which a subscriber deletes later. Publishers use this form while a
- *   client is registered below the child `subscribers`, because a client reads after the txn, when a set may be overwritten.
- * - An *unnumbered* kept write is used when Apache ZooKeeper's sequence numbers have run out. One multi creates `kept-by-<unique id>`
- *   and sets the data to `KEPT_MARKER`. Such names cannot be computed, so the reader must list them.
+ * - A *kept* write creates the sequential child `kept-<number>`, which a subscriber deletes later.
+ *   Publishers use this form while a client is registered below the child `subscribers`, because a
+ *   client reads after the txn, when a set may be overwritten.
+ * - An *unnumbered* kept write is used when Apache ZooKeeper's sequence numbers have run out. One
+ *   multi creates `kept-by-<unique id>` and sets the data to `KEPT_MARKER`. Such names cannot be
+ *   computed, so the reader must list them.
  *
- * So the znode's version and its count of created children tell how many writes there were. If fewer can be read, there is a gap.
+ * So the znode's version and its count of created children tell how many writes there were. If
+ * fewer can be read, there is a gap.
  *
- * `feed` subscribes on a replica, which has the whole tree and compares at each txn. topic-client-feed.ts does it for a client.
+ * `feed` subscribes on a replica, which has the whole tree and compares at each txn.
+ * topic-client-feed.ts does it for a client.
  */
 import { codeOf } from '../../core/base/kind.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -36,7 +41,10 @@ export interface Reader {
   readonly callbacks: FeedCallbacks
 }
 
-/** A subscriber's position in the topic: the state of the znode of the messages at one point in time. */
+/**
+ * A subscriber's position in the topic: the state of the znode of the messages at one point in
+ * time.
+ */
 export interface Position {
   readonly stat: Stat
   /** The number of children that the znode has ever had. */
@@ -45,7 +53,9 @@ export interface Position {
   readonly countedZxid: number
 }
 
-/** The cause of a gap is a phrase in a message about the subscriber, who is the "it" in such texts. */
+/**
+ * The cause of a gap is a phrase in a message about the subscriber, who is the "it" in such texts.
+ */
 const GAP_CAUSE_RESTORED = 'the ensemble has gone back to an earlier state'
 
 export interface Write {
@@ -54,7 +64,8 @@ export interface Write {
 }
 
 /**
- * Reports the writes after `before` in their order. If some are gone, it reports a gap and the writes after the gap.
+ * Reports the writes after `before` in their order. If some are gone, it reports a gap and the
+ * writes after the gap.
  *
  * @param now The position in the current local state.
  * @param cause The reason to report for a gap.
@@ -77,7 +88,8 @@ export function reportWrites(
     const { kept, isComplete } = keptSince(reader, since, now)
     const lastSet = setCount > 0 ? [{ path, zxid: now.stat.mzxid }] : []
     const writes = [...kept, ...lastSet].sort((left, right) => left.zxid - right.zxid)
-    // The missed writes can be anywhere before the last set, or before the first kept write that is left.
+    // The missed writes can be anywhere before the last set, or before the first kept write that is
+    // left.
     const firstZxid = Math.max(
       setCount > 1 ? now.stat.mzxid : 0,
       isComplete ? 0 : (kept[0]?.zxid ?? Infinity),
@@ -90,8 +102,8 @@ export function reportWrites(
 }
 
 /**
- * Like `reportWrites`, for use near the end of Apache ZooKeeper's sequence numbers, where the caller must list the kept writes. Both
- * positions must be of the same znode.
+ * Like `reportWrites`, for use near the end of Apache ZooKeeper's sequence numbers, where the
+ * caller must list the kept writes. Both positions must be of the same znode.
  *
  * @param kept The kept writes since `before` that the local state still has.
  */
@@ -112,7 +124,8 @@ export function reportListedWrites(
       session.local.getDataSync(path).data.toString() === KEPT_MARKER
     const lastSet = setCount > 0 && !hasMarkerData() ? [{ path, zxid: now.stat.mzxid }] : []
     const unnumbered = kept.filter((write) => isUnnumbered(nameOf(write.path)))
-    // Each new version must belong to an unnumbered write or to the readable set, and each new child must still exist.
+    // Each new version must belong to an unnumbered write or to the readable set, and each new
+    // child must still exist.
     const isComplete =
       setCount === unnumbered.length + lastSet.length && now.created <= before.created + kept.length
     const writes = [...kept, ...lastSet].sort((left, right) => left.zxid - right.zxid)
@@ -126,8 +139,9 @@ export function reportListedWrites(
 }
 
 /**
- * Counts the writes between two versions, which wrap around at 32 bits. Vivarium skips −1. Only newer releases of Apache
- * ZooKeeper do, so a reader there may count one write too many. It then reports a gap, and never hides one.
+ * Counts the writes between two versions, which wrap around at 32 bits. Vivarium skips −1. Only
+ * newer releases of Apache ZooKeeper do, so a reader there may count one write too many. It then
+ * reports a gap, and never hides one.
  */
 function setsBetween({ session }: Reader, before: number, now: number): number {
   const hasSkipped = before < -1 && now >= 0 && !session.origin.isZooKeeper()
@@ -139,17 +153,24 @@ function hasSameOrLaterData(before: Stat, now: Stat): boolean {
   return difference > 0 || (difference === 0 && isSameData(before, now))
 }
 
-/** False if `now` cannot have evolved from `before`, as after a restore. Versions and sequence numbers then denote other writes. */
+/**
+ * False if `now` cannot have evolved from `before`, as after a restore. Versions and sequence
+ * numbers then denote other writes.
+ */
 function isSameOrLater({ session, path }: Reader, before: Position, now: Position): boolean {
   if (!isSameZnode(before.stat, now.stat)) return now.stat.czxid > before.stat.czxid
   if (!hasSameOrLaterData(before.stat, now.stat) || now.created < before.created) return false
-  // If the last child that `before` has counted is newer than that count, its sequence number was used again.
+  // If the last child that `before` has counted is newer than that count, its sequence number was
+  // used again.
   const last =
     before.created > 0 ? session.local.existsSync(keptPath(path, before.created - 1)) : null
   return last === null || last.czxid <= before.countedZxid
 }
 
-/** Collects the kept writes after `since`, from the newest back to the first that is gone. `isComplete` means that none is gone. */
+/**
+ * Collects the kept writes after `since`, from the newest back to the first that is gone.
+ * `isComplete` means that none is gone.
+ */
 function keptSince(
   { session: { local }, path }: Reader,
   since: Position | undefined,

@@ -1,6 +1,7 @@
 /**
- * `Topic`, the public publish/subscribe class. Messages are znode writes (topic-messages.ts), so they have the order of the replicated
- * log. topic-publisher.ts sends them, and topic-subscription.ts receives them.
+ * `Topic`, the public publish/subscribe class. Messages are znode writes (topic-messages.ts), so
+ * they have the order of the replicated log. topic-publisher.ts sends them, and
+ * topic-subscription.ts receives them.
  */
 import { joinPath } from '../../core/protocol/path.js'
 import {
@@ -22,11 +23,12 @@ import type { SubscribeOptions, Subscription } from './topic-subscription.js'
 import { MESSAGES } from '../common/znode-names.js'
 
 /**
- * Publish/subscribe (pub/sub) between processes: broadcasts each message to all current subscribers. Every subscriber gets the messages
- * once and in the same order, or is told that it has missed some.
+ * Publish/subscribe (pub/sub) between processes: broadcasts each message to all current
+ * subscribers. Every subscriber gets the messages once and in the same order, or is told that it
+ * has missed some.
  *
- * A topic keeps no history for later subscribers, so use a {@link Queue} for work that must not be lost. To protect the messages, create
- * the topic's znode with an ACL first.
+ * A topic keeps no history for later subscribers, so use a {@link Queue} for work that must not be
+ * lost. To protect the messages, create the topic's znode with an ACL first.
  *
  * @example
  * ```ts
@@ -54,7 +56,8 @@ export class Topic<T = unknown> {
   /**
    * Creates an object for the topic at `path`. It sends no request, and need not be closed.
    *
-   * @param path Keep it within 4,000 bytes, including its namespace, because the topic's own znodes have longer paths.
+   * @param path Keep it within 4,000 bytes, including its namespace, because the topic's own znodes
+   *   have longer paths.
    * @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid.
    */
   constructor(session: Coordinator, path: string) {
@@ -66,12 +69,15 @@ export class Topic<T = unknown> {
   }
 
   /**
-   * Sends a message to all subscribers, and resolves when it is durable. The subscribers of this thread have it by then. The messages and
-   * other writes of one session take effect in the order of their calls, also without `await`. The call never waits for slow subscribers,
-   * but it waits while there is no leader, unless it has a `timeout`.
+   * Sends a message to all subscribers, and resolves when it is durable. The subscribers of this
+   * thread have it by then. The messages and other writes of one session take effect in the order
+   * of their calls, also without `await`. The call never waits for slow subscribers, but it waits
+   * while there is no leader, unless it has a `timeout`.
    *
-   * @param value A JSON value or bytes, of at most 512 KiB. Each subscriber gets its own copy of what `JSON.stringify` has made of it.
-   * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value is neither JSON nor bytes, or is too large.
+   * @param value A JSON value or bytes, of at most 512 KiB. Each subscriber gets its own copy of
+   *   what `JSON.stringify` has made of it.
+   * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value is neither JSON nor bytes,
+   *   or is too large.
    */
   publish(value: T, options?: TimeoutOptions): Promise<void> {
     return attempt(() => {
@@ -81,15 +87,17 @@ export class Topic<T = unknown> {
   }
 
   /**
-   * Returns an async iterator over all messages that are published after this call, including those of this session. Bytes arrive as a
-   * `Buffer`. On a client, await the subscription's `ready()` to be sure of getting the messages of other sessions.
+   * Returns an async iterator over all messages that are published after this call, including those
+   * of this session. Bytes arrive as a `Buffer`. On a client, await the subscription's `ready()` to
+   * be sure of getting the messages of other sessions.
    *
-   * Leaving the loop unsubscribes. When the session is closed, the loop ends after the buffered messages. With a session that has
-   * `resume: true`, the subscription continues after an expiry, and also gets the messages from between the two sessions.
+   * Leaving the loop unsubscribes. When the session is closed, the loop ends after the buffered
+   * messages. With a session that has `resume: true`, the subscription continues after an expiry,
+   * and also gets the messages from between the two sessions.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid.
-   * @throws ZooKeeperError from the loop: `MESSAGES_MISSED` at a gap, unless `onMissed` is given, or `NO_AUTH` if the session may not
-   *   read the topic.
+   * @throws ZooKeeperError from the loop: `MESSAGES_MISSED` at a gap, unless `onMissed` is given,
+   *   or `NO_AUTH` if the session may not read the topic.
    */
   subscribe(options?: SubscribeOptions): Subscription<T> {
     checkOptions(options, { signal: true, onMissed: true, maxBufferBytes: true })

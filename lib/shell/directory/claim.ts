@@ -1,18 +1,20 @@
 /**
- * Ensures that a process has at most one replica per directory, and none while it restores or reads the files. A *claim* is an
- * entry in an in-memory set. The application's thread claims the directory before it opens any file.
+ * Ensures that a process has at most one replica per directory, and none while it restores or reads
+ * the files. A *claim* is an entry in an in-memory set. The application's thread claims the
+ * directory before it opens any file.
  */
 import { statSync } from 'node:fs'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { StorageError } from '../storage/storage-error.js'
 
 /**
- * Claims a directory for this process, by its device and inode. So two paths of one directory, such as a second mount
- * point, are one claim. The path is claimed too, because other versions of this package know only paths.
+ * Claims a directory for this process, by its device and inode. So two paths of one directory, such
+ * as a second mount point, are one claim. The path is claimed too, because other versions of this
+ * package know only paths.
  *
  * @param dir  The path without symbolic links.
- * @returns A function that releases the claim. Further calls of it do nothing, because another replica may have the
- *   claim by then.
+ * @returns A function that releases the claim. Further calls of it do nothing, because another
+ *   replica may have the claim by then.
  * @throws ZooKeeperError SLOT_TAKEN if the directory is claimed already.
  */
 export function claimDirectory(dir: string): () => void {
@@ -35,9 +37,10 @@ export function claimDirectory(dir: string): () => void {
 /**
  * The key of the set of claimed paths, which all copies of this package in a thread share.
  *
- * The claims are needed because file locks belong to a process. If two copies of the native addon are loaded, they do
- * not exclude each other by locks. Each thread of the application has its own set. So replicas started by different
- * threads exclude each other only if the threads use the same copy of the addon.
+ * The claims are needed because file locks belong to a process. If two copies of the native addon
+ * are loaded, they do not exclude each other by locks. Each thread of the application has its own
+ * set. So replicas started by different threads exclude each other only if the threads use the same
+ * copy of the addon.
  */
 const KEY = Symbol.for('vivarium.slots')
 

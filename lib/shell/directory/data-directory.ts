@@ -1,4 +1,6 @@
-/** Creates the directory of `join` if it is missing, and checks which other users may write to it. */
+/**
+ * Creates the directory of `join` if it is missing, and checks which other users may write to it.
+ */
 import {
   chmodSync,
   chownSync,
@@ -22,7 +24,8 @@ const EVERYBODY_WRITES = 0o002
 const STICKY = 0o1000
 
 /**
- * Creates the directory with access only for this user. Creates missing parents with the process's default mode.
+ * Creates the directory with access only for this user. Creates missing parents with the process's
+ * default mode.
  *
  * @returns The path without symbolic links, so that a link and its target are the same directory.
  * @throws ZooKeeperError STORAGE if the directory cannot be created, or `dir` is not a directory.
@@ -41,7 +44,10 @@ export function makeDirectory(dir: string): string {
   }
 }
 
-/** Creates a deleted directory again, with its former group and mode, so that the same users can share it. */
+/**
+ * Creates a deleted directory again, with its former group and mode, so that the same users can
+ * share it.
+ */
 export function recreateDirectory(dir: string, { gid, mode }: Pick<Stats, 'gid' | 'mode'>): void {
   if (existsSync(dir)) return
   makeWithParents(dir, PRIVATE)
@@ -54,8 +60,8 @@ export function recreateDirectory(dir: string, { gid, mode }: Pick<Stats, 'gid' 
 }
 
 /**
- * Creates a directory and its missing parents. `mkdirSync` with `recursive` is not used, because it never returns where
- * the system refuses a new entry with ENOENT, as in /proc.
+ * Creates a directory and its missing parents. `mkdirSync` with `recursive` is not used, because it
+ * never returns where the system refuses a new entry with ENOENT, as in /proc.
  */
 function makeWithParents(path: string, mode: number): void {
   if (tryMakeDirectory(path, mode)) return
@@ -80,9 +86,11 @@ function tryMakeDirectory(path: string, mode: number): boolean {
 /**
  * Checks whether every user of this machine may write to the directory.
  *
- * @param isShared  True if the ensemble consists of the processes that share `dir`; false with `peers`.
+ * @param isShared True if the ensemble consists of the processes that share `dir`; false with
+ *   `peers`.
  * @returns A warning if every user may write there; otherwise `undefined`.
- * @throws ZooKeeperError STORAGE if a new shared ensemble would start in a directory of all users, such as /tmp.
+ * @throws ZooKeeperError STORAGE if a new shared ensemble would start in a directory of all users,
+ *   such as /tmp.
  */
 export function checkDirectoryPermissions(dir: string, isShared: boolean): string | undefined {
   // Windows has no POSIX permission bits.

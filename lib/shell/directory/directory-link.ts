@@ -1,6 +1,7 @@
 /**
- * Restores the symbolic link that the program has passed as its directory. If the link is deleted, the files stay where they are,
- * but the next process would create a new directory in the link's place, and start a second ensemble there.
+ * Restores the symbolic link that the program has passed as its directory. If the link is deleted,
+ * the files stay where they are, but the next process would create a new directory in the link's
+ * place, and start a second ensemble there.
  */
 import { existsSync, lstatSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -15,7 +16,10 @@ export function hasDatabase(dir: string): boolean {
 export class DirectoryLink {
   readonly path: string
   readonly #ownDir: () => string
-  /** `undefined` as long as `path` has not been seen as a link, and after the directory was moved there. */
+  /**
+   * `undefined` as long as `path` has not been seen as a link, and after the directory was moved
+   * there.
+   */
   #target: string | undefined
 
   /** @param ownDir Returns a path that leads to the replica's directory, also after a move. */
@@ -24,13 +28,19 @@ export class DirectoryLink {
     this.#ownDir = ownDir
   }
 
-  /** Records the link's current target. So a link that somebody has redirected is left alone, like a directory that was moved. */
+  /**
+   * Records the link's current target. So a link that somebody has redirected is left alone, like a
+   * directory that was moved.
+   */
   remember(): void {
     if (this.#entry()?.isSymbolicLink() === true) this.#target = readlinkSync(this.path)
     else if (this.#target !== undefined && this.#leadsToOwnDir) this.#target = undefined
   }
 
-  /** True if the link was deleted. False if its parent directory is gone too, as when a deployment removes an old release. */
+  /**
+   * True if the link was deleted. False if its parent directory is gone too, as when a deployment
+   * removes an old release.
+   */
   get isMissing(): boolean {
     return (
       this.#target !== undefined && this.#entry() === undefined && existsSync(dirname(this.path))

@@ -1,13 +1,15 @@
 /**
- * The file `ensemble.json`, with the settings on which all processes of one shared directory agree: how many slots vote, and where the
- * sockets are. The log has the voters too, but a new process must know them before it opens a slot (the files of one replica: slots.ts).
+ * The file `ensemble.json`, with the settings on which all processes of one shared directory agree:
+ * how many slots vote, and where the sockets are. The log has the voters too, but a new process
+ * must know them before it opens a slot (the files of one replica: slots.ts).
  *
- * The sockets are in the directory itself (shared-directory.ts). Earlier releases identify the directory by the path in
- * this file. If that path is long, or the directory has another owner, they keep the sockets in the temporary
- * directory. While processes of such a release live, new ones listen there too.
+ * The sockets are in the directory itself (shared-directory.ts). Earlier releases identify the
+ * directory by the path in this file. If that path is long, or the directory has another owner,
+ * they keep the sockets in the temporary directory. While processes of such a release live, new
+ * ones listen there too.
  *
- * While a restore writes the databases, the file has a format version of its own, which no release accepts. So no
- * replica opens the directory then.
+ * While a restore writes the databases, the file has a format version of its own, which no release
+ * accepts. So no replica opens the directory then.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { closeSync, existsSync, readdirSync, statSync, writeFileSync } from 'node:fs'
@@ -26,7 +28,10 @@ export const ENSEMBLE_FILE = 'ensemble.json'
 const VERSION = 1
 /** The format version while the databases of the directory are incomplete. */
 const INCOMPLETE_VERSION = 2
-/** The format version after the number of voters has changed. It locks out releases without voter changes. */
+/**
+ * The format version after the number of voters has changed. It locks out releases without voter
+ * changes.
+ */
 const RESIZED_VERSION = 3
 
 interface EnsembleFile {
@@ -35,9 +40,14 @@ interface EnsembleFile {
   readonly formerSizes: readonly number[]
   /** The zxid of the last change of the size; 0 if it has never changed. */
   readonly resizedAt: Zxid
-  /** The directory in which a process of an earlier release creates its socket and looks for others. */
+  /**
+   * The directory in which a process of an earlier release creates its socket and looks for others.
+   */
   readonly sockets: string
-  /** True if the members listen in the shared directory itself. Earlier releases do not have this field. */
+  /**
+   * True if the members listen in the shared directory itself. Earlier releases do not have this
+   * field.
+   */
   readonly inside: boolean
 }
 
@@ -55,11 +65,13 @@ export interface Exchange {
 }
 
 /**
- * Prevents replicas from starting until `markComplete` is called, also after this process was killed. Replaces the file
- * of an earlier ensemble whose databases are gone, because the new one may have another size.
+ * Prevents replicas from starting until `markComplete` is called, also after this process was
+ * killed. Replaces the file of an earlier ensemble whose databases are gone, because the new one
+ * may have another size.
  *
  * @param ids  The replicas whose databases will be written.
- * @param exchange  Set by a recovery, so that the next recovery can undo its work after an interruption.
+ * @param exchange Set by a recovery, so that the next recovery can undo its work after an
+ *   interruption.
  */
 export function markIncomplete(dir: string, ids: readonly number[], exchange?: Exchange): void {
   write(dir, { version: INCOMPLETE_VERSION, ids, ...exchange }, renameSync)
@@ -105,7 +117,10 @@ export function incompleteIn(dir: string): readonly number[] {
   return Array.isArray(ids) ? ids.map(Number) : []
 }
 
-/** Returns how far a recovery has got in replacing the files; `undefined` if `ensemble.json` records no recovery. */
+/**
+ * Returns how far a recovery has got in replacing the files; `undefined` if `ensemble.json` records
+ * no recovery.
+ */
 export function exchangeIn(dir: string): Exchange | undefined {
   const { former, fresh, isCleared } = incompleteMarkerIn(dir)
   if (typeof former !== 'string' || typeof fresh !== 'string') return undefined
@@ -132,7 +147,10 @@ export function checkComplete(dir: string): void {
   )
 }
 
-/** @throws ZooKeeperError DAMAGED if a recovery may not have finished. A restore would delete the survivor's files. */
+/**
+ * @throws ZooKeeperError DAMAGED if a recovery may not have finished. A restore would delete the
+ *   survivor's files.
+ */
 export function checkNoRecovery(dir: string): void {
   if (incompleteIn(dir).length === 0) return
   if (exchangeIn(dir) !== undefined) {
@@ -150,12 +168,12 @@ export function checkNoRecovery(dir: string): void {
 }
 
 /**
- * Creates `ensemble.json` if it is missing. If no process holds a slot, also
- * updates a file that an earlier release wrote, or that names another path because the directory was copied or moved.
+ * Creates `ensemble.json` if it is missing. If no process holds a slot, also updates a file that an
+ * earlier release wrote, or that names another path because the directory was copied or moved.
  *
  * @param size  The option `size` of this process: the present size, or an earlier one.
- * @returns The directory outside of `dir` where processes of an earlier release listen; `undefined` if there are
- *   none.
+ * @returns The directory outside of `dir` where processes of an earlier release listen; `undefined`
+ *   if there are none.
  */
 export function reconcileEnsembleFile(dir: string, size: number): string | undefined {
   const socketSettings = { sockets: legacySocketDirOf(dir), inside: true }
@@ -188,20 +206,26 @@ export function sizeOf(dir: string): number | undefined {
   return read(dir)?.size
 }
 
-/** The present and former sizes, all valid as the `size` option; empty if the directory is not shared. */
+/**
+ * The present and former sizes, all valid as the `size` option; empty if the directory is not
+ * shared.
+ */
 export function sizesOf(dir: string): readonly number[] {
   const found = read(dir)
   return found === undefined ? [] : [...found.formerSizes, found.size]
 }
 
-/** True if the size has changed. Then databases of the directory may have been created for another size. */
+/**
+ * True if the size has changed. Then databases of the directory may have been created for another
+ * size.
+ */
 export function isResized(dir: string): boolean {
   return (read(dir)?.resizedAt ?? 0) > 0
 }
 
 /**
- * Records a decided change of the size. Every process of the directory calls it for every change. So the newest change
- * remains, even if two processes write at once.
+ * Records a decided change of the size. Every process of the directory calls it for every change.
+ * So the newest change remains, even if two processes write at once.
  *
  * @returns The newest size that any process has recorded.
  */
@@ -215,26 +239,33 @@ export function recordSize(dir: string, size: number, resizedAt: Zxid): number {
   return size
 }
 
-/** Returns the JSON for `ensemble.json`. It keeps the old format until the number of voters first changes. */
+/**
+ * Returns the JSON for `ensemble.json`. It keeps the old format until the number of voters first
+ * changes.
+ */
 function formatted({ formerSizes, resizedAt, ...common }: EnsembleFile): object {
   if (resizedAt === 0) return { version: VERSION, ...common }
   return { version: RESIZED_VERSION, ...common, formerSizes, resizedAt }
 }
 
-/** Returns the directory outside of `dir` where processes of an earlier release listen, if any. Writes nothing. */
+/**
+ * Returns the directory outside of `dir` where processes of an earlier release listen, if any.
+ * Writes nothing.
+ */
 export function externalSocketDirOf(dir: string): string | undefined {
   try {
     return externalSocketDirIn(dir, read(dir))
   } catch {
-    // `ensemble.json` is damaged or too new. The caller can still detect running replicas by their lock files.
+    // `ensemble.json` is damaged or too new. The caller can still detect running replicas by their
+    // lock files.
     return undefined
   }
 }
 
 /**
- * Returns the socket directory that an earlier release has recorded in `ensemble.json`, if it is outside of `dir`. The
- * recorded path is ignored if it belongs to another data directory (`dir` is a copy), or if it does not exist (it is in
- * another container).
+ * Returns the socket directory that an earlier release has recorded in `ensemble.json`, if it is
+ * outside of `dir`. The recorded path is ignored if it belongs to another data directory (`dir` is
+ * a copy), or if it does not exist (it is in another container).
  */
 function externalSocketDirIn(dir: string, file: EnsembleFile | undefined): string | undefined {
   if (file === undefined || file.inside) return undefined
@@ -288,7 +319,10 @@ export function writeJson(
   writeText(path, `${JSON.stringify(file)}\n`, put)
 }
 
-/** Writes the file under a temporary name and then renames or links it, so that it is never incomplete. */
+/**
+ * Writes the file under a temporary name and then renames or links it, so that it is never
+ * incomplete.
+ */
 export function writeText(
   path: string,
   text: string,

@@ -1,4 +1,7 @@
-/** The `.gitignore` of a new directory. It names only this library's files, because a user may put other files there. */
+/**
+ * The `.gitignore` of a new directory. It names only this library's files, because a user may put
+ * other files there.
+ */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 

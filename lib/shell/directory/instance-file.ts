@@ -1,6 +1,7 @@
 /**
- * The file `vivarium-instance.json`, which stores the replica ids of an *instance*: a directory whose processes find the other
- * members by the option `discover`. The first process of the directory creates the file.
+ * The file `vivarium-instance.json`, which stores the replica ids of an *instance*: a directory
+ * whose processes find the other members by the option `discover`. The first process of the
+ * directory creates the file.
  */
 import { randomInt } from 'node:crypto'
 import { existsSync, readdirSync } from 'node:fs'
@@ -15,7 +16,10 @@ export const INSTANCE_FILE = 'vivarium-instance.json'
 const VERSION = 1
 
 export interface InstanceIds {
-  /** The id of the main slot: the first of the block, or 1 if the data comes from the only voter of a shared directory. */
+  /**
+   * The id of the main slot: the first of the block, or 1 if the data comes from the only voter of
+   * a shared directory.
+   */
   readonly id: number
   /** The first of the 256 ids of this directory. */
   readonly block: number

@@ -1,18 +1,20 @@
 /**
- * How a new process gets back a voting slot that another process has adopted, which means that it runs the slot's replica in
- * addition to its own (thread/adoption.ts). A slot is *lent* while its adopter offers to give it back.
+ * How a new process gets back a voting slot that another process has adopted, which means that it
+ * runs the slot's replica in addition to its own (thread/adoption.ts). A slot is *lent* while its
+ * adopter offers to give it back.
  *
- * The two processes communicate by locks and not by the content of files. A lock is released when its owner exits, so no message of
- * a dead process remains. While a process offers to give back slot N, it holds the lock `N.lent`. A process that waits
- * for such a slot holds the lock at `wantedPath`.
+ * The two processes communicate by locks and not by the content of files. A lock is released when
+ * its owner exits, so no message of a dead process remains. While a process offers to give back
+ * slot N, it holds the lock `N.lent`. A process that waits for such a slot holds the lock at
+ * `wantedPath`.
  */
 import { join } from 'node:path'
 import { SlotLock, isLocked } from '../storage/slot-lock.js'
 import type { Slots } from './slots.js'
 
 /**
- * How long a new process waits for a slot. Handing one back takes as long as closing a replica. The wait is limited
- * because the process that hosts the slot may be blocked.
+ * How long a new process waits for a slot. Handing one back takes as long as closing a replica. The
+ * wait is limited because the process that hosts the slot may be blocked.
  */
 const TIMEOUT_MS = 3000
 const PAUSE_MS = 10
@@ -39,8 +41,8 @@ export async function openLentSlot<T>(
   const end = performance.now() + TIMEOUT_MS
   while (lentSlots(slots).length > 0 && performance.now() < end) {
     await waitForFreeSlot(slots, end)
-    // Tries to open a slot even if none is lent any more, because the last lent slot may have just been handed back.
-    // Another process may take that slot first.
+    // Tries to open a slot even if none is lent any more, because the last lent slot may have just
+    // been handed back. Another process may take that slot first.
     const opened = await open(slots.localVoterIds)
     if (opened !== undefined) return opened
   }
@@ -48,8 +50,9 @@ export async function openLentSlot<T>(
 }
 
 /**
- * Waits until a voting slot is free, no slot is lent, or the time `end` has come. The lock `wanted` is held only during
- * the wait. If it were held longer, another slot would be handed back that no process takes.
+ * Waits until a voting slot is free, no slot is lent, or the time `end` has come. The lock `wanted`
+ * is held only during the wait. If it were held longer, another slot would be handed back that no
+ * process takes.
  */
 async function waitForFreeSlot(slots: Slots, end: number): Promise<void> {
   const isFree = (id: number): boolean => !isLocked(slots.slot(id).lockPath)
@@ -57,7 +60,8 @@ async function waitForFreeSlot(slots: Slots, end: number): Promise<void> {
   let isWaiting = false
   try {
     while (performance.now() < end && lentSlots(slots).length > 0) {
-      // Of several processes that want a voting slot, only the holder of the lock `wanted` may proceed.
+      // Of several processes that want a voting slot, only the holder of the lock `wanted` may
+      // proceed.
       isWaiting ||= wanted.tryAcquire()
       if (isWaiting && slots.localVoterIds.some(isFree)) return
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))

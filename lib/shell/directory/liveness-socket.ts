@@ -1,13 +1,14 @@
 /**
- * The liveness socket `N.life` shows that the process of a slot is alive. The slot's lock and other sockets close with the
- * replica's thread, so the application's thread listens on this one. The kernel answers for it even while that thread is
- * blocked.
+ * The liveness socket `N.life` shows that the process of a slot is alive. The slot's lock and other
+ * sockets close with the replica's thread, so the application's thread listens on this one. The
+ * kernel answers for it even while that thread is blocked.
  *
- * - If the replica's thread dies of a full heap, the application trusts its leases until the next tick of its event loop. So no process
- *   takes the slot while the socket answers: a new replica in the slot would close those sessions (promise P8 in
- *   docs/reference/promises.md).
- * - On Linux without /proc, an unknown pid proves nothing, because it may belong to another pid namespace. The file is
- *   deleted before the socket is closed. So only the exit of the process leaves a file without a listener.
+ * - If the replica's thread dies of a full heap, the application trusts its leases until the next
+ *   tick of its event loop. So no process takes the slot while the socket answers: a new replica in
+ *   the slot would close those sessions (promise P8 in docs/reference/promises.md).
+ * - On Linux without /proc, an unknown pid proves nothing, because it may belong to another pid
+ *   namespace. The file is deleted before the socket is closed. So only the exit of the process
+ *   leaves a file without a listener.
  */
 import { existsSync, statSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -18,7 +19,10 @@ import { probeSocket, newEndpoint } from '../platform/sockets.js'
 import { isAnswered } from './probe.js'
 import { SharedDirectory } from './shared-directory.js'
 
-/** Listens on the slot's liveness socket, and returns a function that closes it. After an error, the replica works without the socket. */
+/**
+ * Listens on the slot's liveness socket, and returns a function that closes it. After an error, the
+ * replica works without the socket.
+ */
 export function openLivenessSocket(dir: string, id: number): () => void {
   const server = createServer((socket) => socket.destroy()).unref()
   let directory: SharedDirectory | undefined
@@ -26,7 +30,8 @@ export function openLivenessSocket(dir: string, id: number): () => void {
   try {
     directory = new SharedDirectory(dir)
     const path = pathIn(directory, id)
-    // Node.js deletes the name under which it listens, also if the file of the slot's next holder has that name by then.
+    // Node.js deletes the name under which it listens, also if the file of the slot's next holder
+    // has that name by then.
     const temporary = temporaryName(path)
     try {
       // Without `exclusive`, the primary process of `node:cluster` would own the socket.
@@ -54,8 +59,9 @@ export function openLivenessSocket(dir: string, id: number): () => void {
 }
 
 /**
- * If a thread's last `stat` call was for a socket, Node's module loader may stop following symbolic links. A package that pnpm
- * has linked is then loaded twice, or does not find its dependencies. So this function calls `stat` on the directory.
+ * If a thread's last `stat` call was for a socket, Node's module loader may stop following symbolic
+ * links. A package that pnpm has linked is then loaded twice, or does not find its dependencies. So
+ * this function calls `stat` on the directory.
  */
 function resetLastStat(dir: string): void {
   try {

@@ -1,9 +1,11 @@
 /**
- * Checks whether a living process answers at an address. This happens before the files of that slot are opened.
+ * Checks whether a living process answers at an address. This happens before the files of that slot
+ * are opened.
  *
- * The lock of a slot alone is not enough, because it can vanish while its owner lives: POSIX removes it when any code
- * of that process closes a descriptor of the lock file. If another process then opened the database, it would reset the
- * write-ahead log, and acknowledged writes of the owner would be lost.
+ * The lock of a slot alone is not enough, because it can vanish while its owner lives: POSIX
+ * removes it when any code of that process closes a descriptor of the lock file. If another process
+ * then opened the database, it would reset the write-ahead log, and acknowledged writes of the
+ * owner would be lost.
  */
 import { existsSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -15,12 +17,15 @@ import { parseAddress } from '../transport/address.js'
 import { holderOf } from './slot-holder.js'
 
 /**
- * The timeout of the probe. A local process answers at once. A wrong address must not delay the start for long;
- * listening on that address fails later with a clear error.
+ * The timeout of the probe. A local process answers at once. A wrong address must not delay the
+ * start for long; listening on that address fails later with a clear error.
  */
 const ANSWER_MS_MAX = 500
 
-/** True if a process listens at the address; false if not, or if unclear. Rejects only for an invalid address. */
+/**
+ * True if a process listens at the address; false if not, or if unclear. Rejects only for an
+ * invalid address.
+ */
 export async function isAnswered(listen: string): Promise<boolean> {
   const address = parseAddress(listen)
   if (address.kind === 'unix') return existsSync(address.path) && hasListener(address.path)
@@ -48,8 +53,8 @@ async function hasListener(path: string): Promise<boolean> {
 }
 
 /**
- * True if the process of that socket's slot still has sockets in the directory. A check of the pid alone would not do, because
- * pids are reused.
+ * True if the process of that socket's slot still has sockets in the directory. A check of the pid
+ * alone would not do, because pids are reused.
  */
 async function isHolderBusy(path: string): Promise<boolean> {
   const { pid } = holderOf({ lockPath: path.replace(/\w+$/, 'lock') })

@@ -1,9 +1,10 @@
 /**
- * Identifies this process, and proves that another process has exited (promise P7 in docs/reference/promises.md).
+ * Identifies this process, and proves that another process has exited (promise P7 in
+ * docs/reference/promises.md).
  *
- * A pid is not enough. It is reused for later processes, and means another process in another pid namespace.
- * Together with the boot id, the namespaces and the start time it is unique. Only Linux provides these values. Other
- * systems use the proof in slot-death.ts.
+ * A pid is not enough. It is reused for later processes, and means another process in another pid
+ * namespace. Together with the boot id, the namespaces and the start time it is unique. Only Linux
+ * provides these values. Other systems use the proof in slot-death.ts.
  */
 import { readFileSync, readlinkSync } from 'node:fs'
 import { codeOf } from '../../core/base/kind.js'
@@ -12,8 +13,8 @@ import { isKnownPid } from '../platform/processes.js'
 import { HAS_PROC } from '../platform/system.js'
 
 /**
- * Indexes of fields in /proc/<pid>/stat, counted after the command. The command is in parentheses and may contain any
- * character.
+ * Indexes of fields in /proc/<pid>/stat, counted after the command. The command is in parentheses
+ * and may contain any character.
  */
 const STATE_FIELD = 0
 const START_TIME_FIELD = 19
@@ -28,7 +29,8 @@ export function ownProcess(): ProcessIdentity | undefined {
 }
 
 /**
- * True only if the process has certainly exited. For a process that is suspended, blocked or unreachable it is false.
+ * True only if the process has certainly exited. For a process that is suspended, blocked or
+ * unreachable it is false.
  */
 export function isGone(identity: ProcessIdentity): boolean {
   const machine = ownMachine()
@@ -49,7 +51,10 @@ export function isRunningHere(identity: ProcessIdentity): boolean {
   return !isGone(identity)
 }
 
-/** True if a signal has stopped the process. False for a process that a debugger holds, and on other systems than Linux. */
+/**
+ * True if a signal has stopped the process. False for a process that a debugger holds, and on other
+ * systems than Linux.
+ */
 export function isStopped(pid: number): boolean {
   const stat = ownMachine() === undefined ? 'unknown' : statOf(pid)
   return typeof stat === 'object' && stat.state === 'T'
@@ -58,7 +63,8 @@ export function isStopped(pid: number): boolean {
 function ownMachine(): Pick<ProcessIdentity, 'bootId' | 'pidNamespace'> | undefined {
   if (!HAS_PROC) return undefined
   try {
-    // A /proc that was mounted for another pid namespace is unusable, because its pids mean other processes.
+    // A /proc that was mounted for another pid namespace is unusable, because its pids mean other
+    // processes.
     if (Number(readlinkSync('/proc/self')) !== process.pid) return undefined
     const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()
     // The time namespace is included, because start times count from its boot time.
@@ -92,7 +98,8 @@ function statOf(pid: number): ProcessStat | 'gone' | 'unknown' {
     const code = codeOf(error)
     // Other errors (EPERM, EACCES, EMFILE) do not prove that the process has exited.
     const isMissing = code === 'ENOENT' || code === 'ESRCH'
-    // With the mount option `hidepid`, processes of other users have no entry in /proc, but signal 0 still finds them.
+    // With the mount option `hidepid`, processes of other users have no entry in /proc, but signal
+    // 0 still finds them.
     return isMissing && !isKnownPid(pid) ? 'gone' : 'unknown'
   }
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')

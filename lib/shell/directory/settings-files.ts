@@ -1,4 +1,7 @@
-/** Keeps a copy of the small files of a directory in memory, such as `ensemble.json`, to write them again after a deletion. */
+/**
+ * Keeps a copy of the small files of a directory in memory, such as `ensemble.json`, to write them
+ * again after a deletion.
+ */
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
@@ -11,7 +14,10 @@ import type { Ensemble } from './slots.js'
 /** The record of a restore or a recovery (lib/app/tools/restore-record.ts). */
 export const RESTORE_RECORD = 'restored.json'
 
-/** The file that identifies the ensemble. A listed member and an instance delete `ensemble.json` on purpose. */
+/**
+ * The file that identifies the ensemble. A listed member and an instance delete `ensemble.json` on
+ * purpose.
+ */
 export const ESSENTIAL_SETTINGS: Readonly<Record<Ensemble['kind'], readonly string[]>> = {
   shared: [ENSEMBLE_FILE],
   listed: [],
@@ -57,7 +63,8 @@ export class SettingsFiles {
     for (const [name, { text }] of this.#copies) {
       const path = join(dir, name)
       if (text === undefined) continue
-      // A process that started after the deletion writes new random ids, even if it then finds its port in use and exits.
+      // A process that started after the deletion writes new random ids, even if it then finds its
+      // port in use and exits.
       const isWrong = name === INSTANCE_FILE && readIfPossible(path) !== text
       if (!isWrong && versionOf(path) !== undefined) continue
       try {

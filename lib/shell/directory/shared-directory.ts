@@ -1,9 +1,11 @@
 /**
- * A directory that several processes share, and a short alias for its path. The processes use this *short name* to create and reach the
- * sockets in the directory, because the paths of sockets are limited to about 100 bytes.
+ * A directory that several processes share, and a short alias for its path. The processes use this
+ * *short name* to create and reach the sockets in the directory, because the paths of sockets are
+ * limited to about 100 bytes.
  *
- * The short name must work also if the path is different in another container, or the directory was moved. On Linux it
- * is therefore an open descriptor (`/proc/self/fd/N`), which refers to the directory itself.
+ * The short name must work also if the path is different in another container, or the directory was
+ * moved. On Linux it is therefore an open descriptor (`/proc/self/fd/N`), which refers to the
+ * directory itself.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { closeSync, lstatSync, openSync, readlinkSync, statSync, symlinkSync } from 'node:fs'
@@ -21,7 +23,10 @@ const DELETED = ' (deleted)'
 export class SharedDirectory {
   #path: string
   #descriptor: number | undefined
-  /** The descriptors of deleted directories. They stay open, so that an old short name never leads to another directory. */
+  /**
+   * The descriptors of deleted directories. They stay open, so that an old short name never leads
+   * to another directory.
+   */
   readonly #former: number[] = []
   #link: string | undefined
 
@@ -37,7 +42,10 @@ export class SharedDirectory {
     return fitsSocketPath(this.#path) ? this.#path : (this.#link ??= linkTo(this.#path))
   }
 
-  /** The current path of the directory. Where /proc is available, the path is correct even after a move. */
+  /**
+   * The current path of the directory. Where /proc is available, the path is correct even after a
+   * move.
+   */
   get path(): string {
     return this.#descriptor === undefined ? this.#path : readlinkSync(this.shortName)
   }
@@ -52,13 +60,19 @@ export class SharedDirectory {
     return this.followsMoves ? this.shortName : this.#path
   }
 
-  /** True if the directory itself was deleted. Without /proc that is unknown, and `path` is all that identifies it. */
+  /**
+   * True if the directory itself was deleted. Without /proc that is unknown, and `path` is all that
+   * identifies it.
+   */
   get isDeleted(): boolean {
     const { path } = this
     return this.followsMoves && path.endsWith(DELETED) && !isSameDirectory(this.shortName, path)
   }
 
-  /** Continues with the directory at `path` if this one was deleted. Without /proc, checks the short name again. */
+  /**
+   * Continues with the directory at `path` if this one was deleted. Without /proc, checks the short
+   * name again.
+   */
   reopen(path: string): void {
     this.#link = undefined
     if (this.#descriptor === undefined || !this.isDeleted) return
@@ -95,9 +109,10 @@ export function fitsSocketPath(dir: string): boolean {
 }
 
 /**
- * Creates a symbolic link to the directory in the temporary directory, and returns its path. The name of the link
- * contains the identity of the directory. So all processes of this user share the link, and a copy of the directory
- * gets another one. The link is never deleted, because other processes may use it.
+ * Creates a symbolic link to the directory in the temporary directory, and returns its path. The
+ * name of the link contains the identity of the directory. So all processes of this user share the
+ * link, and a copy of the directory gets another one. The link is never deleted, because other
+ * processes may use it.
  */
 function linkTo(path: string): string {
   const { dev, ino } = statSync(path, { bigint: true })
@@ -114,8 +129,8 @@ function linkTo(path: string): string {
 }
 
 /**
- * True if both names refer to the same directory. False if a name cannot be resolved, for example because /proc
- * is hidden.
+ * True if both names refer to the same directory. False if a name cannot be resolved, for example
+ * because /proc is hidden.
  */
 function isSameDirectory(name: string, path: string): boolean {
   try {

@@ -1,7 +1,7 @@
 /**
- * The file `N.pid` names the process that holds a slot. A stopped process cannot answer, and a lock does not
- * tell its owner. The lock alone decides which process has the slot. The file is used for messages, and as a part of the proof
- * that the holder has exited (slot-death.ts).
+ * The file `N.pid` names the process that holds a slot. A stopped process cannot answer, and a lock
+ * does not tell its owner. The lock alone decides which process has the slot. The file is used for
+ * messages, and as a part of the proof that the holder has exited (slot-death.ts).
  */
 import { closeSync, statSync, writeSync } from 'node:fs'
 import { hostname } from 'node:os'
@@ -45,15 +45,16 @@ export interface Holder {
 const UNKNOWN: Holder = { pid: undefined, name: 'a process with an unknown pid', isStopped: false }
 
 /**
- * Writes the pid file for this process. Call it while this process holds the lock. If the file cannot be written, the replica
- * works without it.
+ * Writes the pid file for this process. Call it while this process holds the lock. If the file
+ * cannot be written, the replica works without it.
  */
 export function recordHolder(slot: HeldSlot, incarnationKey?: number): void {
   try {
     const own = { pid: process.pid, host: hostname(), identity: ownProcess() }
     const holder: HolderFile = { ...own, lock: lockOf(slot), incarnationKey }
     rmSync(pathOf(slot), { force: true })
-    // The liveness socket of an earlier holder must not count as proof that this process has exited (liveness-socket.ts).
+    // The liveness socket of an earlier holder must not count as proof that this process has exited
+    // (liveness-socket.ts).
     rmSync(livenessPathOf(slot), { force: true })
     const file = openNewFile(pathOf(slot))
     try {
@@ -72,7 +73,10 @@ export function isRecordedHolder(slot: HeldSlot): boolean {
   return file?.pid === process.pid && file.identity?.pidNamespace === ownProcess()?.pidNamespace
 }
 
-/** Deletes the pid file and the liveness socket. Call it before this process releases the lock, unless the process exits. */
+/**
+ * Deletes the pid file and the liveness socket. Call it before this process releases the lock,
+ * unless the process exits.
+ */
 export function eraseHolder(slot: HeldSlot): void {
   try {
     // The sessions have ended, so the next holder need not wait for the application's thread.
@@ -83,7 +87,10 @@ export function eraseHolder(slot: HeldSlot): void {
   }
 }
 
-/** Reads the pid file. An earlier release writes none, so the file may be missing, or name a process that was killed. */
+/**
+ * Reads the pid file. An earlier release writes none, so the file may be missing, or name a process
+ * that was killed.
+ */
 export function holderOf(slot: HeldSlot): Holder {
   const file = read(pathOf(slot))
   if (file === undefined) return UNKNOWN
@@ -97,8 +104,9 @@ export function holderOf(slot: HeldSlot): Holder {
 }
 
 /**
- * True if the file names that incarnation, on this host and with this lock file, and the kernel knows no such pid. Always false
- * if both processes have /proc, because process-identity.ts decides then.
+ * True if the file names that incarnation, on this host and with this lock file, and the kernel
+ * knows no such pid. Always false if both processes have /proc, because process-identity.ts decides
+ * then.
  *
  * @param isLocal  True if that incarnation certainly ran on this host, under any host name.
  */

@@ -1,14 +1,16 @@
 /**
- * The slots of a data directory, and which members may connect to them. A *slot* is one replica id with its database, lock and socket.
+ * The slots of a data directory, and which members may connect to them. A *slot* is one replica id
+ * with its database, lock and socket.
  *
- * Each process of the directory takes one slot. The identity of a member is its slot and not its process. The next
- * process that takes the slot continues with its log, epochs and vote.
+ * Each process of the directory takes one slot. The identity of a member is its slot and not its
+ * process. The next process that takes the slot continues with its log, epochs and vote.
  *
- * In a *shared directory*, whose processes form the whole ensemble, slots 1 to `size` vote and the others observe. In the
- * directory of a listed member, one slot belongs to the member, and the others to further processes, which observe.
+ * In a *shared directory*, whose processes form the whole ensemble, slots 1 to `size` vote and the
+ * others observe. In the directory of a listed member, one slot belongs to the member, and the
+ * others to further processes, which observe.
  *
- * A *listed member* knows the voters from the option `peers`. An *instance* finds them by the option `discover`. Only
- * one slot of an instance may vote: its *main slot*.
+ * A *listed member* knows the voters from the option `peers`. An *instance* finds them by the
+ * option `discover`. Only one slot of an instance may vote: its *main slot*.
  */
 import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
@@ -37,7 +39,10 @@ export interface InstanceEnsemble {
   readonly commonHost: string | undefined
 }
 
-/** The ensemble: processes that share a directory, a fixed list of members, or instances that find each other. */
+/**
+ * The ensemble: processes that share a directory, a fixed list of members, or instances that find
+ * each other.
+ */
 export type Ensemble =
   | InstanceEnsemble
   | { readonly kind: 'shared'; readonly size: number; readonly observer: boolean }
@@ -52,14 +57,14 @@ export type Ensemble =
 const log = createDebug('vivarium:slots')
 
 /**
- * The number of slots of a shared directory. Further processes are refused, because a voter accepts at most this many
- * links from members outside its list of peers.
+ * The number of slots of a shared directory. Further processes are refused, because a voter accepts
+ * at most this many links from members outside its list of peers.
  */
 export const SLOTS_MAX: number = GUESTS_MAX
 
 /**
- * The ids of configured members are lower than this. Each additional process in a member's directory gets the member's
- * id plus a multiple of this number.
+ * The ids of configured members are lower than this. Each additional process in a member's
+ * directory gets the member's id plus a multiple of this number.
  */
 export const LISTED_IDS = 0x1_0000
 /** The range of ports without registered services (RFC 6335). */
@@ -67,7 +72,8 @@ const PORT_MIN = 49_152
 const PORT_MAX = 65_535
 
 /**
- * The files and address of one replica id in a data directory. One process at a time locks a slot and runs its replica.
+ * The files and address of one replica id in a data directory. One process at a time locks a slot
+ * and runs its replica.
  */
 export interface Slot {
   readonly id: number
@@ -75,31 +81,42 @@ export interface Slot {
   /** Paths of the database and its lock. Both change when the directory is moved. */
   readonly path: string
   readonly lockPath: string
-  /** In a shared directory, this address and those in `peers` change when the directory is created again after a deletion. */
+  /**
+   * In a shared directory, this address and those in `peers` change when the directory is created
+   * again after a deletion.
+   */
   readonly listen: string
   /**
-   * True if the address comes from the options. A process that listens there without the slot's lock is then another
-   * program, not a replica of this slot.
+   * True if the address comes from the options. A process that listens there without the slot's
+   * lock is then another program, not a replica of this slot.
    */
   readonly isListenGiven: boolean
-  /** The address that this member advertises to others; `undefined` if they derive it from the id. */
+  /**
+   * The address that this member advertises to others; `undefined` if they derive it from the id.
+   */
   readonly announced: string | undefined
   /** Only for an instance: the id of its main slot. */
   readonly mainId?: number | undefined
   /** The addresses of all voters by id. */
   readonly peers: ReadonlyMap<number, string>
-  /** True if the directory was resized, so its databases may have been created for another list of voters. */
+  /**
+   * True if the directory was resized, so its databases may have been created for another list of
+   * voters.
+   */
   readonly haveVotersChanged: boolean
-  /** Call it with each decided list of voters. Returns the same voters with the addresses at which to dial them. */
+  /**
+   * Call it with each decided list of voters. Returns the same voters with the addresses at which
+   * to dial them.
+   */
   readonly onVoters: (voters: readonly ListedVoter[], decidedAt: Zxid) => readonly ListedVoter[]
   /**
-   * Returns the voters of a newer list that other processes of this directory have recorded; `undefined` if there is
-   * none.
+   * Returns the voters of a newer list that other processes of this directory have recorded;
+   * `undefined` if there is none.
    */
   readonly newerVoters: () => readonly ListedVoter[] | undefined
   /**
-   * Returns the address at which to dial an observer that asks for a link; `undefined` if the observer is not
-   * allowed.
+   * Returns the address at which to dial an observer that asks for a link; `undefined` if the
+   * observer is not allowed.
    */
   readonly guests: (member: Member) => string | undefined
 }
@@ -111,8 +128,8 @@ export interface Slots {
   /** The ids of all voters of the ensemble, by the newest decided list. */
   readonly voterIds: readonly number[]
   /**
-   * The ids of the voters whose databases are in this directory. A process of this directory can take or host each of
-   * these slots.
+   * The ids of the voters whose databases are in this directory. A process of this directory can
+   * take or host each of these slots.
    */
   readonly localVoterIds: readonly number[]
   readonly observerIds: readonly number[]
@@ -128,7 +145,10 @@ export class SharedSlots implements Slots {
   /** The directory of the sockets, while processes of an earlier release keep them outside. */
   readonly #outside: string | undefined
   #size: number
-  /** zxid of the newest decided change of the number of voters that this replica has seen; 0 before the first. */
+  /**
+   * zxid of the newest decided change of the number of voters that this replica has seen; 0 before
+   * the first.
+   */
   #resizedAt: Zxid = 0
 
   /**
@@ -215,9 +235,9 @@ export class SharedSlots implements Slots {
   }
 
   /**
-   * Records the size in `ensemble.json`, unless another process has recorded a newer one. Returns the newest size. If
-   * the file cannot be written, the replica continues: its log contains the voters. The size is recorded again when the
-   * leader is lost, and after the next start.
+   * Records the size in `ensemble.json`, unless another process has recorded a newer one. Returns
+   * the newest size. If the file cannot be written, the replica continues: its log contains the
+   * voters. The size is recorded again when the leader is lost, and after the next start.
    */
   #record(size: number): number {
     try {
@@ -234,8 +254,8 @@ export class SharedSlots implements Slots {
 }
 
 /**
- * The slots of a directory that is used with the `peers` option: one for the configured member (voter or observer), and
- * one for each additional process that opens the same directory.
+ * The slots of a directory that is used with the `peers` option: one for the configured member
+ * (voter or observer), and one for each additional process that opens the same directory.
  */
 export class ListedSlots implements Slots {
   readonly directory: SharedDirectory
@@ -261,8 +281,9 @@ export class ListedSlots implements Slots {
   }
 
   /**
-   * The ids for observers in this directory. The configured id comes first, unless it is a voter's. The other ids are
-   * for additional processes. They are derived from the configured id, so they are unique in the ensemble.
+   * The ids for observers in this directory. The configured id comes first, unless it is a voter's.
+   * The other ids are for additional processes. They are derived from the configured id, so they
+   * are unique in the ensemble.
    */
   get observerIds(): number[] {
     const own = this.voterIds.includes(this.#id) ? [] : [this.#id]
@@ -282,7 +303,8 @@ export class ListedSlots implements Slots {
     const port = randomInt(PORT_MIN, PORT_MAX + 1)
     const slotAddress = (address: string): string =>
       isBeside ? addressBeside(address, id, port) : address
-    // Prefers the address in `peers`, which other members can dial. `listen` may be a wildcard such as 0.0.0.0.
+    // Prefers the address in `peers`, which other members can dial. `listen` may be a wildcard such
+    // as 0.0.0.0.
     const known = this.#peers.get(this.#id) ?? this.#listen
     return {
       id,
@@ -295,7 +317,8 @@ export class ListedSlots implements Slots {
       },
       listen: slotAddress(this.#listen),
       isListenGiven: !isBeside,
-      // The address is announced because others may have an earlier list, which does not contain this member.
+      // The address is announced because others may have an earlier list, which does not contain
+      // this member.
       announced: slotAddress(known),
       peers: this.#peers,
       haveVotersChanged: false,
@@ -313,10 +336,16 @@ export class ListedSlots implements Slots {
   }
 }
 
-/** The slots of an instance: the main one, and one for each additional process. The replica chooses the voters and peers. */
+/**
+ * The slots of an instance: the main one, and one for each additional process. The replica chooses
+ * the voters and peers.
+ */
 export class InstanceSlots implements Slots {
   readonly directory: SharedDirectory
-  /** Only the main slot may vote. It is kept running also without a vote, because it answers on the known port. */
+  /**
+   * Only the main slot may vote. It is kept running also without a vote, because it answers on the
+   * known port.
+   */
   readonly voterIds: readonly number[]
   readonly localVoterIds: readonly number[]
   readonly observerIds: readonly number[]

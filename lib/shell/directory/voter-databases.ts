@@ -1,9 +1,10 @@
 /**
- * Tells whether the voters' databases in a directory belong to this replica's ensemble, or to one that has started there
- * after a deletion. A database that another process has open cannot be read, so it is recognized by its file.
+ * Tells whether the voters' databases in a directory belong to this replica's ensemble, or to one
+ * that has started there after a deletion. A database that another process has open cannot be read,
+ * so it is recognized by its file.
  *
- * It belongs to this ensemble if it is the file that was there before the deletion, or if the process that has put it back
- * has recorded the new file and the cluster id in `N.db.rescued`.
+ * It belongs to this ensemble if it is the file that was there before the deletion, or if the
+ * process that has put it back has recorded the new file and the cluster id in `N.db.rescued`.
  */
 import { join } from 'node:path'
 import { readText, renameSync } from '../platform/files.js'
@@ -16,7 +17,10 @@ interface RescueRecord {
   readonly database: FileIdentity | undefined
 }
 
-/** `own`: at least one database belongs to this ensemble. `unknown`: there are databases, but none is known to belong to it. */
+/**
+ * `own`: at least one database belongs to this ensemble. `unknown`: there are databases, but none
+ * is known to belong to it.
+ */
 export type VoterDatabasesFinding = 'own' | 'unknown' | 'none'
 
 export class VoterDatabases {
@@ -33,8 +37,8 @@ export class VoterDatabases {
       const identity = fileIdentityOf(join(dir, `${id}.db`))
       return identity === undefined ? [] : [[id, identity] as const]
     })
-    // The files may have been deleted since the last check. The old entries are kept then, so that the next check notices the
-    // loss.
+    // The files may have been deleted since the last check. The old entries are kept then, so that
+    // the next check notices the loss.
     if (found.length > 0) this.#known = new Map(found)
   }
 

@@ -1,8 +1,10 @@
 /**
- * Looks up the host names of members and servers, without starving the application's own DNS lookups.
+ * Looks up the host names of members and servers, without starving the application's own DNS
+ * lookups.
  *
- * By default Node runs two lookups at a time in the whole process, and none can be cancelled. If a name server is
- * silent, a lookup takes 10 s or more, which is longer than an attempt to connect. So in each thread:
+ * By default Node runs two lookups at a time in the whole process, and none can be cancelled. If a
+ * name server is silent, a lookup takes 10 s or more, which is longer than an attempt to connect.
+ * So in each thread:
  *
  * - all attempts share the pending lookup of a name;
  * - names that have proved slow are looked up one at a time. Other names never wait for them.
@@ -14,7 +16,10 @@ import type { LookupAddress, LookupOptions } from 'node:dns'
 import { performance } from '../time/real-time.js'
 
 export interface LookupCaller {
-  /** True while the caller still wants the result. A queued lookup starts only if this is true for one of its callers. */
+  /**
+   * True while the caller still wants the result. A queued lookup starts only if this is true for
+   * one of its callers.
+   */
   isWaiting(): boolean
   /** Gets the result of `dns.lookup`. It need not be called once `isWaiting` is false. */
   done(error: Error | null, found: string | LookupAddress[], family?: number): void
@@ -35,8 +40,8 @@ const pending = new Map<string, Lookup>()
 /** The queue of the lookups of slow names, as keys of `pending`. Only the first one is running. */
 const slowQueue: string[] = []
 /**
- * The names whose last lookup took long. One late success leaves a name only `suspected`, because that lookup may have
- * waited in Node behind those of other names.
+ * The names whose last lookup took long. One late success leaves a name only `suspected`, because
+ * that lookup may have waited in Node behind those of other names.
  */
 const slowNames = new Map<string, 'suspected' | 'proved'>()
 

@@ -1,6 +1,6 @@
 /**
- * Decides at each handshake whether the other member may be linked with this replica. Remembers the refusals, so that
- * the status of a waiting replica can name them.
+ * Decides at each handshake whether the other member may be linked with this replica. Remembers the
+ * refusals, so that the status of a waiting replica can name them.
  */
 import { MEMBER_CHANGES_PROTOCOL } from '../../core/protocol/member.js'
 import type { Member } from '../../core/protocol/member.js'
@@ -12,7 +12,10 @@ interface Objection {
   readonly isForeign: boolean
 }
 
-/** Refusals that show a wrong configuration. The other kinds can be caused by any program that connects. */
+/**
+ * Refusals that show a wrong configuration. The other kinds can be caused by any program that
+ * connects.
+ */
 const CONFIGURATION: ReadonlySet<Refusal> = new Set([
   'BAD_CERTIFICATE',
   'BAD_PROOF',
@@ -43,8 +46,8 @@ export class Admission {
   }
 
   /**
-   * Records a changed list of voters. From then on, members whose release does not support voter changes are refused,
-   * because they would count a quorum by the original list.
+   * Records a changed list of voters. From then on, members whose release does not support voter
+   * changes are refused, because they would count a quorum by the original list.
    */
   changed(voterIds: readonly number[]): void {
     this.#voterIds = voterIds
@@ -54,14 +57,18 @@ export class Admission {
   objectionTo(own: Member, peer: Member): string | undefined {
     const objection = findObjection(own, peer, this.#voterIds !== undefined)
     if (objection === undefined) this.#objections.delete(peer.replicaId)
-    // Only refusals of voters are recorded: they can explain a missing quorum, and any program can claim to observe.
+    // Only refusals of voters are recorded: they can explain a missing quorum, and any program can
+    // claim to observe.
     else if (this.#isVoter(peer)) this.#objections.set(peer.replicaId, objection)
     // Members that use the option `discover` have their own warning.
     if (objection?.isForeign === true && own.service === undefined) this.#warnOf(peer, objection)
     return objection?.reason
   }
 
-  /** Warns once about each other cluster. A member that has a leader would not show the refusal otherwise. */
+  /**
+   * Warns once about each other cluster. A member that has a leader would not show the refusal
+   * otherwise.
+   */
   #warnOf({ clusterId, replicaId }: Member, { reason }: Objection): void {
     if (this.#warnedClusters.has(clusterId) || this.#warnedClusters.size >= WARNINGS_MAX) return
     this.#warnedClusters.add(clusterId)
@@ -71,9 +78,9 @@ export class Admission {
   }
 
   /**
-   * Refuses an observer if another database is already linked under the same id. Without this check, the two observers
-   * would replace each other's link forever. Voters cannot have this problem, because the list contains their
-   * addresses.
+   * Refuses an observer if another database is already linked under the same id. Without this
+   * check, the two observers would replace each other's link forever. Voters cannot have this
+   * problem, because the list contains their addresses.
    *
    * @returns Why the peer is refused; `undefined` if no other database has the id.
    */
@@ -98,8 +105,8 @@ export class Admission {
   }
 
   /**
-   * Returns why no quorum can form here: too many voters belong to another cluster. `undefined` if that is not the
-   * case.
+   * Returns why no quorum can form here: too many voters belong to another cluster. `undefined` if
+   * that is not the case.
    */
   foreignMajority(): string | undefined {
     const voterIds = this.#voterIds ?? this.#firstVoterIds
@@ -123,8 +130,9 @@ export class Admission {
 }
 
 /**
- * Returns why the two members must not be linked, if there is a reason. Two cluster ids may differ only if one
- * replica is empty. An interrupted first start can leave a stale id in an empty replica; NEWLEADER replaces that id.
+ * Returns why the two members must not be linked, if there is a reason. Two cluster ids may differ
+ * only if one replica is empty. An interrupted first start can leave a stale id in an empty
+ * replica; NEWLEADER replaces that id.
  */
 function findObjection(
   own: Member,
@@ -147,7 +155,8 @@ function findObjection(
     const reason = 'the voters have changed, and its release does not know such changes: upgrade it'
     return { reason, isForeign: false }
   }
-  // The voters in the options count only before there is a log. Later each member uses the list in its log.
+  // The voters in the options count only before there is a log. Later each member uses the list in
+  // its log.
   const isOptionUsed = isOld || (own.empty && peer.empty)
   if (isOptionUsed && !isSame(own.voterIds, peer.voterIds)) {
     const [theirs, ours] = [peer.voterIds.join(', '), own.voterIds.join(', ')]

@@ -1,9 +1,10 @@
 /**
  * The host's access to its disk.
  *
- * It combines the writes of one tick of the event loop into one transaction. It measures the time of that transaction, and reports it
- * while there is a listener. Between ticks it runs maintenance, such as deleting old log entries. After a disk error it
- * opens the storage again. So `Storage` needs no knowledge of ticks or clocks.
+ * It combines the writes of one tick of the event loop into one transaction. It measures the time
+ * of that transaction, and reports it while there is a listener. Between ticks it runs maintenance,
+ * such as deleting old log entries. After a disk error it opens the storage again. So `Storage`
+ * needs no knowledge of ticks or clocks.
  */
 import { assert } from '../../core/base/assert.js'
 import type { Ticket } from '../../core/replica/input.js'
@@ -24,8 +25,8 @@ const ZNODE_BYTES = 100
 const MAINTENANCE_MS = 4
 const MAINTENANCE_PAUSE_MS = 20
 /**
- * Errors that may be temporary. SLOT_TAKEN is included because this process has the slot's lock, so only a tool such as
- * a backup can have locked the database.
+ * Errors that may be temporary. SLOT_TAKEN is included because this process has the slot's lock, so
+ * only a tool such as a backup can have locked the database.
  */
 const TEMPORARY: ReadonlySet<StorageErrorCode> = new Set(['STORAGE', 'SLOT_TAKEN'])
 
@@ -115,7 +116,8 @@ export class Disk {
   }
 
   /**
-   * Closes the disk and schedules another load, if the error may be temporary and attempts are left.
+   * Closes the disk and schedules another load, if the error may be temporary and attempts are
+   * left.
    *
    * @returns `undefined` if there is no further attempt.
    */

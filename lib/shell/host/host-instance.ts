@@ -1,6 +1,7 @@
 /**
- * Executes the effects that only an *instance* has (a member that finds the others by the option `discover`): address lookups,
- * probes and calls of the archive. Passes their results to the replica as inputs.
+ * Executes the effects that only an *instance* has (a member that finds the others by the option
+ * `discover`): address lookups, probes and calls of the archive. Passes their results to the
+ * replica as inputs.
  */
 import { reasonOf } from '../../core/base/kind.js'
 import type { InstanceEffect, InstanceInput } from '../../core/replica/instance/events.js'
@@ -33,7 +34,10 @@ export class HostInstance {
     this.#enqueue = enqueue
   }
 
-  /** Hands over the vote and the leadership. Resolves when that is done, no other member can take them, or the replica has stopped. */
+  /**
+   * Hands over the vote and the leadership. Resolves when that is done, no other member can take
+   * them, or the replica has stopped.
+   */
   leave(): Promise<void> {
     if (this.#isOver) return Promise.resolve()
     this.#left ??= new Promise((resolve) => {
@@ -43,7 +47,10 @@ export class HostInstance {
     return this.#left
   }
 
-  /** Makes this replica the only voter. Resolves with `undefined` on success, and otherwise with the reason for the refusal. */
+  /**
+   * Makes this replica the only voter. Resolves with `undefined` on success, and otherwise with the
+   * reason for the refusal.
+   */
   revive(): Promise<string | undefined> {
     if (this.#isOver) return Promise.resolve('it has ended')
     if (this.#revivals.length > 0) return Promise.resolve('it is being revived already')

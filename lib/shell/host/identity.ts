@@ -7,7 +7,10 @@ import type { ReplicaOptions } from '../../core/replica/options.js'
 /** The fields of a member's handshake identity that can change while its replica runs. */
 export type DatabaseIdentity = Pick<Member, 'clusterId' | 'databaseId' | 'empty'>
 
-/** Where the replica runs: its address and, for an adopted slot, the id of the replica whose process hosts it. */
+/**
+ * Where the replica runs: its address and, for an adopted slot, the id of the replica whose process
+ * hosts it.
+ */
 export type ReplicaLocation = Pick<Member, 'address' | 'adopter'>
 
 export function identityOf(
@@ -26,8 +29,8 @@ export function identityOf(
     incarnation,
     incarnationKey,
     role: voterIds.includes(id) ? 'voter' : 'observer',
-    // A placeholder until the replica reports whether its database is empty. `false` is the safe value, because an
-    // empty replica may link with members of any cluster.
+    // A placeholder until the replica reports whether its database is empty. `false` is the safe
+    // value, because an empty replica may link with members of any cluster.
     empty: false,
     process,
     ...location,

@@ -1,6 +1,7 @@
 /**
- * The known addresses of the voters. They come from the options, from the decided list, and from the handshakes of
- * other voters. So a member that was away during changes finds the leader if any of these addresses is still valid.
+ * The known addresses of the voters. They come from the options, from the decided list, and from
+ * the handshakes of other voters. So a member that was away during changes finds the leader if any
+ * of these addresses is still valid.
  */
 import type { Member } from '../../core/protocol/member.js'
 import { isNameAndNumber, isSpellingOf } from '../../core/protocol/voter-list.js'
@@ -10,7 +11,9 @@ import { addressIn } from '../transport/address.js'
 
 type Addresses = ReadonlyMap<number, readonly string[]>
 
-/** The maximum total length of the addresses in a handshake, because a handshake must stay small. */
+/**
+ * The maximum total length of the addresses in a handshake, because a handshake must stay small.
+ */
 const ADVERTISED_UNITS_MAX = 2000
 
 export class KnownVoters {
@@ -20,7 +23,8 @@ export class KnownVoters {
 
   /**
    * @param first The addresses in the options.
-   * @param areSlots True in a shared directory. Its addresses follow from the ids, so they cannot be wrong.
+   * @param areSlots True in a shared directory. Its addresses follow from the ids, so they cannot
+   *   be wrong.
    */
   constructor(first: ReadonlyMap<number, string> = new Map(), areSlots: boolean = false) {
     this.#areSlots = areSlots
@@ -29,8 +33,8 @@ export class KnownVoters {
   }
 
   /**
-   * Replaces the known addresses by those of a decided list and of the options. Returns all addresses to dial, the
-   * decided ones first.
+   * Replaces the known addresses by those of a decided list and of the options. Returns all
+   * addresses to dial, the decided ones first.
    */
   decided(voters: readonly ListedVoter[]): Addresses {
     this.#known = this.#merged(voters.map(({ id, address }) => [id, address]))
@@ -38,8 +42,8 @@ export class KnownVoters {
   }
 
   /**
-   * Adds the addresses that linked voters have sent. Addresses from non-voters are ignored, because a non-voter could
-   * otherwise make this replica dial any address.
+   * Adds the addresses that linked voters have sent. Addresses from non-voters are ignored, because
+   * a non-voter could otherwise make this replica dial any address.
    *
    * @returns All addresses to dial; `undefined` if none is new.
    */
@@ -55,7 +59,10 @@ export class KnownVoters {
     return this.#known
   }
 
-  /** Names the addresses at which the voters without a link are dialled, for the status of a waiting replica. */
+  /**
+   * Names the addresses at which the voters without a link are dialled, for the status of a waiting
+   * replica.
+   */
   describe({ id, voters, connected }: ReplicaStatus): string {
     const dialled = voters.flatMap((voter) => {
       const addresses = this.#known.get(voter) ?? []
@@ -77,7 +84,10 @@ export class KnownVoters {
   }
 }
 
-/** Returns the voters' valid addresses to send in a handshake, up to a total length of `ADVERTISED_UNITS_MAX`. */
+/**
+ * Returns the voters' valid addresses to send in a handshake, up to a total length of
+ * `ADVERTISED_UNITS_MAX`.
+ */
 export function voterAddressesOf(voters: readonly ListedVoter[]): Member['voterAddresses'] {
   let units = 0
   return voters.flatMap(({ id, address }) => {
@@ -88,7 +98,9 @@ export function voterAddressesOf(voters: readonly ListedVoter[]): Member['voterA
   })
 }
 
-/** Returns a warning if the list gives the member `id` another address than `own`, at which it runs. */
+/**
+ * Returns a warning if the list gives the member `id` another address than `own`, at which it runs.
+ */
 export function addressMismatchOf(
   voters: readonly ListedVoter[],
   id: number,

@@ -1,4 +1,7 @@
-/** Turns the events of the transport into inputs of the replica, and counts the traffic and the refusals. */
+/**
+ * Turns the events of the transport into inputs of the replica, and counts the traffic and the
+ * refusals.
+ */
 import createDebug from 'debug'
 import type { NodeDescriptor } from '../../core/protocol/descriptor.js'
 import type { Input } from '../../core/replica/input.js'
@@ -19,7 +22,10 @@ export interface LinkEventTargets {
   readonly traffic: Traffic
   readonly twins: Twins
   readonly enqueue: (input: Input) => void
-  /** Returns the replica's node descriptor (its description of itself); `undefined` if it must not answer a probe. */
+  /**
+   * Returns the replica's node descriptor (its description of itself); `undefined` if it must not
+   * answer a probe.
+   */
   readonly descriptor: () => NodeDescriptor | undefined
 }
 

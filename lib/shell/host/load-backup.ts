@@ -25,7 +25,10 @@ export interface CheckedBackup {
   readonly digest: number
   /** The number of znodes in the backup, including ephemeral ones. */
   readonly znodes: number
-  /** The number of ephemeral znodes in the backup. A restore deletes them, because it closes their sessions. */
+  /**
+   * The number of ephemeral znodes in the backup. A restore deletes them, because it closes their
+   * sessions.
+   */
   readonly ephemerals: number
   /** The number of sessions that were open when the backup was taken. A restore closes them. */
   readonly sessions: number

@@ -1,6 +1,7 @@
 /**
- * The limit on the size of one replica's state: the option `maxStateBytes`, or else the size at which the state would fill a
- * heap, or the memory of the container or machine. docs/performance.md has the measurements behind the constants.
+ * The limit on the size of one replica's state: the option `maxStateBytes`, or else the size at
+ * which the state would fill a heap, or the memory of the container or machine. docs/performance.md
+ * has the measurements behind the constants.
  */
 import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
@@ -19,12 +20,18 @@ import { FIRST_BACKUP_VIEW } from './view-batches.js'
 const MIB = 1024 * 1024
 /** The memory of a process without any state. */
 const PROCESS_BYTES = 48 * MIB
-/** The log and the garbage of a process take this multiple of the state's size, up to `TRANSIENT_BYTES_MAX`. */
+/**
+ * The log and the garbage of a process take this multiple of the state's size, up to
+ * `TRANSIENT_BYTES_MAX`.
+ */
 const TRANSIENT_SHARE = 1.5
 const TRANSIENT_BYTES_MAX = 132 * MIB
 /** The overhead of a heap, as a fraction of the size of its objects. */
 const HEAP_SLACK_SHARE = 0.35
-/** A znode's row (its fixed-size fields) takes less memory than `ZNODE_BYTES` plus that overhead, by this fraction of `ZNODE_BYTES`. */
+/**
+ * A znode's row (its fixed-size fields) takes less memory than `ZNODE_BYTES` plus that overhead, by
+ * this fraction of `ZNODE_BYTES`.
+ */
 const ROW_SAVING_SHARE = 0.22
 /** The processes are counted again after this time, because some may have exited unnoticed. */
 const RECOUNT_MS = 10_000
@@ -39,11 +46,16 @@ export interface Memory {
   /** The number of the ensemble's processes in that memory, and of their copies of the state. */
   readonly processes: number
   readonly copies: number
-  /** Of the state's bytes besides its data, the share that is neither paths nor ACLs. Default: 0. */
+  /**
+   * Of the state's bytes besides its data, the share that is neither paths nor ACLs. Default: 0.
+   */
   readonly rowShare?: number
 }
 
-/** Returns the size of the largest state that fits into the memory, assuming the same ratio of `dataBytes` to `bytes`. */
+/**
+ * Returns the size of the largest state that fits into the memory, assuming the same ratio of
+ * `dataBytes` to `bytes`.
+ */
 export function fittingBytes(memory: Memory, { bytes, dataBytes }: StateSize): number {
   const { totalBytes, heapBytes, processes, copies, rowShare = 0 } = memory
   const heapShare = 1 - dataBytes / bytes
@@ -65,7 +77,10 @@ export class MemoryLimit {
   /** The pid of each replica that another process in the same container or machine runs. */
   #others: readonly number[] = []
   #ownReplicas = 1
-  /** A fingerprint of the members at the last count. It changes when a member starts, or a link comes up or goes down. */
+  /**
+   * A fingerprint of the members at the last count. It changes when a member starts, or a link
+   * comes up or goes down.
+   */
   #counted = ''
   #countedAt = -Infinity
 
@@ -93,7 +108,8 @@ export class MemoryLimit {
   ): Record<string, number> {
     const threads = views.filter((view) => view < FIRST_BACKUP_VIEW).length
     if (this.#maxBytes === undefined) this.#count(tree.members, connected.length, threads)
-    // In releases up to 0.3.0, a znode really takes all of `ZNODE_BYTES`. So nothing is saved while such a member is present.
+    // In releases up to 0.3.0, a znode really takes all of `ZNODE_BYTES`. So nothing is saved while
+    // such a member is present.
     const rowBytes = oldestProtocol > RELEASE_030_PROTOCOL ? tree.size * ZNODE_BYTES : 0
     const rowShare = rowBytes / (tree.bytes - tree.dataBytes)
     this.#memory = { ...this.#memory, rowShare }
@@ -101,8 +117,9 @@ export class MemoryLimit {
   }
 
   /**
-   * Counts the processes that share this memory. Each has a copy of the state for each replica that it runs, and one for
-   * its main thread. Copies in worker threads are counted only for this process.
+   * Counts the processes that share this memory. Each has a copy of the state for each replica that
+   * it runs, and one for its main thread. Copies in worker threads are counted only for this
+   * process.
    */
   #count(members: Tree['members'], links: number, views: number): void {
     const records = [...members.values()]

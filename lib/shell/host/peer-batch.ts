@@ -1,6 +1,6 @@
 /**
- * Collects the messages to one peer until they are sent. Consecutive messages of one lane (priority class) are sent as
- * one frame. An ack replaces an ack directly before it.
+ * Collects the messages to one peer until they are sent. Consecutive messages of one lane (priority
+ * class) are sent as one frame. An ack replaces an ack directly before it.
  */
 import { laneOf } from '../../core/replica/lane.js'
 import type { Message } from '../../core/replica/message.js'

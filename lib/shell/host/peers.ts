@@ -13,8 +13,8 @@ import type { Traffic } from './traffic.js'
 const log = createDebug('vivarium:host')
 
 /**
- * If more than this many bytes are queued on a link, further large frames are copied into mapped memory, which the operating
- * system gets back after the burst (memory/mapped.ts).
+ * If more than this many bytes are queued on a link, further large frames are copied into mapped
+ * memory, which the operating system gets back after the burst (memory/mapped.ts).
  */
 const BACKLOG_BYTES = 2 * 1024 * 1024
 
@@ -88,7 +88,10 @@ export class Peers {
     return copy
   }
 
-  /** Returns the frames of the messages. Most followers get the same messages, so the last result is cached. */
+  /**
+   * Returns the frames of the messages. Most followers get the same messages, so the last result is
+   * cached.
+   */
   #framesOf(messages: readonly Message[]): readonly Uint8Array[] {
     const last = this.#encoded
     if (last !== undefined && areSame(messages, last.messages)) return last.frames

@@ -1,6 +1,6 @@
 /**
- * Detects that a process on this machine has exited. It polls often in the first second after a link went down, because a
- * killed process exits in that time. Later it checks at longer intervals.
+ * Detects that a process on this machine has exited. It polls often in the first second after a
+ * link went down, because a killed process exits in that time. Later it checks at longer intervals.
  */
 import type { ProcessIdentity } from '../../core/protocol/member.js'
 import { isGone } from '../directory/process-identity.js'
@@ -9,7 +9,9 @@ const OFTEN_MS = 20
 const OFTEN_FOR_MS = 1000
 const SELDOM_MS = 200
 
-/** Proves by the files of its slot that the process of this incarnation has exited. Never rejects. */
+/**
+ * Proves by the files of its slot that the process of this incarnation has exited. Never rejects.
+ */
 export type HasDied = (replica: number, incarnationKey: number) => Promise<boolean>
 
 interface Watched {
@@ -24,7 +26,9 @@ export class ProcessWatch {
   readonly #gone: (replica: number, incarnationKey: number) => void
   readonly #hasDied: HasDied
 
-  /** @param gone Called once per watched process when it has exited, never during a call of `watch`. */
+  /**
+   * @param gone Called once per watched process when it has exited, never during a call of `watch`.
+   */
   constructor(gone: (replica: number, incarnationKey: number) => void, hasDied: HasDied) {
     this.#gone = gone
     this.#hasDied = hasDied
@@ -61,8 +65,8 @@ export class ProcessWatch {
       return this.#gone(replica, incarnationKey)
     }
     const sinceMs = performance.now() - watched.since
-    // The links of a killed process close a few ms before the process has exited. Its ephemerals are removed only after
-    // this check, so the first checks come quickly.
+    // The links of a killed process close a few ms before the process has exited. Its ephemerals
+    // are removed only after this check, so the first checks come quickly.
     const soonMs = Math.min(Math.max(1, sinceMs), OFTEN_MS)
     this.#schedule(replica, watched, sinceMs < OFTEN_FOR_MS ? soonMs : SELDOM_MS)
   }

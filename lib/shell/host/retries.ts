@@ -1,11 +1,14 @@
 /**
- * Decides when to reopen the database after a disk error: with exponential backoff, and a limited number of times. Some errors
- * are temporary, such as a full disk or a lost network mount. Persistent errors are left to the process supervisor or an
- * operator.
+ * Decides when to reopen the database after a disk error: with exponential backoff, and a limited
+ * number of times. Some errors are temporary, such as a full disk or a lost network mount.
+ * Persistent errors are left to the process supervisor or an operator.
  */
 
 const DELAY_MS_MIN = 100
-/** With doubling delays, these attempts take about six seconds. That is shorter than the default session timeout. */
+/**
+ * With doubling delays, these attempts take about six seconds. That is shorter than the default
+ * session timeout.
+ */
 const ATTEMPTS_MAX = 6
 /** After this time without a disk error, the count of attempts is reset. */
 const RESET_AFTER_MS = 10_000
@@ -18,7 +21,9 @@ export interface Retry {
 
 export class Retries {
   #attempt = 0
-  /** Monotonic time in ms at which the database was last loaded; `undefined` while it is not loaded. */
+  /**
+   * Monotonic time in ms at which the database was last loaded; `undefined` while it is not loaded.
+   */
   #loadedAt: number | undefined
 
   loaded(now: number): void {

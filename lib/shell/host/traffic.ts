@@ -2,8 +2,8 @@
 import type { Refusal } from '../transport/transport.js'
 
 /**
- * The kinds of refusals: those of the transport, and one of the host. BAD_MESSAGE is a frame on an established link
- * that cannot be decoded.
+ * The kinds of refusals: those of the transport, and one of the host. BAD_MESSAGE is a frame on an
+ * established link that cannot be decoded.
  */
 const REFUSALS: Readonly<Record<Refusal | 'BAD_MESSAGE', 0>> = {
   BAD_CERTIFICATE: 0,

@@ -1,9 +1,13 @@
 /**
- * Remembers the refusals of *twins*: processes that use the same replica id as a member that is already connected. A refused
- * twin dials at least once a second. A single refusal may only mean that the link of its predecessor has not ended yet.
+ * Remembers the refusals of *twins*: processes that use the same replica id as a member that is
+ * already connected. A refused twin dials at least once a second. A single refusal may only mean
+ * that the link of its predecessor has not ended yet.
  */
 
-/** Refusals that go on for this long cause a warning. After a pause of this length they are forgotten. */
+/**
+ * Refusals that go on for this long cause a warning. After a pause of this length they are
+ * forgotten.
+ */
 const WARN_AFTER_MS = 3000
 
 interface Refusals {

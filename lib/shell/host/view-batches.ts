@@ -1,7 +1,13 @@
-/** Collects the inputs for each View until they are sent. Also knows which Views trace disk transactions. */
+/**
+ * Collects the inputs for each View until they are sent. Also knows which Views trace disk
+ * transactions.
+ */
 import type { FsyncTrace, ViewInput } from '../../core/replica/view-message.js'
 
-/** Each backup attaches as a View, numbered from this value. Lower numbers belong to threads of the application. */
+/**
+ * Each backup attaches as a View, numbered from this value. Lower numbers belong to threads of the
+ * application.
+ */
 export const FIRST_BACKUP_VIEW: number = 2 ** 40
 
 export class ViewBatches {
@@ -31,8 +37,8 @@ export class ViewBatches {
   }
 
   /**
-   * The receiver of reports about disk transactions; `undefined` while no View wants them. These reports come from
-   * `Disk`, not from the replica.
+   * The receiver of reports about disk transactions; `undefined` while no View wants them. These
+   * reports come from `Disk`, not from the replica.
    */
   get fsyncListener(): ((trace: FsyncTrace) => void) | undefined {
     return this.#fsyncListeners.size === 0 ? undefined : this.#onFsync

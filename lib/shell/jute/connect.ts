@@ -1,11 +1,16 @@
-/** The first frame of each direction: the connect request and its response. Neither has a header. */
+/**
+ * The first frame of each direction: the connect request and its response. Neither has a header.
+ */
 import type { Long } from './long.js'
 import { JuteReader } from './reader.js'
 import { JuteWriter } from './writer.js'
 
 export interface ConnectRequest {
   readonly protocolVersion: number
-  /** The last zxid that the client has seen. A server with an older state must not accept the client. */
+  /**
+   * The last zxid that the client has seen. A server with an older state must not accept the
+   * client.
+   */
   readonly lastZxidSeen: Long
   readonly timeoutMs: number
   /** The session to attach; 0 for a new one. */
@@ -13,8 +18,8 @@ export interface ConnectRequest {
   /** `undefined` if the client sent null, as some clients do for a new session. */
   readonly password: Uint8Array | undefined
   /**
-   * True if the client accepts a server without a quorum. `undefined` for clients older than ZooKeeper 3.4, which do
-   * not have this field.
+   * True if the client accepts a server without a quorum. `undefined` for clients older than
+   * ZooKeeper 3.4, which do not have this field.
    */
   readonly readOnly: boolean | undefined
 }
@@ -25,7 +30,10 @@ export interface ConnectResponse {
   readonly timeoutMs: number
   readonly sessionId: Long
   readonly password: Uint8Array | undefined
-  /** True if the server is in read-only mode. `undefined` if the client's request had no `readOnly` field. */
+  /**
+   * True if the server is in read-only mode. `undefined` if the client's request had no `readOnly`
+   * field.
+   */
   readonly readOnly: boolean | undefined
 }
 

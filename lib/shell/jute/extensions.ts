@@ -1,11 +1,13 @@
 /**
  * The gateway's additions to ZooKeeper's protocol. Both use paths that no znode can have.
  *
- * - A client reads `LEASE_PATH`, and gets the age of its lease, the limit on the state's size and the oldest protocol version among
- *   the members. Every other server answers `NO_NODE`, and a gateway of 0.2.0 reports only the age.
+ * - A client reads `LEASE_PATH`, and gets the age of its lease, the limit on the state's size and
+ *   the oldest protocol version among the members. Every other server answers `NO_NODE`, and a
+ *   gateway of 0.2.0 reports only the age.
  * - A `check` can name a zxid before its path. Every gateway that reports the limit supports this.
  *
- * The gateway also recognizes the names of our client's receipt znodes (`isReceipt`). large-messages.ts has a further extension.
+ * The gateway also recognizes the names of our client's receipt znodes (`isReceipt`).
+ * large-messages.ts has a further extension.
  */
 import type { WireStat } from './records.js'
 
@@ -33,7 +35,10 @@ const AGE_MS_MAX = 0xffff_ffff
 const ZXID_CHECK = /^vivarium:zxid:(\d{1,16})(\/.*)$/s
 const RECEIPT = /\/vivarium-receipt-[\da-f]+-\d+$/
 
-/** True for a znode by which our client learns whether a write took effect (client/session/receipts.ts). */
+/**
+ * True for a znode by which our client learns whether a write took effect
+ * (client/session/receipts.ts).
+ */
 export function isReceipt(path: string): boolean {
   return RECEIPT.test(path)
 }
@@ -42,7 +47,10 @@ export interface LeaseAnswer {
   /** The time since the newest confirmed heartbeat was sent; Infinity without one. */
   readonly ageMs: number
   readonly stateLimitBytes: number | undefined
-  /** The oldest protocol version among the members; Infinity if none is older than the gateway. Absent up to release 0.4.0. */
+  /**
+   * The oldest protocol version among the members; Infinity if none is older than the gateway.
+   * Absent up to release 0.4.0.
+   */
   readonly oldestProtocol: number | undefined
 }
 

@@ -1,8 +1,8 @@
 /**
  * Splits a stream of bytes into frames. A frame is a four-byte length, followed by that many bytes.
  *
- * A client may begin with a four-letter word such as `ruok` instead of a frame. The two cannot be confused: read as a
- * length, four letters exceed every frame limit.
+ * A client may begin with a four-letter word such as `ruok` instead of a frame. The two cannot be
+ * confused: read as a length, four letters exceed every frame limit.
  */
 import { JuteError } from './jute-error.js'
 
@@ -11,18 +11,20 @@ export const FRAME_BYTES_MAX_DEFAULT = 0xf_ffff
 
 const HEADER_BYTES = 4
 /**
- * The initial size of the buffer for a frame that arrives in several chunks. It grows only when more of the frame has
- * arrived.
+ * The initial size of the buffer for a frame that arrives in several chunks. It grows only when
+ * more of the frame has arrived.
  */
 const PART_BYTES_AT_FIRST = 16 * 1024
 const LOWER_A = 0x61
 const LOWER_Z = 0x7a
 
 /**
- * Splits the bytes received on one connection into frames. The caller takes them one by one and may pause in between.
+ * Splits the bytes received on one connection into frames. The caller takes them one by one and may
+ * pause in between.
  *
- * A frame that arrived in one chunk is returned without a copy. One that arrived in several chunks is copied into a
- * buffer that grows as needed. The memory depends on the number of received bytes, not on the length in the header.
+ * A frame that arrived in one chunk is returned without a copy. One that arrived in several chunks
+ * is copied into a buffer that grows as needed. The memory depends on the number of received bytes,
+ * not on the length in the header.
  */
 export class FrameSplitter {
   /** The size limit for a frame. The caller may change it between two frames. */
@@ -43,7 +45,9 @@ export class FrameSplitter {
     this.frameBytesMax = frameBytesMax
   }
 
-  /** True if a part of a frame has arrived. Valid only after {@link next} has returned `undefined`. */
+  /**
+   * True if a part of a frame has arrived. Valid only after {@link next} has returned `undefined`.
+   */
   get isInsideFrame(): boolean {
     return this.#headerLength > 0 || this.#chunks.length > 0
   }
@@ -59,8 +63,9 @@ export class FrameSplitter {
   }
 
   /**
-   * Returns the first four bytes of the stream as text if all are lower-case letters, even if they are no known
-   * command. Later bytes have no meaning. A server must call this method before the first {@link next}.
+   * Returns the first four bytes of the stream as text if all are lower-case letters, even if they
+   * are no known command. Later bytes have no meaning. A server must call this method before the
+   * first {@link next}.
    *
    * @returns `undefined` if the stream begins with a frame, or too few bytes have arrived.
    */
@@ -73,7 +78,8 @@ export class FrameSplitter {
 
   /**
    * @returns The next frame without its length; `undefined` until all of it has arrived.
-   * @throws JuteError if the length is negative or over the limit. The stream cannot be used after that.
+   * @throws JuteError if the length is negative or over the limit. The stream cannot be used after
+   *   that.
    */
   next(): Uint8Array | undefined {
     if (!this.#fillHeader()) return undefined

@@ -12,7 +12,10 @@ export type JuteErrorCode =
   /** A value that its field cannot have. */
   | 'BAD_VALUE'
 
-/** Thrown for malformed input. The connection that sent the input must be closed. Nothing else is affected. */
+/**
+ * Thrown for malformed input. The connection that sent the input must be closed. Nothing else is
+ * affected.
+ */
 export class JuteError extends Error {
   override readonly name = 'JuteError'
   readonly code: JuteErrorCode

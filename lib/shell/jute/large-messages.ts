@@ -1,11 +1,13 @@
 /**
- * The gateway's extension for long listings and large writes. A client turns it on for its connection by reading
- * `LARGE_MESSAGES_PATH`. Apache ZooKeeper and gateways up to 0.4.0 answer `NO_NODE`.
+ * The gateway's extension for long listings and large writes. A client turns it on for its
+ * connection by reading `LARGE_MESSAGES_PATH`. Apache ZooKeeper and gateways up to 0.4.0 answer
+ * `NO_NODE`.
  *
- * - The names of a long listing come in *pages*. These frames directly precede the answer, which then has no names. So a
- *   listing is still atomic, keeps its order relative to answers and events, and takes one round trip.
- * - A recipe must be able to move or rewrite the largest data that it could create, and that takes more operations than the
- *   creation did. So such a *rewrite* may exceed the limit on requests.
+ * - The names of a long listing come in *pages*. These frames directly precede the answer, which
+ *   then has no names. So a listing is still atomic, keeps its order relative to answers and
+ *   events, and takes one round trip.
+ * - A recipe must be able to move or rewrite the largest data that it could create, and that takes
+ *   more operations than the creation did. So such a *rewrite* may exceed the limit on requests.
  */
 import { REQUEST_BYTES_MAX } from '../../core/base/limits.js'
 import { isReceipt } from './extensions.js'
@@ -28,8 +30,8 @@ const REWRITE_EXTRA_BYTES = 128 * 1024
 type Names = readonly string[]
 
 /**
- * Marks a rewrite: it sets its receipt znode to this empty data. Other writes set it to null. No other server treats the two
- * differently.
+ * Marks a rewrite: it sets its receipt znode to this empty data. Other writes set it to null. No
+ * other server treats the two differently.
  */
 export const REWRITE_DATA: Uint8Array = new Uint8Array(0)
 
@@ -63,7 +65,10 @@ export function divideIntoPages(body: ReplyBody): PagedAnswer | undefined {
   return { pages: encodePages(listings), nameCount, body: withNames(body, () => []) }
 }
 
-/** A page has the header of an answer, the index of its listing among the results, and a vector of names. */
+/**
+ * A page has the header of an answer, the index of its listing among the results, and a vector of
+ * names.
+ */
 function* encodePages(listings: readonly Names[]): Generator<Uint8Array> {
   const writer = new JuteWriter()
   for (const [index, names] of listings.entries()) {

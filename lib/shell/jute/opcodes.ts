@@ -1,6 +1,9 @@
 /** Numbers of ZooKeeper's client protocol and their names: requests, errors and events. */
 
-/** The requests of a client. `check` is valid only in a multi, and `error` only in the results of a multi. */
+/**
+ * The requests of a client. `check` is valid only in a multi, and `error` only in the results of a
+ * multi.
+ */
 export const OPCODE = {
   create: 1,
   delete: 2,
@@ -36,7 +39,10 @@ export const OPCODE = {
 
 export type OpcodeName = keyof typeof OPCODE
 
-/** Reserved xids. An xid is the number that the client gives a request. The answer contains the same number. */
+/**
+ * Reserved xids. An xid is the number that the client gives a request. The answer contains the same
+ * number.
+ */
 export const XID = {
   notification: -1,
   ping: -2,
@@ -46,7 +52,10 @@ export const XID = {
   page: -1000,
 } as const
 
-/** The numbers of `KeeperException.Code`. Where ZooKeeperError has the same code, the name is the same. */
+/**
+ * The numbers of `KeeperException.Code`. Where ZooKeeperError has the same code, the name is the
+ * same.
+ */
 export const WIRE_ERROR = {
   OK: 0,
   SYSTEM_ERROR: -1,

@@ -1,4 +1,7 @@
-/** The operations that are sent alone or in a list: the writes of `multi` and the reads of `multiRead`. */
+/**
+ * The operations that are sent alone or in a list: the writes of `multi` and the reads of
+ * `multiRead`.
+ */
 import { JuteError } from './jute-error.js'
 import type { Long } from './long.js'
 import { OPCODE, opcodeName } from './opcodes.js'
@@ -118,7 +121,10 @@ export function writeWatchingRead(writer: JuteWriter, request: WatchingReadReque
   writer.bool(request.watch)
 }
 
-/** Decodes all operations of a `multi`. Throws for a read operation, because no client can put a read in a `multi`. */
+/**
+ * Decodes all operations of a `multi`. Throws for a read operation, because no client can put a
+ * read in a `multi`.
+ */
 export function readWrites(reader: JuteReader): WriteOperation[] {
   return readOperations(reader, readWriteOperation)
 }

@@ -1,9 +1,9 @@
 /**
- * Reads the fields of one frame in ZooKeeper's encoding (jute). It is big-endian and has no tags. A field of variable
- * length begins with its length.
+ * Reads the fields of one frame in ZooKeeper's encoding (jute). It is big-endian and has no tags. A
+ * field of variable length begins with its length.
  *
- * The input is untrusted. Every read returns a value or throws a JuteError. Memory use is at most a small multiple of
- * the frame's size.
+ * The input is untrusted. Every read returns a value or throws a JuteError. Memory use is at most a
+ * small multiple of the frame's size.
  */
 import { JuteError } from './jute-error.js'
 import type { Long } from './long.js'
@@ -14,7 +14,9 @@ export class JuteReader {
   readonly #bytes: Buffer
   #at: number = 0
 
-  /** @param bytes One frame without its length. The returned buffers are parts of it, not copies. */
+  /**
+   * @param bytes One frame without its length. The returned buffers are parts of it, not copies.
+   */
   constructor(bytes: Uint8Array) {
     this.#bytes = Buffer.isBuffer(bytes)
       ? bytes
@@ -56,8 +58,8 @@ export class JuteReader {
   }
 
   /**
-   * Returns a string. As in Java, invalid UTF-8 becomes U+FFFD. A path cannot contain that character, so such a path is
-   * refused later.
+   * Returns a string. As in Java, invalid UTF-8 becomes U+FFFD. A path cannot contain that
+   * character, so such a path is refused later.
    *
    * @returns `undefined` for null.
    */
@@ -69,15 +71,16 @@ export class JuteReader {
   }
 
   /**
-   * Reads a string, and returns null as ''. The difference does not matter: neither is a valid path, scheme or name.
+   * Reads a string, and returns null as ''. The difference does not matter: neither is a valid
+   * path, scheme or name.
    */
   text(): string {
     return this.ustring() ?? ''
   }
 
   /**
-   * @param itemBytesMin The smallest size of an item in bytes. It is used to reject an item count that cannot fit in
-   *   the frame.
+   * @param itemBytesMin The smallest size of an item in bytes. It is used to reject an item count
+   *   that cannot fit in the frame.
    * @returns The items. The list is empty for null.
    */
   vector<T>(itemBytesMin: number, readItem: (reader: JuteReader) => T): T[] {

@@ -1,10 +1,16 @@
-/** Records that are parts of requests and of replies: Stat, ACL, and the header of an operation in a multi. */
+/**
+ * Records that are parts of requests and of replies: Stat, ACL, and the header of an operation in a
+ * multi.
+ */
 import { JuteError } from './jute-error.js'
 import type { Long } from './long.js'
 import type { JuteReader } from './reader.js'
 import type { JuteWriter } from './writer.js'
 
-/** A Stat as it is sent on the wire. The 64-bit fields are `Long`, because Apache ZooKeeper may use all 64 bits. */
+/**
+ * A Stat as it is sent on the wire. The 64-bit fields are `Long`, because Apache ZooKeeper may use
+ * all 64 bits.
+ */
 export interface WireStat {
   readonly czxid: Long
   readonly mzxid: Long
@@ -33,11 +39,16 @@ export interface WireIdentity {
   readonly user: string
 }
 
-/** The header before each operation or result of a multi. A header with `done` set ends the list. */
+/**
+ * The header before each operation or result of a multi. A header with `done` set ends the list.
+ */
 export interface MultiHeader {
   readonly type: number
   readonly done: boolean
-  /** −1 in a request. In a reply: 0 if a normal result follows this header, or the error code if an error follows. */
+  /**
+   * −1 in a request. In a reply: 0 if a normal result follows this header, or the error code if an
+   * error follows.
+   */
   readonly err: number
 }
 

@@ -1,4 +1,7 @@
-/** Encodes and decodes all messages that a server sends after the connect response: replies and watch events. */
+/**
+ * Encodes and decodes all messages that a server sends after the connect response: replies and
+ * watch events.
+ */
 import { JuteError } from './jute-error.js'
 import type { Long } from './long.js'
 import { EVENT_STATE, EVENT_TYPE, XID, eventTypeName } from './opcodes.js'
@@ -52,7 +55,8 @@ interface ResultsFields {
 }
 
 /**
- * The body of a successful reply, by the kind of request. For kinds that are missing here, the reply has only a header.
+ * The body of a successful reply, by the kind of request. For kinds that are missing here, the
+ * reply has only a header.
  */
 interface BodyFields {
   create: PathFields
@@ -89,8 +93,8 @@ export type ReplyBodyOf<Kind extends RequestKind> = Kind extends BodyKind
   : undefined
 
 /**
- * One reply. It has no body if the kind of request has none, or if `err` is not 0. The exception is a SASL reply, which
- * has a body even for an error.
+ * One reply. It has no body if the kind of request has none, or if `err` is not 0. The exception is
+ * a SASL reply, which has a body even for an error.
  */
 export interface Reply extends ReplyHeader {
   readonly body: ReplyBody | undefined
@@ -131,7 +135,8 @@ export function writeNotification(
 }
 
 /**
- * Decodes only the header. The caller uses the xid to find the request, whose kind `decodeReply` needs.
+ * Decodes only the header. The caller uses the xid to find the request, whose kind `decodeReply`
+ * needs.
  *
  * @throws JuteError if the frame is malformed.
  */

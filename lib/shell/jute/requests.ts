@@ -1,9 +1,10 @@
 /**
  * Encodes and decodes all messages that a client may send after it is connected.
  *
- * The values are not checked here: paths, flags, versions and modes are as the client sent them. The format is checked
- * strictly. No bytes may follow the record, a boolean is 0 or 1, and a multi must end as ZooKeeper's does. The clients
- * for Java, Go (go-zookeeper), Python (kazoo) and npm (node-zookeeper-client) fulfil this.
+ * The values are not checked here: paths, flags, versions and modes are as the client sent them.
+ * The format is checked strictly. No bytes may follow the record, a boolean is 0 or 1, and a multi
+ * must end as ZooKeeper's does. The clients for Java, Go (go-zookeeper), Python (kazoo) and npm
+ * (node-zookeeper-client) fulfil this.
  */
 import type { Long } from './long.js'
 import { OPCODE, opcodeName } from './opcodes.js'
@@ -362,7 +363,10 @@ function writeReconfig(writer: JuteWriter, request: ReconfigRequest): void {
   writer.long(request.curConfigId)
 }
 
-/** Splits a request type whose `kind` is a union into one type per kind, and keeps only the kinds in `Kind`. */
+/**
+ * Splits a request type whose `kind` is a union into one type per kind, and keeps only the kinds in
+ * `Kind`.
+ */
 type Each<Record, Kind> = Record extends { readonly kind: infer Own }
   ? Own & Kind extends infer One
     ? One extends Own & Kind

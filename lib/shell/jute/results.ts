@@ -17,8 +17,8 @@ import type { JuteWriter } from './writer.js'
 /**
  * The result of one operation. create2, createContainer and createTTL all have a `create2` result.
  *
- * If a multi fails, all its results are errors: 0 for the operations before the failing one, then the code of its
- * error, then −2 for the operations after it.
+ * If a multi fails, all its results are errors: 0 for the operations before the failing one, then
+ * the code of its error, then −2 for the operations after it.
  */
 export type OperationResult =
   | { readonly kind: 'create'; readonly path: string }

@@ -1,5 +1,6 @@
 /**
- * Writes frames in ZooKeeper's encoding (jute). Several frames are collected in one buffer, for one write to a socket.
+ * Writes frames in ZooKeeper's encoding (jute). Several frames are collected in one buffer, for one
+ * write to a socket.
  */
 import type { Long } from './long.js'
 
@@ -33,7 +34,10 @@ export class JuteWriter {
     this.#length = length
   }
 
-  /** Returns everything that was written since the last call. The writer does not use these bytes any more. */
+  /**
+   * Returns everything that was written since the last call. The writer does not use these bytes
+   * any more.
+   */
   take(): Uint8Array {
     const taken = this.#bytes.subarray(0, this.#length)
     this.#bytes = Buffer.allocUnsafe(BYTES_AT_FIRST)

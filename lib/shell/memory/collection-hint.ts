@@ -5,8 +5,9 @@ import { free } from './free.js'
 const PRESSURE_BYTES = 65 * 1024 * 1024
 
 /**
- * Allocates a large buffer and frees it at once, which makes V8 start a full collection. The buffer's pages are never touched, so
- * it takes no memory. The collection is incremental, so the thread keeps working.
+ * Allocates a large buffer and frees it at once, which makes V8 start a full collection. The
+ * buffer's pages are never touched, so it takes no memory. The collection is incremental, so the
+ * thread keeps working.
  */
 export function askForCollection(): void {
   try {

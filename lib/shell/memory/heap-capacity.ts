@@ -4,7 +4,10 @@ import { getHeapStatistics } from 'node:v8'
 import { resourceLimits } from 'node:worker_threads'
 
 const MIB = 1024 * 1024
-/** Above this share of the old generation, V8 spends most of its time on collections, and then aborts the process. */
+/**
+ * Above this share of the old generation, V8 spends most of its time on collections, and then
+ * aborts the process.
+ */
 const USABLE_SHARE = 0.8
 /** The heap usage of a thread without any replicated state. */
 export const EMPTY_BYTES: number = 8 * MIB
@@ -29,7 +32,10 @@ export function memoryBytes(): number {
   return Math.min(process.constrainedMemory() || Infinity, totalmem())
 }
 
-/** The environment for a thread that gets neither this one's `execArgv` nor `NODE_OPTIONS`. The flags of V8 still apply to it. */
+/**
+ * The environment for a thread that gets neither this one's `execArgv` nor `NODE_OPTIONS`. The
+ * flags of V8 still apply to it.
+ */
 export function heapFlagsEnv(): Record<string, string> {
   return { [FLAGS_VARIABLE]: nodeFlags() }
 }
@@ -38,14 +44,18 @@ function nodeFlags(): string {
   return [process.env[FLAGS_VARIABLE], process.env['NODE_OPTIONS'], ...process.execArgv].join(' ')
 }
 
-/** The heap's limit includes the young generation. `resourceLimits` has its size only in a worker thread, and is wrong if a flag sets it. */
+/**
+ * The heap's limit includes the young generation. `resourceLimits` has its size only in a worker
+ * thread, and is wrong if a flag sets it.
+ */
 function youngMib(limitMib: number): number {
   const semiMib = flagValue('max-semi-space-size')
   if (semiMib > 0) return SEMI_SPACES * nextPowerOfTwo(semiMib)
   if (flagValue('max-heap-size') > 0)
     return limitMib - (flaggedOldMib() || limitMib * (1 - YOUNG_SHARE_MAX))
   const restMib = limitMib - flaggedOldMib()
-  // A program can change `NODE_OPTIONS` for its children. Such a flag does not fit the limit of this heap.
+  // A program can change `NODE_OPTIONS` for its children. Such a flag does not fit the limit of
+  // this heap.
   if (restMib > 0 && restMib < limitMib && restMib <= YOUNG_MIB_MAX) return restMib
   return resourceLimits.maxYoungGenerationSizeMb ?? SEMI_SPACES * defaultSemiSpaceMib()
 }

@@ -1,6 +1,7 @@
 /**
- * File system calls with retries, for Windows. There a virus scanner or another reader can briefly keep a file from being renamed
- * or deleted, and the locks of a dead process can outlast it. Other systems get one attempt.
+ * File system calls with retries, for Windows. There a virus scanner or another reader can briefly
+ * keep a file from being renamed or deleted, and the locks of a dead process can outlast it. Other
+ * systems get one attempt.
  */
 import * as fs from 'node:fs'
 import { dirname } from 'node:path'
@@ -55,8 +56,9 @@ export function openSync(path: string, flags: string, mode?: number): number {
 }
 
 /**
- * Runs code in which SQLite opens that file. If a scanner has the file at that moment, SQLite fails, or silently opens it only for reading.
- * A second descriptor keeps scanners out meanwhile. On other systems its close would drop the locks.
+ * Runs code in which SQLite opens that file. If a scanner has the file at that moment, SQLite
+ * fails, or silently opens it only for reading. A second descriptor keeps scanners out meanwhile.
+ * On other systems its close would drop the locks.
  */
 export function whileOpen<T>(path: string, flags: 'r' | 'r+', open: () => T): T {
   if (!IS_WINDOWS || !fs.existsSync(path)) return open()

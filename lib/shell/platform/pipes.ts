@@ -1,11 +1,12 @@
 /**
- * Named pipes, which replace Unix sockets on Windows. A pipe has no file and no mode: every user can open it, and can take its name
- * once its listener has died. So the socket's file is a regular file that contains the pipe's random name, a secret and the
- * listener's pid.
+ * Named pipes, which replace Unix sockets on Windows. A pipe has no file and no mode: every user
+ * can open it, and can take its name once its listener has died. So the socket's file is a regular
+ * file that contains the pipe's random name, a secret and the listener's pid.
  *
- * Each connection begins with mutual authentication (tls/proofs.ts). The dialler sends a nonce with its HMAC, and the listener
- * answers with an HMAC of that message. Neither sends or accepts anything else before the other's proof. Each listener has its
- * own secret, so whoever takes over a dead pipe's name cannot use the received bytes to open another pipe.
+ * Each connection begins with mutual authentication (tls/proofs.ts). The dialler sends a nonce with
+ * its HMAC, and the listener answers with an HMAC of that message. Neither sends or accepts
+ * anything else before the other's proof. Each listener has its own secret, so whoever takes over a
+ * dead pipe's name cannot use the received bytes to open another pipe.
  */
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
@@ -32,7 +33,8 @@ export function createPipe(path: string): Endpoint {
 }
 
 /**
- * Returns the pipe that the file names. If its process is gone, returns a pipe on which nobody listens.
+ * Returns the pipe that the file names. If its process is gone, returns a pipe on which nobody
+ * listens.
  *
  * @throws If the file exists, but cannot be read.
  */
@@ -101,8 +103,8 @@ class Pipe implements Endpoint {
 }
 
 /**
- * Takes the first bytes of a socket, before its listeners see them. If the stream ends earlier, destroys the socket with its
- * unsent writes.
+ * Takes the first bytes of a socket, before its listeners see them. If the stream ends earlier,
+ * destroys the socket with its unsent writes.
  */
 function takeHead(socket: Socket, bytes: number, onHead: (head: Buffer) => void): void {
   const push = socket.push.bind(socket)

@@ -16,7 +16,10 @@ export function isKnownPid(pid: number): boolean {
   }
 }
 
-/** Returns the names under which the process has bound its open Unix sockets; `undefined` if `lsof` cannot tell. */
+/**
+ * Returns the names under which the process has bound its open Unix sockets; `undefined` if `lsof`
+ * cannot tell.
+ */
 export async function socketNamesOf(pid: number): Promise<string[] | undefined> {
   const { execFile } = await import('node:child_process')
   const env = { PATH: '/usr/sbin:/usr/bin:/usr/local/sbin' }

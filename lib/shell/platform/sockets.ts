@@ -26,7 +26,9 @@ export function newEndpoint(path: string): Endpoint {
   return HAS_UNIX_SOCKETS ? unixSocket(path) : createPipe(path)
 }
 
-/** Returns the endpoint to connect to. If the file of a pipe cannot be read, the connection fails. */
+/**
+ * Returns the endpoint to connect to. If the file of a pipe cannot be read, the connection fails.
+ */
 function endpointAt(path: string): Endpoint {
   if (HAS_UNIX_SOCKETS) return unixSocket(path)
   try {
@@ -36,13 +38,16 @@ function endpointAt(path: string): Endpoint {
   }
 }
 
-/** The pipes whose listener did not answer a link's connection. A pipe stays here until a further connection is answered or closed. */
+/**
+ * The pipes whose listener did not answer a link's connection. A pipe stays here until a further
+ * connection is answered or closed.
+ */
 const silentPipes = new Set<string>()
 
 /**
- * Like `endpointAt`, for a caller that retries for ever, and so would fill the backlog of a suspended process. The wait for a
- * busy pipe cannot be cancelled, and would keep this thread from exiting. So attempts fail at once while that process does not
- * answer.
+ * Like `endpointAt`, for a caller that retries for ever, and so would fill the backlog of a
+ * suspended process. The wait for a busy pipe cannot be cancelled, and would keep this thread from
+ * exiting. So attempts fail at once while that process does not answer.
  */
 export function endpointForLink(path: string): Pick<Endpoint, 'name' | 'onDialled'> {
   const endpoint = endpointAt(path)
@@ -79,8 +84,9 @@ export function connectTo(path: string): Socket {
 }
 
 /**
- * Resolves with the code of the error by which a new socket fails to connect, or else with `undefined`. A busy pipe counts as
- * connected, like a Unix socket whose listener has not accepted it yet.
+ * Resolves with the code of the error by which a new socket fails to connect, or else with
+ * `undefined`. A busy pipe counts as connected, like a Unix socket whose listener has not accepted
+ * it yet.
  */
 export function connectErrorOf(socket: Socket): Promise<string | undefined> {
   return new Promise((resolve) => {
@@ -88,20 +94,27 @@ export function connectErrorOf(socket: Socket): Promise<string | undefined> {
       clearTimeout(timer)
       resolve(error === undefined ? undefined : (codeOf(error) ?? 'EIO'))
     }
-    // After a pause of this thread, a timer fires before an error that is already pending. So the wait is split into two timers.
+    // After a pause of this thread, a timer fires before an error that is already pending. So the
+    // wait is split into two timers.
     const onLate = (): void => void (timer = setTimeout(() => end(), BUSY_AFTER_MS / 2))
     let timer = HAS_UNIX_SOCKETS ? undefined : setTimeout(onLate, BUSY_AFTER_MS / 2)
     socket.once('connect', end).on('error', end)
   })
 }
 
-/** True if that result of `connectErrorOf` or `probeSocket` shows a listener. One with a full backlog is alive too. */
+/**
+ * True if that result of `connectErrorOf` or `probeSocket` shows a listener. One with a full
+ * backlog is alive too.
+ */
 export function showsListener(refusal: string | undefined): boolean {
   if (refusal === undefined || refusal === 'EAGAIN') return true
   return !HAS_UNIX_SOCKETS && refusal !== 'ENOENT' && refusal !== 'ECONNREFUSED'
 }
 
-/** Connects, and disconnects at once. Resolves like `connectErrorOf`; ECONNREFUSED means that no process listens. */
+/**
+ * Connects, and disconnects at once. Resolves like `connectErrorOf`; ECONNREFUSED means that no
+ * process listens.
+ */
 export async function probeSocket(path: string): Promise<string | undefined> {
   let socket: Socket
   try {

@@ -1,4 +1,7 @@
-/** What this operating system offers. Code outside this folder checks for a capability, and never for the system's name. */
+/**
+ * What this operating system offers. Code outside this folder checks for a capability, and never
+ * for the system's name.
+ */
 
 export const IS_WINDOWS: boolean = process.platform === 'win32'
 
@@ -17,13 +20,19 @@ export const HAS_UNIX_SOCKETS: boolean = !IS_WINDOWS
 /** Windows has no process groups, and each signal from another process ends its target at once. */
 export const HAS_SIGNALS: boolean = !IS_WINDOWS
 
-/** On macOS and the BSDs, a Unix socket with a full backlog refuses a connection as if nobody listened. */
+/**
+ * On macOS and the BSDs, a Unix socket with a full backlog refuses a connection as if nobody
+ * listened.
+ */
 export const HIDES_FULL_BACKLOGS: boolean = !IS_WINDOWS && !HAS_PROC
 
 /** Hyper-V and WSL reserve blocks of ports. To listen on one fails with EACCES. */
 export const RESERVES_PORTS: boolean = IS_WINDOWS
 
-/** The environment for a thread that listens. By default a pipe is busy after four connections that it has not accepted. */
+/**
+ * The environment for a thread that listens. By default a pipe is busy after four connections that
+ * it has not accepted.
+ */
 export const BACKLOG_ENV: Record<string, string> = IS_WINDOWS
   ? { NODE_PENDING_PIPE_INSTANCES: '128' }
   : {}

@@ -1,6 +1,6 @@
 /**
- * Writes and reads backup files. A file gets its final name only when it is complete and on the disk. Reading checks
- * each byte, so a file that was truncated or changed is refused.
+ * Writes and reads backup files. A file gets its final name only when it is complete and on the
+ * disk. Reading checks each byte, so a file that was truncated or changed is refused.
  */
 import {
   appendFileSync,
@@ -54,7 +54,10 @@ export class BackupWriter {
   readonly #path: string
   readonly #temporary: string
   readonly #file: number
-  /** True until `#file` is closed. It must not be closed twice, because another file may get its number. */
+  /**
+   * True until `#file` is closed. It must not be closed twice, because another file may get its
+   * number.
+   */
   #isOpen = true
   #size = 0
   /** Received bytes of a frame that is not complete yet. */
@@ -196,7 +199,10 @@ export class BackupWriter {
   }
 }
 
-/** @throws StorageError if the backup cannot be written, or would replace a file that is not a backup. */
+/**
+ * @throws StorageError if the backup cannot be written, or would replace a file that is not a
+ *   backup.
+ */
 export function writeBackupSync(path: string, parts: Iterable<BackupPart>): WrittenBackup {
   const temporary = temporaryNameOf(path)
   const encoder = new BackupEncoder()
@@ -227,8 +233,8 @@ export function writeBackupSync(path: string, parts: Iterable<BackupPart>): Writ
 }
 
 /**
- * Throws unless the path is free, an empty file or a backup. Another file, such as a database or a device, must not be
- * replaced.
+ * Throws unless the path is free, an empty file or a backup. Another file, such as a database or a
+ * device, must not be replaced.
  */
 function checkReplaceable(path: string): void {
   const found = statSync(path, { throwIfNoEntry: false })
@@ -253,7 +259,10 @@ function temporaryNameOf(path: string): string {
   return `${path}.${randomBytes(4).toString('hex')}.part`
 }
 
-/** A decoded part of a backup. `read` is the file offset at which the part ends; `size` is the size of the file. */
+/**
+ * A decoded part of a backup. `read` is the file offset at which the part ends; `size` is the size
+ * of the file.
+ */
 export interface ReadPart {
   readonly part: BackupPart
   readonly read: number
@@ -299,7 +308,8 @@ function* framesIn(path: string): Generator<Frame> {
       if (header === undefined || (index === 0) !== (header.kind === 'about')) {
         throw changed(path, start)
       }
-      // The length is not to be trusted yet. Memory for a large frame is allocated only if its checksum is right.
+      // The length is not to be trusted yet. Memory for a large frame is allocated only if its
+      // checksum is right.
       if (header.length > PIECE_BYTES) {
         const pieces = piecesOf(path, file, start + HEADER_BYTES, header.length, size)
         if (!isIntact(header, index, pieces)) throw changed(path, start)

@@ -1,10 +1,11 @@
 /**
- * The format of a backup: a first line with the format's name and version, then frames. The frames' contents are
- * encoded as on disk, so a backup has the version of the disk format.
+ * The format of a backup: a first line with the format's name and version, then frames. The frames'
+ * contents are encoded as on disk, so a backup has the version of the disk format.
  *
- * Like a database, a backup holds a fuzzy snapshot (one taken while writes went on) and the log entries that make the snapshot
- * consistent. The frames come in this order: `about`, any number of `znodes`, `tail` (absent if there is no snapshot), any
- * number of `log`, `end`. A frame has a kind, a length, a checksum that also covers its index, and its bytes.
+ * Like a database, a backup holds a fuzzy snapshot (one taken while writes went on) and the log
+ * entries that make the snapshot consistent. The frames come in this order: `about`, any number of
+ * `znodes`, `tail` (absent if there is no snapshot), any number of `log`, `end`. A frame has a
+ * kind, a length, a checksum that also covers its index, and its bytes.
  */
 import { crc32 } from 'node:zlib'
 import type { SnapshotTail, ZnodeRecord } from '../../core/tree/record.js'
@@ -49,7 +50,10 @@ export interface BackupEnd {
 }
 
 export type BackupPart =
-  /** The first part. If it comes again, the sender has started from the beginning: discard everything before it. */
+  /**
+   * The first part. If it comes again, the sender has started from the beginning: discard
+   * everything before it.
+   */
   | { readonly kind: 'about'; readonly origin: BackupOrigin }
   | { readonly kind: 'znodes'; readonly nodes: readonly ZnodeRecord[] }
   | { readonly kind: 'tail'; readonly tail: SnapshotTail }

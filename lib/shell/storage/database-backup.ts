@@ -1,6 +1,6 @@
 /**
- * Turns the contents of a database into a backup. This is not in backup-format.ts, because the public declarations import that
- * file and must not refer to SQLite's types.
+ * Turns the contents of a database into a backup. This is not in backup-format.ts, because the
+ * public declarations import that file and must not refer to SQLite's types.
  */
 import type { BackupPart } from './backup-format.js'
 import { votersIn } from './recovery.js'

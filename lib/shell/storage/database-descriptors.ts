@@ -1,9 +1,11 @@
 /**
- * Open descriptors of a replica's database files. The system keeps a deleted file as long as a descriptor refers to it,
- * so these descriptors can read the whole database even after its files were deleted.
+ * Open descriptors of a replica's database files. The system keeps a deleted file as long as a
+ * descriptor refers to it, so these descriptors can read the whole database even after its files
+ * were deleted.
  *
- * Closing any descriptor of a file drops this process's POSIX locks on that file. So `close` may be called only while
- * SQLite has no connection to the database, and `open` closes only the descriptors of files that were replaced.
+ * Closing any descriptor of a file drops this process's POSIX locks on that file. So `close` may be
+ * called only while SQLite has no connection to the database, and `open` closes only the
+ * descriptors of files that were replaced.
  */
 import { closeSync, fstatSync, fsyncSync, mkdtempSync, readSync, writeSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -38,7 +40,8 @@ export class DatabaseDescriptors {
   }
 
   /**
-   * Call it each time SQLite has opened the database at `path`. If it throws, the former descriptors stay.
+   * Call it each time SQLite has opened the database at `path`. If it throws, the former
+   * descriptors stay.
    *
    * @param suffixes  The files to open. Default: all.
    */
@@ -63,8 +66,8 @@ export class DatabaseDescriptors {
   }
 
   /**
-   * Runs the code in which SQLite closes the database. SQLite then moves the write-ahead log into the database and deletes
-   * it. That file must not count as missing.
+   * Runs the code in which SQLite closes the database. SQLite then moves the write-ahead log into
+   * the database and deletes it. That file must not count as missing.
    */
   whileClosing(path: string, close: () => void): void {
     const wal = this.#files.find((file) => file.suffix === WAL && isInPlace(path, file))
@@ -74,7 +77,10 @@ export class DatabaseDescriptors {
     closeSync(wal.descriptor)
   }
 
-  /** True if the database file still has a link in some directory, so it may have been moved but was not deleted. */
+  /**
+   * True if the database file still has a link in some directory, so it may have been moved but was
+   * not deleted.
+   */
   get isLinked(): boolean {
     return this.#files.some(
       ({ suffix, descriptor }) => suffix === DATABASE && fstatSync(descriptor).nlink > 0,
@@ -117,7 +123,10 @@ export class DatabaseDescriptors {
     return aside
   }
 
-  /** Writes a backup of the open database. It needs free space for a copy of the database beside `file`. */
+  /**
+   * Writes a backup of the open database. It needs free space for a copy of the database beside
+   * `file`.
+   */
   writeBackup(file: string): WrittenBackup {
     const folder = mkdtempSync(join(dirname(file), '.rescue-'))
     try {

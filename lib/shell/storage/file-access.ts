@@ -1,7 +1,7 @@
 /**
- * Permissions of the files that this library creates: access for this user only, and for the directory's group if that
- * group may write to the directory. Existing files and directories keep their mode. If their mode keeps this process
- * from using them, the error says how to fix that.
+ * Permissions of the files that this library creates: access for this user only, and for the
+ * directory's group if that group may write to the directory. Existing files and directories keep
+ * their mode. If their mode keeps this process from using them, the error says how to fix that.
  */
 import { randomBytes } from 'node:crypto'
 import {
@@ -39,11 +39,12 @@ export function openNewFile(path: string): number {
 }
 
 /**
- * Creates an empty file if it is missing, before SQLite would do so with a mode that depends on the umask.
+ * Creates an empty file if it is missing, before SQLite would do so with a mode that depends on the
+ * umask.
  *
- * The file is created under a temporary name, closed, and then linked to `path`. Closing it after the link could drop a
- * POSIX lock that this process has taken on it meanwhile (slot-lock.ts). Errors are ignored here: SQLite will meet and
- * report them.
+ * The file is created under a temporary name, closed, and then linked to `path`. Closing it after
+ * the link could drop a POSIX lock that this process has taken on it meanwhile (slot-lock.ts).
+ * Errors are ignored here: SQLite will meet and report them.
  */
 export function createFile(path: string): void {
   if (existsSync(path)) return
@@ -53,22 +54,24 @@ export function createFile(path: string): void {
     closeSync(openNewFile(HAS_FILE_MODES ? own : path))
     if (HAS_FILE_MODES) linkSync(own, path)
   } catch {
-    // Either another process created the file first, or the file system has no modes or hard links. In the second case
-    // SQLite creates the file.
+    // Either another process created the file first, or the file system has no modes or hard links.
+    // In the second case SQLite creates the file.
   } finally {
     rmSync(own, { force: true })
   }
 }
 
-/** Returns the id of the file's group if that group may write to the file; otherwise `undefined`. */
+/**
+ * Returns the id of the file's group if that group may write to the file; otherwise `undefined`.
+ */
 export function groupOf(path: string): number | undefined {
   const { mode, gid } = statSync(path)
   return (mode & GROUP_WRITES) === 0 ? undefined : gid
 }
 
 /**
- * @throws StorageError if the file exists but this process may not write to it. SQLite would only report an I/O
- *   error.
+ * @throws StorageError if the file exists but this process may not write to it. SQLite would only
+ *   report an I/O error.
  */
 export function checkWritable(path: string): void {
   try {
@@ -79,7 +82,10 @@ export function checkWritable(path: string): void {
   }
 }
 
-/** If missing permissions on `path` explain `cause`, returns an error that names them; otherwise `undefined`. */
+/**
+ * If missing permissions on `path` explain `cause`, returns an error that names them; otherwise
+ * `undefined`.
+ */
 export function accessErrorOf(path: string, cause: unknown): StorageError | undefined {
   const code = codeOf(cause)
   if (code === 'ERR_ACCESS_DENIED')
@@ -97,7 +103,8 @@ export function accessErrorOf(path: string, cause: unknown): StorageError | unde
 function findProblem(path: string): string | undefined {
   const parents = parentsOf(path)
   for (const parent of parents) {
-    // With the dot at the end, the check fails only if the parent is a directory that this process may not enter.
+    // With the dot at the end, the check fails only if the parent is a directory that this process
+    // may not enter.
     const code = refusalOf(`${parent}/.`, constants.X_OK)
     if (code !== undefined) return `${code}: ${demand('enter', parent)}`
   }
@@ -113,7 +120,9 @@ function parentsOf(path: string): string[] {
   return parent === path ? [] : [...parentsOf(parent), parent]
 }
 
-/** Tests access to `path`. Returns the error code if permission is denied; otherwise `undefined`. */
+/**
+ * Tests access to `path`. Returns the error code if permission is denied; otherwise `undefined`.
+ */
 function refusalOf(path: string, mode: number): string | undefined {
   try {
     accessSync(path, mode)
@@ -136,8 +145,8 @@ function demand(what: string, path: string): string {
 }
 
 /**
- * Gives the file to the directory's group. Returns false if that group may not write to the directory, if the directory
- * is sticky (its users do not share their files), or if `fchown` fails.
+ * Gives the file to the directory's group. Returns false if that group may not write to the
+ * directory, if the directory is sticky (its users do not share their files), or if `fchown` fails.
  */
 function giveToGroupOf(dir: string, file: number): boolean {
   const { mode, gid } = statSync(dir)

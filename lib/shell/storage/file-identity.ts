@@ -5,14 +5,18 @@ import { codeOf } from '../../core/base/kind.js'
 /** The numbers are strings, because they can exceed the safe integers, and are stored as JSON. */
 export interface FileIdentity {
   readonly inode: string
-  /** The time of creation, if the file system records it. A new file can get the inode of a deleted one. */
+  /**
+   * The time of creation, if the file system records it. A new file can get the inode of a deleted
+   * one.
+   */
   readonly created?: string | undefined
 }
 
 /**
  * Returns `undefined` if there is no such file.
  *
- * @throws Other errors of the file system, so that an inaccessible file is not taken for a deleted one.
+ * @throws Other errors of the file system, so that an inaccessible file is not taken for a deleted
+ *   one.
  */
 export function fileIdentityOf(path: string): FileIdentity | undefined {
   try {

@@ -1,13 +1,14 @@
 /**
  * Distinguishes a lost write-ahead log (WAL) from one that was moved into the database.
  *
- * SQLite moves the WAL into the database and deletes it when the last connection closes, also when a thread is
- * terminated or a tool has opened the database. Then nothing is missing. If anything else deletes the WAL,
- * acknowledged writes are lost.
+ * SQLite moves the WAL into the database and deletes it when the last connection closes, also when
+ * a thread is terminated or a tool has opened the database. Then nothing is missing. If anything
+ * else deletes the WAL, acknowledged writes are lost.
  *
- * So writes are counted in generations. A completed checkpoint ends a generation, and the next write begins another.
- * The database stores the generation of its newest write (position-row.ts). A file beside it, `N.db.witness`, stores
- * the newest generation with an acknowledged write. A database with that generation is complete.
+ * So writes are counted in generations. A completed checkpoint ends a generation, and the next
+ * write begins another. The database stores the generation of its newest write (position-row.ts). A
+ * file beside it, `N.db.witness`, stores the newest generation with an acknowledged write. A
+ * database with that generation is complete.
  */
 import { closeSync, fdatasyncSync, writeSync } from 'node:fs'
 import type Database from 'better-sqlite3'
@@ -17,14 +18,17 @@ import { createFile } from './file-access.js'
 import type { MetaRow } from './meta-row.js'
 import type { Position } from './position-row.js'
 
-/** The first generation after each opening of the database is a multiple of this number. Later ones count up by 1. */
+/**
+ * The first generation after each opening of the database is a multiple of this number. Later ones
+ * count up by 1.
+ */
 const GENERATIONS_PER_OPENING = 2 ** 20
 /** Digits of the largest safe integer. */
 const DIGITS = 16
 
 /**
- * Returns the number (generation) of the first WAL after the database is opened. It is random, so that the `.witness`
- * file of another database, or of an old copy, never matches.
+ * Returns the number (generation) of the first WAL after the database is opened. It is random, so
+ * that the `.witness` file of another database, or of an old copy, never matches.
  *
  * @param random  Returns a uint32.
  */
@@ -36,7 +40,10 @@ export function ackedGenerationPathOf(path: string): string {
   return `${path}.witness`
 }
 
-/** Reads the number in the `.witness` file of the database at `path`; `undefined` if it is missing or damaged. */
+/**
+ * Reads the number in the `.witness` file of the database at `path`; `undefined` if it is missing
+ * or damaged.
+ */
 function readAckedGeneration(path: string): number | undefined {
   let text: string
   try {
@@ -50,8 +57,8 @@ function readAckedGeneration(path: string): number | undefined {
 }
 
 /**
- * The `.witness` file, which stores the number (generation) of the newest WAL with an acknowledged write. The file is
- * kept open, so writes still work if its directory is moved.
+ * The `.witness` file, which stores the number (generation) of the newest WAL with an acknowledged
+ * write. The file is kept open, so writes still work if its directory is moved.
  */
 export class AckedGeneration {
   readonly #file: number
@@ -61,7 +68,10 @@ export class AckedGeneration {
     this.#file = openSync(ackedGenerationPathOf(path), 'r+')
   }
 
-  /** Returns once the value is on the disk. Overwrites the file in place, so that it is never shorter than before. */
+  /**
+   * Returns once the value is on the disk. Overwrites the file in place, so that it is never
+   * shorter than before.
+   */
   write(generation: number): void {
     writeSync(this.#file, textOf(generation), 0, 'latin1')
     fdatasyncSync(this.#file)
@@ -98,7 +108,8 @@ export function lossOf(
   if (clean || hadWal) return undefined
   const missing = 'its WAL is missing'
   if (!isWitnessed(database.name, generation)) return missing
-  // The WAL may have been lost during a checkpoint. Then some pages are stale, so SQLite checks the structure.
+  // The WAL may have been lost during a checkpoint. Then some pages are stale, so SQLite checks the
+  // structure.
   const found = database.pragma('quick_check(1)', { simple: true })
   return found === 'ok' ? undefined : `${missing}, and SQLite reports: ${String(found)}`
 }

@@ -1,12 +1,13 @@
 /**
- * Housekeeping of the SQLite database, in steps of a few milliseconds. It moves the WAL into the database and
- * deletes old data: the trimmed part of the log, and old and unfinished snapshots.
+ * Housekeeping of the SQLite database, in steps of a few milliseconds. It moves the WAL into the
+ * database and deletes old data: the trimmed part of the log, and old and unfinished snapshots.
  *
- * SQLite's automatic checkpoint is turned off, because it would run inside a commit and make that commit a hundred
- * times slower.
+ * SQLite's automatic checkpoint is turned off, because it would run inside a commit and make that
+ * commit a hundred times slower.
  *
- * SQLite writes each page that a deletion frees. So under load, each append deletes trimmed rows itself (`reclaimPages`)
- * and reuses the freed pages in the same transaction. Each page is then written only once.
+ * SQLite writes each page that a deletion frees. So under load, each append deletes trimmed rows
+ * itself (`reclaimPages`) and reuses the freed pages in the same transaction. Each page is then
+ * written only once.
  *
  * A file that is mostly free is rebuilt with VACUUM (`shrink`). SQLite's incremental vacuum would
  * need such a rebuild of each existing database first, and adds pages to ordinary commits.
@@ -25,17 +26,26 @@ const debug = createDebug('vivarium:storage')
 const CHECKPOINT_BYTES = 2 * 1024 * 1024
 /** Size of the WAL at which a write does a checkpoint before it returns. */
 const CHECKPOINT_BYTES_MAX = 32 * 1024 * 1024
-/** Pages that a commit writes besides its rows: the changed B-tree leaves and the `position` row. */
+/**
+ * Pages that a commit writes besides its rows: the changed B-tree leaves and the `position` row.
+ */
 const PAGES_PER_COMMIT = 3
 /** Log rows deleted in one step. */
 const LOG_ROWS_PER_STEP = 512
-/** An append of at least this many rows means that the replica is under load (see `reclaimPages`). */
+/**
+ * An append of at least this many rows means that the replica is under load (see `reclaimPages`).
+ */
 const LOAD_ROWS = 16
-/** The load counts as over after this many idle calls of `step` without an append of at least `LOAD_ROWS` rows. */
+/**
+ * The load counts as over after this many idle calls of `step` without an append of at least
+ * `LOAD_ROWS` rows.
+ */
 const QUIET_STEPS = 50
 /** The log needs about this much again and again, so a file with less free space keeps its size. */
 const SHRINK_FREE_BYTES_MIN = 48 * 1024 * 1024
-/** Writes wait while the used pages are copied. So with more of them, only a start shrinks the file. */
+/**
+ * Writes wait while the used pages are copied. So with more of them, only a start shrinks the file.
+ */
 const SHRINK_USED_BYTES_MAX = 32 * 1024 * 1024
 /** After these errors, SQLite has rolled the VACUUM back, and no sync has failed. */
 const ROLLED_BACK = /^SQLITE_(FULL|NOMEM|CORRUPT|IOERR_(WRITE|NOMEM))$/
@@ -57,11 +67,14 @@ export class Housekeeping {
   #pendingBytes: number = 0
   /** True if there may be old data to delete. */
   #hasGarbage: boolean = true
-  /** Idle calls of `step` left until the write load counts as over. Each large append resets it to `QUIET_STEPS`. */
+  /**
+   * Idle calls of `step` left until the write load counts as over. Each large append resets it to
+   * `QUIET_STEPS`.
+   */
   #stepsUntilQuiet: number = 0
   /**
-   * The base of the log before its last trim. `step` deletes the rows up to this zxid even under load, which limits the
-   * size of the file.
+   * The base of the log before its last trim. `step` deletes the rows up to this zxid even under
+   * load, which limits the size of the file.
    */
   #formerBase: Zxid = 0
 
@@ -107,8 +120,8 @@ export class Housekeeping {
   }
 
   /**
-   * Frees pages for a large append to reuse: deletes up to `rows` rows from the trimmed part of the log, unless enough
-   * pages are free already. Runs in the append's transaction.
+   * Frees pages for a large append to reuse: deletes up to `rows` rows from the trimmed part of the
+   * log, unless enough pages are free already. Runs in the append's transaction.
    */
   reclaimPages(base: Zxid, rows: number, bytes: number): void {
     if (rows < LOAD_ROWS) return
@@ -156,8 +169,8 @@ export class Housekeeping {
 
   /**
    * Gives the free pages back to the file system, if they are most of the file. This is an ordinary
-   * transaction, so a crash loses nothing. It needs room for the used pages in memory and in the WAL.
-   * Without that room, the next attempt follows the next snapshot.
+   * transaction, so a crash loses nothing. It needs room for the used pages in memory and in the
+   * WAL. Without that room, the next attempt follows the next snapshot.
    */
   shrink(usedBytesMax: number): void {
     const freeBytes = this.#freeBytes
@@ -192,8 +205,8 @@ export class Housekeeping {
   }
 
   /**
-   * Deletes one batch of an obsolete snapshot, the last one first, and finally the snapshot's own row. While that row
-   * exists, its number is not used again.
+   * Deletes one batch of an obsolete snapshot, the last one first, and finally the snapshot's own
+   * row. While that row exists, its number is not used again.
    */
   #deleteDead({ snapshot }: Position, openSnapshots: ReadonlyMap<number, unknown>): boolean {
     const dead = (this.#deadSnapshots.all(snapshot) as number[]).find(

@@ -8,9 +8,12 @@ export function mintDatabaseId(random: () => number): string {
 }
 
 /**
- * @param isChanged  True if the voters may have changed since the database was created. Then their ids may differ.
- * @param isNew  True if the database has no log and no vote, and replaces no damaged one. It changes only the advice in the message.
- * @throws StorageError FOREIGN_REPLICA if the replica ids differ, or the voter ids differ and `isChanged` is false.
+ * @param isChanged True if the voters may have changed since the database was created. Then their
+ *   ids may differ.
+ * @param isNew True if the database has no log and no vote, and replaces no damaged one. It changes
+ *   only the advice in the message.
+ * @throws StorageError FOREIGN_REPLICA if the replica ids differ, or the voter ids differ and
+ *   `isChanged` is false.
  */
 export function checkIdentity(
   path: string,

@@ -1,9 +1,9 @@
 /**
  * Keeps a replica from starting while its files are copied, without changing any file.
  *
- * A running replica holds an exclusive lock on its lock file (slot-lock.ts), so a shared lock is refused meanwhile.
- * Once granted, the shared lock keeps a replica from starting. A shared lock needs no write permission, and several
- * readers can hold one at the same time.
+ * A running replica holds an exclusive lock on its lock file (slot-lock.ts), so a shared lock is
+ * refused meanwhile. Once granted, the shared lock keeps a replica from starting. A shared lock
+ * needs no write permission, and several readers can hold one at the same time.
  */
 import { existsSync } from 'node:fs'
 import type Database from 'better-sqlite3'
@@ -12,10 +12,11 @@ import { connect } from './sqlite.js'
 import { StorageError, codeOf, storageErrorOf } from './storage-error.js'
 
 /**
- * Runs `look` while no replica uses the database. A missing lock file (in a copy or backup) counts as unlocked, and
- * is not created. If a replica has started during `look`, the result is discarded.
+ * Runs `look` while no replica uses the database. A missing lock file (in a copy or backup) counts
+ * as unlocked, and is not created. If a replica has started during `look`, the result is discarded.
  *
- * @throws StorageError SLOT_TAKEN if a living process holds the lock, or the lock file was created during `look`.
+ * @throws StorageError SLOT_TAKEN if a living process holds the lock, or the lock file was created
+ *   during `look`.
  */
 export function whileUnowned<T>(lockPath: string, look: () => T): T {
   if (!existsSync(lockPath)) {

@@ -36,7 +36,10 @@ export interface SnapshotFinding {
   readonly znodes: number
   readonly bytes: number
   readonly sessions: number
-  /** The faults found. Set only for the snapshot in use, because a replica never loads another snapshot. */
+  /**
+   * The faults found. Set only for the snapshot in use, because a replica never loads another
+   * snapshot.
+   */
   readonly problem: string | undefined
 }
 
@@ -74,7 +77,8 @@ export function inspectLog(
   let last: Zxid = base
   for (const { zxid, txn, crc } of rows.iterate(base) as Iterable<LogRow>) {
     const key = Number(zxid)
-    // Without the `position` row the base of the log is unknown, so the first entry is not checked for a hole.
+    // Without the `position` row the base of the log is unknown, so the first entry is not checked
+    // for a hole.
     const isFirstOfAll = first === undefined && position === undefined
     if (!isFirstOfAll && !follows(last, key)) {
       faults.add(`the log has a hole between ${formatZxid(last)} and ${formatZxid(key)}`)
@@ -96,7 +100,10 @@ export function inspectLog(
   return { base, first, last: end, count, bytes, trimmed, problem: faults.text }
 }
 
-/** Checks a stored blob. Returns a phrase such as "has a wrong checksum", or `undefined` if the blob is valid. */
+/**
+ * Checks a stored blob. Returns a phrase such as "has a wrong checksum", or `undefined` if the blob
+ * is valid.
+ */
 function faultOf(
   key: number,
   bytes: unknown,

@@ -1,9 +1,9 @@
 /**
  * Inspects the database of a stopped replica without changing any file.
  *
- * SQLite changes a database by opening it: it recovers the WAL, and removes it when it closes. So the files are
- * copied while no replica uses them, and only the copy is read. Recovery (recovery.ts) stops at the first fault;
- * here all checks run, and each reports its result.
+ * SQLite changes a database by opening it: it recovers the WAL, and removes it when it closes. So
+ * the files are copied while no replica uses them, and only the copy is read. Recovery
+ * (recovery.ts) stops at the first fault; here all checks run, and each reports its result.
  */
 import { closeSync, existsSync, mkdtempSync, readSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -50,17 +50,21 @@ export interface DatabaseFinding {
   readonly log: LogFinding | undefined
   readonly snapshots: readonly SnapshotFinding[]
   readonly checks: readonly Check[]
-  /** The data with which a replica would start; `undefined` if it would replace or refuse the database. */
+  /**
+   * The data with which a replica would start; `undefined` if it would replace or refuse the
+   * database.
+   */
   readonly contents: Contents | undefined
   /** Where an earlier, damaged database is kept. */
   readonly damagedPath: string | undefined
 }
 
 /**
- * @param use  Called with the result before the temporary copy of the database is deleted, because the snapshot's
- *   znodes are read lazily from that copy.
+ * @param use Called with the result before the temporary copy of the database is deleted, because
+ *   the snapshot's znodes are read lazily from that copy.
  * @param copyDir  The directory in which the copy is made.
- * @throws StorageError SLOT_TAKEN if a living process has locked the database (which is not touched).
+ * @throws StorageError SLOT_TAKEN if a living process has locked the database (which is not
+ *   touched).
  * @throws StorageError STORAGE if the file is missing, or there is no free space for the copy.
  */
 export function inspectDatabase<T>(
@@ -138,7 +142,10 @@ function open(path: string): Database.Database | string {
   }
 }
 
-/** Checks the file header. `isForeign` means another format version or application; the inspection then stops. */
+/**
+ * Checks the file header. `isForeign` means another format version or application; the inspection
+ * then stops.
+ */
 function headerProblem(
   path: string,
   copy: string,
@@ -172,7 +179,10 @@ function readAll(
   hadWal: boolean,
 ): Found {
   const checks = [...before]
-  /** Runs `read` and records the outcome in `checks`. If `read` throws because of damage, the check has failed. */
+  /**
+   * Runs `read` and records the outcome in `checks`. If `read` throws because of damage, the check
+   * has failed.
+   */
   const check = <T>(name: string, read: () => T): T | undefined => {
     try {
       const value = read()
@@ -218,7 +228,10 @@ function readAll(
   }
 }
 
-/** Returns the message if the error means damage. Rethrows disk errors, because they say nothing about the data. */
+/**
+ * Returns the message if the error means damage. Rethrows disk errors, because they say nothing
+ * about the data.
+ */
 function problemOf(error: unknown): string {
   const damage = damageOf(error)
   if (damage instanceof Damage) return damage.message

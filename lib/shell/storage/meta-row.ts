@@ -8,11 +8,14 @@ export interface MetaRow extends StorageIdentity {
   readonly meta: Meta
   /** Counts how often a replica has opened this database. */
   readonly incarnation: number
-  /** The damage for which the previous database was replaced. Kept until this replica may vote again. */
+  /**
+   * The damage for which the previous database was replaced. Kept until this replica may vote
+   * again.
+   */
   readonly damage: string | undefined
   /**
-   * True if the database contains every acknowledged write even without a WAL. If false, generation.ts decides whether
-   * a missing WAL means lost writes.
+   * True if the database contains every acknowledged write even without a WAL. If false,
+   * generation.ts decides whether a missing WAL means lost writes.
    */
   readonly clean: boolean
 }
@@ -88,8 +91,8 @@ function toRow({ meta, replicaId, voterIds, incarnation, damage, clean }: MetaRo
   return {
     cluster_id: meta.clusterId,
     replica_id: replicaId,
-    // After a reconfiguration, this column holds the new voter ids. That makes older releases refuse the database, as
-    // they must: they would still count quorums by the initial voters.
+    // After a reconfiguration, this column holds the new voter ids. That makes older releases
+    // refuse the database, as they must: they would still count quorums by the initial voters.
     voter_ids: JSON.stringify(meta.registry.voterIds ?? voterIds),
     database_id: meta.databaseId,
     voter: meta.voter ? 1 : 0,

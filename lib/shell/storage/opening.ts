@@ -1,9 +1,10 @@
 /**
- * Opens the database of a replica, checks it, and increases its incarnation (the count of openings).
+ * Opens the database of a replica, checks it, and increases its incarnation (the count of
+ * openings).
  *
- * A temporary disk error looks like damage, because SQLite reports a failed read as corruption. So damage counts
- * only if the next attempt finds it again, after every byte of the files could be read. An error of the disk is
- * never treated as damage.
+ * A temporary disk error looks like damage, because SQLite reports a failed read as corruption. So
+ * damage counts only if the next attempt finds it again, after every byte of the files could be
+ * read. An error of the disk is never treated as damage.
  */
 import { closeSync, fstatSync, readSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -51,22 +52,26 @@ export interface OpeningOptions {
 export interface Opened {
   readonly database: Database.Database
   readonly ackedGeneration: AckedGeneration
-  /** The data read from the database. Its incarnation (the count of openings) is already increased and stored. */
+  /**
+   * The data read from the database. Its incarnation (the count of openings) is already increased
+   * and stored.
+   */
   readonly contents: Contents
 }
 
 /**
- * Creates the database if there is none. A damaged database is kept aside, and an empty one replaces it. The
- * replica then loses its right to vote. After a failure, no file stays open.
+ * Creates the database if there is none. A damaged database is kept aside, and an empty one
+ * replaces it. The replica then loses its right to vote. After a failure, no file stays open.
  *
- * @throws StorageError if the file is foreign, has another format version, or is the only voter's damaged database.
+ * @throws StorageError if the file is foreign, has another format version, or is the only voter's
+ *   damaged database.
  * @throws The error of SQLite or the file system, or a ReadError, if the disk fails.
  */
 export function openIncarnation(options: OpeningOptions): Opened {
   const { path } = options
   if (!isThere(path)) create(options, '', undefined)
-  // Look for the WAL before the first attempt to open, because a failed attempt may move the WAL into the database and
-  // delete it.
+  // Look for the WAL before the first attempt to open, because a failed attempt may move the WAL
+  // into the database and delete it.
   const hadWal = hasWal(path)
   let finding = ''
   for (let attempt = 0; ; attempt += 1) {
@@ -146,8 +151,9 @@ function open(options: OpeningOptions, hadWal: boolean): Opened {
 }
 
 /**
- * Marks a database that was not closed cleanly as clean, if nothing is missing. The flag is written through the
- * WAL. So it reaches the database together with the rest of the WAL, even if this thread ends meanwhile.
+ * Marks a database that was not closed cleanly as clean, if nothing is missing. The flag is written
+ * through the WAL. So it reaches the database together with the rest of the WAL, even if this
+ * thread ends meanwhile.
  *
  * @throws Damage if acknowledged writes may be missing.
  */
@@ -161,7 +167,10 @@ function markCleanIfComplete(database: Database.Database, hadWal: boolean): void
   if (!meta.clean) writeMeta(database, { ...meta, clean: true })
 }
 
-/** Increases the incarnation durably, and checks with this first transaction that commits are synced. */
+/**
+ * Increases the incarnation durably, and checks with this first transaction that commits are
+ * synced.
+ */
 function begin(
   { path, random }: OpeningOptions,
   database: Database.Database,
@@ -170,8 +179,8 @@ function begin(
 ): Contents {
   const meta = { ...found.meta, incarnation: found.meta.incarnation + 1, clean: false }
   const position = { ...found.position, generation: firstGeneration(random) }
-  // The `.witness` file is written before the `clean` flag is cleared. So at every moment one of the two proves that
-  // the database is complete.
+  // The `.witness` file is written before the `clean` flag is cleared. So at every moment one of
+  // the two proves that the database is complete.
   ackedGeneration.write(position.generation)
   database.exec('BEGIN IMMEDIATE')
   addColumns(database)
@@ -179,8 +188,9 @@ function begin(
   writePosition(database, position)
   database.exec('COMMIT')
   checkSettings(path, database)
-  // The checkpoint clears the `clean` flag in the database file itself before any write is acknowledged. It also begins
-  // a new WAL, so stale frames that a crash left at the end of the old WAL cannot be mistaken for new frames.
+  // The checkpoint clears the `clean` flag in the database file itself before any write is
+  // acknowledged. It also begins a new WAL, so stale frames that a crash left at the end of the old
+  // WAL cannot be mistaken for new frames.
   checkpoint(database)
   return { ...found, meta, position }
 }
@@ -230,8 +240,9 @@ function haveVotersChanged({ meta, entries }: Contents): boolean {
 }
 
 /**
- * True if this replica may have missed a reconfiguration and can learn it from another voter. False if it is configured
- * as the only voter: it could ask nobody, and would lead without the writes of the former voters.
+ * True if this replica may have missed a reconfiguration and can learn it from another voter. False
+ * if it is configured as the only voter: it could ask nobody, and would lead without the writes of
+ * the former voters.
  */
 function mayLackChange({ position }: Contents, { replicaId, voterIds }: StorageIdentity): boolean {
   return position.last > 0 && voterIds.some((id) => id !== replicaId)
@@ -243,9 +254,10 @@ function isUnused({ meta, position }: Contents): boolean {
 }
 
 /**
- * Gives an observer's unused database the voters of the options, as a new database would get them. Otherwise one failed start,
- * for example with a wrong secret, would block the slot after the next change of the voters. A voter's database keeps its list,
- * which prevents voters that have lost their files from forming a new ensemble with a shorter one.
+ * Gives an observer's unused database the voters of the options, as a new database would get them.
+ * Otherwise one failed start, for example with a wrong secret, would block the slot after the next
+ * change of the voters. A voter's database keeps its list, which prevents voters that have lost
+ * their files from forming a new ensemble with a shorter one.
  */
 function renewIfUnusedObserver(
   found: Contents,
@@ -256,8 +268,9 @@ function renewIfUnusedObserver(
 }
 
 /**
- * Throws if this replica is the only voter. No other replica could restore its data, so its damaged database must stay
- * for people to examine. The damage may hide a change of the voters, so the advice must be safe for both cases.
+ * Throws if this replica is the only voter. No other replica could restore its data, so its damaged
+ * database must stay for people to examine. The damage may hide a change of the voters, so the
+ * advice must be safe for both cases.
  */
 function refuseIfAlone(
   { path, identity }: OpeningOptions,

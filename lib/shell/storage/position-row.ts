@@ -1,9 +1,10 @@
 /**
- * The row that says where the log ends and which snapshot is in use. The other tables imply the same values. But this
- * row is on another page, so it reveals the loss of the page with the last rows of the log.
+ * The row that says where the log ends and which snapshot is in use. The other tables imply the
+ * same values. But this row is on another page, so it reveals the loss of the page with the last
+ * rows of the log.
  *
- * The row also contains the checksum of the `meta` row at the time of writing, the generation (generation.ts), and the
- * part of the log that is known to be committed.
+ * The row also contains the checksum of the `meta` row at the time of writing, the generation
+ * (generation.ts), and the part of the log that is known to be committed.
  */
 import type Database from 'better-sqlite3'
 import type { Zxid } from '../../core/protocol/zxid.js'
@@ -16,13 +17,21 @@ export interface Position {
   readonly last: Zxid
   /** The number of the complete snapshot in use, or 0. Housekeeping deletes the others. */
   readonly snapshot: number
-  /** Identifies the WAL that got the newest write (generation.ts); 0 (unknown) if an older release wrote last. */
+  /**
+   * Identifies the WAL that got the newest write (generation.ts); 0 (unknown) if an older release
+   * wrote last.
+   */
   readonly generation: number
-  /** The log is known to be committed up to this zxid; 0 (unknown) if an older release wrote last. */
+  /**
+   * The log is known to be committed up to this zxid; 0 (unknown) if an older release wrote last.
+   */
   readonly decided: Zxid
 }
 
-/** Columns that databases of older releases lack. Those releases ignore them, and clear them with each write. */
+/**
+ * Columns that databases of older releases lack. Those releases ignore them, and clear them with
+ * each write.
+ */
 const ADDED = ['generation', 'meta_crc', 'decided', 'decided_crc'] as const
 
 export function addColumns(database: Database.Database): void {
@@ -33,7 +42,10 @@ export function addColumns(database: Database.Database): void {
   }
 }
 
-/** Returns a function that writes the `position` row. Write the `meta` row first, because its checksum is copied. */
+/**
+ * Returns a function that writes the `position` row. Write the `meta` row first, because its
+ * checksum is copied.
+ */
 export function preparePosition(database: Database.Database): (position: Position) => void {
   const statement = database.prepare(
     `INSERT OR REPLACE INTO position (id, base, last, snapshot, crc, generation, meta_crc, decided, decided_crc)

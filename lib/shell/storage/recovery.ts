@@ -1,9 +1,9 @@
 /**
  * Reads a database back. Every row in use is checked before any of the data is used.
  *
- * SQLite has no partly written rows. So a wrong checksum, a gap in the log, and a log or snapshot that ends too early
- * are always damage. A replica with a damaged database loses its vote, because it may have forgotten what it
- * acknowledged (the amnesia rule).
+ * SQLite has no partly written rows. So a wrong checksum, a gap in the log, and a log or snapshot
+ * that ends too early are always damage. A replica with a damaged database loses its vote, because
+ * it may have forgotten what it acknowledged (the amnesia rule).
  */
 import type Database from 'better-sqlite3'
 import { isBytes } from '../../core/base/kind.js'
@@ -53,8 +53,8 @@ export function batchId(snapshot: number, batch: number): number {
 }
 
 /**
- * @param treeZxid  For a warm start, which reuses another replica's tree at this zxid. Only the end of the log is read then,
- *   and the snapshot's znodes are not checked.
+ * @param treeZxid For a warm start, which reuses another replica's tree at this zxid. Only the end
+ *   of the log is read then, and the snapshot's znodes are not checked.
  * @throws Damage if a row in use is missing or invalid, or SQLite reports corruption.
  */
 export function readContents(database: Database.Database, treeZxid?: Zxid): Contents {
@@ -80,7 +80,10 @@ export function readContents(database: Database.Database, treeZxid?: Zxid): Cont
   }
 }
 
-/** Turns errors of SQLite and the decoder that mean damage into `Damage`. Returns other errors unchanged. */
+/**
+ * Turns errors of SQLite and the decoder that mean damage into `Damage`. Returns other errors
+ * unchanged.
+ */
 export function damageOf(error: unknown): unknown {
   if (error instanceof Damage) return error
   if (error instanceof WireError) return new Damage(`a row does not decode: ${error.message}`)
@@ -92,14 +95,17 @@ export function damageOf(error: unknown): unknown {
   return error
 }
 
-/** Checks a blob's checksum. Checks its type too, because a flipped bit can change the type of a column. */
+/**
+ * Checks a blob's checksum. Checks its type too, because a flipped bit can change the type of a
+ * column.
+ */
 function isIntact(key: number, bytes: unknown, checksum: unknown): bytes is Uint8Array {
   return isBytes(bytes) && checksumOf(key, bytes) === checksum
 }
 
 /**
- * The last zxid of the log that a warm start does not need. It needs the entries from `treeZxid` or the last decided txn on,
- * whichever is older, and no entry if that zxid is not in the log.
+ * The last zxid of the log that a warm start does not need. It needs the entries from `treeZxid` or
+ * the last decided txn on, whichever is older, and no entry if that zxid is not in the log.
  */
 function endOfSkipped(database: Database.Database, position: Position, treeZxid: Zxid): Zxid {
   const joinPoint = Math.min(treeZxid, position.decided)
@@ -145,15 +151,19 @@ function readLog(database: Database.Database, base: Zxid, last: Zxid): Entry<Txn
 
 /** The number of log rows that `logRuns` joins into one buffer. */
 const RUN_ROWS = 250
-/** A longer txn gets its own buffer. So the joined buffer of `logRuns` stays small, and the log shares long data with the tree. */
+/**
+ * A longer txn gets its own buffer. So the joined buffer of `logRuns` stays small, and the log
+ * shares long data with the tree.
+ */
 const RUN_TXN_BYTES_MAX = 2048
 const ZXID_DIGITS = 16
 const CRC_DIGITS = 10
 const LENGTH_DIGITS = 8
 
 /**
- * Yields the log rows after `base`, many in one buffer. Each row is its zxid, checksum and txn length as fixed-width
- * decimal numbers, then the txn unless it is long. Reading each row as an object would take five times as long.
+ * Yields the log rows after `base`, many in one buffer. Each row is its zxid, checksum and txn
+ * length as fixed-width decimal numbers, then the txn unless it is long. Reading each row as an
+ * object would take five times as long.
  */
 function* logRuns(database: Database.Database, base: Zxid): Iterable<Uint8Array> {
   const head = `printf('%0${ZXID_DIGITS}d%0${CRC_DIGITS}d%0${LENGTH_DIGITS}d', zxid, crc, length(txn))`
@@ -172,7 +182,10 @@ function* logRuns(database: Database.Database, base: Zxid): Iterable<Uint8Array>
   }
 }
 
-/** Parses a fixed-width decimal number. The digits are not validated, because a damaged row fails its checksum. */
+/**
+ * Parses a fixed-width decimal number. The digits are not validated, because a damaged row fails
+ * its checksum.
+ */
 function numberIn(run: Uint8Array, at: number, digits: number): number {
   let number = 0
   for (let index = at; index < at + digits; index++) number = number * 10 + (run[index] ?? 0) - 48
@@ -207,7 +220,10 @@ function readSnapshot(
   return { tail, nodes: readBatches(database, snapshot, batches), batches }
 }
 
-/** Throws if the log does not reach from the snapshot's start to its end. A fuzzy snapshot is useless without it. */
+/**
+ * Throws if the log does not reach from the snapshot's start to its end. A fuzzy snapshot is
+ * useless without it.
+ */
 function checkExtent(tail: SnapshotTail, base: Zxid, last: Zxid): void {
   if (tail.start < base || tail.end > last) {
     const needed = `${formatZxid(tail.start)} to ${formatZxid(tail.end)}`
@@ -239,20 +255,26 @@ function prepareBatch(
 }
 
 /**
- * Compares all checksums first, so that damage is found before a tree is built. That takes little time compared with
- * decoding.
+ * Compares all checksums first, so that damage is found before a tree is built. That takes little
+ * time compared with decoding.
  */
 function checkBatches(database: Database.Database, snapshot: number, batches: number): void {
   const read = prepareBatch(database, snapshot)
   for (let batch = 0; batch < batches; batch++) freeBlob(read(batch))
 }
 
-/** Frees the bytes of a batch at once. As garbage, they would raise the memory of a start by up to 64 MB. */
+/**
+ * Frees the bytes of a batch at once. As garbage, they would raise the memory of a start by up to
+ * 64 MB.
+ */
 function freeBlob({ buffer, length }: Uint8Array): void {
   if (buffer.byteLength === length) free(buffer as ArrayBuffer)
 }
 
-/** Yields the znodes of each batch. `checkBatches` has just passed, so an invalid batch now means a failing disk. */
+/**
+ * Yields the znodes of each batch. `checkBatches` has just passed, so an invalid batch now means a
+ * failing disk.
+ */
 function* readBatches(
   database: Database.Database,
   snapshot: number,

@@ -1,9 +1,11 @@
 /**
- * The lock of a slot (one replica's files). It is a separate file that stays locked while the owning process lives.
+ * The lock of a slot (one replica's files). It is a separate file that stays locked while the
+ * owning process lives.
  *
- * A lock on the database itself is not enough. The POSIX locks of a file vanish when any code in the owning process
- * closes any descriptor of that file, for example a backup script that reads the database. No other code has a reason
- * to open this lock file, and Vivarium opens it only through SQLite. The kernel releases the lock at process exit.
+ * A lock on the database itself is not enough. The POSIX locks of a file vanish when any code in
+ * the owning process closes any descriptor of that file, for example a backup script that reads the
+ * database. No other code has a reason to open this lock file, and Vivarium opens it only through
+ * SQLite. The kernel releases the lock at process exit.
  */
 import { randomInt } from 'node:crypto'
 import { basename, join } from 'node:path'
@@ -30,9 +32,9 @@ export class SlotLock {
   }
 
   /**
-   * Takes the lock, with retries for some milliseconds. Two simultaneous attempts can both fail on a free lock, because
-   * SQLite locks in stages and each process can block the other's next stage. If the lock is held, all retries
-   * fail.
+   * Takes the lock, with retries for some milliseconds. Two simultaneous attempts can both fail on
+   * a free lock, because SQLite locks in stages and each process can block the other's next stage.
+   * If the lock is held, all retries fail.
    *
    * @throws StorageError SLOT_TAKEN if another process holds the lock.
    */
@@ -63,8 +65,8 @@ export class SlotLock {
       // Needs no journal file: the transaction only holds the lock and is never committed.
       database.pragma('journal_mode = MEMORY')
       database.exec('BEGIN EXCLUSIVE')
-      // If this process may only read the file, SQLite takes no lock and reports that at the first write. This write
-      // reveals that case, and is never committed.
+      // If this process may only read the file, SQLite takes no lock and reports that at the first
+      // write. This write reveals that case, and is never committed.
       database.pragma('user_version = 1')
       this.#identity = fileIdentityOf(this.#path)
     } catch (error) {
@@ -80,7 +82,10 @@ export class SlotLock {
     return basename(this.#path)
   }
 
-  /** True if the lock is held, but its file in `dir` was deleted or replaced. It then keeps no other process out. */
+  /**
+   * True if the lock is held, but its file in `dir` was deleted or replaced. It then keeps no other
+   * process out.
+   */
   isMissingIn(dir: string): boolean {
     return this.#database !== undefined && !isAt(join(dir, this.name), this.#identity)
   }
@@ -88,7 +93,8 @@ export class SlotLock {
   /**
    * Takes the lock again if its file is missing.
    *
-   * @throws StorageError SLOT_TAKEN if another process has been faster. The lock still counts as missing then.
+   * @throws StorageError SLOT_TAKEN if another process has been faster. The lock still counts as
+   *   missing then.
    */
   renewIn(dir: string): void {
     if (!this.isMissingIn(dir)) return
@@ -101,8 +107,8 @@ export class SlotLock {
   }
 
   /**
-   * Releases the lock. Can be called several times. The file is kept, because removing it could remove another owner's
-   * lock.
+   * Releases the lock. Can be called several times. The file is kept, because removing it could
+   * remove another owner's lock.
    */
   release(): void {
     this.#database?.close()

@@ -1,8 +1,10 @@
 /**
- * Loads the version of better-sqlite3 that fits this Node. Both versions read and write the same files.
+ * Loads the version of better-sqlite3 that fits this Node. Both versions read and write the same
+ * files.
  *
- * Version 13 has its binaries inside the package. It needs Node-API 10 (Node 22.14), and crashes an older Node. Version
- * 12 gets its binary from an install script. It serves older Nodes, and systems for which 13 has no binary.
+ * Version 13 has its binaries inside the package. It needs Node-API 10 (Node 22.14), and crashes an
+ * older Node. Version 12 gets its binary from an install script. It serves older Nodes, and systems
+ * for which 13 has no binary.
  */
 import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -18,11 +20,16 @@ export type Versions = Readonly<Record<string, string | undefined>>
 export interface Packages {
   readonly load13: () => Sqlite
   readonly load12: () => Sqlite
-  /** True if the install script of version 12 has compiled the binary, and has not downloaded it. */
+  /**
+   * True if the install script of version 12 has compiled the binary, and has not downloaded it.
+   */
   readonly is12Compiled: () => boolean
 }
 
-/** The native part of version 13. The first connection gives it five functions, of which the fourth makes rows. */
+/**
+ * The native part of version 13. The first connection gives it five functions, of which the fourth
+ * makes rows.
+ */
 interface Addon {
   isInitialized: boolean
   initialize: (...helpers: unknown[]) => void
@@ -52,7 +59,8 @@ export function sqlite(): Sqlite {
 
 /** Opens a connection to a database file. */
 export function connect(path: string, options?: Database.Options): Database.Database {
-  // Windows needs a prefix for a path of 260 characters, and SQLite appends suffixes. Elsewhere the path stays.
+  // Windows needs a prefix for a path of 260 characters, and SQLite appends suffixes. Elsewhere the
+  // path stays.
   return new (sqlite())(path.length > 240 ? toNamespacedPath(path) : path, options)
 }
 
@@ -87,7 +95,8 @@ function only12(versions: Versions, packages: Packages): Sqlite {
 
 function fallbackTo12(versions: Versions, packages: Packages): Sqlite | undefined {
   const [major = 0, minor = 0] = String(versions['node']).split('.').map(Number)
-  // Compiled against the headers of Node 24.19 or later, version 12 aborts the process (nodejs/node#65446).
+  // Compiled against the headers of Node 24.19 or later, version 12 aborts the process
+  // (nodejs/node#65446).
   const mayAbort = major > 24 || (major === 24 && minor >= 19)
   if (!isNode(versions)) return undefined
   try {
@@ -130,8 +139,9 @@ function load13(): Sqlite {
 }
 
 /**
- * Version 13 generates code for the rows of each statement, which `--disallow-code-generation-from-strings` forbids. It
- * has no option for that, so this function replaces its row factory.
+ * Version 13 generates code for the rows of each statement, which
+ * `--disallow-code-generation-from-strings` forbids. It has no option for that, so this function
+ * replaces its row factory.
  */
 function makeRowsWithoutCode(): void {
   const binding = load(fileOf('better-sqlite3-13', 'lib/binding.js')) as { getBinding(): Addon }

@@ -14,9 +14,9 @@ export type StorageErrorCode = Extract<
 >
 
 /**
- * SLOT_TAKEN: another process or replica holds the files. FOREIGN_REPLICA: they belong to another replica or set
- * of voters. NEWER_FORMAT, OLDER_FORMAT: another version wrote them. DAMAGED: not a valid database of Vivarium.
- * STORAGE: the disk failed. INSTALLATION: SQLite cannot be loaded.
+ * SLOT_TAKEN: another process or replica holds the files. FOREIGN_REPLICA: they belong to another
+ * replica or set of voters. NEWER_FORMAT, OLDER_FORMAT: another version wrote them. DAMAGED: not a
+ * valid database of Vivarium. STORAGE: the disk failed. INSTALLATION: SQLite cannot be loaded.
  */
 export class StorageError extends Error {
   override readonly name = 'StorageError'
@@ -51,8 +51,8 @@ export function storageErrorOf(path: string, error: unknown): StorageError {
 function adviceOn(reason: string): string {
   if (/^(ENOSPC|EDQUOT|SQLITE_FULL)/.test(reason))
     return '; make room on its disk, but keep all files of this directory, then start again'
-  // SQLite also reports a failed read as corruption. Only the next opening can tell a read error from real corruption,
-  // by reading everything again.
+  // SQLite also reports a failed read as corruption. Only the next opening can tell a read error
+  // from real corruption, by reading everything again.
   if (/^(EIO|SQLITE_IOERR|SQLITE_CORRUPT)/.test(reason)) return '; check its disk, then start again'
   return ''
 }

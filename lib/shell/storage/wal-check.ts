@@ -1,16 +1,18 @@
 /**
  * Checks SQLite's write-ahead log before SQLite opens it.
  *
- * When SQLite recovers a WAL, it silently stops at the first frame with a wrong checksum. That is right for a
- * transaction that was being written during a power failure. But after a flipped bit in the middle, every acknowledged
- * commit behind it is lost, and no check of SQLite notices. The two cases can be distinguished: a commit is synced
- * before the next one begins, so only the last transaction can be incomplete. So after a power failure, at most one
- * commit frame with the WAL header's salts lies at or after the bad frame.
+ * When SQLite recovers a WAL, it silently stops at the first frame with a wrong checksum. That is
+ * right for a transaction that was being written during a power failure. But after a flipped bit in
+ * the middle, every acknowledged commit behind it is lost, and no check of SQLite notices. The two
+ * cases can be distinguished: a commit is synced before the next one begins, so only the last
+ * transaction can be incomplete. So after a power failure, at most one commit frame with the WAL
+ * header's salts lies at or after the bad frame.
  *
  * A flipped bit in the very last transaction cannot be distinguished from an incomplete write.
  *
- * Call this only while the database is closed and its lock file is held: closing the file here would drop the locks
- * of this process on it. File format: https://sqlite.org/fileformat2.html#walformat
+ * Call this only while the database is closed and its lock file is held: closing the file here
+ * would drop the locks of this process on it. File format:
+ * https://sqlite.org/fileformat2.html#walformat
  */
 import { closeSync, readSync, statSync } from 'node:fs'
 import { openSync } from '../platform/files.js'
@@ -63,8 +65,8 @@ function checkFile(file: number, size: number, onPage?: OnPage): WalFinding {
   if (readSync(file, bytes, 0, HEADER_BYTES, 0) < HEADER_BYTES) return EMPTY
   const header = readHeader(bytes)
   if (header !== undefined) return checkFrames(file, size, header, onPage)
-  // The header is one small write that is synced before the first frame. So it cannot be incomplete if frames
-  // follow.
+  // The header is one small write that is synced before the first frame. So it cannot be incomplete
+  // if frames follow.
   const isTorn = size <= HEADER_BYTES + FRAME_HEADER_BYTES
   return isTorn ? EMPTY : { frames: 0, damage: 'the header of its WAL is damaged' }
 }
@@ -109,7 +111,10 @@ function checkFrames(file: number, size: number, header: WalHeader, onPage?: OnP
   return { frames, damage: undefined }
 }
 
-/** True if the frame has the salts of the WAL header and the right running checksum. Updates `checksum`. */
+/**
+ * True if the frame has the salts of the WAL header and the right running checksum. Updates
+ * `checksum`.
+ */
 function continues(frame: Buffer, header: WalHeader, checksum: Checksum): boolean {
   if (!hasSalts(frame, header)) return false
   addTo(checksum, frame, 0, 8, header.littleEndian)
@@ -117,7 +122,10 @@ function continues(frame: Buffer, header: WalHeader, checksum: Checksum): boolea
   return checksum.first === frame.readUInt32BE(16) && checksum.second === frame.readUInt32BE(20)
 }
 
-/** True for the last frame of a transaction. Only that frame has a database size other than 0 in its header. */
+/**
+ * True for the last frame of a transaction. Only that frame has a database size other than 0 in its
+ * header.
+ */
 function isCommit(frame: Buffer, header: WalHeader): boolean {
   return hasSalts(frame, header) && frame.readUInt32BE(4) !== 0
 }

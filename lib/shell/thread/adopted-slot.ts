@@ -1,6 +1,7 @@
 /**
- * A voting slot that this process hosts because the slot's own process is gone (adoption.ts). If possible, its replica starts from the
- * tree of this thread (warm-replica.ts). Otherwise it loads its disk in a further thread.
+ * A voting slot that this process hosts because the slot's own process is gone (adoption.ts). If
+ * possible, its replica starts from the tree of this thread (warm-replica.ts). Otherwise it loads
+ * its disk in a further thread.
  */
 import createDebug from 'debug'
 import type { SharedTree } from '../../core/replica/shared-tree.js'
@@ -27,8 +28,8 @@ export interface Adopter {
 export class AdoptedSlot {
   readonly id: number
   /**
-   * The lock file `N.lent`. It is held while the slot is being opened, so that only one process opens it. After that,
-   * holding the lock signals that a new process may ask for the slot.
+   * The lock file `N.lent`. It is held while the slot is being opened, so that only one process
+   * opens it. After that, holding the lock signals that a new process may ask for the slot.
    */
   readonly lent: SlotLock
   /** The voters in the log of this slot, including changes that are not decided yet. */
@@ -45,7 +46,8 @@ export class AdoptedSlot {
   }
 
   /**
-   * @param onFailure  Called when the replica has failed and will not restart. It closes its files by itself.
+   * @param onFailure Called when the replica has failed and will not restart. It closes its files
+   *   by itself.
    * @returns False if another process is about to host the slot.
    * @throws A coded error if the slot cannot be opened.
    */
@@ -108,7 +110,10 @@ export class AdoptedSlot {
     this.lent.release()
   }
 
-  /** Releases the files of this thread synchronously. `releaseThreads` does that for a replica in a further thread. */
+  /**
+   * Releases the files of this thread synchronously. `releaseThreads` does that for a replica in a
+   * further thread.
+   */
   release(): void {
     this.#isReleased = true
     if (this.#replica instanceof WarmReplica) this.#replica.release()

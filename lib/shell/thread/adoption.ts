@@ -1,11 +1,12 @@
 /**
- * Adoption: a living process hosts the voting slots of its directory whose own processes are gone. So the ensemble
- * survives any sequence of deaths as long as one process and the disk are left. In the directory of a listed member (option `peers`),
- * the only such slot is the member's.
+ * Adoption: a living process hosts the voting slots of its directory whose own processes are gone.
+ * So the ensemble survives any sequence of deaths as long as one process and the disk are left. In
+ * the directory of a listed member (option `peers`), the only such slot is the member's.
  *
- * A *slot* is one replica id with its files (directory/slots.ts). The process that opens its database gets that voter's log,
- * epochs and vote. An adopted replica has no Views or sessions (adopted-slot.ts). This process's own replica does not change. A
- * new process that needs a voting slot gets an adopted slot back (lent-slots.ts). The leader's slot is handed back last.
+ * A *slot* is one replica id with its files (directory/slots.ts). The process that opens its
+ * database gets that voter's log, epochs and vote. An adopted replica has no Views or sessions
+ * (adopted-slot.ts). This process's own replica does not change. A new process that needs a voting
+ * slot gets an adopted slot back (lent-slots.ts). The leader's slot is handed back last.
  *
  * A process that changes the number of voters also hosts the free slots that the change needs.
  */
@@ -25,23 +26,33 @@ import { isTaken } from './open-slot.js'
 
 const log = createDebug('vivarium:adoption')
 
-/** The intervals between two checks for free or wanted slots: short for a while after a change, then longer. */
+/**
+ * The intervals between two checks for free or wanted slots: short for a while after a change, then
+ * longer.
+ */
 const OFTEN_MS = 25
 const OFTEN_FOR_MS = 5000
 const SELDOM_MS = 500
-/** The backoff while writes are blocked: the delay before the next attempt, as a fraction of the time waited so far. */
+/**
+ * The backoff while writes are blocked: the delay before the next attempt, as a fraction of the
+ * time waited so far.
+ */
 const BACKOFF_SHARE = 0.25
 /** Pause after a failed adoption, because a damaged database does not recover at once. */
 const RETRY_MS = 5000
 /**
- * After handing a slot back, this process does not offer it again for this time, even if it adopts the slot again. The
- * slot's own process may be in a crash loop, and each hand-over costs an election.
+ * After handing a slot back, this process does not offer it again for this time, even if it adopts
+ * the slot again. The slot's own process may be in a crash loop, and each hand-over costs an
+ * election.
  */
 const KEEP_MS = 60_000
 const RANDOM_STEPS = 1000
 
 export class Adoption {
-  /** Asked before each adoption. After a deletion of files, a slot can look free although it is not (file-watch.ts). */
+  /**
+   * Asked before each adoption. After a deletion of files, a slot can look free although it is not
+   * (file-watch.ts).
+   */
   mayAdopt: (id: number) => boolean = () => true
   /** Set when this process begins to shut down. It then lets other processes adopt first. */
   isEnding = false
@@ -60,22 +71,33 @@ export class Adoption {
   readonly #notBefore = new Map<number, number>()
   readonly #handedBackAt = new Map<number, number>()
   #connected: readonly number[] = []
-  /** The voters in the log of this process's own replica, including changes that are not decided yet. */
+  /**
+   * The voters in the log of this process's own replica, including changes that are not decided
+   * yet.
+   */
   #logged: readonly number[] = []
   #leader: number | undefined
   /** The most recent leader of this process's own replica. */
   #lastLeader: number | undefined
-  /** When the leader was lost or, if later, when a slot was last adopted; `undefined` while there is a leader. */
+  /**
+   * When the leader was lost or, if later, when a slot was last adopted; `undefined` while there is
+   * a leader.
+   */
   #leaderlessSince: number | undefined = performance.now()
   #changedAt: number = performance.now()
-  /** True once this process's own replica has been in sync with a leader, or `onVacant` was called. */
+  /**
+   * True once this process's own replica has been in sync with a leader, or `onVacant` was called.
+   */
   #hasServed = false
-  /** The target number of voting slots while this process resizes the ensemble; 0 at all other times. */
+  /**
+   * The target number of voting slots while this process resizes the ensemble; 0 at all other
+   * times.
+   */
   #wantedSize = 0
   readonly #onVacant: () => void
   /**
-   * True if the process that waits for a voting slot gets no further slot handed back. Either one was already released
-   * for it, or it failed to take a free slot and is assumed to hang.
+   * True if the process that waits for a voting slot gets no further slot handed back. Either one
+   * was already released for it, or it failed to take a free slot and is assumed to hang.
    */
   #waiterHadChance = false
   #timer: NodeJS.Timeout | undefined
@@ -87,8 +109,8 @@ export class Adoption {
   #isOver = false
 
   /**
-   * @param onVacant  Called when the slot that this process asked for is free and its own replica has not served yet.
-   *   The process should then start its replica again in that slot.
+   * @param onVacant Called when the slot that this process asked for is free and its own replica
+   *   has not served yet. The process should then start its replica again in that slot.
    * @returns `undefined` if this process can never adopt a slot.
    */
   static of(adopter: Adopter, slots: Slots, onVacant: () => void): Adoption | undefined {
@@ -116,7 +138,8 @@ export class Adoption {
   }
 
   /**
-   * Processes a status of this process's own replica. It shows which voters the replica reaches and which one leads.
+   * Processes a status of this process's own replica. It shows which voters the replica reaches and
+   * which one leads.
    */
   onStatus({ connected, established, leader, role, voters }: ReplicaStatus): void {
     this.#hasServed ||= established
@@ -138,8 +161,9 @@ export class Adoption {
   }
 
   /**
-   * The ids of the voters. With a leader, this is the decided list. Without a leader, it also has the voters in the
-   * logs of all replicas that this process runs, because an election may need a quorum of any of those lists.
+   * The ids of the voters. With a leader, this is the decided list. Without a leader, it also has
+   * the voters in the logs of all replicas that this process runs, because an election may need a
+   * quorum of any of those lists.
    */
   get #voterIds(): readonly number[] {
     const decided = this.#slots.voterIds
@@ -153,7 +177,10 @@ export class Adoption {
     return ensemble.kind !== 'listed' || ensemble.id === id
   }
 
-  /** Runs replicas in the free slots that a change to `size` voters needs. `wantSize(0)` cancels this. */
+  /**
+   * Runs replicas in the free slots that a change to `size` voters needs. `wantSize(0)` cancels
+   * this.
+   */
   wantSize(size: number): void {
     const wanted = this.#isShared ? size : 0
     if (wanted === this.#wantedSize) return
@@ -184,7 +211,10 @@ export class Adoption {
     await Promise.all([...this.#adopted.values()].map((slot) => slot.close()))
   }
 
-  /** Releases the databases that are open in this thread. Synchronous, because the process may be about to exit. */
+  /**
+   * Releases the databases that are open in this thread. Synchronous, because the process may be
+   * about to exit.
+   */
   release(): void {
     this.#isOver = true
     clearTimeout(this.#timer)
@@ -202,7 +232,8 @@ export class Adoption {
     const isGrowing = this.#slots.voterIds.length < this.#wantedSize
     const isBusy = this.#adopted.size > 0 || isGrowing || !this.#isLed
     if (!isBusy && this.#unreached().length === 0) {
-      // All other voters are connected, so no timer is needed. `onStatus` restarts the checks if a voter disconnects.
+      // All other voters are connected, so no timer is needed. `onStatus` restarts the checks if a
+      // voter disconnects.
       this.#freeSince.clear()
       return
     }
@@ -237,8 +268,8 @@ export class Adoption {
     if (this.#isPaused) return undefined
     const removed = [...this.#adopted.values()].find(({ id }) => !this.#isNeeded(id))
     if (removed !== undefined) return this.#closeSlot(removed)
-    // A slot whose state no longer fits into this thread is closed, and then adopted again in a thread of its own. That is rare,
-    // because it needs a nearly full heap or very long paths.
+    // A slot whose state no longer fits into this thread is closed, and then adopted again in a
+    // thread of its own. That is rare, because it needs a nearly full heap or very long paths.
     const outgrown = this.hostedSlots.find((slot) => slot.needsOwnThread(this.#adopter))
     if (outgrown !== undefined && this.#isLed && this.mayAdopt(outgrown.id))
       return this.#closeSlot(outgrown)
@@ -260,8 +291,8 @@ export class Adoption {
   }
 
   /**
-   * Returns a free slot that the next step of a resize needs. An addition needs the new voter. A removal needs a
-   * majority of the remaining voters.
+   * Returns a free slot that the next step of a resize needs. An addition needs the new voter. A
+   * removal needs a majority of the remaining voters.
    */
   #toResize(): number | undefined {
     const size = this.#slots.voterIds.length
@@ -277,8 +308,9 @@ export class Adoption {
   }
 
   /**
-   * True if a new process may take this slot. The leader's slot is given back only if this process has another vote.
-   * Moving the leader causes an election, which is worthwhile only if it spreads the votes over more processes.
+   * True if a new process may take this slot. The leader's slot is given back only if this process
+   * has another vote. Moving the leader causes an election, which is worthwhile only if it spreads
+   * the votes over more processes.
    */
   #isSpare(id: number): boolean {
     const handedBackAt = this.#handedBackAt.get(id) ?? -Infinity
@@ -288,8 +320,9 @@ export class Adoption {
   }
 
   /**
-   * Returns the adopted slot that this process must release for a waiting process, if any. All processes pick the same
-   * slot: the lowest offered id, avoiding the leader's. Only the process that hosts that slot releases it.
+   * Returns the adopted slot that this process must release for a waiting process, if any. All
+   * processes pick the same slot: the lowest offered id, avoiding the leader's. Only the process
+   * that hosts that slot releases it.
    */
   #toHandBack(): AdoptedSlot | undefined {
     const isWanted = isLocked(this.#slots.wantedPath)
@@ -316,16 +349,17 @@ export class Adoption {
       ownVotes,
       random: this.#random,
       leaderlessMs: now - (this.#leaderlessSince ?? now),
-      // With `peers`, adoption does not wait for the slot's process to restart. A rolling deployment may stop the next
-      // machine at once, and the quorum then needs this machine's vote.
+      // With `peers`, adoption does not wait for the slot's process to restart. A rolling
+      // deployment may stop the next machine at once, and the quorum then needs this machine's
+      // vote.
       isAwaited: this.#isShared,
       isSuccessor: !this.isEnding && free.some((id) => id === this.#lastLeader),
       uptimeMs: now - this.#startedAt,
     })
     return free.find((id) => {
       if (!this.#isLocal(id)) return false
-      // A process that already votes adopts only slots that have a database. Slots that were never used are left for
-      // processes that have yet to start.
+      // A process that already votes adopts only slots that have a database. Slots that were never
+      // used are left for processes that have yet to start.
       const isOrphan = ownVotes === 0 || existsSync(this.#slots.slot(id).path)
       const waitedMs = now - (this.#freeSince.get(id) ?? now)
       return isOrphan && waitedMs >= requiredMs && now >= (this.#notBefore.get(id) ?? 0)
@@ -337,8 +371,8 @@ export class Adoption {
   }
 
   /**
-   * True if a living process has the slot: its lock is held, or its replica is linked with this one. The link counts
-   * because the lock can vanish while its owner lives (directory/probe.ts).
+   * True if a living process has the slot: its lock is held, or its replica is linked with this
+   * one. The link counts because the lock can vanish while its owner lives (directory/probe.ts).
    */
   #isHeld(id: number): boolean {
     if (id === this.#ownId || this.#connected.includes(id)) return true
@@ -356,8 +390,8 @@ export class Adoption {
       if (!isOpen) return
       log('replica %d hosts slot %d', this.#ownId, id)
       this.#adopted.set(id, slot)
-      // A process that still waits for a slot has missed this one while it was free, so that process is assumed to
-      // hang. No slot is handed back to it.
+      // A process that still waits for a slot has missed this one while it was free, so that
+      // process is assumed to hang. No slot is handed back to it.
       this.#waiterHadChance = isLocked(this.#slots.wantedPath)
       if (this.#leaderlessSince !== undefined) this.#leaderlessSince = performance.now()
     } catch (error) {

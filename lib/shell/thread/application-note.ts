@@ -1,7 +1,8 @@
 /**
- * Passes a *note* to the replica's thread: a JSON value with what only the application's thread knows about a member, such as its
- * counters. The application's thread posts notes on a `BroadcastChannel`, and the replica's thread serves the latest one to other
- * processes (query-server.ts). So they get it even while the application is blocked.
+ * Passes a *note* to the replica's thread: a JSON value with what only the application's thread
+ * knows about a member, such as its counters. The application's thread posts notes on a
+ * `BroadcastChannel`, and the replica's thread serves the latest one to other processes
+ * (query-server.ts). So they get it even while the application is blocked.
  */
 import { BroadcastChannel } from 'node:worker_threads'
 

@@ -1,9 +1,10 @@
 /**
- * The port through which another thread of the application attaches its own View (its copy of the tree) to the replica of its
- * process. One end goes to the replica's thread. The application sends the other end to the thread of its choice.
+ * The port through which another thread of the application attaches its own View (its copy of the
+ * tree) to the replica of its process. One end goes to the replica's thread. The application sends
+ * the other end to the thread of its choice.
  *
- * A first message, the `PortInfo`, is queued when the port is created. The receiving thread reads it
- * synchronously to verify that the port is an attach port.
+ * A first message, the `PortInfo`, is queued when the port is created. The receiving thread reads
+ * it synchronously to verify that the port is an attach port.
  */
 import { readFileSync } from 'node:fs'
 import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads'
@@ -17,7 +18,10 @@ interface PortInfo {
   readonly kind: 'vivarium ticket'
   /** The version of this package. Another version may not understand the messages. */
   readonly version: string
-  /** Shared memory. Element 0 becomes 1 when the replica has stopped, before it releases its database. */
+  /**
+   * Shared memory. Element 0 becomes 1 when the replica has stopped, before it releases its
+   * database.
+   */
   readonly gone: Int32Array
   /** Shared memory. It counts the batches that this View has received. */
   readonly taken: Int32Array
@@ -32,7 +36,10 @@ export interface AttachPort extends Pick<PortInfo, 'gone' | 'taken' | 'dir'> {
   readonly port: MessagePort
 }
 
-/** Creates a channel for a new View. Sends one end to the thread behind `replica`, and returns the other end. */
+/**
+ * Creates a channel for a new View. Sends one end to the thread behind `replica`, and returns the
+ * other end.
+ */
 export function makeAttachPort(dir: string, gone: Int32Array, replica: Port): MessagePort {
   const { port1, port2 } = new MessageChannel()
   const taken = makeBatchCounter()
@@ -43,8 +50,8 @@ export function makeAttachPort(dir: string, gone: Int32Array, replica: Port): Me
 }
 
 /**
- * Transfers the port to this code, so that the application cannot close it. The replica treats a closed port as the exit of the
- * thread, and closes that thread's sessions.
+ * Transfers the port to this code, so that the application cannot close it. The replica treats a
+ * closed port as the exit of the thread, and closes that thread's sessions.
  *
  * @returns `undefined` if the value is no attach port, was used before, or is closed.
  * @throws ZooKeeperError INSTALLATION if the port comes from another version of this package.
@@ -63,8 +70,9 @@ export function takeAttachPort(given: unknown): AttachPort | undefined {
 }
 
 /**
- * Transfers a port to this same thread and returns the new port object; `undefined` if that fails. This must be the
- * first use of a port: Node.js 20 crashes when code reads from a port object that was already transferred away.
+ * Transfers a port to this same thread and returns the new port object; `undefined` if that fails.
+ * This must be the first use of a port: Node.js 20 crashes when code reads from a port object that
+ * was already transferred away.
  */
 function moved(port: MessagePort): MessagePort | undefined {
   const { port1, port2 } = new MessageChannel()
@@ -81,8 +89,8 @@ function moved(port: MessagePort): MessagePort | undefined {
 }
 
 /**
- * Returns the version of the package that contains this file. The folder dist/lib/shell/thread is four levels below the
- * package's root.
+ * Returns the version of the package that contains this file. The folder dist/lib/shell/thread is
+ * four levels below the package's root.
  */
 function packageVersion(): string {
   const text = readFileSync(ownFile('../../../../package.json', import.meta.url), 'utf8')
@@ -90,7 +98,10 @@ function packageVersion(): string {
   return version
 }
 
-/** Checks the methods, not the class, because the port may belong to another context, such as Jest's. */
+/**
+ * Checks the methods, not the class, because the port may belong to another context, such as
+ * Jest's.
+ */
 function isPort(value: unknown): value is MessagePort {
   if (typeof value !== 'object' || value === null) return false
   return 'postMessage' in value && 'start' in value && 'close' in value

@@ -1,6 +1,7 @@
 /**
- * The connection between a View in another thread and the replica's thread, over a port from `attach`. For the main
- * thread, thread.ts has the same role. This class starts no thread, and `close` ends only this View.
+ * The connection between a View in another thread and the replica's thread, over a port from
+ * `attach`. For the main thread, thread.ts has the same role. This class starts no thread, and
+ * `close` ends only this View.
  */
 import type { MessagePort } from 'node:worker_threads'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -12,7 +13,10 @@ import type { ToAttached } from './thread-options.js'
 import { UNREADABLE, ViewChannel } from './view-channel.js'
 
 export interface AttachedThreadEvents extends ThreadEvents {
-  /** The replica is about to close. It waits up to `timeoutMs` until this View has ended its sessions. */
+  /**
+   * The replica is about to close. It waits up to `timeoutMs` until this View has ended its
+   * sessions.
+   */
   closing(timeoutMs: number): void
 }
 

@@ -1,7 +1,7 @@
 /**
- * The Views of the application's threads, as the replica's thread sees them. Each has its own port, so its messages do
- * not pass through the main thread. When a worker thread exits for any reason, its port closes. The replica then
- * detaches the View and ends its sessions.
+ * The Views of the application's threads, as the replica's thread sees them. Each has its own port,
+ * so its messages do not pass through the main thread. When a worker thread exits for any reason,
+ * its port closes. The replica then detaches the View and ends its sessions.
  */
 import type { MessagePort } from 'node:worker_threads'
 import type { ViewInput } from '../../core/replica/view-message.js'
@@ -14,8 +14,9 @@ import type { AttachMessage, CloseMessage, FromView, Port } from './thread-optio
 import { ViewSender } from './view-sender.js'
 
 /**
- * The ticks of the event loop that the host needs to request closing a detached View's sessions. In the first tick the
- * replica learns that the View is gone. In the second it sends the requests to the leader, which may be itself.
+ * The ticks of the event loop that the host needs to request closing a detached View's sessions. In
+ * the first tick the replica learns that the View is gone. In the second it sends the requests to
+ * the leader, which may be itself.
  */
 const TICKS = 2
 
@@ -29,7 +30,10 @@ export class AttachedViews {
   readonly #senders = new Map<number, ViewSender>()
   /** The target size of each View's resize in progress. */
   readonly #wantedSizes = new Map<number, number>()
-  /** The number of the next View. Numbers are never reused, because they identify the View in a `SessionOrigin`. */
+  /**
+   * The number of the next View. Numbers are never reused, because they identify the View in a
+   * `SessionOrigin`.
+   */
   #next = 0
   #isClosing = false
   #onEmpty: (() => void) | undefined
@@ -70,10 +74,11 @@ export class AttachedViews {
   }
 
   /**
-   * Asks the Views in worker threads to end their sessions. Resolves when they have done so, or after the timeout.
+   * Asks the Views in worker threads to end their sessions. Resolves when they have done so, or
+   * after the timeout.
    *
-   * A View in a blocked thread misses the request and still trusts its lease. So its port stays open here. `end` closes
-   * the port later, after the shared flag `gone` has ended all leases.
+   * A View in a blocked thread misses the request and still trusts its lease. So its port stays
+   * open here. `end` closes the port later, after the shared flag `gone` has ended all leases.
    */
   async close(timeoutMs: number): Promise<void> {
     this.#isClosing = true
@@ -91,8 +96,8 @@ export class AttachedViews {
   }
 
   /**
-   * Detaches the remaining Views and closes their ports. Resolves after the host has had time to request closing their
-   * sessions, so that other clients need not wait for the session timeout.
+   * Detaches the remaining Views and closes their ports. Resolves after the host has had time to
+   * request closing their sessions, so that other clients need not wait for the session timeout.
    */
   async end(): Promise<void> {
     this.#isClosing = true

@@ -1,7 +1,8 @@
 /**
  * Converts the inputs that a replica sends to a View into the frames of a backup.
  *
- * A backup attaches to the replica like a View (a copy of the tree), and so receives a snapshot of the state.
+ * A backup attaches to the replica like a View (a copy of the tree), and so receives a snapshot of
+ * the state.
  */
 import type { ViewInput } from '../../core/replica/view-message.js'
 import { BackupEncoder } from '../storage/backup-format.js'
@@ -21,7 +22,10 @@ export class BackupFeed {
     this.#origin = origin
   }
 
-  /** Returns the frames for one input. If a snapshot begins again, the receiver discards the earlier frames. */
+  /**
+   * Returns the frames for one input. If a snapshot begins again, the receiver discards the earlier
+   * frames.
+   */
   *framesOf(input: ViewInput): Generator<Uint8Array> {
     const encoder = this.#encoder
     if (input.kind === 'snapshotBegin') {

@@ -1,10 +1,12 @@
 /**
- * Graceful shutdown of one process of an *instance* (a directory whose processes use the option `discover`). The vote belongs
- * to the directory, so it is handed over to another instance only when the last process leaves. Until then another process
- * adopts the main slot, the only one that may vote.
+ * Graceful shutdown of one process of an *instance* (a directory whose processes use the option
+ * `discover`). The vote belongs to the directory, so it is handed over to another instance only
+ * when the last process leaves. Until then another process adopts the main slot, the only one that
+ * may vote.
  *
- * A process holds the lock `N.stays` from the time when it first has a leader until it starts to shut down. The file `left`
- * says that the hand-over is done, so that the other processes do not wait for another one.
+ * A process holds the lock `N.stays` from the time when it first has a leader until it starts to
+ * shut down. The file `left` says that the hand-over is done, so that the other processes do not
+ * wait for another one.
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -45,7 +47,10 @@ export class Departure {
     if (host.status?.established === true) this.onServed()
   }
 
-  /** Call it when this process's replica is in sync with a leader. Only such a process can hand over the vote later. */
+  /**
+   * Call it when this process's replica is in sync with a leader. Only such a process can hand over
+   * the vote later.
+   */
   onServed(): void {
     if (this.#isServed || this.#isLeaving) return
     this.#isServed = true
@@ -57,7 +62,10 @@ export class Departure {
     }
   }
 
-  /** Resolves when this process may exit. The checks continue, because the other processes may leave before this one has exited. */
+  /**
+   * Resolves when this process may exit. The checks continue, because the other processes may leave
+   * before this one has exited.
+   */
   leave(): Promise<void> {
     this.#isLeaving = true
     this.stays.release()
@@ -84,7 +92,8 @@ export class Departure {
       const main =
         this.#ownId === this.#mainId ? this.#host.instance : this.#adoption?.hosted(this.#mainId)
       const isLast = !doesAnyStay(this.#slots.dir)
-      // While the main slot votes, the last jobs of this process may need it. A process that never had a leader has no jobs.
+      // While the main slot votes, the last jobs of this process may need it. A process that never
+      // had a leader has no jobs.
       const isVoter = this.#host.status?.voters.includes(this.#mainId) === true
       const isNeeded = isLast && isVoter && this.#isServed
       this.#adoption?.pause(!isNeeded)

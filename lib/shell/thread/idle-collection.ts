@@ -1,9 +1,10 @@
 /**
- * Returns memory to the operating system after a period of high load. V8 collects garbage while a thread allocates. So an idle thread
- * keeps its garbage, and the young generation that the load has grown, for minutes or for ever.
+ * Returns memory to the operating system after a period of high load. V8 collects garbage while a
+ * thread allocates. So an idle thread keeps its garbage, and the young generation that the load has
+ * grown, for minutes or for ever.
  *
- * Nothing here changes a flag of V8. The hints to V8 do no harm if it ignores them. docs/internals/performance.md says
- * what each saves.
+ * Nothing here changes a flag of V8. The hints to V8 do no harm if it ignores them.
+ * docs/internals/performance.md says what each saves.
  */
 import { performance } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
@@ -14,16 +15,27 @@ import { collectLogWith } from '../wire/txn.js'
 
 const MIB = 1024 * 1024
 const CHECK_MS = 2000
-/** A thread is idle if its event loop has worked for less than this share of the time between two checks. */
+/**
+ * A thread is idle if its event loop has worked for less than this share of the time between two
+ * checks.
+ */
 const IDLE_SHARE = 0.02
-/** The replica's thread waits for this many idle checks in a row. Meanwhile it has trimmed the log of the burst. */
+/**
+ * The replica's thread waits for this many idle checks in a row. Meanwhile it has trimmed the log
+ * of the burst.
+ */
 const IDLE_CHECKS_MIN = 3
-/** V8 shrinks the young generation at a collection only if the thread has allocated little for 5 s. */
+/**
+ * V8 shrinks the young generation at a collection only if the thread has allocated little for 5 s.
+ */
 const ROUNDS_MAX = 5
 /** Less growth is not worth a collection. */
 const GROWTH_BYTES_MIN = 8 * MIB
 const GROWTH_SHARE_MIN = 0.1
-/** The replica's thread does a stop-the-world collection only up to this size of its heap. That takes about 2 ms per MiB. */
+/**
+ * The replica's thread does a stop-the-world collection only up to this size of its heap. That
+ * takes about 2 ms per MiB.
+ */
 export const STOPPED_HEAP_BYTES_MAX: number = 64 * MIB
 /** After such a pause, the thread runs this many times as long before the next one. */
 const REST_FACTOR = 50
@@ -39,7 +51,10 @@ export interface Heap {
   usedBytes(): number
   /** Starts an incremental collection, during which the thread keeps working. */
   collectInSteps(): void
-  /** Runs a stop-the-world collection, which returns all free memory. Rejects if the runtime cannot do that. */
+  /**
+   * Runs a stop-the-world collection, which returns all free memory. Rejects if the runtime cannot
+   * do that.
+   */
   collectAtOnce(): Promise<void>
 }
 
@@ -90,7 +105,10 @@ export class ReplicaCollection {
   }
 }
 
-/** V8's statistics leave out the log's mapped slabs. So those that were mapped since the last collection here count as held. */
+/**
+ * V8's statistics leave out the log's mapped slabs. So those that were mapped since the last
+ * collection here count as held.
+ */
 let mappedBeforeBytes = 0
 
 export const OWN_HEAP: Heap = {

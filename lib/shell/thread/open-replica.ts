@@ -1,4 +1,7 @@
-/** Finds a free slot (a replica id with its files: directory/slots.ts) for this process's replica and opens it. */
+/**
+ * Finds a free slot (a replica id with its files: directory/slots.ts) for this process's replica
+ * and opens it.
+ */
 import { codeOf } from '../../core/base/kind.js'
 import { isLocked } from '../storage/slot-lock.js'
 import {
@@ -27,8 +30,8 @@ import { isThere } from '../storage/database-file.js'
 import { checkStart } from './check-start.js'
 
 /**
- * How long to wait for an exiting process to free its listen address. Such a process releases its file locks shortly
- * before its address.
+ * How long to wait for an exiting process to free its listen address. Such a process releases its
+ * file locks shortly before its address.
  */
 const LEAVING_MS = 2000
 const PAUSE_MS = 20
@@ -77,7 +80,8 @@ export async function openReplica(
     slots.close()
     if (ensemble.kind === 'instance' && isShared(dir) && !hasLiveProcess(dir))
       removeInstanceFile(dir)
-    // This start has recorded a size that the databases contradict. That record would lock out the right size.
+    // This start has recorded a size that the databases contradict. That record would lock out the
+    // right size.
     if (!wasShared && codeOf(error) === 'FOREIGN_REPLICA' && !hasLiveProcess(dir)) unshare(dir)
     throw error
   }
@@ -91,8 +95,9 @@ function slotsOf({ dir, ensemble }: ThreadOptions): Slots {
 }
 
 /**
- * Returns events that also delete `ensemble.json` when the listed member first has a leader, unless processes still
- * share the directory. So a start with wrong options does not delete the recorded sizes.
+ * Returns events that also delete `ensemble.json` when the listed member first has a leader, unless
+ * processes still share the directory. So a start with wrong options does not delete the recorded
+ * sizes.
  */
 function unsharing(dir: string, memberId: number, events: HostEvents): HostEvents {
   let isDue = true
@@ -128,8 +133,8 @@ async function openAnySlot(
   const voter = isObserver
     ? undefined
     : ((await open(slots.localVoterIds)) ?? (await openLentSlot(slots, open)))
-  // When the `size` of the ensemble grows, the observers with the lowest ids become voters. So a process with
-  // `observer: true` takes the highest free id.
+  // When the `size` of the ensemble grows, the observers with the lowest ids become voters. So a
+  // process with `observer: true` takes the highest free id.
   const { observerIds } = slots
   const opened = voter ?? (await open(isObserver ? observerIds.toReversed() : observerIds))
   if (opened === undefined) throw new NoSlotError(slots.dir)
@@ -138,7 +143,8 @@ async function openAnySlot(
 
 /**
  * @returns `undefined` if a living process has the slot.
- * @throws SLOT_TAKEN or ADDRESS_IN_USE if a process without the slot's lock keeps using the configured address.
+ * @throws SLOT_TAKEN or ADDRESS_IN_USE if a process without the slot's lock keeps using the
+ *   configured address.
  * @throws The error of `openSlot` if it fails for another reason.
  */
 async function openIfFree(

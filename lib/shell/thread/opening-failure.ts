@@ -1,4 +1,6 @@
-/** Converts the error of a replica that could not be opened to a public code and a helpful message. */
+/**
+ * Converts the error of a replica that could not be opened to a public code and a helpful message.
+ */
 import { getHeapStatistics } from 'node:v8'
 import { isMainThread } from 'node:worker_threads'
 import { isError } from '../../core/base/kind.js'
@@ -35,8 +37,8 @@ export function openingFailureOf(error: unknown): OpeningFailure {
 }
 
 /**
- * Returns which module is missing. The causes of the error are searched too, because the storage reports a missing
- * addon as a disk error.
+ * Returns which module is missing. The causes of the error are searched too, because the storage
+ * reports a missing addon as a disk error.
  */
 function missingPartOf(error: unknown): string | undefined {
   if (!isError(error)) return undefined
@@ -47,8 +49,8 @@ function missingPartOf(error: unknown): string | undefined {
 }
 
 /**
- * Returns the message for a full heap. All threads have the heap limit of the main thread, except workers with a limit
- * of their own.
+ * Returns the message for a full heap. All threads have the heap limit of the main thread, except
+ * workers with a limit of their own.
  */
 function outOfMemory(): string {
   const limitMib = Math.round(getHeapStatistics().heap_size_limit / 2 ** 20)

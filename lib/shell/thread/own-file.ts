@@ -19,8 +19,8 @@ export function ownFile(name: string, moduleUrl: string | undefined): URL {
 }
 
 /**
- * The flags that a new thread or process needs to run a CommonJS file of this library. Yarn's Plug'n'Play keeps packages
- * in archives, which Node can read only with Yarn's hook.
+ * The flags that a new thread or process needs to run a CommonJS file of this library. Yarn's
+ * Plug'n'Play keeps packages in archives, which Node can read only with Yarn's hook.
  */
 export function ownFileFlags(): string[] {
   if (process.versions['pnp'] === undefined) return []

@@ -1,4 +1,7 @@
-/** Calls from the replica's thread to its parent thread: warnings, the option `discover`, and the archive. Adopted slots use them too. */
+/**
+ * Calls from the replica's thread to its parent thread: warnings, the option `discover`, and the
+ * archive. Adopted slots use them too.
+ */
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import type { FromThread, ToThread } from './thread-options.js'
 

@@ -1,7 +1,8 @@
 /**
- * The files of an open slot: its lock, its database, and the files that describe it to other processes. This class tells
- * which of them were deleted, whether the directory still belongs to this ensemble, and puts the files back.
- * file-watch.ts decides when. docs/internals/directories.md has the rules.
+ * The files of an open slot: its lock, its database, and the files that describe it to other
+ * processes. This class tells which of them were deleted, whether the directory still belongs to
+ * this ensemble, and puts the files back. file-watch.ts decides when. docs/internals/directories.md
+ * has the rules.
  */
 import { readdirSync, statSync } from 'node:fs'
 import type { Stats } from 'node:fs'
@@ -35,7 +36,10 @@ import { sleep } from '../time/sleep.js'
 
 const log = createDebug('vivarium:slots')
 
-/** How long a running deletion of the whole directory may take to get from one file of a slot to the others. */
+/**
+ * How long a running deletion of the whole directory may take to get from one file of a slot to the
+ * others.
+ */
 const DELETION_MS = 100
 
 export const DELETION_ADVICE =
@@ -49,7 +53,10 @@ export const DELETION_ADVICE =
 export type Ownership = 'own' | 'foreign' | 'waiting'
 
 export class SlotFiles {
-  /** Set when the process shuts down gracefully (`drain`). A deleted database is then rescued also when the replica closes. */
+  /**
+   * Set when the process shuts down gracefully (`drain`). A deleted database is then rescued also
+   * when the replica closes.
+   */
   isDraining = false
   /** The last status of the replica. */
   status: ReplicaStatus | undefined
@@ -86,8 +93,8 @@ export class SlotFiles {
   }
 
   /**
-   * Takes the slot's lock, and names this process as its holder. The lock is held for the whole life of the replica, also
-   * while it opens its database again.
+   * Takes the slot's lock, and names this process as its holder. The lock is held for the whole
+   * life of the replica, also while it opens its database again.
    *
    * @throws StorageError SLOT_TAKEN if another process holds the lock.
    */
@@ -107,7 +114,8 @@ export class SlotFiles {
   }
 
   /**
-   * Returns a storage that is not open yet. If files of the database are missing, puts them back first.
+   * Returns a storage that is not open yet. If files of the database are missing, puts them back
+   * first.
    *
    * @throws StorageError if that fails.
    */
@@ -134,7 +142,10 @@ export class SlotFiles {
     this.#voters.remember(dir, this.#otherVoterIds)
   }
 
-  /** True if the directory was moved on a system where this process cannot follow it. Its files cannot be checked then. */
+  /**
+   * True if the directory was moved on a system where this process cannot follow it. Its files
+   * cannot be checked then.
+   */
   get isMovedAway(): boolean {
     const { followsMoves, path } = this.#slots.directory
     if (followsMoves || !this.#database.isLinked) return false
@@ -187,14 +198,17 @@ export class SlotFiles {
       (voter) => voter === id || !localVoterIds.includes(voter),
     )
     if (voters === 'own' || hasCopyOfVoter !== false || !this.#voters.hasSeenAny) return 'own'
-    // As long as this replica is in sync with a leader, that leader can still put its own database back.
+    // As long as this replica is in sync with a leader, that leader can still put its own database
+    // back.
     return voters === 'unknown' && status?.established !== true ? 'foreign' : 'waiting'
   }
 
   /**
-   * Creates the directory if it is gone, takes the slot's lock again, and writes the essential settings and the pid file.
+   * Creates the directory if it is gone, takes the slot's lock again, and writes the essential
+   * settings and the pid file.
    *
-   * @throws StorageError SLOT_TAKEN if another process holds the lock, or the error of the file system.
+   * @throws StorageError SLOT_TAKEN if another process holds the lock, or the error of the file
+   *   system.
    */
   reclaim(): void {
     const { dir } = this
@@ -226,7 +240,8 @@ export class SlotFiles {
   /**
    * Releases the slot after its database was closed. Idempotent.
    *
-   * @param isExit  True if the process exits. The pid file then stays, because it helps to prove the exit (slot-death.ts).
+   * @param isExit True if the process exits. The pid file then stays, because it helps to prove the
+   *   exit (slot-death.ts).
    */
   release(isExit: boolean = false): void {
     if (!this.#isHeld) return
@@ -243,8 +258,9 @@ export class SlotFiles {
   }
 
   /**
-   * Tests delete their whole directory and then close, and no file may reappear after that. So a deleted database is rescued
-   * only during a graceful shutdown, or if the rest of the slot is still there.
+   * Tests delete their whole directory and then close, and no file may reappear after that. So a
+   * deleted database is rescued only during a graceful shutdown, or if the rest of the slot is
+   * still there.
    */
   #rescueAtClose(): void {
     if (this.#hasBackup || this.isMovedAway || !this.#isDatabaseMissing) return
@@ -287,7 +303,10 @@ export class SlotFiles {
     )
   }
 
-  /** Writes a backup into the directory, or else into the temporary directory. Warns, and returns the same text. */
+  /**
+   * Writes a backup into the directory, or else into the temporary directory. Warns, and returns
+   * the same text.
+   */
   #writeBackup(reason: string): string {
     this.#hasBackup = true
     const time = new Date().toISOString().replaceAll(/[-:]/g, '')

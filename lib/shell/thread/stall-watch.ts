@@ -1,10 +1,10 @@
 /**
- * Finds the processes that hold a voting slot of this directory and do not answer. No other process can take their
- * votes. The watch runs only while this replica has no leader.
+ * Finds the processes that hold a voting slot of this directory and do not answer. No other process
+ * can take their votes. The watch runs only while this replica has no leader.
  *
- * A link proves nothing here: it may stay up while its peer is stopped, and a wrong secret prevents it although the peer
- * runs. So the watch asks each voter for its status (query-server.ts). The voter's replica thread answers, even while
- * its application is blocked or waits at a breakpoint.
+ * A link proves nothing here: it may stay up while its peer is stopped, and a wrong secret prevents
+ * it although the peer runs. So the watch asks each voter for its status (query-server.ts). The
+ * voter's replica thread answers, even while its application is blocked or waits at a breakpoint.
  */
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
@@ -23,8 +23,8 @@ const log = createDebug('vivarium:slots')
 
 const CHECK_MS = 500
 /**
- * A voter counts as stalled after this many checks without an answer. The watch counts checks and not time, so a pause
- * of this process or of the whole machine counts as one check.
+ * A voter counts as stalled after this many checks without an answer. The watch counts checks and
+ * not time, so a pause of this process or of the whole machine counts as one check.
  */
 const MISSES_MAX = 6
 /** Fewer checks are enough if the system says that the process is stopped. */
@@ -138,7 +138,8 @@ class Probe {
       this.#socket = undefined
       this.#isAsked = false
       if (!hasFailed) this.#isListening = false
-      // The silence of a process that has exited, or is still starting, must not count against the next one that listens.
+      // The silence of a process that has exited, or is still starting, must not count against the
+      // next one that listens.
       if (!this.#isListening) this.#misses = Math.min(this.#misses, STOPPED_MISSES_MAX)
     })
     return socket

@@ -1,14 +1,15 @@
 /**
- * Tells a thread of the application whether the replica's thread still runs. The replica's thread cannot report that it
- * hangs in a call to the disk. So it increments a counter in shared memory as a heartbeat, and the other threads watch that counter.
+ * Tells a thread of the application whether the replica's thread still runs. The replica's thread
+ * cannot report that it hangs in a call to the disk. So it increments a counter in shared memory as
+ * a heartbeat, and the other threads watch that counter.
  */
 import { systemClock } from '../time/system-clock.js'
 import { FLAG_HEARTBEAT } from './thread-options.js'
 
 const HEARTBEAT_MS = 1000
 /**
- * The thread counts as silent after this many checks without a heartbeat. The watch counts checks and not time, so a pause
- * of the whole process or machine counts as one check.
+ * The thread counts as silent after this many checks without a heartbeat. The watch counts checks
+ * and not time, so a pause of the whole process or machine counts as one check.
  */
 const MISSES_MAX = 5
 

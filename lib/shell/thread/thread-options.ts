@@ -11,15 +11,21 @@ import type { Ensemble } from '../directory/slots.js'
 export interface ThreadOptions {
   /** An absolute path without symbolic links. */
   readonly dir: string
-  /** The absolute path that the program has passed, if it differs from `dir`. It may be a symbolic link. */
+  /**
+   * The absolute path that the program has passed, if it differs from `dir`. It may be a symbolic
+   * link.
+   */
   readonly givenDir?: string | undefined
   readonly ensemble: Ensemble
   /**
-   * Set for the replica of an adopted slot. It opens only the slot `id`, whose own process is gone. The process of the
-   * replica `adopter` hosts it.
+   * Set for the replica of an adopted slot. It opens only the slot `id`, whose own process is gone.
+   * The process of the replica `adopter` hosts it.
    */
   readonly hosted?: { readonly id: number; readonly adopter: number } | undefined
-  /** True for a CLI command. It takes and adopts no voting slot, because its user may suspend or kill it at any time. */
+  /**
+   * True for a CLI command. It takes and adopts no voting slot, because its user may suspend or
+   * kill it at any time.
+   */
   readonly isVisitor?: boolean | undefined
   /** The servers of a configuration file, with their ports for clients. */
   readonly servers?: readonly ListedServer[] | undefined
@@ -32,7 +38,10 @@ export interface ThreadOptions {
   readonly tls: CheckedTls | undefined
   /** True if the application reads nothing before the replica first has a leader. */
   readonly areViewsWaiting?: boolean | undefined
-  /** The limit on the size of the state. Default: derived from the available memory (memory-limit.ts). */
+  /**
+   * The limit on the size of the state. Default: derived from the available memory
+   * (memory-limit.ts).
+   */
   readonly maxStateBytes?: number | undefined
   /** The bytes that the state can take in the heap of the application's thread. */
   readonly heapBytes?: number | undefined
@@ -63,7 +72,10 @@ export function countBatch(taken: Int32Array): void {
 /** A `MessagePort` or a `Worker`. */
 export type Port = Pick<MessagePort, 'postMessage'>
 
-/** A batch below this size is copied to the other thread, which is faster than transferring its buffer. */
+/**
+ * A batch below this size is copied to the other thread, which is faster than transferring its
+ * buffer.
+ */
 const TRANSFER_BYTES_MIN = 4096
 
 export function postBatch(port: Port, batch: ArrayBuffer): void {
@@ -89,7 +101,10 @@ export interface AttachMessage {
   readonly taken: Int32Array
 }
 
-/** Tells the replica's thread that the ensemble is being resized to `size` voters. `size` 0 ends the resize. */
+/**
+ * Tells the replica's thread that the ensemble is being resized to `size` voters. `size` 0 ends the
+ * resize.
+ */
 export interface WantSizeMessage {
   readonly kind: 'wantSize'
   readonly size: number
@@ -101,12 +116,18 @@ export interface CloseMessage {
   readonly timeoutMs: number
 }
 
-/** Messages from the application's thread to the replica's thread. An ArrayBuffer is a batch of outputs of the View. */
+/**
+ * Messages from the application's thread to the replica's thread. An ArrayBuffer is a batch of
+ * outputs of the View.
+ */
 export type ToThread =
   | FromView
   | CloseMessage
   | { readonly kind: 'exit' }
-  /** The replica will close soon. `isGraceful`: this is a graceful shutdown, and not a plain close (file-watch.ts). */
+  /**
+   * The replica will close soon. `isGraceful`: this is a graceful shutdown, and not a plain close
+   * (file-watch.ts).
+   */
   | { readonly kind: 'shutdown'; readonly isGraceful: boolean }
   /** Tells an instance to hand over its vote. The reply is `left`. */
   | { readonly kind: 'leave' }
@@ -120,7 +141,10 @@ export type ToThread =
       readonly failure?: string
     }
 
-/** Messages from the replica's thread to the application's thread. An ArrayBuffer is a batch of inputs for the View. */
+/**
+ * Messages from the replica's thread to the application's thread. An ArrayBuffer is a batch of
+ * inputs for the View.
+ */
 export type FromThread =
   | ArrayBuffer
   /** The replica has taken its slot and runs. */
@@ -128,14 +152,20 @@ export type FromThread =
   /** The replica cannot start. Its files and sockets are closed. */
   | { readonly kind: 'refused'; readonly code: ErrorCode; readonly reason: string }
   | { readonly kind: 'failed'; readonly code: ErrorCode; readonly reason: string }
-  /** The slot that this process first asked for has become free, and its replica still waits for a leader. */
+  /**
+   * The slot that this process first asked for has become free, and its replica still waits for a
+   * leader.
+   */
   | { readonly kind: 'vacant' }
   /** The voters in the log of a hosted replica, including changes that are not decided yet. */
   | { readonly kind: 'voters'; readonly voterIds: readonly number[] }
   /** Deleted files were put back into `dir`, which may be a new directory. */
   | { readonly kind: 'filesRestored'; readonly id: number; readonly dir: string }
   | { readonly kind: 'warn'; readonly text: string }
-  /** An instance asks for the addresses of the option `discover`, whose function runs in the application's thread. */
+  /**
+   * An instance asks for the addresses of the option `discover`, whose function runs in the
+   * application's thread.
+   */
   | { readonly kind: 'lookUp'; readonly number: number }
   | { readonly kind: 'askArchive'; readonly isFirst: boolean }
   | { readonly kind: 'left' }

@@ -1,7 +1,8 @@
 /**
- * The connection of a View (an application thread's copy of the tree) to the replica's thread, as the View's thread sees it.
- * The main thread's View uses the port of the worker itself (thread.ts), so that it gets its last batches before the report of
- * a failure. A View in another thread uses a port from `attach` (attached-thread.ts).
+ * The connection of a View (an application thread's copy of the tree) to the replica's thread, as
+ * the View's thread sees it. The main thread's View uses the port of the worker itself (thread.ts),
+ * so that it gets its last batches before the report of a failure. A View in another thread uses a
+ * port from `attach` (attached-thread.ts).
  */
 import type { MessagePort } from 'node:worker_threads'
 import { free } from '../memory/free.js'
@@ -27,12 +28,18 @@ export abstract class ViewChannel {
   /** Ends the connection. Idempotent. */
   abstract close(timeoutMs: number): Promise<void>
 
-  /** Hands over the vote of an instance. `undefined` unless this channel owns the replica of an instance. */
+  /**
+   * Hands over the vote of an instance. `undefined` unless this channel owns the replica of an
+   * instance.
+   */
   leave(): Promise<void> | undefined {
     return undefined
   }
 
-  /** Tells the replica that it will close soon. Only the thread that has started the replica does so. */
+  /**
+   * Tells the replica that it will close soon. Only the thread that has started the replica does
+   * so.
+   */
   beginShutdown(_isGraceful: boolean): void {
     // An attached View can end while the process goes on.
   }
@@ -52,7 +59,10 @@ export abstract class ViewChannel {
     return makeAttachPort(this.dir, this.gone, this.port)
   }
 
-  /** Runs replicas in the free slots that a change to `size` voters needs. `wantSize(0)` cancels this. */
+  /**
+   * Runs replicas in the free slots that a change to `size` voters needs. `wantSize(0)` cancels
+   * this.
+   */
   wantSize(size: number): void {
     this.port.postMessage({ kind: 'wantSize', size })
   }

@@ -1,16 +1,19 @@
 /**
- * Sends batches from a replica to a View in another thread of its process. That thread can be blocked for days, or fall
- * behind the writes of other clients.
+ * Sends batches from a replica to a View in another thread of its process. That thread can be
+ * blocked for days, or fall behind the writes of other clients.
  *
- * The replica sends txns and snapshots only while the View has flow-control credit (core/replica/view-feed.ts). While too many batches
- * are unread, this class drops all traces. It also drops a status if an earlier status with the same leader is still
- * unread.
+ * The replica sends txns and snapshots only while the View has flow-control credit
+ * (core/replica/view-feed.ts). While too many batches are unread, this class drops all traces. It
+ * also drops a status if an earlier status with the same leader is still unread.
  */
 import { PRELOADED_BATCHES_MAX, VIEW_BATCHES_MAX } from '../../core/base/limits.js'
 import type { ViewInput } from '../../core/replica/view-message.js'
 import { encodeViewInputs } from '../wire/port.js'
 
-/** An input with more items than this is sent at once. So the View processes it while the next one is encoded. */
+/**
+ * An input with more items than this is sent at once. So the View processes it while the next one
+ * is encoded.
+ */
 const ITEMS_MAX = 500
 /** A thread that has taken no batch for this long counts as blocked. */
 const BLOCKED_MS = 500
@@ -26,15 +29,19 @@ export class ViewSender {
   /** The number of batches that the View's thread had taken when it was last found blocked. */
   #blockedAt: number | undefined
 
-  /** @param taken The memory from `makeBatchCounter`. The other thread increases it with `countBatch`. */
+  /**
+   * @param taken The memory from `makeBatchCounter`. The other thread increases it with
+   *   `countBatch`.
+   */
   constructor(taken: Int32Array, post: (batch: ArrayBuffer) => void) {
     this.#taken = taken
     this.#post = post
   }
 
   /**
-   * Blocks this thread while the View is far behind in loading the state. Otherwise much of the state would wait in
-   * batches, and a start would need more memory than the running process. A blocked View is not waited for.
+   * Blocks this thread while the View is far behind in loading the state. Otherwise much of the
+   * state would wait in batches, and a start would need more memory than the running process. A
+   * blocked View is not waited for.
    */
   awaitCapacity(): void {
     let waitedMs = 0
@@ -75,7 +82,10 @@ export class ViewSender {
     return inputs.filter(({ kind }) => kind !== 'trace' && !(kind === 'status' && dropsStatus))
   }
 
-  /** True if batch number `batch` is at least `by` ahead of the last batch that the View's thread has received. */
+  /**
+   * True if batch number `batch` is at least `by` ahead of the last batch that the View's thread
+   * has received.
+   */
   #isAhead(batch: number, by: number): boolean {
     // Both counters overflow in the same way, so their difference stays correct.
     return ((batch - Atomics.load(this.#taken, 0)) | 0) >= by

@@ -1,6 +1,7 @@
 /**
- * The replica of an adopted slot that runs in the thread of this process's own replica, and starts from that replica's tree
- * instead of its own disk: a *warm start* (docs/internals/handover.md). It has no Views.
+ * The replica of an adopted slot that runs in the thread of this process's own replica, and starts
+ * from that replica's tree instead of its own disk: a *warm start* (docs/internals/handover.md). It
+ * has no Views.
  */
 import createDebug from 'debug'
 import type { SharedTree } from '../../core/replica/shared-tree.js'
@@ -17,13 +18,20 @@ import type { ThreadOptions } from './thread-options.js'
 
 const log = createDebug('vivarium:adoption')
 
-/** The heap that a tree really uses for a znode besides its path. The rest of `ZNODE_BYTES` is outside the heap, or in Views. */
+/**
+ * The heap that a tree really uses for a znode besides its path. The rest of `ZNODE_BYTES` is
+ * outside the heap, or in Views.
+ */
 const ZNODE_HEAP_BYTES = 150
-/** If the sharing ends, each of two replicas has a tree, and one of them may also receive a leader's snapshot. */
+/**
+ * If the sharing ends, each of two replicas has a tree, and one of them may also receive a leader's
+ * snapshot.
+ */
 const TREES_MAX = 3
 
 /**
- * True if this thread's heap can hold the trees of two replicas. The limit on the state ensures that only for one replica.
+ * True if this thread's heap can hold the trees of two replicas. The limit on the state ensures
+ * that only for one replica.
  *
  * @param heapBytes  The bytes of the heap that the state can take.
  */

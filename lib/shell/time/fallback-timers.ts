@@ -1,6 +1,7 @@
 /**
- * Fallback timers that do not use `node:timers`, for a process that has installed fake timers before it loads this package. They
- * wait with `Atomics.waitAsync`, which does not keep a process running. So a message port does that for them.
+ * Fallback timers that do not use `node:timers`, for a process that has installed fake timers
+ * before it loads this package. They wait with `Atomics.waitAsync`, which does not keep a process
+ * running. So a message port does that for them.
  */
 import { AsyncResource } from 'node:async_hooks'
 import type { MessagePort } from 'node:worker_threads'
@@ -27,7 +28,10 @@ export const FALLBACK_TIMERS: Timers = {
   clearTimeout: (timer) => (timer as FallbackTimer | undefined)?.clear(),
 }
 
-/** Runs callbacks in later ticks of the event loop, and keeps the process running while something is due. */
+/**
+ * Runs callbacks in later ticks of the event loop, and keeps the process running while something is
+ * due.
+ */
 class TickQueue {
   readonly #channel = new MessageChannel()
   readonly #due: (() => void)[] = []
@@ -96,7 +100,8 @@ class FallbackTimer implements Timer {
 
   #wait(): void {
     const { value } = Atomics.waitAsync(this.#cell, 0, 0, this.#delayMs)
-    // In a tick of its own, an error of the callback is an uncaught exception, as with Node's timers.
+    // In a tick of its own, an error of the callback is an uncaught exception, as with Node's
+    // timers.
     void Promise.resolve(value).then(() => {
       if (!this.#isCleared) tickQueue().next(() => this.#onDue())
     })

@@ -1,7 +1,8 @@
 /**
- * The real timers and clocks, for code that runs in the application's thread. The tests of an application may replace
- * the globals and the exports of `node:timers`, before or after they load this package. A session would then miss its
- * heartbeats and expire, because its ensemble keeps real time.
+ * The real timers and clocks, for code that runs in the application's thread. The tests of an
+ * application may replace the globals and the exports of `node:timers`, before or after they load
+ * this package. A session would then miss its heartbeats and expire, because its ensemble keeps
+ * real time.
  */
 import { performance as nodePerformance } from 'node:perf_hooks'
 import nodeTimers from 'node:timers'
@@ -19,7 +20,10 @@ export const setImmediate: Timers['setImmediate'] = timers.setImmediate
 export const clearTimeout: Timers['clearTimeout'] = timers.clearTimeout
 export const clearInterval: Timers['clearTimeout'] = timers.clearTimeout
 
-/** The real monotonic clock. Fake timers replace the global `performance`, but not the export of `node:perf_hooks`. */
+/**
+ * The real monotonic clock. Fake timers replace the global `performance`, but not the export of
+ * `node:perf_hooks`.
+ */
 export const performance: { now(): number } = { now: nodePerformance.now.bind(nodePerformance) }
 
 /** Reads the wall clock, in ms. If `Date` was replaced, a new context has the original. */
@@ -33,7 +37,10 @@ export function timeoutSignal(delayMs: number): AbortSignal {
   return controller.signal
 }
 
-/** Node's own timers have fields that no fake has. If a later Node drops them, the fallback timers work as well. */
+/**
+ * Node's own timers have fields that no fake has. If a later Node drops them, the fallback timers
+ * work as well.
+ */
 function areReal(): boolean {
   const timeout = nodeTimers.setTimeout(() => undefined, 1)
   const interval = nodeTimers.setInterval(() => undefined, 1)

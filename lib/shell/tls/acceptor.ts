@@ -1,6 +1,7 @@
 /**
- * The accepting side of TLS. It takes sockets from any listener. A socket is passed on when it is encrypted and its
- * certificate is accepted. The first byte of a connection shows whether the other side uses TLS.
+ * The accepting side of TLS. It takes sockets from any listener. A socket is passed on when it is
+ * encrypted and its certificate is accepted. The first byte of a connection shows whether the other
+ * side uses TLS.
  */
 import type { Socket } from 'node:net'
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls'
@@ -16,7 +17,9 @@ import {
   reasonOfCode,
 } from './objections.js'
 
-/** The first byte of every TLS connection. Members and clients without TLS begin with other bytes. */
+/**
+ * The first byte of every TLS connection. Members and clients without TLS begin with other bytes.
+ */
 const HANDSHAKE_RECORD = 0x16
 
 export function isClientHello(bytes: Uint8Array): boolean {
@@ -65,8 +68,8 @@ export class Acceptor {
     this.#events = events
     this.#context = credentials.context
     const requestCert = credentials.hasAuthorities
-    // The reason of a refusal can be sent only after a completed handshake. So with `explains`, Node.js must accept
-    // every certificate, and `#onSecure` checks it.
+    // The reason of a refusal can be sent only after a completed handshake. So with `explains`,
+    // Node.js must accept every certificate, and `#onSecure` checks it.
     const rejectUnauthorized = !options.explains
     this.#server = createServer({ ...this.#context, requestCert, rejectUnauthorized })
     this.#server.on('secureConnection', (socket) => this.#onSecure(socket))
@@ -79,7 +82,8 @@ export class Acceptor {
     const [oldest] = this.#pending
     if (oldest !== undefined && this.#pending.size >= pendingMax) {
       const [oldestKey, { socket: evicted }] = oldest
-      // The entry is removed now, because more connections may arrive before the socket emits 'close'.
+      // The entry is removed now, because more connections may arrive before the socket emits
+      // 'close'.
       this.#finish(oldestKey)
       this.#fail(evicted, `more than ${pendingMax} TLS handshakes are unfinished`)
     }
@@ -89,7 +93,8 @@ export class Acceptor {
     this.#pending.set(key, { socket, timer })
     socket.once('close', () => {
       clearTimeout(timer)
-      // Delete only this socket's entry: a newer connection may have the same addresses, and so the same key.
+      // Delete only this socket's entry: a newer connection may have the same addresses, and so the
+      // same key.
       if (this.#pending.get(key)?.socket === socket) this.#pending.delete(key)
     })
     socket.on('error', () => undefined)
@@ -130,11 +135,13 @@ export class Acceptor {
   }
 
   #onFailure(error: Error, socket: TLSSocket): void {
-    // If the certificate is not valid, Node.js puts the reason in `authorizationError`, not in `error`.
+    // If the certificate is not valid, Node.js puts the reason in `authorizationError`, not in
+    // `error`.
     const code = socket.authorizationError as unknown
     const objection = typeof code === 'string' ? reasonOfCode(code) : objectionIn(error)
     socket.destroy()
-    // A connection reset is not reported here: the other side closed the connection, and reports its own reason.
+    // A connection reset is not reported here: the other side closed the connection, and reports
+    // its own reason.
     if (objection === undefined && 'code' in error && error.code === 'ECONNRESET') return
     const refusal = objection === undefined ? 'TLS_FAILED' : 'BAD_CERTIFICATE'
     this.#events.refused(refusal, describe(socket, objection ?? error.message))
@@ -158,7 +165,10 @@ export function explain(socket: Socket, reason: string): void {
   finish(socket)
 }
 
-/** Returns the key of a socket. An encrypted socket has the same addresses as the plain one below it. */
+/**
+ * Returns the key of a socket. An encrypted socket has the same addresses as the plain one below
+ * it.
+ */
 function keyOf(socket: Socket): string {
   const { remoteAddress, remotePort, localAddress, localPort } = socket
   return [remoteAddress, remotePort, localAddress, localPort].join(' ')

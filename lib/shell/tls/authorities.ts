@@ -1,8 +1,10 @@
 /**
- * Prepares the certificates of `ca` for OpenSSL. OpenSSL accepts a chain only if it ends at a root, or at a certificate
- * that is marked as trusted. Java and Go end it at any authority that the user names, and so does this library.
+ * Prepares the certificates of `ca` for OpenSSL. OpenSSL accepts a chain only if it ends at a root,
+ * or at a certificate that is marked as trusted. Java and Go end it at any authority that the user
+ * names, and so does this library.
  *
- * Node.js has the option `allowPartialTrustChain` for that, but only for clients, and not in every supported version.
+ * Node.js has the option `allowPartialTrustChain` for that, but only for clients, and not in every
+ * supported version.
  */
 import { X509Certificate } from 'node:crypto'
 import { wallMs } from '../time/real-time.js'
@@ -15,9 +17,9 @@ const PURPOSES: ReadonlyMap<string, string> = new Map([
 const SEQUENCE = 0x30
 
 /**
- * Marks each intermediate authority as trusted whose own issuer is not among `blocks`. OpenSSL checks neither the
- * validity nor the extended key usage of a marked certificate. So only one that is valid now gets the mark, and only for
- * its own purposes.
+ * Marks each intermediate authority as trusted whose own issuer is not among `blocks`. OpenSSL
+ * checks neither the validity nor the extended key usage of a marked certificate. So only one that
+ * is valid now gets the mark, and only for its own purposes.
  *
  * @param blocks  One certificate each, as PEM text.
  * @throws Error if a block is no certificate.
@@ -40,7 +42,10 @@ export function trustAnchors(blocks: readonly string[]): string[] {
   })
 }
 
-/** The next time at which one of these certificates becomes valid or expires, in ms since 1970; else `Infinity`. */
+/**
+ * The next time at which one of these certificates becomes valid or expires, in ms since 1970; else
+ * `Infinity`.
+ */
 export function nextChangeOf(blocks: readonly string[]): number {
   const now = wallMs()
   const times = blocks.flatMap((block) => validityOf(new X509Certificate(block)))
@@ -51,7 +56,10 @@ function validityOf({ validFrom, validTo }: X509Certificate): readonly [number, 
   return [Date.parse(validFrom), Date.parse(validTo)]
 }
 
-/** Node.js calls the extended key usage `keyUsage`. A certificate without one may be used for everything. */
+/**
+ * Node.js calls the extended key usage `keyUsage`. A certificate without one may be used for
+ * everything.
+ */
 function purposesOf({ keyUsage }: { readonly keyUsage?: readonly string[] | undefined }): Buffer {
   const allowed = [...PURPOSES].filter(([identifier]) => keyUsage?.includes(identifier) ?? true)
   return Buffer.from(allowed.map(([, der]) => der).join(''), 'hex')

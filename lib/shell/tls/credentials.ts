@@ -1,6 +1,7 @@
 /**
- * The certificate, key and authorities for one side of TLS connections. Files are read again when they have changed, so
- * certificates can be replaced without a restart. This does not affect open connections.
+ * The certificate, key and authorities for one side of TLS connections. Files are read again when
+ * they have changed, so certificates can be replaced without a restart. This does not affect open
+ * connections.
  */
 import { X509Certificate, constants, createPrivateKey } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
@@ -12,21 +13,24 @@ import { performance, wallMs } from '../time/real-time.js'
 import { nextChangeOf, trustAnchors } from './authorities.js'
 
 /**
- * The certificate, key and trusted authorities for TLS 1.2 or 1.3, between members or between a gateway and its clients.
+ * The certificate, key and trusted authorities for TLS 1.2 or 1.3, between members or between a
+ * gateway and its clients.
  *
- * Each of `cert`, `key`, `ca` and `crl` is the path of a PEM file, or the PEM text itself. Bytes are always PEM text. A file that
- * cannot be used, or a key that does not belong to the certificate, is refused at the start with `BAD_ARGUMENTS`.
+ * Each of `cert`, `key`, `ca` and `crl` is the path of a PEM file, or the PEM text itself. Bytes
+ * are always PEM text. A file that cannot be used, or a key that does not belong to the
+ * certificate, is refused at the start with `BAD_ARGUMENTS`.
  *
- * Changed files are read again, at the latest for the first connection one second later, so certificates can be renewed without a
- * restart. If the new files cannot be used, a warning is emitted and the former ones stay in use. Open connections are not
- * checked again.
+ * Changed files are read again, at the latest for the first connection one second later, so
+ * certificates can be renewed without a restart. If the new files cannot be used, a warning is
+ * emitted and the former ones stay in use. Open connections are not checked again.
  */
 export interface TlsOptions {
   /**
    * The certificate, followed by its intermediate certificates.
    *
-   * A member's certificate must contain the host by which `peers` names it, as a DNS name or IP address in `subjectAltName`; the
-   * common name does not count. If it has an extended key usage, that must include `serverAuth` and `clientAuth`.
+   * A member's certificate must contain the host by which `peers` names it, as a DNS name or IP
+   * address in `subjectAltName`; the common name does not count. If it has an extended key usage,
+   * that must include `serverAuth` and `clientAuth`.
    */
   readonly cert: string | Uint8Array
   /** The private key of `cert`. Both may be in one file. */
@@ -34,25 +38,28 @@ export interface TlsOptions {
   /** The password of the key, if the key is encrypted. */
   readonly passphrase?: string | undefined
   /**
-   * The certificate authorities that issue the certificates of the other side. Members need it. For a gateway it is optional:
-   * with `ca`, clients must present a certificate, and without it they need none.
+   * The certificate authorities that issue the certificates of the other side. Members need it. For
+   * a gateway it is optional: with `ca`, clients must present a certificate, and without it they
+   * need none.
    *
-   * An intermediate authority may be given without its root. Other authorities below that root are then not accepted. The
-   * intermediate's validity period and extended key usage are checked in both cases.
+   * An intermediate authority may be given without its root. Other authorities below that root are
+   * then not accepted. The intermediate's validity period and extended key usage are checked in
+   * both cases.
    */
   readonly ca?: string | Uint8Array | undefined
   /**
-   * Certificate revocation lists, one for each authority up to the root. Needs `ca`, which must then contain the root.
+   * Certificate revocation lists, one for each authority up to the root. Needs `ca`, which must
+   * then contain the root.
    *
    * Renew each list before it expires: after that, all new connections are refused.
    */
   readonly crl?: string | Uint8Array | undefined
   /**
-   * Also allows connections without TLS, for a rolling change to TLS. Remove it once all processes use TLS: until then, an
-   * attacker in the network can force unencrypted links.
+   * Also allows connections without TLS, for a rolling change to TLS. Remove it once all processes
+   * use TLS: until then, an attacker in the network can force unencrypted links.
    *
-   * With this option, members that other machines can reach still need `secret` or `insecure: true`. A gateway serves clients
-   * with and without TLS on one port.
+   * With this option, members that other machines can reach still need `secret` or
+   * `insecure: true`. A gateway serves clients with and without TLS on one port.
    *
    * @default false
    */
@@ -94,9 +101,15 @@ type Loaded = SecureContextOptions & { readonly ca: string[] | undefined }
 
 interface Prepared {
   readonly loaded: Loaded
-  /** Like `loaded`, but intermediate authorities in `ca` may be marked as trusted for OpenSSL (authorities.ts). */
+  /**
+   * Like `loaded`, but intermediate authorities in `ca` may be marked as trusted for OpenSSL
+   * (authorities.ts).
+   */
   readonly context: SecureContextOptions
-  /** When `context` must be made again, because an authority becomes valid or expires. In ms since 1970. */
+  /**
+   * When `context` must be made again, because an authority becomes valid or expires. In ms since
+   * 1970.
+   */
   readonly untilMs: number
 }
 
@@ -140,13 +153,19 @@ function checkSide(options: object, needsPair: boolean): CheckedSide {
 }
 
 export class Credentials {
-  /** If set, the other side must show a certificate for this name instead of the host that was dialled. */
+  /**
+   * If set, the other side must show a certificate for this name instead of the host that was
+   * dialled.
+   */
   readonly commonHost: string | undefined
   readonly #tls: CheckedSide
   #prepared: Prepared
   /** Identifies the versions of the files in use (`stampOf`). */
   #stamp: string
-  /** The `stampOf` value of the unusable files that were last warned about. Prevents repeated warnings. */
+  /**
+   * The `stampOf` value of the unusable files that were last warned about. Prevents repeated
+   * warnings.
+   */
   #warnedStamp: string | undefined
   #checkedAtMs: number = performance.now()
 
@@ -167,7 +186,10 @@ export class Credentials {
     return this.#tls.ca !== undefined
   }
 
-  /** The options for new connections. It is the same object until a file changes, or an authority's validity. */
+  /**
+   * The options for new connections. It is the same object until a file changes, or an authority's
+   * validity.
+   */
   get context(): SecureContextOptions {
     const now = performance.now()
     if (now - this.#checkedAtMs >= CHECK_EVERY_MS) {
@@ -179,8 +201,8 @@ export class Credentials {
   }
 
   /**
-   * Reads the files if they have changed. If the new files are unusable (say, the certificate is replaced but the key
-   * not yet), the previous credentials stay in use.
+   * Reads the files if they have changed. If the new files are unusable (say, the certificate is
+   * replaced but the key not yet), the previous credentials stay in use.
    */
   #reload(): void {
     const stamp = stampOf(this.#tls)
@@ -189,8 +211,8 @@ export class Credentials {
       this.#prepared = prepared(load(this.#tls))
       this.#stamp = stamp
     } catch (error) {
-      // There is one warning per change. The next check tries these files again, because the cause may disappear
-      // without a change of the files.
+      // There is one warning per change. The next check tries these files again, because the cause
+      // may disappear without a change of the files.
       if (stamp === this.#warnedStamp) return
       this.#warnedStamp = stamp
       const warning = `the changed TLS files cannot be used, the former ones stay in use: ${reasonOf(error)}`
@@ -203,12 +225,16 @@ function textOf(name: string, value: unknown): string | undefined {
   if (value === undefined) return undefined
   const text = isBytes(value) ? pemText(value) : value
   if (typeof text === 'string' && isPem(text)) return text
-  // The path is made absolute, so that it means the same file after a change of the working directory.
+  // The path is made absolute, so that it means the same file after a change of the working
+  // directory.
   if (typeof value === 'string' && value !== '') return resolve(value)
   throw new Error(`option 'tls.${name}' must be the path of a PEM file, or PEM text`)
 }
 
-/** Decodes a PEM file. PEM is ASCII, so the result is also right for UTF-16, in which every second byte is zero. */
+/**
+ * Decodes a PEM file. PEM is ASCII, so the result is also right for UTF-16, in which every second
+ * byte is zero.
+ */
 export function pemText(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('latin1').replaceAll('\0', '')
 }
@@ -219,7 +245,8 @@ function isPem(text: string): boolean {
 
 function load(tls: CheckedSide): Loaded {
   const [cert, key, ca, crl] = PARTS.map((name) => blocksOf(name, read(name, tls[name])))
-  // This check is needed because Node.js silently ignores a PEM block in `ca` that is not a certificate.
+  // This check is needed because Node.js silently ignores a PEM block in `ca` that is not a
+  // certificate.
   for (const block of ca ?? []) checkCertificate(block)
   const context: Loaded = {
     cert: cert?.join('\n'),
@@ -229,7 +256,8 @@ function load(tls: CheckedSide): Loaded {
     crl,
     minVersion: 'TLSv1.2',
     maxVersion: 'TLSv1.3',
-    // Without tickets, no TLS session is resumed. A resumed session would not be checked against a new `ca` or `crl`.
+    // Without tickets, no TLS session is resumed. A resumed session would not be checked against a
+    // new `ca` or `crl`.
     secureOptions: constants.SSL_OP_NO_TICKET,
   }
   try {
@@ -242,15 +270,16 @@ function load(tls: CheckedSide): Loaded {
 
 function prepared(loaded: Loaded): Prepared {
   const { ca, crl } = loaded
-  // OpenSSL checks every certificate of a chain against its issuer's revocation list. So with `crl`, chains must end at a root.
+  // OpenSSL checks every certificate of a chain against its issuer's revocation list. So with
+  // `crl`, chains must end at a root.
   if (ca === undefined || crl !== undefined) return { loaded, context: loaded, untilMs: Infinity }
   const untilMs = nextChangeOf(ca)
   return { loaded, context: { ...loaded, ca: trustAnchors(ca) }, untilMs }
 }
 
 /**
- * OpenSSL keeps one certificate and one key for each kind of key. So it accepts an RSA key beside an EC certificate, and
- * then fails in every handshake.
+ * OpenSSL keeps one certificate and one key for each kind of key. So it accepts an RSA key beside
+ * an EC certificate, and then fails in every handshake.
  *
  * @throws Error if the certificate or the key is invalid, or if they do not belong together.
  */
@@ -280,11 +309,11 @@ function read(name: string, given: string | undefined): string | undefined {
 }
 
 /**
- * Splits a PEM text into its certificates, keys or CRLs, because Node.js reads only the first CRL of a text. Removes a
- * byte order mark, which OpenSSL does not accept.
+ * Splits a PEM text into its certificates, keys or CRLs, because Node.js reads only the first CRL
+ * of a text. Removes a byte order mark, which OpenSSL does not accept.
  *
- * @throws Error if a block has no END line. If a truncated CRL were skipped, a replica would accept revoked
- *   certificates.
+ * @throws Error if a block has no END line. If a truncated CRL were skipped, a replica would accept
+ *   revoked certificates.
  */
 function blocksOf(name: string, text: string | undefined): string[] | undefined {
   if (text === undefined) return undefined

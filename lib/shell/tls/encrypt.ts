@@ -11,7 +11,10 @@ export interface EncryptEvents {
   refused(detail: string): void
 }
 
-/** Encrypts a connected socket. Nothing is sent before the other side has shown a certificate for `host`. */
+/**
+ * Encrypts a connected socket. Nothing is sent before the other side has shown a certificate for
+ * `host`.
+ */
 export function encrypt(
   socket: Socket,
   host: string,

@@ -34,13 +34,19 @@ const REASONS: ReadonlyMap<string, string> = new Map([
   ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', CHAIN],
 ])
 
-/** Returns the reason why the certificate of an accepted connection is refused; `undefined` if it is accepted. */
+/**
+ * Returns the reason why the certificate of an accepted connection is refused; `undefined` if it is
+ * accepted.
+ */
 export function certificateObjection(socket: TLSSocket): string | undefined {
   if (Object.keys(certificateOf(socket)).length === 0) return NO_CERTIFICATE
   return socket.authorized ? undefined : reasonOfCode(String(socket.authorizationError))
 }
 
-/** Returns the reason why a certificate was refused; `undefined` if the connection failed for another reason. */
+/**
+ * Returns the reason why a certificate was refused; `undefined` if the connection failed for
+ * another reason.
+ */
 export function objectionIn(error: Error): string | undefined {
   const code = codeOf(error) ?? ''
   if (code === WRONG_NAME) return error.message
@@ -53,8 +59,8 @@ export function reasonOfCode(code: string): string {
 }
 
 /**
- * Checks that a certificate is for `host`. The name or address of the host must be in `subjectAltName`. Node.js would
- * also accept the common name, which may be the name of a client.
+ * Checks that a certificate is for `host`. The name or address of the host must be in
+ * `subjectAltName`. Node.js would also accept the common name, which may be the name of a client.
  *
  * @returns An error if the certificate is not for `host`.
  */
@@ -68,8 +74,9 @@ export function checkName(host: string, certificate: PeerCertificate): Error | u
 }
 
 /**
- * True if a wildcard in the certificate stands for the first label of `host`. Node.js refuses a wildcard before a single
- * label, with `*.com` in mind. But the pods of a Kubernetes service have such names: `service-0.members`.
+ * True if a wildcard in the certificate stands for the first label of `host`. Node.js refuses a
+ * wildcard before a single label, with `*.com` in mind. But the pods of a Kubernetes service have
+ * such names: `service-0.members`.
  */
 export function hasWildcardFor(host: string, { subjectaltname = '' }: PeerCertificate): boolean {
   const domain = /^[^.]+\.(.+?)\.?$/.exec(host)?.[1]
@@ -87,8 +94,8 @@ function ruleFor(subjectaltname: string): string {
 }
 
 /**
- * Returns the names in a certificate, for messages. The names are untrusted, so they are reduced to one short printable
- * line.
+ * Returns the names in a certificate, for messages. The names are untrusted, so they are reduced to
+ * one short printable line.
  */
 export function namesIn({ subjectaltname, subject }: Partial<PeerCertificate>): string {
   const names =
@@ -96,7 +103,10 @@ export function namesIn({ subjectaltname, subject }: Partial<PeerCertificate>): 
   return printable(names)
 }
 
-/** Returns the certificate of the other side. The object is empty if there is none or the socket is closed. */
+/**
+ * Returns the certificate of the other side. The object is empty if there is none or the socket is
+ * closed.
+ */
 export function certificateOf(socket: TLSSocket): PeerCertificate {
   const certificate: PeerCertificate | null = socket.getPeerCertificate()
   return certificate ?? ({} as PeerCertificate)

@@ -1,6 +1,7 @@
 /**
- * The HMACs by which two processes prove to each other that they know a shared secret. A *seal* authenticates one HELLO message,
- * and a *proof* both HELLOs of a connection (transport/handshake.ts).
+ * The HMACs by which two processes prove to each other that they know a shared secret. A *seal*
+ * authenticates one HELLO message, and a *proof* both HELLOs of a connection
+ * (transport/handshake.ts).
  */
 import { createHmac, timingSafeEqual } from 'node:crypto'
 
@@ -11,9 +12,10 @@ export function seal(secret: Uint8Array, hello: Uint8Array): Uint8Array {
 }
 
 /**
- * Computes the HMAC with which the sender of `hello` proves its identity to the sender of `other`. The HMAC covers
- * both whole HELLOs, with their nonces and identities, in this order. So it is valid only for these two sockets and
- * this direction. Without a secret it still shows that both sides mean the same two sockets.
+ * Computes the HMAC with which the sender of `hello` proves its identity to the sender of `other`.
+ * The HMAC covers both whole HELLOs, with their nonces and identities, in this order. So it is
+ * valid only for these two sockets and this direction. Without a secret it still shows that both
+ * sides mean the same two sockets.
  */
 export function prove(secret: Uint8Array, hello: Uint8Array, other: Uint8Array): Uint8Array {
   const length = Buffer.alloc(4)

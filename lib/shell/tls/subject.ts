@@ -1,14 +1,17 @@
 /**
- * The subject of a certificate as Java writes it (`X500Principal.getName`, RFC 2253). ZooKeeper uses this text as the
- * id of the scheme `x509`, and compares it letter by letter. The text of Node.js has another order, other keywords and
- * other escapes, so this file reads the DER itself.
+ * The subject of a certificate as Java writes it (`X500Principal.getName`, RFC 2253). ZooKeeper
+ * uses this text as the id of the scheme `x509`, and compares it letter by letter. The text of
+ * Node.js has another order, other keywords and other escapes, so this file reads the DER itself.
  */
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import { IDENTITY_UNITS_MAX } from '../../core/base/limits.js'
 import { certificateOf } from './objections.js'
 
-/** Java's keywords by object identifier. It writes every other attribute as digits and hexadecimal DER. */
+/**
+ * Java's keywords by object identifier. It writes every other attribute as digits and hexadecimal
+ * DER.
+ */
 const KEYWORDS: ReadonlyMap<string, string> = new Map([
   ['2.5.4.3', 'CN'],
   ['2.5.4.6', 'C'],
@@ -36,7 +39,10 @@ interface Element {
   readonly bytes: Buffer
 }
 
-/** The identity that the certificate of the other side proves; none without a verified one that fits into an ACL. */
+/**
+ * The identity that the certificate of the other side proves; none without a verified one that fits
+ * into an ACL.
+ */
 export function certifiedOf(socket: Socket): { readonly scheme: string; readonly id: string }[] {
   const isVerified = socket instanceof TLSSocket && socket.authorized
   const der = isVerified ? certificateOf(socket).raw : undefined

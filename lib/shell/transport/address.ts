@@ -10,8 +10,10 @@ export type Address =
   | { readonly kind: 'tcp'; readonly host: string; readonly port: number }
 
 /**
- * @throws TransportError `BAD_ADDRESS` if the text is not a valid `unix:/path` or `tcp://host:port`.
- * @throws TransportError `PATH_TOO_LONG` if the absolute socket path exceeds `SOCKET_PATH_BYTES_MAX`.
+ * @throws TransportError `BAD_ADDRESS` if the text is not a valid `unix:/path` or
+ *   `tcp://host:port`.
+ * @throws TransportError `PATH_TOO_LONG` if the absolute socket path exceeds
+ *   `SOCKET_PATH_BYTES_MAX`.
  */
 export function parseAddress(text: string): Address {
   if (text.startsWith('unix:')) return parseUnix(text)
@@ -36,7 +38,9 @@ export function formatAddress(address: Address): string {
   return `tcp://${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 
-/** True if only this machine can reach the host. For any name other than `localhost` it is false. */
+/**
+ * True if only this machine can reach the host. For any name other than `localhost` it is false.
+ */
 export function isLoopback(host: string): boolean {
   if (host === 'localhost' || host === '::1') return true
   return isIP(host) === 4 && host.startsWith('127.')
@@ -55,7 +59,8 @@ export function checkSocketPath(path: string): void {
 function parseUnix(text: string): Address {
   const path = text.slice('unix:'.length)
   if (path === '' || path.includes('\0')) throw bad(text, 'it has no path')
-  // The path is made absolute, so that it means the same file after a change of the working directory.
+  // The path is made absolute, so that it means the same file after a change of the working
+  // directory.
   const absolute = resolve(path)
   checkSocketPath(absolute)
   return { kind: 'unix', path: absolute }
@@ -71,8 +76,8 @@ function parseTcp(text: string): Address {
   // With these two host names, node-ipc would use UDP.
   if (/^udp[46]$/i.test(host)) throw bad(text, 'this host name is reserved')
   const port = Number(digits)
-  // Port 0 is refused, because node-ipc would replace it by its default, 8000, and because peers could not know a
-  // random port.
+  // Port 0 is refused, because node-ipc would replace it by its default, 8000, and because peers
+  // could not know a random port.
   if (port < 1 || port > 65_535) throw bad(text, 'the port must be from 1 to 65535')
   return { kind: 'tcp', host, port }
 }

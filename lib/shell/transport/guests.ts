@@ -1,13 +1,13 @@
 /**
- * The links with guests. A guest is a member that is not in this replica's list of peers, but has this replica in its
- * own list.
+ * The links with guests. A guest is a member that is not in this replica's list of peers, but has
+ * this replica in its own list.
  *
- * A link needs a socket from each side. So if the host's policy allows a guest, this replica dials it back, and the
- * guest must prove its identity like any peer. After the link or the attempt has ended, nothing about the guest is
- * kept, and the guest dials again.
+ * A link needs a socket from each side. So if the host's policy allows a guest, this replica dials
+ * it back, and the guest must prove its identity like any peer. After the link or the attempt has
+ * ended, nothing about the guest is kept, and the guest dials again.
  *
- * A guest without a link takes memory only while a socket that it opened waits for its proof. The transport limits the
- * number of such sockets, and so the number of these guests.
+ * A guest without a link takes memory only while a socket that it opened waits for its proof. The
+ * transport limits the number of such sockets, and so the number of these guests.
  */
 import { GUESTS_MAX } from '../../core/base/limits.js'
 import type { Member } from '../../core/protocol/member.js'
@@ -18,15 +18,16 @@ import { Pairing, type PairingContext } from './pairing.js'
 
 export interface GuestOptions {
   /**
-   * The admission policy for guests. It returns the address at which to dial a member back. Without a policy, no guest is allowed.
+   * The admission policy for guests. It returns the address at which to dial a member back. Without
+   * a policy, no guest is allowed.
    */
   readonly addressOf: ((member: Member) => string | undefined) | undefined
   /** The address of this replica. */
   readonly listen: Address
   readonly insecure: boolean
   /**
-   * A guest with a certificate for one of these hosts needs no secret. Contains the hosts of the members if TLS is
-   * required, and is empty otherwise.
+   * A guest with a certificate for one of these hosts needs no secret. Contains the hosts of the
+   * members if TLS is required, and is empty otherwise.
    */
   readonly provedHosts: ReadonlySet<string>
   /** True if TLS is required, and the certificates of all members are for one common name. */
@@ -37,8 +38,8 @@ export class Guests {
   readonly #options: GuestOptions
   readonly #context: PairingContext
   /**
-   * The pairings by id and claimed address. If another process falsely claims an id, the real owner still gets its own
-   * pairing.
+   * The pairings by id and claimed address. If another process falsely claims an id, the real owner
+   * still gets its own pairing.
    */
   readonly #pairings = new Map<string, Pairing>()
 
@@ -52,7 +53,8 @@ export class Guests {
   }
 
   /**
-   * Admits a new guest (a member that is not in the list of peers), and returns the `Pairing` that dials it back.
+   * Admits a new guest (a member that is not in the list of peers), and returns the `Pairing` that
+   * dials it back.
    *
    * @param check  Throws if the member's TLS certificate matches none of the addresses.
    * @throws HandshakeError if the guest is not allowed, or there are `GUESTS_MAX` guests already.
@@ -74,11 +76,11 @@ export class Guests {
   }
 
   /**
-   * Removes the guest with that id, because the id is now that of a listed peer. Returns the guest's pairing if it
-   * belongs to the listed peer.
+   * Removes the guest with that id, because the id is now that of a listed peer. Returns the
+   * guest's pairing if it belongs to the listed peer.
    *
-   * @param addresses  The addresses in the list. A guest with the same id at another address is another member. Its
-   *   link is closed.
+   * @param addresses The addresses in the list. A guest with the same id at another address is
+   *   another member. Its link is closed.
    */
   release(id: number, addresses: readonly string[]): Pairing | undefined {
     const found = [...this.#pairings].filter(([, pairing]) => pairing.id === id)
@@ -115,10 +117,10 @@ export class Guests {
   /**
    * True if a guest at this address can be authenticated, or if `insecure` is set.
    *
-   * Without a secret, a listed peer is authenticated by its configured address. A guest has no such address, so over
-   * plain TCP, even on loopback, any user could join and read all data. With TLS, only a certificate for a member's
-   * host counts, because other certificates of the authority may belong to clients. A Unix socket is protected by its
-   * file mode (socket-file.ts).
+   * Without a secret, a listed peer is authenticated by its configured address. A guest has no such
+   * address, so over plain TCP, even on loopback, any user could join and read all data. With TLS,
+   * only a certificate for a member's host counts, because other certificates of the authority may
+   * belong to clients. A Unix socket is protected by its file mode (socket-file.ts).
    */
   #isSafe(address: Address): boolean {
     const { listen, insecure, provedHosts, isNameProved } = this.#options

@@ -1,24 +1,26 @@
 /**
  * The handshake of two members: its encoding and its checks.
  *
- * A link is a pair of sockets. Each side opens one of them and writes only to that one. So each of these messages is
- * sent in both directions:
+ * A link is a pair of sockets. Each side opens one of them and writes only to that one. So each of
+ * these messages is sent in both directions:
  *
  *   HELLO    the sender's identity, a nonce for this socket, and, only if there is a link already, the nonce of the
  *            receiver's HELLO that caused this dial. With a secret, an HMAC of the message (the seal) follows
  *   ANSWER   the nonce of the receiver's HELLO, and a proof made of the secret and both HELLOs
  *   WELCOME  the receiver's proof is valid, and the sender's host accepts the receiver
  *
- * For each side, the link is up when that side has sent and received WELCOME. Each socket has its own nonce, so a
- * recorded handshake proves nothing later. Without the secret, a process cannot make a valid seal, and so cannot make a
- * replica dial an arbitrary address. If it repeats a recorded HELLO, the replica dials the original sender once.
+ * For each side, the link is up when that side has sent and received WELCOME. Each socket has its
+ * own nonce, so a recorded handshake proves nothing later. Without the secret, a process cannot
+ * make a valid seal, and so cannot make a replica dial an arbitrary address. If it repeats a
+ * recorded HELLO, the replica dials the original sender once.
  *
- * The encoding is fixed and small. The only input of an unauthenticated peer that reaches a general parser is one JSON
- * text of limited size.
+ * The encoding is fixed and small. The only input of an unauthenticated peer that reaches a general
+ * parser is one JSON text of limited size.
  *
- * A HELLO begins with the oldest protocol version that its sender knows. The member's JSON contains the newest. A
- * release that knows only the oldest version accepts this HELLO as one of its own. Two newer releases use the newest
- * version that both know. These messages are the same in every supported version.
+ * A HELLO begins with the oldest protocol version that its sender knows. The member's JSON contains
+ * the newest. A release that knows only the oldest version accepts this HELLO as one of its own.
+ * Two newer releases use the newest version that both know. These messages are the same in every
+ * supported version.
  */
 import { reasonOf } from '../../core/base/kind.js'
 import { commonProtocol } from '../../core/protocol/member.js'
@@ -38,8 +40,9 @@ const MAGIC = Buffer.from('vivarium', 'latin1')
 const KIND_AT: number = MAGIC.length
 const BODY_AT: number = KIND_AT + 1
 /**
- * The layout of a HELLO: oldest version, flags, nonce, the nonce of the HELLO that this one replies to (zeros for
- * none), the sender's identity as JSON. With a secret, an HMAC of all these bytes (the seal) follows.
+ * The layout of a HELLO: oldest version, flags, nonce, the nonce of the HELLO that this one replies
+ * to (zeros for none), the sender's identity as JSON. With a secret, an HMAC of all these bytes
+ * (the seal) follows.
  */
 const FLAGS_AT: number = BODY_AT + 4
 const NONCE_AT: number = FLAGS_AT + 1
@@ -57,7 +60,10 @@ export interface Hello {
   readonly nonce: Uint8Array
   /** Set if the sender dials back while a link is up: the nonce of the HELLO that made it dial. */
   readonly answers: Uint8Array | undefined
-  /** True if the sender has a secret and expects the receiver to prove that it knows the same secret. */
+  /**
+   * True if the sender has a secret and expects the receiver to prove that it knows the same
+   * secret.
+   */
   readonly isSecured: boolean
   /** The bytes of the whole message. `prove` computes its HMAC over these bytes. */
   readonly bytes: Uint8Array
@@ -100,7 +106,8 @@ export function encodeHello(
 }
 
 /**
- * True if this HELLO was made by a process that knows the secret. The HELLO may still be a replay by another process.
+ * True if this HELLO was made by a process that knows the secret. The HELLO may still be a replay
+ * by another process.
  */
 export function isSealed(hello: Hello, secret: Uint8Array): boolean {
   const end = hello.bytes.length - PROOF_BYTES
@@ -124,7 +131,8 @@ export function encodeWelcome(): Uint8Array {
 /**
  * Reads one message. The result shares no memory with `frame`.
  *
- * @throws HandshakeError for an invalid message, or if the sender and this replica have no common version.
+ * @throws HandshakeError for an invalid message, or if the sender and this replica have no common
+ *   version.
  */
 export function decodeHandshake(frame: Uint8Array, own: Versions): Handshake {
   const bytes = Buffer.from(frame)
@@ -188,7 +196,10 @@ function decodeHello(bytes: Buffer, own: Versions): Hello {
   }
 }
 
-/** Parses the identity in a HELLO. Throws if a known field has an invalid value, and ignores other fields. */
+/**
+ * Parses the identity in a HELLO. Throws if a known field has an invalid value, and ignores other
+ * fields.
+ */
 function decodeMember(text: string, oldest: number): Member {
   const raw = parseObject(text)
   const protocol = raw['protocol'] === undefined ? oldest : integerOf(raw, 'protocol', oldest)

@@ -1,6 +1,6 @@
 /**
- * One accepted socket. This side only reads it. Until `promote` is called, it delivers the frames of the handshake, and
- * afterwards those of the link. Invalid input ends only this socket.
+ * One accepted socket. This side only reads it. Until `promote` is called, it delivers the frames
+ * of the handshake, and afterwards those of the link. Invalid input ends only this socket.
  */
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
@@ -14,7 +14,9 @@ import { PARTS_VERSION, PartReader, type PartEvents } from './parts.js'
 import type { Refusal } from './transport.js'
 import { finish } from '../tls/finish.js'
 
-/** The shortest interval between two `heard` events, which report that the peer is still sending. */
+/**
+ * The shortest interval between two `heard` events, which report that the peer is still sending.
+ */
 const HEARD_EVERY_MS = 250
 
 export interface InboundEvents {
@@ -92,7 +94,8 @@ export class Inbound {
   }
 
   /**
-   * @throws HandshakeError if the socket is encrypted and its certificate is not that of a member at these addresses.
+   * @throws HandshakeError if the socket is encrypted and its certificate is not that of a member
+   *   at these addresses.
    */
   checkCertificate(peer: number | string, addresses: readonly Address[]): void {
     const socket = this.#socket
@@ -125,7 +128,10 @@ export class Inbound {
     this.#finish(detail)
   }
 
-  /** Ends the socket without an event. If `other` is given, this socket stays open until `other` has closed. */
+  /**
+   * Ends the socket without an event. If `other` is given, this socket stays open until `other` has
+   * closed.
+   */
   hangUp(other?: Socket): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -166,8 +172,9 @@ export class Inbound {
   #onEnd(reason: string): void {
     if (this.#isClosed) return
     const isTruncated = this.#reader.isInsideFrame
-    // Only a truncated handshake frame counts as invalid input. If an established link breaks inside a frame, the peer
-    // has died. A socket that sent no bytes only probed whether this replica listens.
+    // Only a truncated handshake frame counts as invalid input. If an established link breaks
+    // inside a frame, the peer has died. A socket that sent no bytes only probed whether this
+    // replica listens.
     if (this.#link === undefined && this.#hasBytes && isTruncated) {
       this.refuse('FRAME_TRUNCATED', `the connection ended inside a handshake message: ${reason}`)
     } else {

@@ -1,15 +1,15 @@
 /**
  * Dials and listens with node-ipc.
  *
- * node-ipc only opens the sockets. It must not process the data of Vivarium, because version 12.0.0, the only usable
- * one (docs/reference/installing.md):
+ * node-ipc only opens the sockets. It must not process the data of Vivarium, because version
+ * 12.0.0, the only usable one (docs/reference/installing.md):
  *
  * - sets a text encoding on every socket, also in raw mode, which destroys binary data;
  * - has one message parser per process, which the latest client or server configures for all;
  * - ignores the result of `write`, so a slow peer uses memory without limit.
  *
- * So every socket carries bytes in one direction. The side that opened the socket writes to it directly. The side that
- * accepted it reads directly, without the decoder of node-ipc.
+ * So every socket carries bytes in one direction. The side that opened the socket writes to it
+ * directly. The side that accepted it reads directly, without the decoder of node-ipc.
  */
 import { createRequire } from 'node:module'
 import { Server, type Socket } from 'node:net'
@@ -29,8 +29,8 @@ import {
 } from './socket-file.js'
 import { TransportError, realPathsIn } from './transport-error.js'
 
-// This loads the CommonJS file, which contains all dependencies. The ES module would load packages whose versions are
-// not fixed if a package manager ignores the bundled ones.
+// This loads the CommonJS file, which contains all dependencies. The ES module would load packages
+// whose versions are not fixed if a package manager ignores the bundled ones.
 const { IPCModule }: typeof NodeIpc = createRequire(import.meta.url)('node-ipc')
 
 /** The name of the client in a node-ipc instance. Each instance here has only one client. */
@@ -48,9 +48,10 @@ export interface DialEvents {
 /**
  * Opens a socket to `address`. It is for writing only.
  *
- * There is one attempt, and the caller dials again if needed. node-ipc would dial forever at a fixed interval, with a
- * timer that can neither be cancelled nor unreferenced. For TLS, the caller encrypts the socket afterwards, because
- * node-ipc's own TLS reports a connection before the peer is verified.
+ * There is one attempt, and the caller dials again if needed. node-ipc would dial forever at a
+ * fixed interval, with a timer that can neither be cancelled nor unreferenced. For TLS, the caller
+ * encrypts the socket afterwards, because node-ipc's own TLS reports a connection before the peer
+ * is verified.
  */
 export function dial(address: Address, events: DialEvents): Socket {
   const ipc = createIpc()
@@ -64,7 +65,8 @@ export function dial(address: Address, events: DialEvents): Socket {
   assert(client !== undefined, 'node-ipc must create its client synchronously')
   const { socket } = client
   let reason = 'the socket was closed'
-  // Replace node-ipc's `data` listener. A socket without a `data` listener would not report its end.
+  // Replace node-ipc's `data` listener. A socket without a `data` listener would not report its
+  // end.
   socket.removeAllListeners('data')
   socket.on('data', (bytes: Buffer) => events.unexpectedBytes(bytes))
   // The socket is closed at once, because the peer will not read the queued data.
@@ -75,13 +77,17 @@ export function dial(address: Address, events: DialEvents): Socket {
   client.on('disconnect', () => events.ended(reason))
   if (endpoint === undefined) client.on('connect', () => events.opened())
   else endpoint.onDialled(socket, () => events.opened())
-  // Socket options are set only after connecting. Before that, an option that the system lacks would make the connection fail.
+  // Socket options are set only after connecting. Before that, an option that the system lacks
+  // would make the connection fail.
   socket.prependOnceListener('connect', () => prepare(socket, address))
   return socket
 }
 
 export interface Listener {
-  /** Stops listening and deletes the socket file of this listener. The caller must close the accepted sockets. */
+  /**
+   * Stops listening and deletes the socket file of this listener. The caller must close the
+   * accepted sockets.
+   */
   close(): Promise<void>
 }
 
@@ -129,7 +135,8 @@ class IpcListener implements Listener {
   close(): Promise<void> {
     this.#file?.release()
     this.#endpoint?.close()
-    // `close` calls back only after the accepted sockets are closed too. It does not close them itself.
+    // `close` calls back only after the accepted sockets are closed too. It does not close them
+    // itself.
     return new Promise((resolve) => {
       this.#server.close(() => resolve())
     })
@@ -140,8 +147,9 @@ function bind(address: Address, onSocket: (socket: Socket) => void): Promise<Ser
   const ipc = createIpc()
   if (address.kind === 'unix') ipc.serve(address.path)
   else ipc.serveNet(address.host, address.port)
-  // node-ipc reads `maxConnections` after it has created the server and before it listens. This getter is the only way
-  // to run code between the two steps. No limit is needed here, because the transport limits unfinished handshakes.
+  // node-ipc reads `maxConnections` after it has created the server and before it listens. This
+  // getter is the only way to run code between the two steps. No limit is needed here, because the
+  // transport limits unfinished handshakes.
   Object.defineProperty(ipc.config, 'maxConnections', {
     get: () => {
       listenExclusively(ipc.server.server, address)
@@ -149,7 +157,8 @@ function bind(address: Address, onSocket: (socket: Socket) => void): Promise<Ser
     },
   })
   ipc.server.on('connect', (socket) => {
-    // node-ipc has added its listeners in this same tick of the event loop, so they have read nothing yet.
+    // node-ipc has added its listeners in this same tick of the event loop, so they have read
+    // nothing yet.
     socket.removeAllListeners('data')
     socket.removeAllListeners('message')
     prepare(socket, address)
@@ -159,8 +168,8 @@ function bind(address: Address, onSocket: (socket: Socket) => void): Promise<Ser
     ipc.server.on('start', () => resolve(ipc.server.server))
     ipc.server.on('error', (cause) => reject(listenError(address, cause)))
     ipc.server.start()
-    // This must be the first listener for connections. Then node-ipc does not install its decoder, which could not be
-    // removed later.
+    // This must be the first listener for connections. Then node-ipc does not install its decoder,
+    // which could not be removed later.
     ipc.server.server.prependListener('connection', (socket: Socket) => {
       socket.setEncoding = (): Socket => socket
     })
@@ -168,8 +177,8 @@ function bind(address: Address, onSocket: (socket: Socket) => void): Promise<Ser
 }
 
 /**
- * Listens in this process. In a worker of node:cluster, a plain `listen` would use a handle of the primary process, and
- * every connection would wait for the primary's event loop.
+ * Listens in this process. In a worker of node:cluster, a plain `listen` would use a handle of the
+ * primary process, and every connection would wait for the primary's event loop.
  */
 function listenExclusively(server: Server, address: Address): void {
   const place =
@@ -186,7 +195,10 @@ function listenExclusively(server: Server, address: Address): void {
   }
 }
 
-/** Creates an instance of node-ipc. The default instance is not used, because the application may use it. */
+/**
+ * Creates an instance of node-ipc. The default instance is not used, because the application may
+ * use it.
+ */
 function createIpc(): NodeIpc.IPCModule {
   const ipc = new IPCModule()
   ipc.config.rawBuffer = true
@@ -196,8 +208,9 @@ function createIpc(): NodeIpc.IPCModule {
   ipc.config.unlink = false
   ipc.config.stopRetrying = true
   ipc.config.maxRetries = 0
-  // node-ipc's delimiter is not set, because it would apply to every user of the module. Its default host is not set
-  // either: that setting does not work for IPv6, so each call passes a host.
+  // node-ipc's delimiter is not set, because it would apply to every user of the module. Its
+  // default host is not set either: that setting does not work for IPv6, so each call passes a
+  // host.
   return ipc
 }
 

@@ -1,6 +1,6 @@
 /**
- * The part of node-ipc 12.0.0 that the transport uses. The package has no types, and `@types/node-ipc` describes
- * another major version.
+ * The part of node-ipc 12.0.0 that the transport uses. The package has no types, and
+ * `@types/node-ipc` describes another major version.
  */
 declare module 'node-ipc' {
   import type { LookupFunction, Server as NetServer, Socket } from 'node:net'

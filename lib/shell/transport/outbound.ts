@@ -1,4 +1,6 @@
-/** One socket that was opened to a peer. This side only writes to it. The first frame is the HELLO. */
+/**
+ * One socket that was opened to a peer. This side only writes to it. The first frame is the HELLO.
+ */
 import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { assert } from '../../core/base/assert.js'
@@ -15,7 +17,9 @@ import { ID_IN_USE, type Lane } from './transport.js'
 export interface OutboundOptions {
   readonly address: Address
   readonly member: Member
-  /** Set when dialing back while a link is up: the nonce of the peer's HELLO that caused this dial. */
+  /**
+   * Set when dialing back while a link is up: the nonce of the peer's HELLO that caused this dial.
+   */
   readonly answers: Uint8Array | undefined
   /** The shared secret of the members; empty if none is configured. */
   readonly secret: Uint8Array
@@ -99,8 +103,8 @@ export class Outbound {
   }
 
   /**
-   * True if the TLS handshake has begun, and has neither succeeded nor been refused. If the socket ends in this state,
-   * the peer possibly does not use TLS.
+   * True if the TLS handshake has begun, and has neither succeeded nor been refused. If the socket
+   * ends in this state, the peer possibly does not use TLS.
    */
   get isPlainPeer(): boolean {
     return this.#isEncrypting
@@ -140,8 +144,8 @@ export class Outbound {
   }
 
   /**
-   * Ends the socket without an event. Data that the kernel has not taken by then is lost. A TLS socket first gets a
-   * short time to flush its data.
+   * Ends the socket without an event. Data that the kernel has not taken by then is lost. A TLS
+   * socket first gets a short time to flush its data.
    */
   hangUp(): void {
     if (this.#isClosed) return

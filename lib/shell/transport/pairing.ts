@@ -1,13 +1,14 @@
 /**
- * The sockets between this replica and one peer. This class dials the peer, answers the peer's dials, and makes one
- * link of two sockets that belong together. While a link exists, there is at most one attempt to make another. The
- * newest pair of sockets with valid proofs becomes the link.
+ * The sockets between this replica and one peer. This class dials the peer, answers the peer's
+ * dials, and makes one link of two sockets that belong together. While a link exists, there is at
+ * most one attempt to make another. The newest pair of sockets with valid proofs becomes the link.
  *
- * An accepted socket whose HELLO claims to be from this peer is a *candidate*. It has proved nothing yet. So this
- * replica sends its ANSWER over the socket that it opened to the peer's address, which no other process can read.
+ * An accepted socket whose HELLO claims to be from this peer is a *candidate*. It has proved
+ * nothing yet. So this replica sends its ANSWER over the socket that it opened to the peer's
+ * address, which no other process can read.
  *
- * A *guest* is a member that is not in this replica's list, but has this replica in its own. It is dialled only while
- * it asks for a link.
+ * A *guest* is a member that is not in this replica's list, but has this replica in its own. It is
+ * dialled only while it asks for a link.
  */
 import { randomInt } from 'node:crypto'
 import createDebug from 'debug'
@@ -29,8 +30,8 @@ const log = createDebug('vivarium:transport')
 const DIAL_DELAY_MIN_MS = 20
 const DIAL_DELAY_MAX_MS = 1000
 /**
- * The delay between two dials, as a fraction of the time since the last stable link ended. So a peer that returns soon
- * is found quickly, and dialing one that stays away costs little.
+ * The delay between two dials, as a fraction of the time since the last stable link ended. So a
+ * peer that returns soon is found quickly, and dialing one that stays away costs little.
  */
 const DIAL_DELAY_PART = 0.1
 /** After a link that has lasted this long, dialing begins with the shortest delay again. */
@@ -61,7 +62,10 @@ export interface PairingContext {
 export interface GuestEvents {
   /** The guest has proved its identity. Called just before its link comes up. */
   proved(): void
-  /** The guest (an unlisted member) has no link and no pending handshake, so its `Pairing` has closed itself. */
+  /**
+   * The guest (an unlisted member) has no link and no pending handshake, so its `Pairing` has
+   * closed itself.
+   */
   gone(): void
 }
 
@@ -71,7 +75,10 @@ interface Attempt {
   /** The identity of this replica in the HELLO that it has sent. */
   readonly member: Member
   readonly timer: NodeJS.Timeout
-  /** The accepted socket of the pair. It is set when that socket has sent a valid proof and got WELCOME. */
+  /**
+   * The accepted socket of the pair. It is set when that socket has sent a valid proof and got
+   * WELCOME.
+   */
   partner: Inbound | undefined
 }
 
@@ -81,7 +88,10 @@ export class Pairing {
   #addresses: readonly Address[]
   #dials = 0
   readonly #context: PairingContext
-  /** Set if the peer is a guest: it is not in the list of peers, and is dialled only after it has dialled here. */
+  /**
+   * Set if the peer is a guest: it is not in the list of peers, and is dialled only after it has
+   * dialled here.
+   */
   #guest: GuestEvents | undefined
   readonly #candidates = new Set<Inbound>()
   #attempt: Attempt | undefined
@@ -92,11 +102,15 @@ export class Pairing {
   #dialedAtMs = -Infinity
   /** The time at which the last stable link (see `STABLE_MS`) ended. */
   #goneSinceMs: number = performance.now()
-  /** True if TLS is optional and the last attempt broke off in the TLS handshake. The next one is without TLS. */
+  /**
+   * True if TLS is optional and the last attempt broke off in the TLS handshake. The next one is
+   * without TLS.
+   */
   #isPlainNext = false
   /**
-   * The secret for the next dial of each address, unless a HELLO of the peer shows which one it has. With a single rotation of
-   * the secrets for all addresses, the right address could get the wrong secret each time.
+   * The secret for the next dial of each address, unless a HELLO of the peer shows which one it
+   * has. With a single rotation of the secrets for all addresses, the right address could get the
+   * wrong secret each time.
    */
   readonly #secrets = new Map<string, Uint8Array>()
   #isClosed = false
@@ -120,7 +134,10 @@ export class Pairing {
     return this.#addresses
   }
 
-  /** Begins to dial a configured peer. Do not call it for a guest (an unlisted member), which must dial first. */
+  /**
+   * Begins to dial a configured peer. Do not call it for a guest (an unlisted member), which must
+   * dial first.
+   */
   start(): void {
     this.#scheduleDial(0)
   }
@@ -159,8 +176,9 @@ export class Pairing {
   onHello(inbound: Inbound, hello: Hello): void {
     const attempt = this.#attempt
     if (this.#link !== undefined && hello.answers !== undefined) {
-      // While a link is up, `hello.answers` must be the nonce of this replica's current dial. Otherwise a third process
-      // could send a HELLO to both members and make them replace their link again and again.
+      // While a link is up, `hello.answers` must be the nonce of this replica's current dial.
+      // Otherwise a third process could send a HELLO to both members and make them replace their
+      // link again and again.
       const isOurs = attempt !== undefined && isSame(hello.answers, attempt.outbound.nonce)
       if (!isOurs)
         return inbound.refuse(
@@ -170,7 +188,8 @@ export class Pairing {
     }
     this.#candidates.add(inbound)
     if (attempt === undefined) {
-      // The peer is reachable, so this replica dials at once, or after the shortest delay since the last dial.
+      // The peer is reachable, so this replica dials at once, or after the shortest delay since the
+      // last dial.
       this.#scheduleDial(this.#dialedAtMs + DIAL_DELAY_MIN_MS - performance.now())
     } else if (attempt.outbound.isOpen && attempt.partner === undefined) {
       this.#answer(attempt.outbound, inbound)
@@ -183,8 +202,9 @@ export class Pairing {
       attempt?.partner === undefined &&
       attempt?.outbound.isOpen === true &&
       isSame(answer.nonce, attempt.outbound.nonce)
-    // An unexpected ANSWER may be for an earlier dial, whose end the peer has not noticed yet. It may also be a replay,
-    // with the nonce of a closed socket. Either is ignored, and the handshake timeout of the socket keeps running.
+    // An unexpected ANSWER may be for an earlier dial, whose end the peer has not noticed yet. It
+    // may also be a replay, with the nonce of a closed socket. Either is ignored, and the handshake
+    // timeout of the socket keeps running.
     if (!isMeant) return this.#onStrayAnswer(inbound)
     const expected = prove(inbound.secret, hello.bytes, attempt.outbound.hello)
     if (!isSame(answer.proof, expected)) {
@@ -215,18 +235,19 @@ export class Pairing {
   }
 
   #linkUp(attempt: Attempt, inbound: Inbound, hello: Hello): void {
-    // Start over if this replica's database id has changed since its HELLO. Otherwise the peer would keep the old id.
+    // Start over if this replica's database id has changed since its HELLO. Otherwise the peer
+    // would keep the old id.
     if (attempt.member.databaseId !== this.#context.identity().databaseId)
       return this.#failAttempt("this replica's database id changed during the handshake")
-    // End the old link before `inbound` leaves `#candidates`. A guest's pairing closes itself as soon as it has neither
-    // a link nor a candidate.
+    // End the old link before `inbound` leaves `#candidates`. A guest's pairing closes itself as
+    // soon as it has neither a link nor a candidate.
     this.#link?.end('the peer made a newer link')
     this.#guest?.proved()
     clearTimeout(attempt.timer)
     this.#attempt = undefined
     this.#candidates.delete(inbound)
-    // The other accepted sockets are older than this pair, or come from other processes. If one of them was a newer
-    // attempt of the peer after all, the peer dials again.
+    // The other accepted sockets are older than this pair, or come from other processes. If one of
+    // them was a newer attempt of the peer after all, the peer dials again.
     this.#dropCandidates()
     assert(
       !this.#isClosed && !inbound.isClosed,
@@ -336,15 +357,17 @@ export class Pairing {
     )
   }
 
-  /** Refuses an accepted socket and closes the socket to the peer too, so that the peer notices it. */
+  /**
+   * Refuses an accepted socket and closes the socket to the peer too, so that the peer notices it.
+   */
   #refuse(inbound: Inbound, refusal: Refusal, detail: string): void {
     inbound.refuse(refusal, detail)
     this.#failAttempt(detail)
   }
 
   /**
-   * Refuses a *twin*, a process that uses the id of a linked member, and tells it why. Instances (option `discover`) detect twins
-   * by themselves.
+   * Refuses a *twin*, a process that uses the id of a linked member, and tells it why. Instances
+   * (option `discover`) detect twins by themselves.
    */
   #refuseTwin(inbound: Inbound, { protocol, service }: Member): void {
     if (service !== undefined) return
@@ -352,7 +375,10 @@ export class Pairing {
     inbound.refuse('ID_IN_USE', detail, protocol >= ID_IN_USE_VERSION ? ID_IN_USE : undefined)
   }
 
-  /** The process at the peer's address has kept its link. So a candidate from another process uses a duplicate id. */
+  /**
+   * The process at the peer's address has kept its link. So a candidate from another process uses a
+   * duplicate id.
+   */
   #refuseTwins({ peer }: SocketLink): void {
     for (const candidate of this.#candidates) {
       const member = candidate.hello?.member ?? peer
@@ -370,7 +396,8 @@ export class Pairing {
     log('no link to peer %d: %s', this.#id, reason)
     this.#endAttempt()
     if (this.#link !== undefined && outbound.wasOpened) this.#refuseTwins(this.#link)
-    // Drop a guest's accepted sockets, so that a replayed HELLO causes only one dial. A real guest dials again.
+    // Drop a guest's accepted sockets, so that a replayed HELLO causes only one dial. A real guest
+    // dials again.
     if (this.#guest !== undefined) this.#dropCandidates()
     this.#redial()
   }
@@ -391,7 +418,10 @@ export class Pairing {
     this.#candidates.clear()
   }
 
-  /** True if this replica should dial: a listed peer has no link, or an accepted socket waits for an ANSWER. */
+  /**
+   * True if this replica should dial: a listed peer has no link, or an accepted socket waits for an
+   * ANSWER.
+   */
   #isWanted(): boolean {
     const isMissed = this.#link === undefined && this.#guest === undefined
     return !this.#isClosed && (isMissed || this.#candidates.size > 0)
@@ -408,8 +438,8 @@ export class Pairing {
     if (!this.#isWanted()) return this.#endIfGone()
     const goneMs = performance.now() - this.#goneSinceMs
     const delayMs = Math.max(DIAL_DELAY_MIN_MS, goneMs * DIAL_DELAY_PART)
-    // The delay is random. Otherwise two members that failed at the same time could fail again and again in the same
-    // way.
+    // The delay is random. Otherwise two members that failed at the same time could fail again and
+    // again in the same way.
     this.#scheduleDial(Math.min(delayMs, DIAL_DELAY_MAX_MS) * (randomInt(50, 101) / 100))
   }
 

@@ -1,7 +1,7 @@
 /**
- * The stream of bytes on a link from protocol version 4 on. Frames are split into parts, so that frames of several lanes
- * (priority classes: transport.ts) can be interleaved. Each part has a checksum, because TCP's own checksum misses some flipped
- * bits.
+ * The stream of bytes on a link from protocol version 4 on. Frames are split into parts, so that
+ * frames of several lanes (priority classes: transport.ts) can be interleaved. Each part has a
+ * checksum, because TCP's own checksum misses some flipped bits.
  *
  * A part has a header of three numbers of four bytes each, and its content:
  *
@@ -26,11 +26,13 @@ export const PART_HEADER_BYTES = 12
 export const LANES = 4
 
 /**
- * This value in the header's lane field marks a part as a *receipt*, an acknowledgement for flow control. The part contains the
- * number of bytes that were received since the last receipt.
+ * This value in the header's lane field marks a part as a *receipt*, an acknowledgement for flow
+ * control. The part contains the number of bytes that were received since the last receipt.
  */
 const RECEIPT = 0x0f
-/** A receipt that the other side answers at once with a receipt of its own, as a keep-alive check. */
+/**
+ * A receipt that the other side answers at once with a receipt of its own, as a keep-alive check.
+ */
 const QUESTION = 0x0e
 const HAS_MORE = 0x80
 const RECEIPT_BYTES = 4
@@ -73,7 +75,10 @@ export function sealPart(part: Part, lane: number, hasMore: boolean, number: num
   writeHeader(part, hasMore ? lane | HAS_MORE : lane, number)
 }
 
-/** Returns a part that acknowledges `bytes` received bytes. With `asks`, the other side must answer it. */
+/**
+ * Returns a part that acknowledges `bytes` received bytes. With `asks`, the other side must answer
+ * it.
+ */
 export function receiptOf(bytes: number, number: number, asks: boolean = false): Part {
   const content = Buffer.allocUnsafe(RECEIPT_BYTES)
   content.writeUInt32BE(bytes)
@@ -108,8 +113,9 @@ function newPart(): Buffer {
 }
 
 /**
- * The buffer in which parts are joined. All `PartReader`s of a thread can share it, because each reader delivers its
- * frame before another reader runs. A new buffer for each frame would cause more full garbage collections.
+ * The buffer in which parts are joined. All `PartReader`s of a thread can share it, because each
+ * reader delivers its frame before another reader runs. A new buffer for each frame would cause
+ * more full garbage collections.
  */
 let scratch: Buffer | undefined
 const SCRATCH_BYTES = 2 * 1024 * 1024
@@ -130,7 +136,10 @@ function hasParts(parts: readonly Uint8Array[]): boolean {
 export interface PartEvents {
   /** A frame is complete. Its bytes are valid only during the call. */
   frame(frame: Uint8Array): void
-  /** Reports newly arrived bytes, not counting the peer's acknowledgements. Called at most once per chunk. */
+  /**
+   * Reports newly arrived bytes, not counting the peer's acknowledgements. Called at most once per
+   * chunk.
+   */
   received(bytes: number): void
   /**
    * The other side acknowledges this many more bytes.
@@ -142,7 +151,10 @@ export interface PartEvents {
   asked(): void
 }
 
-/** Reassembles frames from the parts of one stream. Checks the length, lane and checksum of each part. */
+/**
+ * Reassembles frames from the parts of one stream. Checks the length, lane and checksum of each
+ * part.
+ */
 export class PartReader {
   readonly #frameBytesMax: number
   readonly #events: PartEvents
@@ -150,8 +162,8 @@ export class PartReader {
   #partial: Buffer = newPart()
   #partialLength = 0
   /**
-   * The received parts of an incomplete frame, for each lane. A part refers to the chunk in which it arrived, without a
-   * copy.
+   * The received parts of an incomplete frame, for each lane. A part refers to the chunk in which
+   * it arrived, without a copy.
    */
   readonly #begun: Uint8Array[][] = Array.from({ length: LANES }, () => [])
   /** The buffers to which `#begun` may refer. They are freed when no frame is incomplete. */
@@ -178,8 +190,8 @@ export class PartReader {
   }
 
   /**
-   * Delivers the frames that `chunk` completes, in order. Do not use the chunk after this call: its buffer
-   * may be freed.
+   * Delivers the frames that `chunk` completes, in order. Do not use the chunk after this call: its
+   * buffer may be freed.
    *
    * @returns The length of the chunk.
    * @throws FrameError for data that no correct peer sends. The reader is stopped then.
@@ -197,7 +209,8 @@ export class PartReader {
   /** Frees a buffer whose parts were read, as soon as no incomplete frame can refer to it. */
   #release({ buffer, length }: Uint8Array): void {
     if (length < PART_BYTES || length !== buffer.byteLength) return
-    // Frames of several lanes may overlap without end. The garbage collector then frees the buffers.
+    // Frames of several lanes may overlap without end. The garbage collector then frees the
+    // buffers.
     if (this.#held.length >= HELD_BUFFERS_MAX) this.#held = []
     this.#held.push(buffer as ArrayBuffer)
     this.#freeHeld()
@@ -208,7 +221,10 @@ export class PartReader {
     for (const buffer of this.#held.splice(0)) free(buffer)
   }
 
-  /** Reads the part that begins at `offset`, or the rest of an incomplete one. Returns the offset of the next part. */
+  /**
+   * Reads the part that begins at `offset`, or the rest of an incomplete one. Returns the offset of
+   * the next part.
+   */
   #next(chunk: Uint8Array, offset: number): number {
     if (this.#partialLength > 0 || chunk.length - offset < PART_HEADER_BYTES)
       return this.#gather(chunk, offset)
@@ -271,8 +287,8 @@ export class PartReader {
 
   #collect(lane: number, content: Uint8Array, hasMore: boolean): void {
     const begun = this.#begun[lane]
-    // Only the last part of a frame may be short. Otherwise many tiny parts could use much more memory than their
-    // content.
+    // Only the last part of a frame may be short. Otherwise many tiny parts could use much more
+    // memory than their content.
     if (begun === undefined || (hasMore && content.length < PART_BYTES)) {
       throw this.#fail(
         'FRAME_DAMAGED',

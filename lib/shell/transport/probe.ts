@@ -1,12 +1,13 @@
 /**
- * Asks an instance (option `discover`) for its node descriptor, its description of itself, on the port of its links. A probe is
- * one question and one answer on a socket of its own:
+ * Asks an instance (option `discover`) for its node descriptor, its description of itself, on the
+ * port of its links. A probe is one question and one answer on a socket of its own:
  *
  *   QUESTION    a nonce, and the asker's address and incarnation key as JSON
  *   DESCRIPTOR  the node descriptor as JSON
  *
- * Both end with an HMAC keyed with the secret, which for the descriptor also covers the nonce. So a recorded descriptor proves
- * nothing later, and a recorded question only makes the instance probe its original sender once.
+ * Both end with an HMAC keyed with the secret, which for the descriptor also covers the nonce. So a
+ * recorded descriptor proves nothing later, and a recorded question only makes the instance probe
+ * its original sender once.
  */
 import { createHmac, randomBytes } from 'node:crypto'
 import { connect } from 'node:net'
@@ -46,7 +47,8 @@ export function isQuestion(frame: Uint8Array): boolean {
 /**
  * Reads a question.
  *
- * @param secrets  The accepted secrets. The answer's HMAC is made with the one that the asker has used.
+ * @param secrets The accepted secrets. The answer's HMAC is made with the one that the asker has
+ *   used.
  * @throws HandshakeError if the question is invalid, or its HMAC was made with another secret.
  */
 export function readQuestion(
@@ -69,7 +71,10 @@ export function readQuestion(
   }
 }
 
-/** Never rejects. `isUnanswered` is true if the other side took the question and hung up, as it does for another secret. */
+/**
+ * Never rejects. `isUnanswered` is true if the other side took the question and hung up, as it does
+ * for another secret.
+ */
 export function probe(
   text: string,
   options: ProbeOptions,
@@ -152,7 +157,10 @@ function sealOf(body: Uint8Array, secret: Uint8Array, purpose: string): Uint8Arr
   return createHmac('sha256', secret).update(`vivarium ${purpose}`).update(body).digest()
 }
 
-/** The text that the HMAC of an answer covers besides the node descriptor. It is part of the wire format. */
+/**
+ * The text that the HMAC of an answer covers besides the node descriptor. It is part of the wire
+ * format.
+ */
 function answerPurpose(nonce: Buffer): string {
   return `card ${nonce.toString('hex')}`
 }

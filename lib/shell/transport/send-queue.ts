@@ -1,9 +1,10 @@
 /**
  * Queues frames for one socket and writes them as soon as possible. The queue has a limit.
  *
- * Until `enableParts` is called, frames are sent whole and in order. Afterwards they are sent in parts, and only as fast as the
- * network carries them. The lanes (priority classes) are interleaved part by part, so that short frames do not wait for long ones. But a
- * frame waits for every older one of an earlier lane, as `Lane` (transport.ts) requires.
+ * Until `enableParts` is called, frames are sent whole and in order. Afterwards they are sent in
+ * parts, and only as fast as the network carries them. The lanes (priority classes) are interleaved
+ * part by part, so that short frames do not wait for long ones. But a frame waits for every older
+ * one of an earlier lane, as `Lane` (transport.ts) requires.
  */
 import { assert } from '../../core/base/assert.js'
 import { Fifo } from '../../core/base/fifo.js'
@@ -23,7 +24,10 @@ export interface Sink {
   write(bytes: Uint8Array): unknown
 }
 
-/** A keep-alive message, which is sent as a receipt (parts.ts). The other side replies to a `question` with an `answer`. */
+/**
+ * A keep-alive message, which is sent as a receipt (parts.ts). The other side replies to a
+ * `question` with an `answer`.
+ */
 export type KeepAlive = 'question' | 'answer'
 
 interface Held {
@@ -41,8 +45,9 @@ interface Queue {
   readonly lane: number
   readonly held: Fifo<Held>
   /**
-   * The bytes that this lane has sent, for fair queueing. The lane with the fewest is next. When an empty lane gets a frame, its count is
-   * raised to that of the lane that sent last, so that idle time earns no extra share.
+   * The bytes that this lane has sent, for fair queueing. The lane with the fewest is next. When an
+   * empty lane gets a frame, its count is raised to that of the lane that sent last, so that idle
+   * time earns no extra share.
    */
   servedBytes: number
 }
@@ -79,7 +84,9 @@ export class SendQueue {
     return this.#heldBytes + this.#socket.writableLength
   }
 
-  /** From now on, splits frames into checksummed parts (parts.ts) and limits the bytes in transit. */
+  /**
+   * From now on, splits frames into checksummed parts (parts.ts) and limits the bytes in transit.
+   */
   enableParts(): void {
     this.#window = new SendWindow()
   }
@@ -100,8 +107,8 @@ export class SendQueue {
     this.#frames += 1
     const held = { number: this.#frames, isSplit, parts, written: 0 }
     this.#hold(isSplit ? lane : 0, held)
-    // Write now, not at the end of the event loop's tick. This replica blocks on its own disk next, and the peer can
-    // write to its disk meanwhile.
+    // Write now, not at the end of the event loop's tick. This replica blocks on its own disk next,
+    // and the peer can write to its disk meanwhile.
     this.#flush()
     return true
   }
@@ -132,8 +139,8 @@ export class SendQueue {
   }
 
   /**
-   * Writes the queued data as far as possible, because the last messages often contain the reason why the link closes.
-   * Drops the rest and writes nothing more.
+   * Writes the queued data as far as possible, because the last messages often contain the reason
+   * why the link closes. Drops the rest and writes nothing more.
    */
   stop(): void {
     if (!this.#socket.destroyed) this.#flush()
@@ -153,8 +160,9 @@ export class SendQueue {
     if (this.#isStopped) return
     const isDue = this.#unreportedBytes >= RECEIPT_BYTES_MIN || this.#keepAlive !== undefined
     if (this.#heldBytes === 0 && !isDue) return
-    // While the kernel takes no more data, frames wait here until `drain` calls this method again. `writableNeedDrain`
-    // alone is not enough: it stays true until the next tick even if the kernel has taken everything.
+    // While the kernel takes no more data, frames wait here until `drain` calls this method again.
+    // `writableNeedDrain` alone is not enough: it stays true until the next tick even if the kernel
+    // has taken everything.
     if (this.#socket.writableNeedDrain && this.#socket.writableLength > 0) return
     // While the socket is corked, it collects all writes for one system call.
     this.#socket.cork()

@@ -1,8 +1,9 @@
 /**
- * Finds links whose other end has gone without closing its sockets. Zab notices that only between a leader and its
- * learners, and TCP's keep-alive does not notice a process that hangs.
+ * Finds links whose other end has gone without closing its sockets. Zab notices that only between a
+ * leader and its learners, and TCP's keep-alive does not notice a process that hangs.
  *
- * The watch counts checks and not time. So a pause of this process or of the whole machine counts as one check.
+ * The watch counts checks and not time. So a pause of this process or of the whole machine counts
+ * as one check.
  */
 
 const CHECK_MS = 2000

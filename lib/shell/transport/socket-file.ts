@@ -1,17 +1,18 @@
 /**
- * The file of a Unix socket. This class creates it without replacing the socket of another listener, and deletes only
- * its own.
+ * The file of a Unix socket. This class creates it without replacing the socket of another
+ * listener, and deletes only its own.
  *
- * node-ipc would delete any file at the path (`unlink: true`), also the socket of a living process. And when a listener
- * closes, Node.js deletes the file that is at the path at that time. So the listener gets a temporary name, and then
- * the real one by `link`, which never replaces a file. At the end, Node.js deletes the temporary name, and this class
- * the real one.
+ * node-ipc would delete any file at the path (`unlink: true`), also the socket of a living process.
+ * And when a listener closes, Node.js deletes the file that is at the path at that time. So the
+ * listener gets a temporary name, and then the real one by `link`, which never replaces a file. At
+ * the end, Node.js deletes the temporary name, and this class the real one.
  *
- * The mode of a new socket depends on the umask, and may allow all users to connect. So the temporary name is in a
- * directory that only this user can enter. The socket gets its final mode before it gets the real name.
+ * The mode of a new socket depends on the umask, and may allow all users to connect. So the
+ * temporary name is in a directory that only this user can enter. The socket gets its final mode
+ * before it gets the real name.
  *
- * Some file systems refuse `link` for sockets (gVisor), and some `chmod` (a Mac's folder in a container). There the socket
- * is renamed, and keeps its mode if that lets no other user connect.
+ * Some file systems refuse `link` for sockets (gVisor), and some `chmod` (a Mac's folder in a
+ * container). There the socket is renamed, and keeps its mode if that lets no other user connect.
  */
 import { chmodSync, lchownSync, lstatSync, mkdtempSync, statSync } from 'node:fs'
 import type { Stats } from 'node:fs'
@@ -38,15 +39,16 @@ const OTHERS_WRITE = 0o002
 const OTHERS_ENTER = 0o001
 
 /**
- * Creates a private directory beside `path`, and returns a temporary socket path inside that directory.
+ * Creates a private directory beside `path`, and returns a temporary socket path inside that
+ * directory.
  *
  * @throws TransportError `PATH_TOO_LONG` if the temporary path would be too long for a socket.
  * @throws TransportError `LISTEN_FAILED` if the directory cannot be created.
  */
 export function temporaryName(path: string): string {
   const prefix = `${dirname(path)}/.`
-  // The returned path is 3 bytes longer than the path checked here. It still fits: the check allows 100 bytes, and all
-  // systems accept 103.
+  // The returned path is 3 bytes longer than the path checked here. It still fits: the check allows
+  // 100 bytes, and all systems accept 103.
   checkSocketPath(`${prefix}12345`)
   try {
     return join(mkdtempSync(prefix), 's')
@@ -61,18 +63,20 @@ export function removeTemporary(name: string): void {
 }
 
 /**
- * Makes `path` free for a new socket. Deletes the file of a socket without a listener. Resolves when there is no file
- * at `path`.
+ * Makes `path` free for a new socket. Deletes the file of a socket without a listener. Resolves
+ * when there is no file at `path`.
  *
  * @throws TransportError `SLOT_TAKEN` if a process answers.
- * @throws TransportError `NOT_A_SOCKET` if `path` is another kind of file, even a symbolic link to a socket.
- * @throws TransportError `LISTEN_FAILED` if it is unclear whether a process listens, or the file cannot be deleted.
+ * @throws TransportError `NOT_A_SOCKET` if `path` is another kind of file, even a symbolic link to
+ *   a socket.
+ * @throws TransportError `LISTEN_FAILED` if it is unclear whether a process listens, or the file
+ *   cannot be deleted.
  */
 export async function clearSocketPath(path: string): Promise<void> {
   const found = statOf(path)
   if (found === undefined) return
-  // The kind of the file is checked before connecting. On Linux, a regular file refuses a connection in the same way as
-  // a socket without a listener.
+  // The kind of the file is checked before connecting. On Linux, a regular file refuses a
+  // connection in the same way as a socket without a listener.
   if (!isSocketFile(found))
     throw new TransportError('NOT_A_SOCKET', `${path} exists and is not a socket`)
   const code = await probeSocket(path)
@@ -88,8 +92,8 @@ export class SocketFile {
   readonly #own: Stats
 
   /**
-   * Gives the socket at `temporary` its real name. Only the socket's owner and the members of `group`, if given, can
-   * connect.
+   * Gives the socket at `temporary` its real name. Only the socket's owner and the members of
+   * `group`, if given, can connect.
    *
    * @throws TransportError `SLOT_TAKEN` if another listener has taken `path` first.
    * @throws TransportError `LISTEN_FAILED` for any other error of the file system.
@@ -139,7 +143,8 @@ function giveName(socket: string, path: string): void {
     linkSync(socket, path)
   } catch (cause) {
     if (!isUnsupported(cause)) throw cause
-    // Another file could appear between these two calls. The lock of a slot excludes that for the sockets of a directory.
+    // Another file could appear between these two calls. The lock of a slot excludes that for the
+    // sockets of a directory.
     if (statOf(path) !== undefined) throw Object.assign(new Error('EEXIST'), { code: 'EEXIST' })
     renameSync(socket, path)
   }
@@ -149,7 +154,10 @@ function isUnsupported(error: unknown): boolean {
   return UNSUPPORTED.includes(codeOf(error) ?? '')
 }
 
-/** Returns the advice for an error that says that a file system has no sockets; otherwise the empty string. */
+/**
+ * Returns the advice for an error that says that a file system has no sockets; otherwise the empty
+ * string.
+ */
 export function socketAdviceOn(error: unknown): string {
   return isUnsupported(error)
     ? '. Its file system does not support Unix sockets: use a local one, such as a volume of the container'
@@ -157,8 +165,9 @@ export function socketAdviceOn(error: unknown): string {
 }
 
 /**
- * Deletes the file of a socket without a listener. Another process may have put its own socket at `path` since the
- * probe. So the file is first moved aside, and is put back if it is not the probed file.
+ * Deletes the file of a socket without a listener. Another process may have put its own socket at
+ * `path` since the probe. So the file is first moved aside, and is put back if it is not the probed
+ * file.
  */
 function removeStale(path: string, probed: Stats): void {
   const aside = temporaryName(path)
@@ -182,8 +191,8 @@ function putBack(aside: string, path: string): void {
   try {
     giveName(aside, path)
   } catch (cause) {
-    // EEXIST: a third process has created its socket at the path. The process whose socket was moved has lost the path
-    // to that third process.
+    // EEXIST: a third process has created its socket at the path. The process whose socket was
+    // moved has lost the path to that third process.
     if (codeOf(cause) !== 'EEXIST') {
       throw new TransportError(
         'LISTEN_FAILED',
@@ -207,8 +216,8 @@ function statOf(path: string): Stats | undefined {
 }
 
 /**
- * True if both are the same file. Inode numbers are used again, so the modification time is compared too. Renaming and
- * chmod do not change it.
+ * True if both are the same file. Inode numbers are used again, so the modification time is
+ * compared too. Renaming and chmod do not change it.
  */
 function isSameFile(left: Stats, right: Stats): boolean {
   return left.ino === right.ino && left.dev === right.dev && left.mtimeMs === right.mtimeMs

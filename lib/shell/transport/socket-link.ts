@@ -38,7 +38,8 @@ export class SocketLink implements Link {
     this.outbound = options.outbound
     this.#options = options
     if (this.version >= PARTS_VERSION) this.outbound.enableParts()
-    // A peer without an address shares this directory. Its sockets close when it exits, and it cannot be moved.
+    // A peer without an address shares this directory. Its sockets close when it exits, and it
+    // cannot be moved.
     if (this.version >= QUESTION_VERSION && this.peer.address !== undefined) {
       this.#silence = new SilenceWatch({
         quiet: () => this.outbound.keepAlive('question'),
@@ -90,8 +91,8 @@ export class SocketLink implements Link {
   }
 
   /**
-   * Closes both sockets. The inbound one stays open until the last frames are sent, because the peer stops reading as
-   * soon as either socket closes.
+   * Closes both sockets. The inbound one stays open until the last frames are sent, because the
+   * peer stops reading as soon as either socket closes.
    */
   #hangUp(): void {
     this.#silence?.stop()

@@ -1,6 +1,7 @@
 /**
- * Links over Unix sockets and TCP. This class has the parts that do not belong to a single peer: the listener, the
- * accepted sockets that are still in their handshake, the count of refusals, and the shutdown.
+ * Links over Unix sockets and TCP. This class has the parts that do not belong to a single peer:
+ * the listener, the accepted sockets that are still in their handshake, the count of refusals, and
+ * the shutdown.
  */
 import type { Socket } from 'node:net'
 import createDebug from 'debug'
@@ -28,14 +29,17 @@ import { isQuestion, probe, readQuestion } from './probe.js'
 
 const log = createDebug('vivarium:transport')
 
-/** The maximum number of accepted sockets in their handshake. If there is one more, the oldest is closed. */
+/**
+ * The maximum number of accepted sockets in their handshake. If there is one more, the oldest is
+ * closed.
+ */
 export const UNPROVEN_SOCKETS_MAX = 64
 const HANDSHAKE_TIMEOUT_MS = 5000
 
 export interface SocketTransportOptions {
   /**
-   * Returns the identity of this replica. Called at each handshake, because the identity changes when a replica joins a
-   * cluster. Only the id is constant.
+   * Returns the identity of this replica. Called at each handshake, because the identity changes
+   * when a replica joins a cluster. Only the id is constant.
    */
   readonly identity: () => Member
   /** `unix:/path` or `tcp://host:port`. The directory of a Unix socket must exist. */
@@ -48,24 +52,29 @@ export interface SocketTransportOptions {
   readonly secret?: Uint8Array | undefined
   /** Other encodings of `secret`, and those of a second secret. A link may use any of them. */
   readonly otherSecrets?: readonly Uint8Array[] | undefined
-  /** Encrypts all links over TCP, and both sides must show certificates for their hosts. Needs `ca`. */
+  /**
+   * Encrypts all links over TCP, and both sides must show certificates for their hosts. Needs `ca`.
+   */
   readonly tls?: CheckedTls | undefined
   /** If set, all members show certificates for this name instead of their own hosts. */
   readonly commonHost?: string | undefined
-  /** Even without a secret or TLS, allows a TCP listener that other machines can reach, and `guests` over TCP. */
+  /**
+   * Even without a secret or TLS, allows a TCP listener that other machines can reach, and `guests`
+   * over TCP.
+   */
   readonly insecure?: boolean | undefined
   /**
-   * The host's policy. Called when the peer has proved its identity. Returns a reason to refuse the peer; `undefined`
-   * to accept it.
+   * The host's policy. Called when the peer has proved its identity. Returns a reason to refuse the
+   * peer; `undefined` to accept it.
    */
   readonly accept: (peer: Member) => string | undefined
   /**
-   * The host's policy for members that are not in `peers`. Returns the address at which to dial such a member back;
-   * `undefined` to refuse it. Default: all are refused.
+   * The host's policy for members that are not in `peers`. Returns the address at which to dial
+   * such a member back; `undefined` to refuse it. Default: all are refused.
    *
-   * `member` is not authenticated yet. With a secret, it was at least written by a process that knows the secret.
-   * Without a secret, TLS or `insecure`, only Unix sockets are dialled back. Derive the socket path from the replica id
-   * then, because `member.address` may be forged.
+   * `member` is not authenticated yet. With a secret, it was at least written by a process that
+   * knows the secret. Without a secret, TLS or `insecure`, only Unix sockets are dialled back.
+   * Derive the socket path from the replica id then, because `member.address` may be forged.
    */
   readonly guests?: ((member: Member) => string | undefined) | undefined
   readonly frameBytesMax?: number | undefined
@@ -85,7 +94,10 @@ export class SocketTransport implements Transport {
   readonly #provedHosts = new Set<string>()
   #guests: Guests | undefined
   #context: PairingContext | undefined
-  /** The accepted sockets that are still in their handshake, oldest first. A socket is removed when its link is up. */
+  /**
+   * The accepted sockets that are still in their handshake, oldest first. A socket is removed when
+   * its link is up.
+   */
   readonly #unproven = new Set<Inbound>()
   readonly #probes = new Set<Socket>()
   /** The secret of the last answer to a probe, by address. Only `otherSecrets` are recorded. */
@@ -94,16 +106,20 @@ export class SocketTransport implements Transport {
   readonly #sockets = new Set<Socket>()
   #events: TransportEvents | undefined
   #listening: Promise<Listener> | undefined
-  /** Resolves when the listeners that `listenAgain` has replaced are closed. Each waits for the sockets that it has accepted. */
+  /**
+   * Resolves when the listeners that `listenAgain` has replaced are closed. Each waits for the
+   * sockets that it has accepted.
+   */
   #formerListeners: Promise<unknown> | undefined
   #closing: Promise<void> | undefined
   #linkNumber = 0
   #refusals = 0
 
   /**
-   * @throws TransportError `BAD_ADDRESS` or `PATH_TOO_LONG` if `listen` or the address of a peer is invalid.
-   * @throws TransportError `INSECURE_LISTENER` if other machines could connect without a secret or TLS, and `insecure`
-   *   is not set.
+   * @throws TransportError `BAD_ADDRESS` or `PATH_TOO_LONG` if `listen` or the address of a peer is
+   *   invalid.
+   * @throws TransportError `INSECURE_LISTENER` if other machines could connect without a secret or
+   *   TLS, and `insecure` is not set.
    */
   constructor(options: SocketTransportOptions) {
     this.#options = options
@@ -143,8 +159,9 @@ export class SocketTransport implements Transport {
   }
 
   /**
-   * If TLS is required, records the hosts of all members. A certificate for one of these hosts admits a guest (an
-   * unlisted member) without a secret. The own host is included, because other processes of this machine may join too.
+   * If TLS is required, records the hosts of all members. A certificate for one of these hosts
+   * admits a guest (an unlisted member) without a secret. The own host is included, because other
+   * processes of this machine may join too.
    */
   #proveHosts(listed: readonly Address[]): void {
     if (!isEncrypted(this.#options)) return
@@ -155,7 +172,10 @@ export class SocketTransport implements Transport {
     }
   }
 
-  /** Tries each accepted secret, and with `allowPlain` also plain TCP, while the other side hangs up. */
+  /**
+   * Tries each accepted secret, and with `allowPlain` also plain TCP, while the other side hangs
+   * up.
+   */
   async probe(text: string): Promise<ProbeResult> {
     const { address = '', incarnationKey } = this.#options.identity()
     const onSocket = (socket: Socket): void => {
@@ -165,7 +185,8 @@ export class SocketTransport implements Transport {
     }
     const own = this.#credentials
     let last: ProbeResult = { failure: 'this replica closes' }
-    // The secret that worked last time comes first, so that the other side does not count a refusal for each probe.
+    // The secret that worked last time comes first, so that the other side does not count a refusal
+    // for each probe.
     const answered = this.#answeredSecrets.get(text)
     const secrets = answered ? new Set([answered, ...this.#secrets]) : this.#secrets
     this.#answeredSecrets.delete(text)
@@ -243,12 +264,14 @@ export class SocketTransport implements Transport {
   }
 
   async #close(): Promise<void> {
-    // Yield first, so that no event fires during the call of `close`, and `#closing` is set for `start` to see.
+    // Yield first, so that no event fires during the call of `close`, and `#closing` is set for
+    // `start` to see.
     await Promise.resolve()
     for (const pairing of this.#pairings.values()) pairing.close('this replica closes')
     this.#guests?.close('this replica closes')
     for (const socket of this.#probes) socket.destroy()
-    // Unfinished handshakes end before the next `await`, because a HELLO during that wait could add another guest.
+    // Unfinished handshakes end before the next `await`, because a HELLO during that wait could add
+    // another guest.
     for (const inbound of this.#unproven) inbound.hangUp()
     const listener = await this.#listening?.catch(() => undefined)
     // The sockets of links are not closed here. They close after their last frames.
@@ -289,8 +312,8 @@ export class SocketTransport implements Transport {
   /** Receives an accepted socket. If TLS is used, it is already encrypted. */
   #receive(socket: Socket): void {
     if (this.#closing !== undefined) return void socket.destroy()
-    // At the limit, the oldest unfinished handshake is closed, because a real peer finishes quickly. So idle sockets
-    // cannot lock peers out.
+    // At the limit, the oldest unfinished handshake is closed, because a real peer finishes
+    // quickly. So idle sockets cannot lock peers out.
     const [oldest] = this.#unproven
     if (oldest !== undefined && this.#unproven.size >= UNPROVEN_SOCKETS_MAX) {
       oldest.refuse(
@@ -379,8 +402,9 @@ export class SocketTransport implements Transport {
   }
 
   /**
-   * Returns the secret with which the HELLO's HMAC was made. Throws if only one side has a secret, or if it is another one. This comes
-   * before a guest is admitted, so that other processes cannot make this replica dial an address or use memory.
+   * Returns the secret with which the HELLO's HMAC was made. Throws if only one side has a secret,
+   * or if it is another one. This comes before a guest is admitted, so that other processes cannot
+   * make this replica dial an address or use memory.
    */
   #secretOf(hello: Hello): Uint8Array {
     const isSecured = this.#secret.length > 0

@@ -1,4 +1,7 @@
-/** The error class of the transports. In its messages, `/proc/self/fd/N` is replaced by the real path. */
+/**
+ * The error class of the transports. In its messages, `/proc/self/fd/N` is replaced by the real
+ * path.
+ */
 import { readlinkSync } from 'node:fs'
 
 export type TransportErrorCode =
@@ -19,7 +22,10 @@ export type TransportErrorCode =
   /** `close` was called before `start` had finished. */
   | 'CLOSED'
 
-/** Thrown when a transport cannot be created or started. Callers check `code`. `message` explains what to do. */
+/**
+ * Thrown when a transport cannot be created or started. Callers check `code`. `message` explains
+ * what to do.
+ */
 export class TransportError extends Error {
   override readonly name = 'TransportError'
   readonly code: TransportErrorCode
@@ -31,8 +37,8 @@ export class TransportError extends Error {
 }
 
 /**
- * A socket may be reached through an open descriptor of its directory. Replaces the path of such a descriptor by the
- * real path.
+ * A socket may be reached through an open descriptor of its directory. Replaces the path of such a
+ * descriptor by the real path.
  */
 export function realPathsIn(text: string): string {
   return text.replaceAll(/\/proc\/self\/fd\/\d+/g, (name) => {

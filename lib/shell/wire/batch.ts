@@ -39,7 +39,9 @@ export class BatchWriter<M> {
     this.#format.write(this.#writer, message)
   }
 
-  /** Returns the batch and begins the next one. The bytes are valid until the next message is added. */
+  /**
+   * Returns the batch and begins the next one. The bytes are valid until the next message is added.
+   */
   take(): Uint8Array {
     const writer = this.#writer
     const end = writer.at

@@ -1,7 +1,7 @@
 /**
- * Defines a format once for both directions: encoder and decoder follow from one list of fields, which the compiler
- * checks against the type. Txns, requests and znodes are often read in large numbers. So they have faster, hand-written
- * codecs.
+ * Defines a format once for both directions: encoder and decoder follow from one list of fields,
+ * which the compiler checks against the type. Txns, requests and znodes are often read in large
+ * numbers. So they have faster, hand-written codecs.
  */
 import { codeOf, fieldsOf, listOf, optionalOf, unexpected, wordOf } from './field.js'
 import type { Packable } from './pack.js'
@@ -12,7 +12,10 @@ export interface Codec<T> {
   readonly decode: (value: unknown) => T
 }
 
-/** How a field is written and read. A plain function is the decoder, and the value is then written unchanged. */
+/**
+ * How a field is written and read. A plain function is the decoder, and the value is then written
+ * unchanged.
+ */
 export type Field<T> = Codec<T> | ([T] extends [Packable] ? (value: unknown) => T : never)
 
 /** The fields of `T` in their order on the wire. */
@@ -26,7 +29,10 @@ export type Variants<T extends { readonly kind: string }> = {
   ]
 }
 
-/** A field and its name, with the value type erased. The compiler has already checked that type through `Fields<T>`. */
+/**
+ * A field and its name, with the value type erased. The compiler has already checked that type
+ * through `Fields<T>`.
+ */
 interface NamedField {
   readonly name: string
   readonly field: AnyField
@@ -93,8 +99,8 @@ export function word<T>(words: readonly T[]): Codec<T> {
 }
 
 /**
- * One object of each decoded type. V8 drops a hidden class that has no live object, and then deoptimizes all code that reads
- * such objects.
+ * One object of each decoded type. V8 drops a hidden class that has no live object, and then
+ * deoptimizes all code that reads such objects.
  */
 const samples: object[] = []
 

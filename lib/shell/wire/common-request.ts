@@ -1,6 +1,7 @@
 /**
- * Writes and reads lists of requests field by field. This covers the most common requests: create, setData, delete and
- * multi of a session without identities. All others are left to request.ts, which defines the same format.
+ * Writes and reads lists of requests field by field. This covers the most common requests: create,
+ * setData, delete and multi of a session without identities. All others are left to request.ts,
+ * which defines the same format.
  */
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
 import type {

@@ -1,5 +1,6 @@
 /**
- * Encodes log entries: a zxid and the txn's bytes. `Entry.registration` is derived from the txn, so it is not stored.
+ * Encodes log entries: a zxid and the txn's bytes. `Entry.registration` is derived from the txn, so
+ * it is not stored.
  */
 import type { Zxid } from '../../core/protocol/zxid.js'
 import type { Txn } from '../../core/tree/txn.js'

@@ -1,5 +1,6 @@
 /**
- * Decodes the fields of messages: each function turns `unknown` into one kind of field or throws `WireError`.
+ * Decodes the fields of messages: each function turns `unknown` into one kind of field or throws
+ * `WireError`.
  *
  * Only type, range and size are checked, not whether the value fits the state of the ensemble.
  */
@@ -97,7 +98,8 @@ export function uint32Of(value: unknown): number {
 }
 
 /**
- * A signed 32-bit integer, such as a znode's version: −1 means any version, and an overflow makes a version negative.
+ * A signed 32-bit integer, such as a znode's version: −1 means any version, and an overflow makes a
+ * version negative.
  */
 export function int32Of(value: unknown): number {
   if (!Number.isInteger(value)) throw unexpected('an int32', value)
@@ -107,7 +109,8 @@ export function int32Of(value: unknown): number {
 }
 
 /**
- * An access control list: one array with three items per entry. Like ZooKeeper, this accepts any int32 as permissions.
+ * An access control list: one array with three items per entry. Like ZooKeeper, this accepts any
+ * int32 as permissions.
  */
 export function aclOf(value: unknown): Acl[] {
   const acl = askedAclOf(value)
@@ -115,7 +118,10 @@ export function aclOf(value: unknown): Acl[] {
   return acl
 }
 
-/** The ACL of a request. It may be empty here. The leader then refuses the request with an error code. */
+/**
+ * The ACL of a request. It may be empty here. The leader then refuses the request with an error
+ * code.
+ */
 export function askedAclOf(value: unknown): Acl[] {
   if (!Array.isArray(value)) throw unexpected('an ACL', value)
   if (value.length % 3 !== 0 || value.length > 3 * ACL_ENTRIES_MAX) {
@@ -200,7 +206,9 @@ export function dataOf(value: unknown, copy: Part = copyOf): Uint8Array | undefi
   return copy(bytes, 0, bytes.length)
 }
 
-/** Returns a byte string without copying it, so the result shares the memory of the decoded input. */
+/**
+ * Returns a byte string without copying it, so the result shares the memory of the decoded input.
+ */
 export function bytesOf(value: unknown): Uint8Array {
   if (!isBytes(value)) throw unexpected('bytes', value)
   return value

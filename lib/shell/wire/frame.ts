@@ -1,7 +1,8 @@
 /**
- * Frames on a byte stream: a length of four bytes, big endian, then that many bytes. Every handshake begins with
- * frames. A link to a member of protocol version 3 keeps using frames afterwards. The reader gets data from untrusted
- * peers: it checks a length before it allocates memory.
+ * Frames on a byte stream: a length of four bytes, big endian, then that many bytes. Every
+ * handshake begins with frames. A link to a member of protocol version 3 keeps using frames
+ * afterwards. The reader gets data from untrusted peers: it checks a length before it allocates
+ * memory.
  */
 import { assert } from '../../core/base/assert.js'
 
@@ -30,8 +31,8 @@ export function writeFrameHeader(target: Uint8Array, offset: number, length: num
 }
 
 /**
- * Finds the frames in the chunks of one stream. A frame inside one chunk is a view of that chunk. A frame that spans
- * several chunks is copied into its own memory.
+ * Finds the frames in the chunks of one stream. A frame inside one chunk is a view of that chunk. A
+ * frame that spans several chunks is copied into its own memory.
  */
 export class FrameReader {
   /** Largest length accepted, in bytes. */
@@ -62,8 +63,8 @@ export class FrameReader {
   }
 
   /**
-   * Delivers every frame that `chunk` completes, in order. Returns the number of bytes consumed: the whole chunk,
-   * unless the reader was stopped. A frame is valid only during the call.
+   * Delivers every frame that `chunk` completes, in order. Returns the number of bytes consumed:
+   * the whole chunk, unless the reader was stopped. A frame is valid only during the call.
    *
    * Throws `FrameError` for a length of 0 or above `frameBytesMax`. The reader is stopped then.
    */

@@ -1,4 +1,7 @@
-/** Codecs for the values that identify a session's opening request, a replica's start, a process, and the voters. */
+/**
+ * Codecs for the values that identify a session's opening request, a replica's start, a process,
+ * and the voters.
+ */
 import type { Incarnation, ProcessIdentity } from '../../core/protocol/member.js'
 import type { SessionOrigin } from '../../core/protocol/request.js'
 import type { Registry, RegistryRow } from '../../core/zab/entry.js'
@@ -41,7 +44,10 @@ const VOTERS: Codec<readonly RegistryRow[]> = list(
   VOTERS_MAX,
 )
 
-/** A registry is encoded as `[asOf, voters]`. After the first change of the voters, `voterIds` is a third field. */
+/**
+ * A registry is encoded as `[asOf, voters]`. After the first change of the voters, `voterIds` is a
+ * third field.
+ */
 export const REGISTRY: Codec<Registry> = {
   encode: ({ asOf, voters, voterIds }) => {
     const fields = [asOf, VOTERS.encode(voters)]

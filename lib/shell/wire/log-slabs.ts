@@ -1,10 +1,11 @@
 /**
- * Allocates the memory for the log's txns in slabs: buffers that many txns share. With the whole log in ordinary slabs
- * (slab.ts), one burst of writes would cost a process 30 to 40 MiB for the rest of its life, because `malloc` keeps freed
- * memory.
+ * Allocates the memory for the log's txns in slabs: buffers that many txns share. With the whole
+ * log in ordinary slabs (slab.ts), one burst of writes would cost a process 30 to 40 MiB for the
+ * rest of its life, because `malloc` keeps freed memory.
  *
- * V8 maps a growable `SharedArrayBuffer` itself, and unmaps it when it is garbage. Its views are as quick to decode as
- * ordinary ones, unlike those of a resizable buffer (memory/mapped.ts). No other thread gets these buffers.
+ * V8 maps a growable `SharedArrayBuffer` itself, and unmaps it when it is garbage. Its views are as
+ * quick to decode as ordinary ones, unlike those of a resizable buffer (memory/mapped.ts). No other
+ * thread gets these buffers.
  */
 import { Slabs, copyInto, viewOf } from './slab.js'
 import type { Part } from './slab.js'
@@ -12,22 +13,37 @@ import type { Part } from './slab.js'
 export const MAPPED_SLAB_BYTES: number = 256 * 1024
 /** A larger txn gets an ordinary buffer of its own, which the tree can keep without a copy. */
 export const MAPPED_TXN_BYTES_MAX: number = MAPPED_SLAB_BYTES / 8
-/** V8 does not count mapped slabs, however many are garbage. So it is asked for a full collection after this many bytes. */
+/**
+ * V8 does not count mapped slabs, however many are garbage. So it is asked for a full collection
+ * after this many bytes.
+ */
 export const UNCOUNTED_BYTES: number = 32 * 1024 * 1024
-/** If no full collection has finished after this many bytes, ordinary slabs are used instead. V8 counts those. */
+/**
+ * If no full collection has finished after this many bytes, ordinary slabs are used instead. V8
+ * counts those.
+ */
 export const UNCOUNTED_BYTES_MAX: number = 2 * UNCOUNTED_BYTES
-/** If the tree has more data than this, all slabs are ordinary: the limit on the state leaves no memory for uncounted garbage. */
+/**
+ * If the tree has more data than this, all slabs are ordinary: the limit on the state leaves no
+ * memory for uncounted garbage.
+ */
 export const TREE_DATA_BYTES_MAX: number = 16 * 1024 * 1024
 
 let mappedBytes = 0
 
-/** The size of all slabs that this thread has ever mapped. It includes those that were collected since. */
+/**
+ * The size of all slabs that this thread has ever mapped. It includes those that were collected
+ * since.
+ */
 export function everMappedBytes(): number {
   return mappedBytes
 }
 
 export class LogSlabs {
-  /** The bytes of data in the tree of this thread's replica. In a thread without a replica, all slabs are ordinary. */
+  /**
+   * The bytes of data in the tree of this thread's replica. In a thread without a replica, all
+   * slabs are ordinary.
+   */
   treeDataBytes: number = Infinity
   /** Asks V8 for a full collection. Only a replica's thread has it. */
   askForCollection: (() => void) | undefined

@@ -1,9 +1,9 @@
 /**
- * Converts messages between members to frames and back. A frame holds the messages that are sent to one peer together,
- * in order.
+ * Converts messages between members to frames and back. A frame holds the messages that are sent to
+ * one peer together, in order.
  *
- * Decoding any bytes gives messages whose fields all have valid types and ranges, or a `WireError`, which ends the
- * peer's link. The meaning of a message is not checked here.
+ * Decoding any bytes gives messages whose fields all have valid types and ranges, or a `WireError`,
+ * which ends the peer's link. The meaning of a message is not checked here.
  */
 import { Buffer } from 'node:buffer'
 import { assert } from '../../core/base/assert.js'
@@ -76,8 +76,8 @@ const OTHER = union<Exclude<Message, { readonly kind: 'forward' | 'snapNodes' }>
 })
 
 /**
- * A frame ends once it reaches this many bytes, so that the receiver can start on its messages while later frames are
- * still on their way.
+ * A frame ends once it reaches this many bytes, so that the receiver can start on its messages
+ * while later frames are still on their way.
  */
 const FRAME_BYTES_WANTED = 512 * 1024
 
@@ -86,8 +86,8 @@ const [ACK] = ZAB_MESSAGES.ack
 const [COMMIT] = ZAB_MESSAGES.commit
 
 /**
- * Encodes a message. Large and frequent kinds are written field by field, for speed. The flag `isLarge` of a `forward`
- * message is not sent.
+ * Encodes a message. Large and frequent kinds are written field by field, for speed. The flag
+ * `isLarge` of a `forward` message is not sent.
  */
 function write(to: Writer, message: Message): void {
   if (message.kind === 'proposal') {
@@ -128,7 +128,10 @@ const FRAME: BatchFormat<Message> = { write, read }
 const writer = new BatchWriter(FRAME)
 const slabs = new Slabs()
 
-/** Encodes the messages as one frame. `encodeFrames` limits the size of frames; this function does not. */
+/**
+ * Encodes the messages as one frame. `encodeFrames` limits the size of frames; this function does
+ * not.
+ */
 export function encodeMessages(messages: readonly Message[]): Uint8Array {
   writer.reset()
   for (const message of messages) writer.add(message)
@@ -136,8 +139,8 @@ export function encodeMessages(messages: readonly Message[]): Uint8Array {
 }
 
 /**
- * Encodes the messages as frames of moderate size, in order. A `proposal` or `forward` message that is too large for
- * one frame is split into several messages.
+ * Encodes the messages as frames of moderate size, in order. A `proposal` or `forward` message that
+ * is too large for one frame is split into several messages.
  */
 export function encodeFrames(messages: readonly Message[]): Uint8Array[] {
   const frames: Uint8Array[] = []
@@ -165,7 +168,9 @@ function halvesOf<T>(items: readonly T[]): readonly (readonly T[])[] {
   return [items.slice(0, middle), items.slice(middle)]
 }
 
-/** Splits a message into two that together have the same meaning; `undefined` if that is impossible. */
+/**
+ * Splits a message into two that together have the same meaning; `undefined` if that is impossible.
+ */
 function halvesOfOne(message: Message | undefined): readonly (readonly Message[])[] | undefined {
   if (message?.kind === 'forward' && message.requests.length > 1)
     return halvesOf(message.requests).map((requests) => [{ kind: 'forward', requests }])

@@ -1,6 +1,6 @@
 /**
- * Decodes and checks the JSON of a probe (transport/probe.ts): its sender, and the node descriptor in the answer. Unknown fields
- * are ignored, so that a later release can add some.
+ * Decodes and checks the JSON of a probe (transport/probe.ts): its sender, and the node descriptor
+ * in the answer. Unknown fields are ignored, so that a later release can add some.
  */
 import { DESCRIPTOR_ADDRESSES_MAX } from '../../core/protocol/descriptor.js'
 import type { NodeDescriptor } from '../../core/protocol/descriptor.js'

@@ -1,11 +1,12 @@
 /**
- * MessagePack by msgpackr, restricted to arrays with a fixed order of fields: no records and no extension types.
+ * MessagePack by msgpackr, restricted to arrays with a fixed order of fields: no records and no
+ * extension types.
  *
- * The whole thread shares the encoder's buffer, and each call uses it from its beginning. So results are copied at
- * once.
+ * The whole thread shares the encoder's buffer, and each call uses it from its beginning. So
+ * results are copied at once.
  *
- * `msgpackr/pack` does not load msgpackr's native addon. The addon returns strings as slices of longer strings. Such
- * slices are slow as `Map` keys, and the tree uses decoded paths as keys.
+ * `msgpackr/pack` does not load msgpackr's native addon. The addon returns strings as slices of
+ * longer strings. Such slices are slow as `Map` keys, and the tree uses decoded paths as keys.
  */
 import { Buffer } from 'node:buffer'
 import { RESET_BUFFER_MODE, Packr, addExtension } from 'msgpackr/pack'
@@ -23,8 +24,8 @@ export type Packable =
   | Uint8Array
   | readonly Packable[]
 
-// msgpackr recognizes bytes by `instanceof Uint8Array`. Under jsdom the global class is not Node's own, so a
-// Buffer would be written as an object.
+// msgpackr recognizes bytes by `instanceof Uint8Array`. Under jsdom the global class is not Node's
+// own, so a Buffer would be written as an object.
 const NodeBytes: unknown = Object.getPrototypeOf(Buffer)
 if (typeof NodeBytes === 'function' && NodeBytes !== Uint8Array) {
   addExtension({
@@ -36,7 +37,10 @@ if (typeof NodeBytes === 'function' && NodeBytes !== Uint8Array) {
 
 const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true, moreTypes: false })
 
-/** Encodes a value into the encoder's own buffer. The result is valid until the next value is encoded. */
+/**
+ * Encodes a value into the encoder's own buffer. The result is valid until the next value is
+ * encoded.
+ */
 export function packTemporary(value: Packable): Uint8Array {
   return packr.pack(value, RESET_BUFFER_MODE)
 }
@@ -59,7 +63,8 @@ export function unpack(bytes: Uint8Array): unknown {
 /** Decodes a value that `endOfValue` has checked. */
 export function unpackPart(bytes: Uint8Array, start: number, end: number): unknown {
   try {
-    // msgpackr adds a property to its argument. On `bytes` itself, that would slow all other code that reads them.
+    // msgpackr adds a property to its argument. On `bytes` itself, that would slow all other code
+    // that reads them.
     return packr.unpack(viewOf(bytes, start, end))
   } catch (error) {
     throw new WireError('the bytes cannot be decoded as MessagePack', { cause: error })

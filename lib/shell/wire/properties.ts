@@ -1,6 +1,6 @@
 /**
- * The format of a znode's ACL and retention (its TTL or container flag) in requests, txns and snapshots. Most znodes have the
- * defaults.
+ * The format of a znode's ACL and retention (its TTL or container flag) in requests, txns and
+ * snapshots. Most znodes have the defaults.
  */
 import { OPEN_ACL } from '../../core/protocol/acl.js'
 import type { ZnodeProperties } from '../../core/protocol/request.js'
@@ -45,13 +45,18 @@ export function readProperties<T extends ZnodeProperties>(
   return withProperties(create, [acl, retention], 0, decodeAcl)
 }
 
-/** Appends the ACL and the retention to the fields of a create, if either differs from the default. */
+/**
+ * Appends the ACL and the retention to the fields of a create, if either differs from the default.
+ */
 export function addProperties(fields: Packable[], { acl, retention }: ZnodeProperties): Packable[] {
   if (acl !== undefined || retention !== undefined) fields.push(acl && encodeAcl(acl), retention)
   return fields
 }
 
-/** Checks that an encoded create has `count` fields, or two more for ACL and retention, and returns the fields. */
+/**
+ * Checks that an encoded create has `count` fields, or two more for ACL and retention, and returns
+ * the fields.
+ */
 export function createFieldsOf(value: unknown, count: number): Fields {
   const isPlain = Array.isArray(value) && value.length === count
   return fieldsOf(value, isPlain ? count : count + FIELDS)
@@ -72,7 +77,10 @@ export function withProperties<T extends ZnodeProperties>(
   return Object.assign(create, { acl, retention })
 }
 
-/** Encodes a znode's ACL, ACL version and retention as one snapshot field; `undefined` if all are the defaults. */
+/**
+ * Encodes a znode's ACL, ACL version and retention as one snapshot field; `undefined` if all are
+ * the defaults.
+ */
 export function encodeRecordProperties({
   acl,
   aversion = 0,

@@ -1,9 +1,11 @@
 /**
- * Reads MessagePack values one by one from untrusted bytes. Txns, requests and znodes are read this way, because it makes
- * no arrays of fields and passes over the bytes only once. A value that has no fast path here is checked (shape.ts)
- * and decoded by msgpackr. So both ways accept the same values.
+ * Reads MessagePack values one by one from untrusted bytes. Txns, requests and znodes are read this
+ * way, because it makes no arrays of fields and passes over the bytes only once. A value that has
+ * no fast path here is checked (shape.ts) and decoded by msgpackr. So both ways accept the same
+ * values.
  *
- * Each method throws `WireError` if the value is incomplete, has a forbidden shape, or has another type than asked for.
+ * Each method throws `WireError` if the value is incomplete, has a forbidden shape, or has another
+ * type than asked for.
  */
 import { REQUEST_BYTES_MAX } from '../../core/base/limits.js'
 import { booleanOf, dataOf, finiteOf, pathOf, unexpected } from './field.js'
@@ -14,9 +16,15 @@ import type { Part } from './slab.js'
 import * as token from './token.js'
 import { WireError } from './wire-error.js'
 
-/** For a longer path, a call into Node is faster than a loop. Paths with non-ASCII characters are left to msgpackr. */
+/**
+ * For a longer path, a call into Node is faster than a loop. Paths with non-ASCII characters are
+ * left to msgpackr.
+ */
 const LOOPED_BYTES_MAX = 40
-/** Reused arrays for the character codes of a path: one for each length, because resizing an array is slow. */
+/**
+ * Reused arrays for the character codes of a path: one for each length, because resizing an array
+ * is slow.
+ */
 const unitsByLength: number[][] = []
 
 export class Reader {
@@ -44,12 +52,17 @@ export class Reader {
     return count
   }
 
-  /** If the next value is an array of `count` items, at most 15, reads its header and returns true. */
+  /**
+   * If the next value is an array of `count` items, at most 15, reads its header and returns true.
+   */
   takesArray(count: number): boolean {
     return this.#takes(token.SHORT_ARRAY + count)
   }
 
-  /** If the next value is an array of `count` items that begins with `code`, reads up to its second item. */
+  /**
+   * If the next value is an array of `count` items that begins with `code`, reads up to its second
+   * item.
+   */
   takesVariant(code: number, count: number): boolean {
     const { bytes, at } = this
     if (bytes[at] !== token.SHORT_ARRAY + count || bytes[at + 1] !== code) return false
@@ -109,7 +122,9 @@ export class Reader {
     return String.fromCharCode.apply(undefined, units)
   }
 
-  /** Reads the data of a znode; `undefined` if it has none. `part` takes the data out of the bytes. */
+  /**
+   * Reads the data of a znode; `undefined` if it has none. `part` takes the data out of the bytes.
+   */
   data(part: Part): Uint8Array | undefined {
     if (this.takesNil()) return undefined
     const begin = this.#skipBytes()

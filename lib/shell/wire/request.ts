@@ -107,7 +107,10 @@ function identityOf(value: unknown): Identity {
   return { scheme: nameOf(fields[0]), id: nameOf(fields[1]) }
 }
 
-/** Rejects a timeout that is out of range. If it got into a txn, every leader would fail on that session. */
+/**
+ * Rejects a timeout that is out of range. If it got into a txn, every leader would fail on that
+ * session.
+ */
 function timeoutOf(value: unknown): number {
   const timeoutMs = countOf(value)
   if (timeoutMs < 1 || timeoutMs > SESSION_TIMEOUT_MS_LIMIT)

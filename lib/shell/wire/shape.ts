@@ -1,22 +1,30 @@
 /**
- * Checks untrusted bytes before they are decoded. They must be exactly one complete MessagePack value made of nil,
- * booleans, numbers, strings, byte strings and arrays, and not nested too deeply.
+ * Checks untrusted bytes before they are decoded. They must be exactly one complete MessagePack
+ * value made of nil, booleans, numbers, strings, byte strings and arrays, and not nested too
+ * deeply.
  *
- * The decoder alone is not safe. Its extension types cannot be switched off. So a peer could make it create regular
- * expressions, errors, typed arrays or compiled record definitions. Deep nesting overflows its stack, and 64-bit
- * integers become bigint. The formats of this library use none of these, so all are refused here.
+ * The decoder alone is not safe. Its extension types cannot be switched off. So a peer could make
+ * it create regular expressions, errors, typed arrays or compiled record definitions. Deep nesting
+ * overflows its stack, and 64-bit integers become bigint. The formats of this library use none of
+ * these, so all are refused here.
  */
 import { WireError } from './wire-error.js'
 
-/** Maximum nesting of arrays. Valid messages need 9 levels at most, for a stat in a multi's outcome in a snapshot. */
+/**
+ * Maximum nesting of arrays. Valid messages need 9 levels at most, for a stat in a multi's outcome
+ * in a snapshot.
+ */
 const DEPTH_MAX = 16
 
-/** Number of items left on each level of nesting. Only one check runs at a time, so all can share this array. */
+/**
+ * Number of items left on each level of nesting. Only one check runs at a time, so all can share
+ * this array.
+ */
 const pending = new Uint32Array(DEPTH_MAX + 1)
 
 /**
- * Number of bytes that follow the first byte of a value, for the first bytes 0xc0 … 0xd3. −1: such a value is refused,
- * or handled by other code.
+ * Number of bytes that follow the first byte of a value, for the first bytes 0xc0 … 0xd3. −1: such
+ * a value is refused, or handled by other code.
  */
 const FIXED: readonly number[] = [
   // nil, never used, false, true
@@ -51,12 +59,16 @@ export function arrayAt(
   const lengthBytes = token < 0xa0 ? 0 : token === 0xdc ? 2 : 4
   const count = token < 0xa0 ? token & 0x0f : readLength(bytes, position + 1, lengthBytes)
   const first = position + 1 + lengthBytes
-  // Each item takes at least one byte. So reject an array that claims more items than there are bytes left.
+  // Each item takes at least one byte. So reject an array that claims more items than there are
+  // bytes left.
   if (count > bytes.length - first) throw new WireError('a MessagePack array is incomplete')
   return { count, first }
 }
 
-/** Returns the position after the value at `begin`. Throws `WireError` unless the value has an allowed shape. */
+/**
+ * Returns the position after the value at `begin`. Throws `WireError` unless the value has an
+ * allowed shape.
+ */
 export function endOfValue(bytes: Uint8Array, begin: number): number {
   const end = bytes.length
   let position = begin
@@ -90,7 +102,10 @@ function isArray(token: number): boolean {
   return (token >= 0x90 && token < 0xa0) || token === 0xdc || token === 0xdd
 }
 
-/** Returns the position after a value that is not an array. `token` is the value's first byte, already read. */
+/**
+ * Returns the position after a value that is not an array. `token` is the value's first byte,
+ * already read.
+ */
 function skip(bytes: Uint8Array, token: number, position: number): number {
   if (token >= 0xa0 && token < 0xc0) return position + (token & 0x1f)
   const lengthBytes = lengthBytesOf(token)

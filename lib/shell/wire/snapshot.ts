@@ -1,8 +1,9 @@
 /**
- * Encodes snapshots: batches of znodes, and the tail with everything else. The format is the same on disk, between
- * members and for Views. So a change here changes the disk format, as for txns.
+ * Encodes snapshots: batches of znodes, and the tail with everything else. The format is the same
+ * on disk, between members and for Views. So a change here changes the disk format, as for txns.
  *
- * A batch is one flat array with the fields of all znodes. That takes half the time of an array per znode.
+ * A batch is one flat array with the fields of all znodes. That takes half the time of an array per
+ * znode.
  */
 import { REQUESTS_PER_SESSION_MAX } from '../../core/base/limits.js'
 import type {

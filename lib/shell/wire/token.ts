@@ -1,4 +1,6 @@
-/** The first bytes of MessagePack values. A short array or text has its length added to the token. */
+/**
+ * The first bytes of MessagePack values. A short array or text has its length added to the token.
+ */
 export const SHORT_ARRAY = 0x90
 export const SHORT_TEXT = 0xa0
 export const NIL = 0xc0

@@ -1,7 +1,7 @@
 /**
- * Writes MessagePack values one by one into a buffer that it reuses. Txns, requests and znodes are written this way,
- * because msgpackr would need an array of fields for each of them. The bytes equal those of msgpackr, which
- * encodes every value that has no fast path here.
+ * Writes MessagePack values one by one into a buffer that it reuses. Txns, requests and znodes are
+ * written this way, because msgpackr would need an array of fields for each of them. The bytes
+ * equal those of msgpackr, which encodes every value that has no fast path here.
  */
 import { packTemporary } from './pack.js'
 import type { Packable } from './pack.js'
@@ -23,7 +23,10 @@ export class Writer {
   #view = new DataView(this.#bytes.buffer)
   #buffer = Buffer.from(this.#bytes.buffer)
 
-  /** Returns the bytes from `begin` to `at`, and starts again at 0. They are valid until the next write. */
+  /**
+   * Returns the bytes from `begin` to `at`, and starts again at 0. They are valid until the next
+   * write.
+   */
   take(begin = 0): Uint8Array {
     const taken = viewOf(this.#bytes, begin, this.at)
     this.at = 0

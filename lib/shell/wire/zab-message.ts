@@ -18,7 +18,10 @@ const ENTRIES: Codec<readonly Entry<Txn>[]> = {
   decode: (value) => checkProposed(list(ENTRY).decode(value)),
 }
 
-/** Returns the entries of a proposal. @throws WireError unless there is at least one, and their zxids ascend. */
+/**
+ * Returns the entries of a proposal. @throws WireError unless there is at least one, and their
+ * zxids ascend.
+ */
 export function checkProposed(entries: readonly Entry<Txn>[]): readonly Entry<Txn>[] {
   if (entries.length === 0) throw unexpected('at least one log entry in a proposal', 0)
   let previous = 0

@@ -1,4 +1,6 @@
-/** Runs one seeded random program on two builds, and returns what a program can observe differently. */
+/**
+ * Runs one seeded random program on two builds, and returns what a program can observe differently.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { Random } from '../../../lib/core/base/random.js'
 import type { Build } from '../../system/releases/builds.js'

@@ -1,4 +1,7 @@
-/** The steps of a random program that run callbacks: jobs of queues, holders of locks, and schedules. */
+/**
+ * The steps of a random program that run callbacks: jobs of queues, holders of locks, and
+ * schedules.
+ */
 import type { QueueItem } from '../../../lib/recipes/index.js'
 import type { Coordinator } from '../../../lib/index.js'
 import { outcomeOf } from './step.js'

@@ -1,6 +1,7 @@
 /**
- * `npm run long -- compare [--seeds 30] [--first 1] [--stage simulated|replica|client] [--older COMMIT] [--newer COMMIT]`: runs
- * random programs on the last release and on this build. Ends with 1 if they differ in a way that known.ts does not list.
+ * `npm run long -- compare [--seeds 30] [--first 1] [--stage simulated|replica|client] [--older
+ * COMMIT] [--newer COMMIT]`: runs random programs on the last release and on this build. Ends with
+ * 1 if they differ in a way that known.ts does not list.
  */
 import { inspect, parseArgs } from 'node:util'
 import { TODAY, releasedBuilds } from '../../system/releases/builds.js'

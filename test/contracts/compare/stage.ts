@@ -1,4 +1,7 @@
-/** Opens one build of the library for a program of the comparison: in virtual time, as a real replica, or as a real client. */
+/**
+ * Opens one build of the library for a program of the comparison: in virtual time, as a real
+ * replica, or as a real client.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

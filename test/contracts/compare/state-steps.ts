@@ -1,4 +1,7 @@
-/** The steps of a random program that read and write shared state, often several times without `await`. */
+/**
+ * The steps of a random program that read and write shared state, often several times without
+ * `await`.
+ */
 import type { Call, Step } from './step.js'
 
 const HOUR_MS = 3_600_000
@@ -14,8 +17,9 @@ async function rounds(step: Step, call: () => Call, ...looks: Call[]) {
 }
 
 /**
- * Any other request of the session lets later writes overtake a store's `update`. In real time, the background work of an
- * earlier step sends such requests at unpredictable moments, in every release.
+ * Any other request of the session lets later writes overtake a store's `update`. In real time, the
+ * background work of an earlier step sends such requests at unpredictable moments, in every
+ * release.
  */
 function splitAfterUpdates(calls: Call[]): Call[][] {
   const groups: Call[][] = [[]]
@@ -90,7 +94,10 @@ export async function settings(step: Step): Promise<void> {
   await listening.stop()
 }
 
-/** Each call has a name of its own, because a release that refuses the change has another state afterwards. */
+/**
+ * Each call has a name of its own, because a release that refuses the change has another state
+ * afterwards.
+ */
 export async function changedArgument(step: Step): Promise<void> {
   const { shared } = step.stage
   const own = shared.store<{ n: number }>(step.name)
@@ -197,7 +204,10 @@ export async function topic(step: Step): Promise<void> {
   await running.stop()
 }
 
-/** A write of one recipe and then one of another, without `await`. A watch shows the order in which they take effect. */
+/**
+ * A write of one recipe and then one of another, without `await`. A watch shows the order in which
+ * they take effect.
+ */
 export async function acrossRecipes(step: Step): Promise<void> {
   const { shared } = step.stage
   const [own, news] = [shared.store<number>(step.name), shared.topic<number>(step.name)]
@@ -227,7 +237,10 @@ export async function expiry(step: Step): Promise<void> {
   }
 }
 
-/** A value that another version of the program has stored, and that this one refuses. The store is idle between the reads. */
+/**
+ * A value that another version of the program has stored, and that this one refuses. The store is
+ * idle between the reads.
+ */
 export async function invalidValue(step: Step): Promise<void> {
   if (!step.stage.isVirtual) return
   const { shared, recipes } = step.stage

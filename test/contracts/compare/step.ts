@@ -14,7 +14,10 @@ export class Step {
   /** What `onError` of `open` has received for this step's name. */
   readonly errors: string[] = []
   readonly stage: Stage
-  /** Draw from it only in code that does not depend on timing, or the two builds would run different programs. */
+  /**
+   * Draw from it only in code that does not depend on timing, or the two builds would run different
+   * programs.
+   */
   readonly random: Random
   /** A name for recipes that no other step uses. */
   readonly name: string
@@ -43,7 +46,10 @@ export class Step {
     return caller.run(`${this.name} ${name}`, run)
   }
 
-  /** Returns a callback that records whether it always runs in the context in which this method was called. */
+  /**
+   * Returns a callback that records whether it always runs in the context in which this method was
+   * called.
+   */
   watched<Args extends unknown[], T>(
     label: string,
     callback: (...args: Args) => T,

@@ -1,4 +1,6 @@
-/** Counts the work that all simulated processes do during a call. Only one count can run at a time. */
+/**
+ * Counts the work that all simulated processes do during a call. Only one count can run at a time.
+ */
 import { Namespace } from '../../../lib/app/session/calls/namespace.js'
 import { Session } from '../../../lib/app/session/session.js'
 import { CopyReads } from '../../../lib/client/copy/copy-reads.js'
@@ -11,7 +13,10 @@ import type { ClientMachine } from '../../simulation/clients/client-machine.js'
 export interface Cost {
   /** Reads of a replica's tree or of a client's copy, and the names that they list. */
   reads: number
-  /** Entries of a `Map` or a `Set` that were visited outside the core. This shows a scan of an index in memory. */
+  /**
+   * Entries of a `Map` or a `Set` that were visited outside the core. This shows a scan of an index
+   * in memory.
+   */
   steps: number
   /** The writes of all sessions, and the messages that the client sends. */
   requests: number
@@ -65,7 +70,8 @@ export async function costOf(machine: ClientMachine, run: () => Promise<unknown>
       cost.steps += this.size
     })
   }
-  // A replica writes snapshots in the background, which would count against whichever call runs then.
+  // A replica writes snapshots in the background, which would count against whichever call runs
+  // then.
   const { step } = Replica.prototype as { step: Method }
   originals.push([Replica.prototype, 'step', step])
   Replica.prototype.step = function (...args) {

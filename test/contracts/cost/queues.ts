@@ -18,7 +18,9 @@ const LISTED: readonly QueueState[] = ['waiting', 'delayed', 'dead', 'running']
 const FIRST = { priority: 0 }
 const LAST = { priority: 9999 }
 
-/** The id of an item begins with its state. A blocked item waits for an earlier item with its key. */
+/**
+ * The id of an item begins with its state. A blocked item waits for an earlier item with its key.
+ */
 async function fillQueue({ world, other, names, fill }: Bench): Promise<void> {
   const queue = new Queue(other, PATH)
   const put = (state: string, options?: object): Promise<unknown> =>
@@ -48,7 +50,8 @@ async function fillQueue({ world, other, names, fill }: Bench): Promise<void> {
   await fill(() => queue.takeLocked(), SHARE)
   await put('waiting')
   await put('blocked', { key: 'one key' })
-  // A producer looks at each delayed item again at its next tick, which would count against whichever call runs then.
+  // A producer looks at each delayed item again at its next tick, which would count against
+  // whichever call runs then.
   await using producer = await other.replica.openSession()
   const delaying = new Queue(producer, PATH)
   await fill((name) => delaying.put('0', { id: `delayed${name}`, ...LAST, delay: HOUR_MS }), SHARE)

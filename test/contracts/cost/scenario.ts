@@ -1,4 +1,7 @@
-/** Runs a scenario of the cost table with 1,000 and with 10,000 others, and compares the costs of each row. */
+/**
+ * Runs a scenario of the cost table with 1,000 and with 10,000 others, and compares the costs of
+ * each row.
+ */
 import { finished, onStage } from '../stage.js'
 import type { Kind, Stage } from '../stage.js'
 import { costOf } from './meter.js'
@@ -8,7 +11,10 @@ import type { Cost } from './meter.js'
 type Measure = <T>(title: string, call: () => T | Promise<T>) => Promise<T>
 
 export interface Bench extends Stage {
-  /** The names of the others. They are as long as a SHA-256 hash, so that batches reach their limits. */
+  /**
+   * The names of the others. They are as long as a SHA-256 hash, so that batches reach their
+   * limits.
+   */
   readonly names: readonly string[]
   /** For a call about one item or key. */
   readonly one: Measure
@@ -38,11 +44,13 @@ const FILL_BATCH = 500
 const AFTERMATH_MS = 100
 /** The factor by which the work may grow with ten times the others. */
 const GROWTH_MAX = { one: 1.25, all: 12.5 }
-/** A batch may still be filling up with 1,000 others, but a message without a bound grows tenfold. */
+/**
+ * A batch may still be filling up with 1,000 others, but a message without a bound grows tenfold.
+ */
 const MESSAGE_GROWTH_MAX = 5
 /**
- * The work that may come on top. For `one` that is a heartbeat or a timer. For `all` it is a further pass over the
- * others, such as a checkpoint that a smaller store does not write yet.
+ * The work that may come on top. For `one` that is a heartbeat or a timer. For `all` it is a
+ * further pass over the others, such as a checkpoint that a smaller store does not write yet.
  */
 const EXTRA: Readonly<Record<Row['about'], Cost>> = {
   one: { reads: 20, steps: 500, requests: 5, bytes: 1000, largest: 5000 },

@@ -1,4 +1,7 @@
-/** The rows of the cost table for the znode API, and for the recipes that keep their state in znodes side by side. */
+/**
+ * The rows of the cost table for the znode API, and for the recipes that keep their state in znodes
+ * side by side.
+ */
 import { strict as assert } from 'node:assert'
 import { Server } from 'socket.io'
 import { createAdapter } from '../../../lib/adapters/socket.io.js'

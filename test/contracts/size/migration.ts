@@ -1,4 +1,7 @@
-/** Takes the largest texts through an export and an import, and through a backup and a restore, in real directories. */
+/**
+ * Takes the largest texts through an export and an import, and through a backup and a restore, in
+ * real directories.
+ */
 import { strict as assert } from 'node:assert'
 import { join } from 'node:path'
 import { serve } from '../../../lib/gateway/index.js'
@@ -18,7 +21,10 @@ export interface Sample {
 
 const OPTIONS = { timeout: 60_000, onError: (): void => undefined }
 
-/** @param run Gets a session of that kind, and the options with which a command reaches the same state. */
+/**
+ * @param run Gets a session of that kind, and the options with which a command reaches the same
+ *   state.
+ */
 async function inDirectory(
   kind: Kind,
   dir: string,

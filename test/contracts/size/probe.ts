@@ -1,18 +1,27 @@
-/** Finds the largest text that a row of the size table accepts, and takes it through the later steps in virtual time. */
+/**
+ * Finds the largest text that a row of the size table accepts, and takes it through the later steps
+ * in virtual time.
+ */
 import { codeOf } from '../../../lib/core/base/kind.js'
 import type { Coordinator, Shared } from '../../../lib/index.js'
 import { finished, onStage } from '../stage.js'
 import type { Kind } from '../stage.js'
 import type { Place, SizeRow } from './rows.js'
 
-/** A call that accepts this many characters hashes or shortens them, because no request is that large. */
+/**
+ * A call that accepts this many characters hashes or shortens them, because no request is that
+ * large.
+ */
 const LENGTH_MAX = 1_200_000
 /** Most limits of names are below this, and a short text is much quicker to try. */
 const LENGTH_SHORT = 4200
 const OVERSHOOT = 20
 const REFUSALS: readonly unknown[] = ['BAD_ARGUMENTS', 'DATA_TOO_LARGE']
 
-/** The lengths on both sides of the limits that were found so far. Many rows share a limit, so these are tried first. */
+/**
+ * The lengths on both sides of the limits that were found so far. Many rows share a limit, so these
+ * are tried first.
+ */
 const likelyLengths = new Set<number>()
 
 export function placeOf(zk: Coordinator, shared: Shared, number: number): Place {
@@ -45,7 +54,8 @@ export function largestText(row: SizeRow, kind: Kind, character: string): Promis
       if (await accepts(length)) accepted = length
       else refused = length
     }
-    // Such a text passes the call's own checks, but not those of what the call makes of it. It must be refused just as well.
+    // Such a text passes the call's own checks, but not those of what the call makes of it. It must
+    // be refused just as well.
     if (refused < LENGTH_SHORT) await accepts(refused + OVERSHOOT)
     likelyLengths.add(accepted).add(refused)
     return character.repeat(accepted)

@@ -1,4 +1,7 @@
-/** The rows of the size table. Each has a call that accepts a text, and the later steps that the text must survive. */
+/**
+ * The rows of the size table. Each has a call that accepts a text, and the later steps that the
+ * text must survive.
+ */
 import { strict as assert } from 'node:assert'
 import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
 import { SessionStore } from '../../../lib/adapters/express-session.js'
@@ -25,7 +28,10 @@ export interface SizeRow {
   /** Throws if the text is too long. */
   readonly accept: Step
   readonly later?: Step
-  /** Throws unless the text is stored, as `later` has left it. Without it, the text ends with its session. */
+  /**
+   * Throws unless the text is stored, as `later` has left it. Without it, the text ends with its
+   * session.
+   */
   readonly verify?: Step
 }
 

@@ -1,4 +1,7 @@
-/** Strangers flood a web service with keys, while a regular visitor uses it. Then the service is killed and started again. */
+/**
+ * Strangers flood a web service with keys, while a regular visitor uses it. Then the service is
+ * killed and started again.
+ */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -8,7 +11,10 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 
 const STRANGERS = 100
-/** An untrusted user's request has a new key in each of two limiters, in the cache and among the logins. */
+/**
+ * An untrusted user's request has a new key in each of two limiters, in the cache and among the
+ * logins.
+ */
 const KEYS_PER_REQUEST = 4
 
 export interface FloodPlan {

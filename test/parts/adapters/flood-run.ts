@@ -1,6 +1,6 @@
 /**
- * A web service under a flood of keys, through a replica and through a client. The exit code is 1 if a process ends, or a
- * request fails.
+ * A web service under a flood of keys, through a replica and through a client. The exit code is 1
+ * if a process ends, or a request fails.
  *
  *   npm run long -- flood [--keys 3000000] [--heap-mib 256] [--through replica|client]
  */

@@ -1,6 +1,7 @@
 /**
- * A web service with logins, limits and a cache, whose visitors choose the keys. It sends its port to its parent.
- * Its arguments are `replica DIR`, `client PORT`, or `gateway DIR` for the replica of that client.
+ * A web service with logins, limits and a cache, whose visitors choose the keys. It sends its port
+ * to its parent. Its arguments are `replica DIR`, `client PORT`, or `gateway DIR` for the replica
+ * of that client.
  */
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'

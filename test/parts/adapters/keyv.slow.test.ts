@@ -1,4 +1,7 @@
-/** Keyv 5 and 6: failed writes, namespaces and the stored keys. The tests are serial, because they count warnings. */
+/**
+ * Keyv 5 and 6: failed writes, namespaces and the stored keys. The tests are serial, because they
+ * count warnings.
+ */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { Keyv } from 'keyv'

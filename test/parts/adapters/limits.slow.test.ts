@@ -1,4 +1,7 @@
-/** The stores for rate limits: calls that nobody awaits, and hits beyond the limit that matter later. */
+/**
+ * The stores for rate limits: calls that nobody awaits, and hits beyond the limit that matter
+ * later.
+ */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'

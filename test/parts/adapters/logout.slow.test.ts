@@ -1,4 +1,7 @@
-/** express-session's store while requests run at the same time. The objects of requests are the library's own. */
+/**
+ * express-session's store while requests run at the same time. The objects of requests are the
+ * library's own.
+ */
 import { promisify } from 'node:util'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'

@@ -1,4 +1,5 @@
-// A request makes several calls, one after the other. With `open`, it waits for the timeout only once.
+// A request makes several calls, one after the other. With `open`, it waits for the timeout only
+// once.
 import test from 'ava'
 import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
 import { SessionStore } from '../../../lib/adapters/express-session.js'

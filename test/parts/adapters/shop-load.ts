@@ -1,4 +1,7 @@
-/** Loads the shop of `examples/shop/` while its workers are killed, and checks logins, limits and the chat as its clients see them. */
+/**
+ * Loads the shop of `examples/shop/` while its workers are killed, and checks logins, limits and
+ * the chat as its clients see them.
+ */
 import cluster from 'node:cluster'
 import { Agent, request } from 'node:http'
 import { io } from 'socket.io-client'
@@ -123,9 +126,11 @@ class Load {
   }
 
   /**
-   * A message counts if any client has heard it, or if its sender is still connected. A client that is still connected must have heard
-   * all that count since it connected, each once and in its sender's order. Any other client may lack only the last ones.
-   * A killed worker's own clients may have heard its last messages before their commit. So those are due only if a survivor has heard them.
+   * A message counts if any client has heard it, or if its sender is still connected. A client that
+   * is still connected must have heard all that count since it connected, each once and in its
+   * sender's order. Any other client may lack only the last ones. A killed worker's own clients may
+   * have heard its last messages before their commit. So those are due only if a survivor has heard
+   * them.
    */
   #chatFaults(): string[] {
     const heard = new Set(this.#chatters.flatMap((chatter) => chatter.heard))

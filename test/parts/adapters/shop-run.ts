@@ -1,5 +1,6 @@
 /**
- * The shop under load, with a worker killed every three seconds. The exit code is 1 if a guarantee is broken.
+ * The shop under load, with a worker killed every three seconds. The exit code is 1 if a guarantee
+ * is broken.
  *
  *   npm run long -- shop [--kills 40]
  */

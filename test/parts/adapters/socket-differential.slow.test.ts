@@ -1,4 +1,7 @@
-/** Random scripts give the same results, and each client the same events, with our adapter as with socket.io's own. */
+/**
+ * Random scripts give the same results, and each client the same events, with our adapter as with
+ * socket.io's own.
+ */
 import { fileURLToPath } from 'node:url'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'

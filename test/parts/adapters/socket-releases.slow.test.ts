@@ -16,7 +16,9 @@ const TIMEOUT_MS = 100_000
 /** 0.2.0 is the only release whose adapter cannot join parts. */
 const OLD: Build = RELEASED[2] ?? TODAY
 
-/** Servers of 0.2.0, of today, and of today on a client with small requests. Each has one client. */
+/**
+ * Servers of 0.2.0, of today, and of today on a client with small requests. Each has one client.
+ */
 async function start(t: ExecutionContext) {
   const base = temporaryDirectory(t)
   const peers = { 1: `unix:${base}/1.sock` }

@@ -1,6 +1,7 @@
 /**
- * Seeded random scripts of socket.io's calls. A script has rounds. In each, one server makes several calls in one tick.
- * With the built-in adapter one server has all clients and makes all calls.
+ * Seeded random scripts of socket.io's calls. A script has rounds. In each, one server makes
+ * several calls in one tick. With the built-in adapter one server has all clients and makes all
+ * calls.
  */
 import type { Namespace, Server, Socket } from 'socket.io'
 import { Random } from '../../../lib/core/base/random.js'
@@ -70,7 +71,8 @@ export function scriptOf(seed: number, servers: number): Script {
   const rounds = Array.from({ length: 8 }, () => {
     const server = random.integer(servers)
     const own = users.filter((user) => user.server === server)
-    // A client that is disconnected cannot answer, so a round has either questions or disconnections.
+    // A client that is disconnected cannot answer, so a round has either questions or
+    // disconnections.
     const unused = random.integer(3) === 0 ? ['ask', 'emitWithAck'] : ['kick', 'disconnectSockets']
     const kinds = KINDS.filter((kind) => !unused.includes(kind))
     const calls = Array.from({ length: random.range(1, 12) }, (): Call => {
@@ -116,7 +118,8 @@ function valueOf(number: number): unknown[] {
 
 function make(namespace: Namespace, call: Call, isBuiltIn: boolean): unknown {
   const { kind, user, room, number } = call
-  // The built-in adapter has the clients of all servers. There, `local` means all but the clients of the others.
+  // The built-in adapter has the clients of all servers. There, `local` means all but the clients
+  // of the others.
   const others = [0, 1, 2].flatMap((server) => (server === user.server ? [] : `server ${server}`))
   const all = namespace.to([...call.to]).except([...call.except])
   const target = call.isLocal ? all.local.except(isBuiltIn ? others : []) : all

@@ -54,7 +54,9 @@ export async function counts(io: Server, servers: number): Promise<void> {
     await eventually(`${servers} servers`, async () => (await adapter.serverCount()) === servers)
 }
 
-/** Stands for a value of any size. AVA takes minutes to show the difference between two large ones. */
+/**
+ * Stands for a value of any size. AVA takes minutes to show the difference between two large ones.
+ */
 export function digestOf(value: unknown): string {
   const text = inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null })
   const bytes = Buffer.isBuffer(value) ? value : text

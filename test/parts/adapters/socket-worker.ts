@@ -1,6 +1,7 @@
 /**
- * A socket.io server that plays the rounds which a client of `/control` sends. It joins the given directory, or connects to
- * the given gateway. It prints its URL, and as a replica the address of its own gateway.
+ * A socket.io server that plays the rounds which a client of `/control` sends. It joins the given
+ * directory, or connects to the given gateway. It prints its URL, and as a replica the address of
+ * its own gateway.
  */
 import { join } from 'vivarium'
 import { createAdapter } from 'vivarium/adapters/socket.io'

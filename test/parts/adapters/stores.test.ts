@@ -1,4 +1,7 @@
-/** The adapters over `Store`, on an ensemble in memory. A process that is cut off shows whether a read can be stale. */
+/**
+ * The adapters over `Store`, on an ensemble in memory. A process that is cut off shows whether a
+ * read can be stale.
+ */
 import { promisify } from 'node:util'
 import fastifyRateLimit from '@fastify/rate-limit'
 import test from 'ava'

@@ -1,4 +1,7 @@
-/** A server that uses each adapter with its real library. It joins the given directory, and prints its two ports. */
+/**
+ * A server that uses each adapter with its real library. It joins the given directory, and prints
+ * its two ports.
+ */
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import fastifyRateLimit from '@fastify/rate-limit'

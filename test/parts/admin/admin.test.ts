@@ -112,7 +112,8 @@ test('every metric has its own name in the output', async (t) => {
   const { body } = await answerTo('/metrics')
   const plain = Object.keys(zk.replica.metrics()).filter((name) => !name.startsWith('refused.'))
   const types = body.match(/^# TYPE \S+/gm) ?? []
-  // There is one more type for the refusals. There are five histograms, a counter of jobs, and two gauges of the queues.
+  // There is one more type for the refusals. There are five histograms, a counter of jobs, and two
+  // gauges of the queues.
   t.is(types.length, plain.length + 9)
   t.is(new Set(types).size, types.length)
   t.regex(body, /^vivarium_established 1$/m)

@@ -31,7 +31,8 @@ function directory(t: ExecutionContext): string {
 }
 
 async function open(t: ExecutionContext, options: JoinOptions): Promise<Session> {
-  // Other tests of this file block the thread, on a busy machine for longer than the default timeout.
+  // Other tests of this file block the thread, on a busy machine for longer than the default
+  // timeout.
   const zk = await join({ sessionTimeout: 120_000, ...options })
   t.teardown(() => zk.close({ timeout: 0 }))
   return zk

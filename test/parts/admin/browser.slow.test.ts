@@ -1,4 +1,5 @@
-// The console's page in a real browser. Skipped where Chromium is not installed: apt-get install chromium.
+// The console's page in a real browser. Skipped where Chromium is not installed: apt-get install
+// chromium.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'

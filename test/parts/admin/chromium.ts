@@ -1,4 +1,7 @@
-/** Controls Debian's headless Chromium over its debugging protocol, through a pipe. This needs no library. */
+/**
+ * Controls Debian's headless Chromium over its debugging protocol, through a pipe. This needs no
+ * library.
+ */
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -73,7 +76,10 @@ export class Page {
     return page
   }
 
-  /** Resolves with the value of an expression in the page, once it is not `undefined`, `null`, `false` or `''`. */
+  /**
+   * Resolves with the value of an expression in the page, once it is not `undefined`, `null`,
+   * `false` or `''`.
+   */
   async until(expression: string): Promise<unknown> {
     const end = performance.now() + WAIT_MS
     while (performance.now() < end) {
@@ -89,7 +95,8 @@ export class Page {
     const ended = once(this.#child, 'close')
     this.#child.kill('SIGKILL')
     await ended
-    // Child processes of the browser may still write. Unlike `rmSync`, each retry of `rm` lists the files again.
+    // Child processes of the browser may still write. Unlike `rmSync`, each retry of `rm` lists the
+    // files again.
     await rm(this.#dir, { recursive: true, force: true, maxRetries: 20 })
   }
 

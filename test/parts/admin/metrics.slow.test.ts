@@ -1,4 +1,5 @@
-// For which members a process answers: behind a shared port, on its own port, and for its whole directory.
+// For which members a process answers: behind a shared port, on its own port, and for its whole
+// directory.
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'

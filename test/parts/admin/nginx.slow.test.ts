@@ -1,4 +1,5 @@
-// The console in a real browser, behind nginx with a password. Skipped without them: apt-get install chromium nginx.
+// The console in a real browser, behind nginx with a password. Skipped without them: apt-get
+// install chromium nginx.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -20,7 +21,10 @@ const NGINX = '/usr/sbin/nginx'
 const LOGIN = { username: 'ops', password: 'open-sesame' }
 const behindNginx = isInstalled && existsSync(NGINX) ? test.serial : test.skip
 
-/** Starts nginx with the manual's `location` in front of the listener, and returns the console's address. */
+/**
+ * Starts nginx with the manual's `location` in front of the listener, and returns the console's
+ * address.
+ */
 async function startNginx(
   t: ExecutionContext,
   listener: RequestListener,
@@ -39,7 +43,8 @@ async function startNginx(
     (name) => `${name}_temp_path ${name};`,
   )
   writeFileSync(join(dir, 'htpasswd'), `${LOGIN.username}:{PLAIN}${LOGIN.password}\n`)
-  // A master process would overwrite its environment, by which test/guard.ts finds it after a crash.
+  // A master process would overwrite its environment, by which test/guard.ts finds it after a
+  // crash.
   writeFileSync(
     join(dir, 'nginx.conf'),
     `daemon off; master_process off; pid pid; events {} http { access_log off; ${folders.join(' ')} ${settings}

@@ -1,4 +1,5 @@
-// The holders and waiting contenders that the console shows, compared with the handles of the recipes.
+// The holders and waiting contenders that the console shows, compared with the handles of the
+// recipes.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { Smallest } from '../../../lib/admin/console/smallest.js'

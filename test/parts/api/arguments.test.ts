@@ -1,4 +1,7 @@
-/** For wrong arguments, every method throws or rejects with a TypeError with a code, and sends nothing. */
+/**
+ * For wrong arguments, every method throws or rejects with a TypeError with a code, and sends
+ * nothing.
+ */
 import test from 'ava'
 import { acl } from '../../../lib/app/api/acl.js'
 import { op } from '../../../lib/app/api/op.js'

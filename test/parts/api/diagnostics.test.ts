@@ -1,4 +1,7 @@
-/** `vivarium:request` and the related channels: all events of a request are published, and none without subscribers. */
+/**
+ * `vivarium:request` and the related channels: all events of a request are published, and none
+ * without subscribers.
+ */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import diagnostics from 'node:diagnostics_channel'
 import test from 'ava'

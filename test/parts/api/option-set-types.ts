@@ -1,4 +1,7 @@
-/** Only compiled: the build fails if an options type and the set of names that its check uses can disagree. */
+/**
+ * Only compiled: the build fails if an options type and the set of names that its check uses can
+ * disagree.
+ */
 import { checkOptions, checkRequestOptions } from '../../../lib/app/api/arguments.js'
 import type { ClientTlsOptions } from '../../../lib/client/link/network.js'
 import { without } from '../../../lib/core/base/option-set.js'
@@ -51,7 +54,10 @@ export function extraNamesDoNotCompile(options: TimeoutOptions): OptionSet<Timeo
   return { ...WITH_COLOR }
 }
 
-/** `checkClientTls` uses the set of `TlsOptions`, and its layer cannot import the type of the client. */
+/**
+ * `checkClientTls` uses the set of `TlsOptions`, and its layer cannot import the type of the
+ * client.
+ */
 export function clientTlsHasTheSameNames(set: OptionSet<TlsOptions>): OptionSet<ClientTlsOptions> {
   return without(set, 'allowPlain')
 }

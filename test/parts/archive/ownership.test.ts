@@ -1,4 +1,7 @@
-/** The rule of ownership for directories with all voters, in virtual time. test/simulation/platform/ checks it with instances. */
+/**
+ * The rule of ownership for directories with all voters, in virtual time. test/simulation/platform/
+ * checks it with instances.
+ */
 import test from 'ava'
 import { Listing, createClaim, nameOf } from '../../../lib/app/archive/listing.js'
 import type { ArchiveFiles } from '../../../lib/app/archive/listing.js'

@@ -1,6 +1,7 @@
 /**
- * Runs many commands in one process, because the start of Node.js takes longer than most commands. Each command runs as
- * in a process of its own: it ends when none of its handles keeps the event loop alive.
+ * Runs many commands in one process, because the start of Node.js takes longer than most commands.
+ * Each command runs as in a process of its own: it ends when none of its handles keeps the event
+ * loop alive.
  */
 import { takeCoverage } from 'node:v8'
 import { Readable } from 'node:stream'
@@ -26,7 +27,8 @@ let runs = 0
 /** The streams are opened before the first command, because `resources` counts open streams. */
 const OUTPUTS = [process.stdout, process.stderr]
 
-// Each command adds an error listener to the stream. Without this line, Node.js would warn of a leak.
+// Each command adds an error listener to the stream. Without this line, Node.js would warn of a
+// leak.
 process.stdout.setMaxListeners(0)
 process.on('message', (order: Order) => {
   void run(order).then((result) => process.send?.(result))
@@ -41,7 +43,8 @@ async function run({ args, input }: Order): Promise<Result> {
   })
   process.argv.splice(2, Infinity, ...args)
   process.exitCode = undefined
-  // Each command needs a new copy of this module only, because it reads the arguments and sets the exit code.
+  // Each command needs a new copy of this module only, because it reads the arguments and sets the
+  // exit code.
   runs += 1
   await import(`${COMMAND}?run=${runs}`)
   while ((await resources()) !== before) await delay(LOOK_AGAIN_MS)

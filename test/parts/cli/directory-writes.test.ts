@@ -1,4 +1,5 @@
-// The commands that change or watch a running service by its directory, and what a terminal gets from them.
+// The commands that change or watch a running service by its directory, and what a terminal gets
+// from them.
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chownSync, readdirSync, statSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,7 @@
-/** A compaction replaces the znodes of a store, also in a service that does not write. An export must not miss both sets. */
+/**
+ * A compaction replaces the znodes of a store, also in a service that does not write. An export
+ * must not miss both sets.
+ */
 import test from 'ava'
 import { open } from '../../../lib/index.js'
 import { temporaryDirectory } from '../../support.js'

@@ -1,4 +1,5 @@
-// `vivarium lock`, with real processes. Its command must never run while another process has the lock.
+// `vivarium lock`, with real processes. Its command must never run while another process has the
+// lock.
 import { execFileSync } from 'node:child_process'
 import type { ExecutionContext } from 'ava'
 import { LockContender } from '../../../lib/cli/lock/lock-contender.js'
@@ -37,7 +38,10 @@ function lock(t: ExecutionContext, options: readonly string[], script: string): 
   return Child.start(t, COMMAND, ['lock', ...options, '/jobs/a', '--', 'sh', '-c', script])
 }
 
-/** Ignores SIGTERM, has a child, and prints the pids of the guard, itself and the child. It ends by itself at last. */
+/**
+ * Ignores SIGTERM, has a child, and prints the pids of the guard, itself and the child. It ends by
+ * itself at last.
+ */
 const STUBBORN = 'trap "" TERM; sleep 90 & echo $PPID $$ $!; wait'
 
 async function stubborn(

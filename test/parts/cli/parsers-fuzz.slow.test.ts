@@ -1,4 +1,5 @@
-// The parsers of zoo.cfg and of login files return what was written, and refuse everything else with a short message.
+// The parsers of zoo.cfg and of login files return what was written, and refuse everything else
+// with a short message.
 import test, { type ExecutionContext } from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
 import { Failure } from '../../../lib/cli/failure.js'
@@ -113,7 +114,8 @@ test('a damaged file is read or refused, and a refusal of a login file shows no 
   t.true(refused > ROUNDS / 2 && refused < 2 * ROUNDS, `${refused} were refused`)
 })
 
-// A parser with quadratic time needs many minutes for one of these texts, and so meets the timeout of the run.
+// A parser with quadratic time needs many minutes for one of these texts, and so meets the timeout
+// of the run.
 test('a long repetition of any piece is read or refused in linear time', (t) => {
   const modules = Array.from({ length: 20_000 }, (_, id) => `${MODULE} required user_${id}=a;`)
   t.is(Object.keys(parseLoginFile(`Server {${modules.join('')}};`, 'Server')).length, 20_000)

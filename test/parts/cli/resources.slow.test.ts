@@ -54,7 +54,10 @@ async function bury(shared: Shared, name: string, errors: Record<string, string>
   await worker.stop()
 }
 
-/** Runs a command until it asks. The result types the answer, if there is one, and waits for the end. */
+/**
+ * Runs a command until it asks. The result types the answer, if there is one, and waits for the
+ * end.
+ */
 async function asking(
   t: ExecutionContext,
   args: readonly string[],

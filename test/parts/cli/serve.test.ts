@@ -1,4 +1,5 @@
-// `vivarium serve` as a process: its start, its output and its end, with options and with a zoo.cfg.
+// `vivarium serve` as a process: its start, its output and its end, with options and with a
+// zoo.cfg.
 import { chmodSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'

@@ -11,7 +11,10 @@ export const COMMAND: string = rootPath('dist/module/cli.js')
 /** A limit only for tests that hang. The machine may be busy with other tests. */
 const HANG_MS = 60_000
 
-/** Options for commands that use a server. With this timeout, a busy machine or an election does not matter. */
+/**
+ * Options for commands that use a server. With this timeout, a busy machine or an election does not
+ * matter.
+ */
 export const LONG_TIMEOUT: readonly string[] = ['--timeout', '45000']
 
 const idle: ChildProcess[] = []

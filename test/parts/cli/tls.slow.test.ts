@@ -12,7 +12,9 @@ const test = (HAS_OPENSSL ? anyTest : anyTest.skip) as TestFn
 const authority = HAS_OPENSSL ? new Authority() : (undefined as unknown as Authority)
 anyTest.after.always(() => authority?.remove())
 
-/** The certificates are issued once, because the tests run at the same time and read the same files. */
+/**
+ * The certificates are issued once, because the tests run at the same time and read the same files.
+ */
 const server = HAS_OPENSSL ? authority.issue('server', 'IP:127.0.0.1') : { cert: '', key: '' }
 
 const flags = (of: { cert: string; key: string }): string[] => {
@@ -89,7 +91,10 @@ test('invalid or mismatched certificate files are wrong usage', async (t) => {
   await refused(['--tls-ca', `${authority.dir}/index.txt`], /index\.txt is not a PEM file/)
 })
 
-/** Writes a PEM file as ZooKeeper reads it: with the certificate, and with the key encrypted by that password. */
+/**
+ * Writes a PEM file as ZooKeeper reads it: with the certificate, and with the key encrypted by that
+ * password.
+ */
 function storeOf(dir: string, { cert, key }: { cert: string; key: string }, password = ''): string {
   const path = join(dir, 'store.pem')
   const out = password === '' ? [] : ['-aes256', '-passout', `pass:${password}`]

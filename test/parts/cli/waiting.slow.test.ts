@@ -1,4 +1,7 @@
-/** A command that waits says for what, and gives up after `--timeout`. These tests mostly wait, so they run together. */
+/**
+ * A command that waits says for what, and gives up after `--timeout`. These tests mostly wait, so
+ * they run together.
+ */
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'

@@ -1,4 +1,5 @@
-// The zxid from which a watch resumes at another server. Scripted servers force timings that are rare with real ones.
+// The zxid from which a watch resumes at another server. Scripted servers force timings that are
+// rare with real ones.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Socket } from 'node:net'
@@ -51,7 +52,10 @@ function event(path: string, zxid: number): Uint8Array {
   return writer.take()
 }
 
-/** Sets the watch at zxid 5 and sends an event with zxid 7. The test decides what happens at the ping that follows. */
+/**
+ * Sets the watch at zxid 5 and sends an event with zxid 7. The test decides what happens at the
+ * ping that follows.
+ */
 function firstServer(onPing: Script): Script {
   return (socket, frame) => {
     const { xid, request } = frame
@@ -62,7 +66,10 @@ function firstServer(onPing: Script): Script {
   }
 }
 
-/** Records from which zxid the client wants events, sends one event more, and ends the session when asked. */
+/**
+ * Records from which zxid the client wants events, sends one event more, and ends the session when
+ * asked.
+ */
 function nextServer(since: unknown[]): Script {
   return (socket, { xid, request }) => {
     if (request.kind === 'setWatches2') {

@@ -1,4 +1,5 @@
-// The session of a client under virtual time: broken connections, watches, expiries, namespaces and credentials.
+// The session of a client under virtual time: broken connections, watches, expiries, namespaces and
+// credentials.
 import test from 'ava'
 import { tracingChannel } from 'node:diagnostics_channel'
 import { UNKNOWN_NUMBER } from '../../../lib/app/api/names.js'
@@ -24,7 +25,10 @@ function shown({ type, path, missed }: WatchEvent): string {
   return `${type} ${path}${missed ? ' (missed)' : ''}`
 }
 
-/** Lets the requests of `send` take effect and loses their answers. `meanwhile` runs before the client moves. */
+/**
+ * Lets the requests of `send` take effect and loses their answers. `meanwhile` runs before the
+ * client moves.
+ */
 async function loseAnswers<T>(
   { world, machine, client }: Scene,
   send: () => T,
@@ -164,7 +168,8 @@ test('a read stays behind a write with backpressure that has lost its receipt', 
 test('a first try that arrives after the second takes no effect', async (t) => {
   const { world, machine, client, other } = await simulated(t)
   await client.patient.create('/a')
-  // The refusal of the second try leaves the receipt as it is, so only the fence can stop the first.
+  // The refusal of the second try leaves the receipt as it is, so only the fence can stop the
+  // first.
   const tries: Uint8Array[] = []
   machine.silence('up')
   machine.onWrite = (direction, bytes) => void (direction === 'up' && tries.push(bytes))

@@ -1,4 +1,5 @@
-// A client's writes with backpressure take effect once and get their outcomes, also if its connections break.
+// A client's writes with backpressure take effect once and get their outcomes, also if its
+// connections break.
 import test from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
 import { IS_THOROUGH } from '../../thorough.js'

@@ -1,6 +1,7 @@
 /**
- * One client sends bursts of writes with backpressure while its connections break, and another session changes the same znodes.
- * Each write must take effect once, in its order, and get its real outcome.
+ * One client sends bursts of writes with backpressure while its connections break, and another
+ * session changes the same znodes. Each write must take effect once, in its order, and get its real
+ * outcome.
  */
 import assert from 'node:assert/strict'
 import { UNKNOWN_NUMBER } from '../../../lib/app/api/names.js'

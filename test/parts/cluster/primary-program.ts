@@ -1,4 +1,7 @@
-/** A primary that prints its workers and then only waits: `node primary-program.js <directory> <program>` */
+/**
+ * A primary that prints its workers and then only waits:
+ * `node primary-program.js <directory> <program>`
+ */
 import { startWorkers } from 'vivarium/cluster'
 
 const [dir = '', exec = ''] = process.argv.slice(2)

@@ -1,4 +1,7 @@
-/** Overlap, probation, backoff, scaling and the memory limit. The workers only pretend to be clients. */
+/**
+ * Overlap, probation, backoff, scaling and the memory limit. The workers only pretend to be
+ * clients.
+ */
 import cluster from 'node:cluster'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'

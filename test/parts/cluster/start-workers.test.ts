@@ -1,4 +1,7 @@
-/** `startWorkers` starts, restarts, replaces and ends the processes of programs that have no code for it. */
+/**
+ * `startWorkers` starts, restarts, replaces and ends the processes of programs that have no code
+ * for it.
+ */
 import cluster from 'node:cluster'
 import { writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
@@ -76,7 +79,8 @@ test.serial(
     const workers = await start(t, IDLE, { workers: 4 })
     const roles = new Set(workers.status().map(({ role }) => role))
     for (const role of ['leading', 'following', 'observing'] as const) t.true(roles.has(role), role)
-    // The leader must not have the last number. Otherwise the order of the restart would prove nothing.
+    // The leader must not have the last number. Otherwise the order of the restart would prove
+    // nothing.
     const number = workers.status()[3]?.leads === true ? 4 : 1
     const before = pidsOf(workers)
     await killed(workers, number)

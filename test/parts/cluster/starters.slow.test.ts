@@ -1,4 +1,7 @@
-/** Starts one unchanged program in all documented ways: those of examples/workers/ and of docs/running/cluster.md. */
+/**
+ * Starts one unchanged program in all documented ways: those of examples/workers/ and of
+ * docs/running/cluster.md.
+ */
 import { execFile, spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -20,7 +23,10 @@ const MINUTES = 60_000
 const withFullDisk = CAN_LIMIT_FILE_SIZE ? test.serial : test.serial.skip
 const withPm2 = isInRegistry(PM2) ? test.serial : test.serial.skip
 
-/** Sends requests until `replicas` different replicas have answered. Each answer must have a greater number. */
+/**
+ * Sends requests until `replicas` different replicas have answered. Each answer must have a greater
+ * number.
+ */
 async function served(t: ExecutionContext, ports: readonly number[], replicas = 3): Promise<void> {
   const seen = new Set<string>()
   let last = 0
@@ -111,8 +117,8 @@ test.serial('the unit for systemd', async (t) => {
       variables.map(([name]) => name),
       ['VIVARIUM_DIR', 'PORT', 'NODE_APP_INSTANCE'],
     )
-    // The options are those of the documentation, except for a free port. With these variables, guard.ts ends the
-    // process with this test.
+    // The options are those of the documentation, except for a free port. With these variables,
+    // guard.ts ends the process with this test.
     const { PATH, VIVARIUM_TEST_RUN } = process.env
     const own = { PATH, VIVARIUM_TEST_RUN, PORT: String(port) }
     const env = { ...Object.fromEntries(variables), ...own }

@@ -1,6 +1,6 @@
 /**
- * How the primary process reacts to reports. The workers are not replicas here. Each first reports that it is in sync
- * without a vote, and then sends the reports that the test chooses.
+ * How the primary process reacts to reports. The workers are not replicas here. Each first reports
+ * that it is in sync without a vote, and then sends the reports that the test chooses.
  */
 import cluster from 'node:cluster'
 import { once } from 'node:events'

@@ -95,7 +95,10 @@ async function restored(t: ExecutionContext, file: string): Promise<ZooKeeperCli
   return client
 }
 
-/** ZooKeeper wrote its snapshots during the writes. With the logs each of them must give the same state. */
+/**
+ * ZooKeeper wrote its snapshots during the writes. With the logs each of them must give the same
+ * state.
+ */
 async function checkOlderSnapshots(t: ExecutionContext, dir: string, file: string): Promise<void> {
   const { digest } = await checkBackup(file)
   let used = 0

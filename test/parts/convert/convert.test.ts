@@ -1,4 +1,5 @@
-// The files of Apache ZooKeeper in rare states: fuzzy, cut, damaged, incomplete, and beyond the limits.
+// The files of Apache ZooKeeper in rare states: fuzzy, cut, damaged, incomplete, and beyond the
+// limits.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'

@@ -1,4 +1,7 @@
-/** Writes snapshots and logs in the formats of Apache ZooKeeper, for states that a real server makes only by chance. */
+/**
+ * Writes snapshots and logs in the formats of Apache ZooKeeper, for states that a real server makes
+ * only by chance.
+ */
 import { adler32 } from '../../../lib/app/convert/adler.js'
 import { CONTAINER_OWNER, ZooKeeperTree } from '../../../lib/app/convert/zookeeper-tree.js'
 import type { Change, LoggedTxn, ZooKeeperZnode } from '../../../lib/app/convert/zookeeper-tree.js'
@@ -9,7 +12,10 @@ import { JuteWriter } from '../../../lib/shell/jute/writer.js'
 import { OPEN_ACL } from '../../../lib/core/protocol/acl.js'
 import type { Acl } from '../../../lib/core/protocol/acl.js'
 
-/** A session of the server with the id 255, on a machine that has just booted. It has the bits of a time to live. */
+/**
+ * A session of the server with the id 255, on a machine that has just booted. It has the bits of a
+ * time to live.
+ */
 export const SESSION: Long = BigInt.asIntN(64, 0xff_00_00_09_27_c0_00_01n)
 
 export function bytesOf(write: (writer: JuteWriter) => void): Buffer {

@@ -28,7 +28,10 @@ export class History {
     }
   }
 
-  /** Walks the tree as ZooKeeper does: the table of ACLs first, then each znode with the children that it has then. */
+  /**
+   * Walks the tree as ZooKeeper does: the table of ACLs first, then each znode with the children
+   * that it has then.
+   */
   fuzzySnapshot(): Buffer {
     const acls = [...this.tree.znodes.values()].map(({ acl }) => acl)
     const seen: [string, ZooKeeperZnode][] = []

@@ -22,7 +22,10 @@ export function connectAsSuperuser(port: number): Promise<ZooKeeperClient> {
   return connect({ host: '127.0.0.1', port, timeoutMs: 60_000, auth })
 }
 
-/** Writes until the server has `count` more znodes. Many requests are refused, and many sessions end with ephemerals. */
+/**
+ * Writes until the server has `count` more znodes. Many requests are refused, and many sessions end
+ * with ephemerals.
+ */
 export async function fill(port: number, count: number, seed: number): Promise<void> {
   const random = new Random(seed)
   const paths = new Set(['/'])

@@ -42,7 +42,10 @@ export class Copier {
     }
   }
 
-  /** @param done Gets the zxid of a sync when the copy has caught up with it; `undefined` if the sync has failed. */
+  /**
+   * @param done Gets the zxid of a sync when the copy has caught up with it; `undefined` if the
+   *   sync has failed.
+   */
   sync(done: (zxid: number | undefined) => void): void {
     if (!this.link.isConnected) return done(undefined)
     this.link.send({ kind: 'sync', path: '/' }, (reply) => {

@@ -1,6 +1,6 @@
 /**
- * The guarantees of a client's copy, checked against every state that the ensemble has had. Mirrors come and go, while
- * a replica writes in bursts and the client loses connections and sessions.
+ * The guarantees of a client's copy, checked against every state that the ensemble has had. Mirrors
+ * come and go, while a replica writes in bursts and the client loses connections and sessions.
  */
 import { deepStrictEqual, equal, ok } from 'node:assert/strict'
 import type { Extent, Mirror } from '../../../lib/app/session/state/mirror.js'

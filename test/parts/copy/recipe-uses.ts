@@ -1,4 +1,7 @@
-/** Uses of the state and group recipes by two clients. They run in the simulator and at real servers. */
+/**
+ * Uses of the state and group recipes by two clients. They run in the simulator and at real
+ * servers.
+ */
 import type { ExecutionContext } from 'ava'
 import { acl, op, PERMS } from '../../../lib/client/index.js'
 import type { Client } from '../../../lib/client/index.js'

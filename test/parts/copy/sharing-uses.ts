@@ -1,4 +1,7 @@
-/** Uses of `Store`, `consume`, `Topic` and the adapters by two clients. They run in the simulator and at real servers. */
+/**
+ * Uses of `Store`, `consume`, `Topic` and the adapters by two clients. They run in the simulator
+ * and at real servers.
+ */
 import { promisify } from 'node:util'
 import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
 import { SessionStore } from '../../../lib/adapters/express-session.js'

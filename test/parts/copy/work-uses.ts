@@ -1,4 +1,7 @@
-/** Uses of counters, queues, rate limiters and schedules by two clients. They run in the simulator and at real servers. */
+/**
+ * Uses of counters, queues, rate limiters and schedules by two clients. They run in the simulator
+ * and at real servers.
+ */
 import type { ExecutionContext } from 'ava'
 import type { Client } from '../../../lib/client/index.js'
 import { Counter, Queue, RateLimiter, schedule } from '../../../lib/recipes/index.js'

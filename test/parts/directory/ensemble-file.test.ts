@@ -1,4 +1,7 @@
-/** The file `ensemble.json`, with processes of earlier releases, and in copied and moved directories. */
+/**
+ * The file `ensemble.json`, with processes of earlier releases, and in copied and moved
+ * directories.
+ */
 import {
   cpSync,
   mkdirSync,
@@ -58,7 +61,8 @@ test('if the path is short, a process of an earlier release finds the sockets in
   const dir = directory(t)
   t.is(reconcileEnsembleFile(dir, 3), undefined)
   t.deepEqual(written(dir), { version: 1, size: 3, sockets: dir, inside: true })
-  // While a process of an earlier release lives there, the sockets are in the directory itself, too.
+  // While a process of an earlier release lives there, the sockets are in the directory itself,
+  // too.
   inhabit(t, dir)
   write(dir, dir)
   t.is(reconcileEnsembleFile(dir, 3), undefined)

@@ -32,7 +32,8 @@ onLinux('a killed process is gone, and one that lives is not', async (t) => {
 })
 
 onLinux('a zombie, which nobody has waited for, is gone', async (t) => {
-  // The shell is replaced by a program that never waits for its children. So the child stays a zombie.
+  // The shell is replaced by a program that never waits for its children. So the child stays a
+  // zombie.
   const parent = start(t, 'sleep 60 & echo $!; exec sleep 60')
   const [line] = await once(parent.stdout!, 'data')
   const identity = identityOf(Number(String(line)))

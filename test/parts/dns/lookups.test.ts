@@ -14,7 +14,10 @@ const SLOW_MS = 1100
 
 type Done = (error: Error | null, found?: unknown, family?: number) => void
 
-/** Replaces the resolver, so that nothing leaves this machine. A lookup is pending until the test ends it. */
+/**
+ * Replaces the resolver, so that nothing leaves this machine. A lookup is pending until the test
+ * ends it.
+ */
 class Resolver {
   readonly #pending: { name: string; isAll: boolean; done: Done }[] = []
 

@@ -1,4 +1,5 @@
-// The limits for a client: malformed input, too much input, missing input, and output that the client does not take.
+// The limits for a client: malformed input, too much input, missing input, and output that the
+// client does not take.
 import test from 'ava'
 import * as limits from '../../../lib/core/base/limits.js'
 import * as bounds from '../../../lib/gateway/bounds.js'

@@ -1,5 +1,5 @@
-// Connections that are cut at any moment. The newest answer proves which events have arrived, and the next connection
-// gets all others.
+// Connections that are cut at any moment. The newest answer proves which events have arrived, and
+// the next connection gets all others.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { decodeNotification, decodeReplyHeader } from '../../../lib/shell/jute/replies.js'

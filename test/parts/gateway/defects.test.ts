@@ -1,4 +1,5 @@
-// A defect of the gateway fails one request. The operator gets a warning, and the client keeps its connection.
+// A defect of the gateway fails one request. The operator gets a warning, and the client keeps its
+// connection.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { Receipts } from '../../../lib/client/session/receipts.js'

@@ -1,4 +1,5 @@
-// Sessions without a replica, for gateways. Writes wait until the test settles them. Reads show an empty tree.
+// Sessions without a replica, for gateways. Writes wait until the test settles them. Reads show an
+// empty tree.
 import type { Outcome, RequestBody } from '../../../lib/core/protocol/request.js'
 import type { WatchKind } from '../../../lib/core/protocol/watch-event.js'
 import { ZooKeeperError } from '../../../lib/core/protocol/zookeeper-error.js'

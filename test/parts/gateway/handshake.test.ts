@@ -1,4 +1,5 @@
-// The first frame of a connection: which clients are accepted, which session they get, and how others are refused.
+// The first frame of a connection: which clients are accepted, which session they get, and how
+// others are refused.
 import test from 'ava'
 import { ZooKeeperError } from '../../../lib/core/protocol/zookeeper-error.js'
 import { FakeSessions } from './fake-sessions.js'

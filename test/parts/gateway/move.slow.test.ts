@@ -25,7 +25,8 @@ test('a session moves from replica to replica with its ephemerals', async (t) =>
     t.is(await before.frame(), undefined)
     const { body, zxid: seen } = await raw.ask({ kind: 'getEphemerals', prefix: '' })
     t.deepEqual(body?.kind === 'getEphemerals' ? body.paths : [], ['/mine'])
-    // Like a real client, it tells its newest zxid. A replica that has not applied the last move would turn it away.
+    // Like a real client, it tells its newest zxid. A replica that has not applied the last move
+    // would turn it away.
     zxid = seen
   }
 })

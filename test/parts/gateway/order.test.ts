@@ -77,7 +77,8 @@ test('an event has the zxid of its txn', async (t) => {
 test('an unknown opcode is answered after the earlier requests, and the connection is closed', async (t) => {
   const sessions = new FakeSessions()
   const gateway = await gatewayOver(t, sessions)
-  // createSession, error, notification, deleteContainer, a check outside of a multi, and an unknown number.
+  // createSession, error, notification, deleteContainer, a check outside of a multi, and an unknown
+  // number.
   for (const opcode of [-10, -1, 0, 13, 20, 999]) {
     const raw = await client(t, gateway.port)
     raw.send({ kind: 'delete', path: '/a', version: -1 }, 1)

@@ -1,4 +1,5 @@
-// A client that sends and receives single frames, for tests of order and limits, and with wrong input.
+// A client that sends and receives single frames, for tests of order and limits, and with wrong
+// input.
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { connect as connectTls, type ConnectionOptions } from 'node:tls'

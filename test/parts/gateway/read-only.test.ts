@@ -1,5 +1,5 @@
-// Without a leader, clients in read-only mode are served if that is allowed. They are disconnected when there is a
-// leader again.
+// Without a leader, clients in read-only mode are served if that is allowed. They are disconnected
+// when there is a leader again.
 import test from 'ava'
 import { OPEN } from './raw-client.js'
 import { client, say, servedThree, stranger, until } from './support.js'

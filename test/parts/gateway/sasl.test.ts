@@ -1,4 +1,5 @@
-// SASL logins with DIGEST-MD5: recorded answers of real clients, wrong answers, and the permissions after a login.
+// SASL logins with DIGEST-MD5: recorded answers of real clients, wrong answers, and the permissions
+// after a login.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { createHash } from 'node:crypto'
@@ -13,7 +14,9 @@ const USERS = new Map([['bob', PASSWORD]])
 const SASL_USERS = { bob: PASSWORD, zoë: 'é' }
 const CREATE = { kind: 'create', data: undefined, flags: 0 } as const
 
-/** The answers that clients in these languages sent to a gateway, and the last token of the gateway. */
+/**
+ * The answers that clients in these languages sent to a gateway, and the last token of the gateway.
+ */
 const RECORDED = [
   {
     language: 'Java',

@@ -19,7 +19,10 @@ export function welcome(timeoutMs: number): Uint8Array {
   })
 }
 
-/** @param onRequest Called for each frame after the first one. The first one is answered with `greeting`. */
+/**
+ * @param onRequest Called for each frame after the first one. The first one is answered with
+ *   `greeting`.
+ */
 export async function scriptedServer(
   t: ExecutionContext,
   onRequest: (socket: Socket, request: RequestFrame) => void,

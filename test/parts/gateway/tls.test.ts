@@ -1,4 +1,5 @@
-// Clients over TLS can use the whole protocol. A client without TLS, or without a valid certificate, is refused with the reason.
+// Clients over TLS can use the whole protocol. A client without TLS, or without a valid
+// certificate, is refused with the reason.
 import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { connect as connectTls, type ConnectionOptions } from 'node:tls'
@@ -13,7 +14,9 @@ const test = (HAS_OPENSSL ? anyTest : anyTest.skip) as TestFn
 const authority = HAS_OPENSSL ? new Authority() : (undefined as unknown as Authority)
 anyTest.after.always(() => authority?.remove())
 
-/** The certificates are issued once, because the tests run at the same time and read the same files. */
+/**
+ * The certificates are issued once, because the tests run at the same time and read the same files.
+ */
 const server = HAS_OPENSSL ? authority.issue('server', 'IP:127.0.0.1') : { cert: '', key: '' }
 
 const pem = (path: string): string => authority.text(path)

@@ -1,4 +1,5 @@
-// Watches over ZooKeeper's protocol: which events a client gets, and which ones it gets after a reconnect.
+// Watches over ZooKeeper's protocol: which events a client gets, and which ones it gets after a
+// reconnect.
 import test from 'ava'
 import { CATCH_UP_NODES_MAX } from '../../../lib/gateway/bounds.js'
 import { catchUp } from '../../../lib/gateway/catch-up.js'
@@ -147,7 +148,8 @@ test('setWatches reports missed changes to one-shot watches, and sets the others
     'NodeDeleted /never',
     'reply -8 0',
   ])
-  // These are watched again: the data of /same and /child, the children of /same and /set, and /gone and /never.
+  // These are watched again: the data of /same and /child, the children of /same and /set, and
+  // /gone and /never.
   t.is(zk.replica.status().watches, 5)
   await zk.create('/gone')
   t.is(await raw.line(), 'NodeCreated /gone')

@@ -1,6 +1,7 @@
 /**
- * A disk with errors. The replica loads it again, and each write of its sessions is settled once, with its actual
- * outcome. If the errors continue, the replica never writes, leads or answers again, and the other members continue.
+ * A disk with errors. The replica loads it again, and each write of its sessions is settled once,
+ * with its actual outcome. If the errors continue, the replica never writes, leads or answers
+ * again, and the other members continue.
  */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
@@ -310,7 +311,8 @@ test('a disk that fails again before its replica has started is tried again', as
   trouble.left.write = 1
   trouble.wrongReads = 1
   trouble.onOpen = () => {
-    // A wrong read causes another load. If the thread was blocked, maintenance may come before the next tick.
+    // A wrong read causes another load. If the thread was blocked, maintenance may come before the
+    // next tick.
     if (trouble.wrongReads > 0) return
     trouble.onOpen = () => undefined
     trouble.left.maintain = 1
@@ -363,7 +365,8 @@ test('a replica can be closed while it waits for its disk', async (t) => {
 
 for (const whose of ['leading', 'following'] as const) {
   test(`when the disk of a ${whose} replica refuses, the others answer on, and it comes back or is out`, async (t) => {
-    // ZOOKEEPER-2247, 602: a leader that could not write its log any more continued to lead, and every write hung.
+    // ZOOKEEPER-2247, 602: a leader that could not write its log any more continued to lead, and
+    // every write hung.
     t.timeout(PATIENCE_MS)
     const network = new LocalNetwork()
     const members = [1, 2, 3].map((id) => new Member(id, 3, network))

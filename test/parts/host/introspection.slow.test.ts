@@ -1,4 +1,7 @@
-/** The reports of a real replica about its disk, its links and its elections, with real files and sockets. */
+/**
+ * The reports of a real replica about its disk, its links and its elections, with real files and
+ * sockets.
+ */
 import diagnostics from 'node:diagnostics_channel'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createConnection } from 'node:net'

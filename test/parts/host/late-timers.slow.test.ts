@@ -30,8 +30,9 @@ const MEMBER: Member = {
 }
 
 /**
- * The only peer: a leader that the test controls. Its frames arrive through a port of the event loop, like those of a
- * socket. When a thread continues after a pause, timers that are due fire before such input.
+ * The only peer: a leader that the test controls. Its frames arrive through a port of the event
+ * loop, like those of a socket. When a thread continues after a pause, timers that are due fire
+ * before such input.
  */
 class Leader implements Transport {
   readonly refusals = 0
@@ -108,7 +109,8 @@ test('after a pause inputs are handled before timers, so a leader that was heard
     empty: false,
     established: true,
   })
-  // The machine may pause at any moment, so the leader sends a ping before nearly each tick of the thread's event loop.
+  // The machine may pause at any moment, so the leader sends a ping before nearly each tick of the
+  // thread's event loop.
   const speak = (): void => leader.say({ kind: 'ping', epoch: 1, number: 1 })
   while (!leader.received.some(({ kind }) => kind === 'followerInfo')) {
     speak()

@@ -1,4 +1,6 @@
-/** Messages of the replica's thread that arrive before this thread has loaded the code of its View. */
+/**
+ * Messages of the replica's thread that arrive before this thread has loaded the code of its View.
+ */
 import test from 'ava'
 import type { ViewChannel } from '../../../lib/shell/thread/view-channel.js'
 import { OpenReplica } from '../../../lib/app/join/replica-handle.js'

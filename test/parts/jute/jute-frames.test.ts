@@ -1,4 +1,6 @@
-/** Frames are read correctly wherever the stream is cut, and memory depends on the received bytes. */
+/**
+ * Frames are read correctly wherever the stream is cut, and memory depends on the received bytes.
+ */
 import test from 'ava'
 import { FRAME_BYTES_MAX_DEFAULT, FrameSplitter } from '../../../lib/shell/jute/frames.js'
 import { JuteError } from '../../../lib/shell/jute/jute-error.js'

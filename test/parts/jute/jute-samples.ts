@@ -1,7 +1,7 @@
 /**
- * One sample of every record of ZooKeeper's client protocol, with its bytes. The bytes were written by hand from
- * zookeeper.jute and not by the encoder. The tests compare the decoder and the encoder with them, and the fuzzer
- * changes them.
+ * One sample of every record of ZooKeeper's client protocol, with its bytes. The bytes were written
+ * by hand from zookeeper.jute and not by the encoder. The tests compare the decoder and the encoder
+ * with them, and the fuzzer changes them.
  */
 import type { ConnectRequest, ConnectResponse } from '../../../lib/shell/jute/connect.js'
 import type { WireStat } from '../../../lib/shell/jute/records.js'
@@ -260,7 +260,8 @@ export const REQUESTS: readonly RequestSample[] = [
 
 /** Frames like those above, but with a number that a client may not send. */
 export const UNKNOWN_REQUESTS: readonly RequestSample[] =
-  // deleteContainer is only for the leader, and check only for a multi. createSession and error are txns.
+  // deleteContainer is only for the leader, and check only for a multi. createSession and error are
+  // txns.
   [20, 13, -10, -1, 0, 10, 108, 0x7fff_ffff].map((opcode) => ({
     xid: 1,
     request: { kind: 'unknown', opcode, body: bytesOf(PATH_A) },

@@ -1,6 +1,7 @@
 /**
- * The codec and the client with Apache ZooKeeper itself. The server accepts every request that a client may send, and
- * every answer is decoded to its last byte. Skipped if Debian's package is not installed.
+ * The codec and the client with Apache ZooKeeper itself. The server accepts every request that a
+ * client may send, and every answer is decoded to its last byte. Skipped if Debian's package is not
+ * installed.
  */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'

@@ -1,6 +1,6 @@
 /**
- * ZooKeeper's encoding. The bytes of the samples were written by hand. Otherwise the same mistake in the encoder and
- * the decoder would not be found.
+ * ZooKeeper's encoding. The bytes of the samples were written by hand. Otherwise the same mistake
+ * in the encoder and the decoder would not be found.
  */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'

@@ -1,4 +1,5 @@
-// The lease at servers that do not tell its age: Apache ZooKeeper, and the gateways of earlier releases.
+// The lease at servers that do not tell its age: Apache ZooKeeper, and the gateways of earlier
+// releases.
 import test from 'ava'
 import { Lease } from '../../../lib/app/api/lease.js'
 import type { Client } from '../../../lib/client/index.js'

@@ -1,4 +1,7 @@
-/** Stands in for the servers of other kinds, and for their network, under virtual time. Every message takes 1 ms. */
+/**
+ * Stands in for the servers of other kinds, and for their network, under virtual time. Every
+ * message takes 1 ms.
+ */
 import type { Clock } from '../../../lib/app/session/lifecycle/port.js'
 import { parseConnectString } from '../../../lib/client/link/connect-string.js'
 import { Link } from '../../../lib/client/link/link.js'
@@ -33,7 +36,10 @@ export class StandIn implements Network, Clock {
   /** True for a gateway that tells no lease. */
   isOldGateway = false
   zxid = 100
-  /** Without it, the server still answers pings and `sync`, like a leader that has not noticed its loss. */
+  /**
+   * Without it, the server still answers pings and `sync`, like a leader that has not noticed its
+   * loss.
+   */
   hasQuorum = true
   /** The error in the result of each `check`. */
   checkErr = 0

@@ -1,4 +1,6 @@
-/** Collects the debug log. The tests of this folder are serial, because a process has only one log. */
+/**
+ * Collects the debug log. The tests of this folder are serial, because a process has only one log.
+ */
 import type { ExecutionContext } from 'ava'
 import createDebug from 'debug'
 import { format } from 'node:util'

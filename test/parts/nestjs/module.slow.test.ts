@@ -1,4 +1,7 @@
-/** `VivariumModule` and the storage for `@nestjs/throttler`, in real applications and testing modules of NestJS. */
+/**
+ * `VivariumModule` and the storage for `@nestjs/throttler`, in real applications and testing
+ * modules of NestJS.
+ */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { Controller, Get } from '@nestjs/common'

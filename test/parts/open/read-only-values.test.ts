@@ -1,4 +1,5 @@
-// Values are frozen. An update may change its argument all the same, and a change that may be lost causes a warning.
+// Values are frozen. An update may change its argument all the same, and a change that may be lost
+// causes a warning.
 import { runInThisContext } from 'node:vm'
 import test from 'ava'
 import { forgetWarnings } from '../../../lib/app/api/warning.js'

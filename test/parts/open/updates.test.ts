@@ -1,4 +1,5 @@
-// Calls see the earlier writes of all processes, keep their order, and lose no data that `validate` hides.
+// Calls see the earlier writes of all processes, keep their order, and lose no data that `validate`
+// hides.
 import test from 'ava'
 import { Config, ConfigSet } from '../../../lib/recipes/index.js'
 import { warningsLike } from '../../support.js'

@@ -1,4 +1,5 @@
-// This process pretends to run on macOS, where a full backlog refuses a connection like a dead socket.
+// This process pretends to run on macOS, where a full backlog refuses a connection like a dead
+// socket.
 import ava from 'ava'
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'

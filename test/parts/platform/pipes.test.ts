@@ -1,4 +1,5 @@
-// The proofs at the start of a pipe. They work on any stream, so these tests use TCP on every system.
+// The proofs at the start of a pipe. They work on any stream, so these tests use TCP on every
+// system.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { once } from 'node:events'

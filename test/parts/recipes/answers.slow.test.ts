@@ -1,4 +1,5 @@
-// Every call gets its own true answer, although numbers repeat, others write, and a client is far away or cut off.
+// Every call gets its own true answer, although numbers repeat, others write, and a client is far
+// away or cut off.
 import { once } from 'node:events'
 import test from 'ava'
 import type { Coordinator } from '../../../lib/app/session/coordinator.js'
@@ -29,7 +30,10 @@ import { IS_SHORT } from '../../thorough.js'
 
 const OWNERS = [...acl.digest('owner', 'password'), ...acl.readOnly]
 
-/** Resolves when the client has sent a request that contains the text. That request needs a second to arrive. */
+/**
+ * Resolves when the client has sent a request that contains the text. That request needs a second
+ * to arrive.
+ */
 function delayWrite({ machine, world }: Scene, text: string): Promise<void> {
   let isSent = false
   machine.beforeWrite = (bytes) => {

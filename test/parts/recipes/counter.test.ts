@@ -1,4 +1,5 @@
-// `Counter`: concurrent additions share a write, and each has the result that it would have had alone.
+// `Counter`: concurrent additions share a write, and each has the result that it would have had
+// alone.
 import test from 'ava'
 
 import type { Session } from '../../../lib/index.js'

@@ -1,4 +1,7 @@
-/** Ten times the keys, members or sessions cost ten times the reads, and recipes that read less stay exact. */
+/**
+ * Ten times the keys, members or sessions cost ten times the reads, and recipes that read less stay
+ * exact.
+ */
 import test from 'ava'
 import { op, PERMS } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'

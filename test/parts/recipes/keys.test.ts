@@ -1,4 +1,5 @@
-// Paths with keys in them: any string can be a key, and a key that is no longer used leaves nothing behind.
+// Paths with keys in them: any string can be a key, and a key that is no longer used leaves nothing
+// behind.
 import test from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
 import { decodeName, encodeName } from '../../../lib/index.js'

@@ -1,4 +1,5 @@
-// `Rendezvous`, `Barrier`, `DoubleBarrier` and `Counter`: recipes with which processes wait for each other, and count.
+// `Rendezvous`, `Barrier`, `DoubleBarrier` and `Counter`: recipes with which processes wait for
+// each other, and count.
 import test from 'ava'
 import { Barrier, Counter, DoubleBarrier, Rendezvous } from '../../../lib/recipes/index.js'
 import { codeOf, namesIn, scene, watchesOf } from './support.js'
@@ -54,7 +55,8 @@ test('an aborted `wait` leaves no watch behind', async (t) => {
 
 test('a member that aborts and enters again at once is one member, not two', async (t) => {
   const { world, sessions } = await scene(t)
-  // The process of the leader is the fastest. It can begin a round before it knows that a member has left.
+  // The process of the leader is the fastest. It can begin a round before it knows that a member
+  // has left.
   const [leading] = sessions.filter(({ replica }) => replica.status().id === world.leader)
   const [one] = sessions.filter((session) => session !== leading)
   if (one === undefined || leading === undefined) return t.fail()

@@ -1,5 +1,5 @@
-// Recipes after all sessions of a process have expired: which objects continue by themselves, and which are lost
-// permanently.
+// Recipes after all sessions of a process have expired: which objects continue by themselves, and
+// which are lost permanently.
 import test from 'ava'
 import {
   Cache,

@@ -1,4 +1,5 @@
-// Recipes on a replica and on a client of a gateway, just below the ends of numbers with 31 bits, 32 bits and ten digits.
+// Recipes on a replica and on a client of a gateway, just below the ends of numbers with 31 bits,
+// 32 bits and ten digits.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { topicOf } from '../../../lib/admin/console/recipe-details.js'
@@ -119,7 +120,8 @@ for (const who of ['client', 'other'] as const) {
   })
 
   test.serial(`${writer} numbers the batches of a store from Apache ZooKeeper again`, async (t) => {
-    // They are too many for one multi. Their czxids give their order, and their names the opposite one.
+    // They are too many for one multi. Their czxids give their order, and their names the opposite
+    // one.
     const batches = Array.from({ length: 1200 }, (_, n) => {
       const commands = [n === 0 ? ['set', 'n', 0, 0, 0, 0] : ['add', 'n', 1, 0, 0]]
       const data = Buffer.from(JSON.stringify({ format: 2, session: 1, seen: `${n}`, commands }))

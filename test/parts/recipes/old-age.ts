@@ -1,4 +1,7 @@
-/** Znodes that have had billions of children or writes, and uses of recipes that go past the end of those numbers. */
+/**
+ * Znodes that have had billions of children or writes, and uses of recipes that go past the end of
+ * those numbers.
+ */
 import type { ExecutionContext } from 'ava'
 import { recordsOf } from '../../../lib/app/convert/records.js'
 import type { ZooKeeperTree, ZooKeeperZnode } from '../../../lib/app/convert/zookeeper-tree.js'

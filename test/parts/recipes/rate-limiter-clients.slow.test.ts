@@ -1,4 +1,5 @@
-// A rate limiter on clients of a server that refuses a time to live, as Apache ZooKeeper does by default.
+// A rate limiter on clients of a server that refuses a time to live, as Apache ZooKeeper does by
+// default.
 import test from 'ava'
 import type { Client } from '../../../lib/client/index.js'
 import { ZooKeeperError } from '../../../lib/index.js'

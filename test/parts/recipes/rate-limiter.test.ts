@@ -1,4 +1,5 @@
-// `RateLimiter`: at most the limit within any interval, with few writes. No call starves, and nothing stays.
+// `RateLimiter`: at most the limit within any interval, with few writes. No call starves, and
+// nothing stays.
 import test from 'ava'
 import type { Session } from '../../../lib/index.js'
 import { RateLimiter } from '../../../lib/recipes/index.js'
@@ -10,7 +11,10 @@ const OPTIONS = { limit: LIMIT, interval: INTERVAL }
 const HOUR = 3_600_000
 const LOGS = '/zookeeper/permits'
 
-/** Returns the number of permits that are free now. Each call has a limiter of its own, like a request of a service. */
+/**
+ * Returns the number of permits that are free now. Each call has a limiter of its own, like a
+ * request of a service.
+ */
 async function drain(session: Session, options = OPTIONS, path = '/rate'): Promise<number> {
   let count = 0
   while (await new RateLimiter(session, path, options).tryAcquire()) count += 1

@@ -1,4 +1,5 @@
-// Programs that open the next session themselves and create their objects again. No object may exist twice.
+// Programs that open the next session themselves and create their objects again. No object may
+// exist twice.
 import test from 'ava'
 import type { Session } from '../../../lib/index.js'
 import { Cache, Config, GroupMembership, singleton } from '../../../lib/recipes/index.js'
@@ -18,7 +19,10 @@ async function expireAll(world: Ensemble, id: number): Promise<void> {
   await world.advance(3000)
 }
 
-/** Calls `enter` with the first session, and after each expiry with one that the program opens itself. */
+/**
+ * Calls `enter` with the first session, and after each expiry with one that the program opens
+ * itself.
+ */
 function inEach(
   first: Session,
   enter: (session: Session) => void,

@@ -1,4 +1,5 @@
-// A process that is killed and restarted at once, while the session of its predecessor has not ended yet.
+// A process that is killed and restarted at once, while the session of its predecessor has not
+// ended yet.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Coordinator, Session } from '../../../lib/index.js'
@@ -31,7 +32,10 @@ interface Scene {
   readonly start: () => Promise<Coordinator>
 }
 
-/** A replica is restarted on another machine. With its old database, it would end its old sessions at once. */
+/**
+ * A replica is restarted on another machine. With its old database, it would end its old sessions
+ * at once.
+ */
 function inBoth(title: string, run: (t: ExecutionContext, scene: Scene) => Promise<void>): void {
   test(`${title} (replica)`, async (t) => {
     const { world, other } = await simulated(t)

@@ -1,6 +1,7 @@
 /**
- * A process that creates one object of each recipe, once. After a question by message, it reports each recipe as soon
- * as an operation that began after the question has succeeded. It also reports every run of its job and every `resume`.
+ * A process that creates one object of each recipe, once. After a question by message, it reports
+ * each recipe as soon as an operation that began after the question has succeeded. It also reports
+ * every run of its job and every `resume`.
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { join } from 'vivarium'
@@ -48,7 +49,8 @@ let run: SingletonRun | undefined
 const job = async (signal: AbortSignal, given: SingletonRun): Promise<void> => {
   run = given
   while (!signal.aborted) {
-    // The time is read before `held`, because the process may be stopped between any two instructions.
+    // The time is read before `held`, because the process may be stopped between any two
+    // instructions.
     const at = Date.now()
     if (given.held) tell({ kind: 'job', token: given.token, at })
     await delay(10)

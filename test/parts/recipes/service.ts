@@ -1,4 +1,7 @@
-/** Three processes that create one object of each recipe (service-process.ts). The test can stop and continue them. */
+/**
+ * Three processes that create one object of each recipe (service-process.ts). The test can stop and
+ * continue them.
+ */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'

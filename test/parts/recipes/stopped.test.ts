@@ -29,7 +29,8 @@ long(
       'PersistentEphemeral',
     ]) {
       for (const kind of ['resumes', 'works']) {
-        // On a busy machine the other processes may be blocked for as long, and report `resume` too.
+        // On a busy machine the other processes may be blocked for as long, and report `resume`
+        // too.
         await service.until(1, (it) => {
           return it.kind === kind && 'recipe' in it && it.recipe === recipe && it.process === owner
         })

@@ -1,4 +1,7 @@
-/** An ensemble that ends with its test, with one session in each process, and functions for errors and names. */
+/**
+ * An ensemble that ends with its test, with one session in each process, and functions for errors
+ * and names.
+ */
 import type { Coordinator } from '../../../lib/app/session/coordinator.js'
 import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import type { ExecutionContext } from 'ava'
@@ -52,7 +55,10 @@ export function watchesOf(session: Session): number {
   return session.replica.status().watches
 }
 
-/** Counts the stats and names that are read through that session object, until `stop` returns their number. */
+/**
+ * Counts the stats and names that are read through that session object, until `stop` returns their
+ * number.
+ */
 export function countReads(session: Session): { stop: () => number } {
   const existsSync = session.existsSync.bind(session)
   const getChildrenSync = session.getChildrenSync.bind(session)

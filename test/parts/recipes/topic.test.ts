@@ -11,7 +11,10 @@ import type { Scene } from './support.js'
 
 const ZNODE = '/events/topic-messages'
 
-/** Collects the messages, the word `missed` for each gap, and at last `done` or the code of the iterator's error. */
+/**
+ * Collects the messages, the word `missed` for each gap, and at last `done` or the code of the
+ * iterator's error.
+ */
 function listen(session: Session, options: SubscribeOptions = {}, path = '/events'): unknown[] {
   const seen: unknown[] = []
   const onMissed = (): void => void seen.push('missed')

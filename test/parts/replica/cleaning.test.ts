@@ -101,7 +101,10 @@ function expiring(prefix: string): Operation[] {
   return Array.from({ length: 1000 }, (_, index) => create(`/${prefix}-${index}`, 1))
 }
 
-/** Three members with 3,000 znodes that are due. The leader has proposed a batch, and gets no message from now on. */
+/**
+ * Three members with 3,000 znodes that are due. The leader has proposed a batch, and gets no
+ * message from now on.
+ */
 function withBacklog(): { cluster: Cluster; leader: Node; session: SessionId } {
   const { cluster, session } = started(3)
   const write = writer(cluster, session)

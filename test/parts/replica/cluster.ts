@@ -1,6 +1,7 @@
 /**
- * A few replicas in one process, for tests of one sequence of events. Links lose nothing, disks take no time, and time
- * passes only when no message is waiting. Tests with faults and random events use the simulator (test/simulation/sim).
+ * A few replicas in one process, for tests of one sequence of events. Links lose nothing, disks
+ * take no time, and time passes only when no message is waiting. Tests with faults and random
+ * events use the simulator (test/simulation/sim).
  */
 import { Random } from '../../../lib/core/base/random.js'
 import type { Request, SessionId, RequestBody } from '../../../lib/core/protocol/request.js'
@@ -163,7 +164,8 @@ export class Cluster {
   }
 
   /**
-   * Delivers the messages that were kept back, one by one, until `isTrue` returns true. Returns false if it never does.
+   * Delivers the messages that were kept back, one by one, until `isTrue` returns true. Returns
+   * false if it never does.
    */
   releaseUntil(id: number, isTrue: () => boolean): boolean {
     for (;;) {

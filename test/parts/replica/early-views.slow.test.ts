@@ -84,7 +84,9 @@ test('a View survives a stored snapshot that is not a valid tree, and gets the l
   t.is(own.getDataSync('/a', { encoding: 'utf8' }).data, '39')
 })
 
-/** Restarts a follower that needs the leader's snapshot. Returns while that snapshot is arriving. */
+/**
+ * Restarts a follower that needs the leader's snapshot. Returns while that snapshot is arriving.
+ */
 async function restartFarBehind(): Promise<{ story: Story; id: number }> {
   const bounds = { logBytesBeforeSnapshot: 2000, logBytesRetained: 0, snapshotSliceBytes: 100 }
   const story = await Story.begin(3, { bounds, areViewsWaiting: true })
@@ -121,7 +123,10 @@ test('a waiting View gets the whole state if the leader’s snapshot is interrup
   t.is(own.getDataSync('/0', { encoding: 'utf8' }).data, 'changed during the snapshot')
 })
 
-/** Restarts a follower with a large state that needs the leader's snapshot. Returns while that snapshot is arriving. */
+/**
+ * Restarts a follower with a large state that needs the leader's snapshot. Returns while that
+ * snapshot is arriving.
+ */
 async function restartLargeAndBehind(): Promise<{ story: Story; id: number }> {
   const bounds = { logBytesBeforeSnapshot: 2000, logBytesRetained: 0 }
   const story = await Story.begin(3, { bounds, areViewsWaiting: true })

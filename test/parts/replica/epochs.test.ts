@@ -13,7 +13,9 @@ import { Story } from './story.js'
 
 const HOUR_MS = 3_600_000
 
-/** Kills the replicas, calls `whileDown`, starts them again, and returns the zxid of a new write. */
+/**
+ * Kills the replicas, calls `whileDown`, starts them again, and returns the zxid of a new write.
+ */
 async function restart(story: Story, ids = [1], whileDown?: () => unknown): Promise<number> {
   for (const id of ids) story.kill(id)
   await story.run(10)

@@ -1,6 +1,6 @@
 /**
- * Members whose election rounds, votes and links do not match: each member that can follow a leader does so within
- * seconds.
+ * Members whose election rounds, votes and links do not match: each member that can follow a leader
+ * does so within seconds.
  */
 import test from 'ava'
 import { SYSTEM_ZNODES } from '../../simulation/model/system.js'

@@ -1,6 +1,6 @@
 /**
- * Several Views get their messages in one step. Messages to one of them arrive even if the replica then finds an error
- * in its memory.
+ * Several Views get their messages in one step. Messages to one of them arrive even if the replica
+ * then finds an error in its memory.
  */
 import test from 'ava'
 import { Cluster, WALL } from './cluster.js'

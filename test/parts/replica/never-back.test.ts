@@ -1,6 +1,6 @@
 /**
- * A replica with an error in its memory loads its disk again. The disk may contain less than the memory did, but no
- * View may go back to an older state.
+ * A replica with an error in its memory loads its disk again. The disk may contain less than the
+ * memory did, but no View may go back to an older state.
  */
 import test from 'ava'
 import type { RequestBody } from '../../../lib/core/protocol/request.js'

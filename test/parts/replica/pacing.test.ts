@@ -1,4 +1,7 @@
-/** While writes are frequent, a replica that waits for a txn gets it at once. The others get batches. */
+/**
+ * While writes are frequent, a replica that waits for a txn gets it at once. The others get
+ * batches.
+ */
 import test from 'ava'
 import type { Session } from '../../../lib/app/session/session.js'
 import { BURST_EVENTS } from '../../../lib/core/base/throttle.js'

@@ -4,7 +4,10 @@ import type { SessionId } from '../../../lib/core/protocol/request.js'
 import { Lease, SESSION_TIMEOUT_MS_MIN, heartbeatIntervalMs } from '../../../lib/app/api/lease.js'
 import { Cluster } from './cluster.js'
 
-/** The owner of a session at a member of the last release, which sends the newest heartbeat with each pong. */
+/**
+ * The owner of a session at a member of the last release, which sends the newest heartbeat with
+ * each pong.
+ */
 class Owner {
   readonly #cluster: Cluster
   readonly #id: number

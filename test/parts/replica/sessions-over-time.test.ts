@@ -1,5 +1,6 @@
 /**
- * Sessions during crashes, pauses and wrong clocks: none ends too early or too late, and its ephemerals end with it.
+ * Sessions during crashes, pauses and wrong clocks: none ends too early or too late, and its
+ * ephemerals end with it.
  */
 import test from 'ava'
 import type { Session } from '../../../lib/app/session/session.js'

@@ -1,4 +1,7 @@
-/** An adopted replica that starts from the tree of its process, and shares it (docs/internals/handover.md). */
+/**
+ * An adopted replica that starts from the tree of its process, and shares it
+ * (docs/internals/handover.md).
+ */
 import test from 'ava'
 import type { ReplicaHandle, Session } from '../../../lib/app/session/session.js'
 import { Random } from '../../../lib/core/base/random.js'
@@ -124,7 +127,8 @@ test('the log on the voter’s disk does not grow from one handover to the next'
   const machine = story.world.machine(1)
   let host = 2
   for (let round = 0; round < 12; round++) {
-    // A new process gets a snapshot, so its log is too short for the voter to find its next snapshot due.
+    // A new process gets a snapshot, so its log is too short for the voter to find its next
+    // snapshot due.
     const next = host === 2 ? 3 : 2
     story.kill(next)
     story.world.machine(next).disk.rot = 'log'

@@ -1,6 +1,6 @@
 /**
- * Snapshots that take longer than any timeout, and members that fall behind while they receive one. In the end all
- * members are up to date.
+ * Snapshots that take longer than any timeout, and members that fall behind while they receive one.
+ * In the end all members are up to date.
  */
 import test from 'ava'
 import type { Session } from '../../../lib/app/session/session.js'

@@ -1,4 +1,7 @@
-/** The status of a replica: it contains everything that the replica knows of itself and of others, and nothing else. */
+/**
+ * The status of a replica: it contains everything that the replica knows of itself and of others,
+ * and nothing else.
+ */
 import test from 'ava'
 import type { RequestBody } from '../../../lib/core/protocol/request.js'
 import type { PeerStatus, ReplicaStatus } from '../../../lib/core/replica/view-message.js'

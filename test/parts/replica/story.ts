@@ -1,6 +1,6 @@
 /**
- * Runs a test step by step: an ensemble of real replicas and Views in a simulated world. Only the faults of the test
- * occur, and time passes only when the test says so.
+ * Runs a test step by step: an ensemble of real replicas and Views in a simulated world. Only the
+ * faults of the test occur, and time passes only when the test says so.
  */
 import { SILENT } from '../../../lib/testing/world-listener.js'
 import type { Process } from '../../../lib/testing/process.js'
@@ -110,7 +110,10 @@ export class Story {
     this.world.start(this.world.machine(id))
   }
 
-  /** Kills the process like `kill -9`. The others notice the end of the links at once, or only after `silentMs`. */
+  /**
+   * Kills the process like `kill -9`. The others notice the end of the links at once, or only after
+   * `silentMs`.
+   */
   kill(id: number, silentMs: number = 1): void {
     this.world.kill(this.world.machine(id), silentMs)
   }

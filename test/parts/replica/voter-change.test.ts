@@ -1,4 +1,6 @@
-/** The rules for changes of the voters (docs/internals/members.md), each as a sequence of events. */
+/**
+ * The rules for changes of the voters (docs/internals/members.md), each as a sequence of events.
+ */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { refusalOf } from '../../../lib/core/protocol/change-refusal.js'
@@ -42,7 +44,9 @@ class Operator {
     return body.kind === 'error' ? refusalOf(body.code) : 'ok'
   }
 
-  /** Repeats the request, because a new voter needs its vote before it gets its place in the list. */
+  /**
+   * Repeats the request, because a new voter needs its vote before it gets its place in the list.
+   */
   add(id: number, address = `tcp://host:${id}`): string {
     const add = { id, address }
     const first = this.ask({ add })

@@ -1,6 +1,6 @@
 /**
- * A disk with another state than the decided one, but with valid checksums. A leader's snapshot replaces it, and no
- * View sees it before.
+ * A disk with another state than the decided one, but with valid checksums. A leader's snapshot
+ * replaces it, and no View sees it before.
  */
 import test from 'ava'
 import type { RequestBody } from '../../../lib/core/protocol/request.js'

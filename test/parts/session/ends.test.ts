@@ -1,4 +1,6 @@
-/** The end of a session and concurrent requests. What comes first in the order of txns takes effect. */
+/**
+ * The end of a session and concurrent requests. What comes first in the order of txns takes effect.
+ */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { openScene, scene, tick } from './fake-replica.js'
@@ -7,7 +9,8 @@ import type { OpenScene } from './fake-replica.js'
 /** The number of the session's requests that come before its end. */
 for (const place of [0, 1, 2, 3]) {
   test(`if a session expires after ${place} of three pipelined creates, only the earlier ones succeed, and no ephemeral remains`, async (t) => {
-    // ZOOKEEPER-1208, 1496: an ephemeral that was created after the end of its session was never deleted.
+    // ZOOKEEPER-1208, 1496: an ephemeral that was created after the end of its session was never
+    // deleted.
     const { replica, session } = await openScene()
     replica.holdsRequests = true
     replica.holdsTxns = true
@@ -119,7 +122,8 @@ test('an expired session object keeps its id and refuses all calls', async (t) =
 test('ephemeralOwner distinguishes a process from its predecessor', async (t) => {
   const { replica, session, handle } = await openScene()
   await session.create('/lock', '', { ephemeral: true })
-  // As after a reconnect, the same process opens another session while the old one has not ended yet.
+  // As after a reconnect, the same process opens another session while the old one has not ended
+  // yet.
   const successor = await handle.openSession()
   await t.throwsAsync(successor.create('/lock', '', { ephemeral: true }), { code: 'NODE_EXISTS' })
   t.is((await successor.exists('/lock'))?.ephemeralOwner, session.id)

@@ -1,4 +1,6 @@
-/** The events of a replica: `leader`, `quorum` and `divergence` fire only when their value changes. */
+/**
+ * The events of a replica: `leader`, `quorum` and `divergence` fire only when their value changes.
+ */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { ReplicaStatus } from '../../../lib/core/replica/view-message.js'

@@ -1,7 +1,7 @@
 /**
- * An ensemble of one member behind the port of a View, without consensus, disk or threads. The real state machine
- * prepares and commits the requests. The test decides when requests are committed, when their txns arrive, and whether
- * there is a leader.
+ * An ensemble of one member behind the port of a View, without consensus, disk or threads. The real
+ * state machine prepares and commits the requests. The test decides when requests are committed,
+ * when their txns arrive, and whether there is a leader.
  */
 import { View } from '../../../lib/app/view/view.js'
 import type { ViewOptions } from '../../../lib/app/view/view.js'

@@ -1,4 +1,5 @@
-// `lapse` fires when `alive` turns false for any reason, before another session can own the same znodes.
+// `lapse` fires when `alive` turns false for any reason, before another session can own the same
+// znodes.
 import test from 'ava'
 import { world } from '../testing/support.js'
 

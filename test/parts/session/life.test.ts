@@ -41,8 +41,8 @@ test('a lease counts from the sending of the confirmed heartbeat, not from its c
   const heartbeats = replica.outputs.filter((output) => output.kind === 'heartbeat')
   const last = heartbeats.at(-1)
   t.deepEqual(last?.sessions, [session.id])
-  // A heartbeat is sent each sixth of the timeout, rounded up. The newest was sent 3334 ms after the start of the
-  // session.
+  // A heartbeat is sent each sixth of the timeout, rounded up. The newest was sent 3334 ms after
+  // the start of the session.
   replica.confirm([session.id], last?.heartbeat)
   clock.block(3334 + TIMEOUT - MARGIN - 5000 - 1)
   t.true(session.alive)

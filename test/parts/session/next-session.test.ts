@@ -1,4 +1,7 @@
-/** The session after an expired one. All callers get the same one, and it is closed together with the first. */
+/**
+ * The session after an expired one. All callers get the same one, and it is closed together with
+ * the first.
+ */
 import test from 'ava'
 import type { Session } from '../../../lib/app/session/session.js'
 import { openScene, tick } from './fake-replica.js'

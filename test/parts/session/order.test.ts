@@ -1,4 +1,7 @@
-/** Several sessions with mixed requests. Each session is answered in its own order, and only for its own requests. */
+/**
+ * Several sessions with mixed requests. Each session is answered in its own order, and only for its
+ * own requests.
+ */
 import test from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
 import { openScene, tick } from './fake-replica.js'

@@ -1,4 +1,7 @@
-/** A session with the option `resume` continues in the next one. Calls through `patient` wait for capacity. */
+/**
+ * A session with the option `resume` continues in the next one. Calls through `patient` wait for
+ * capacity.
+ */
 import test from 'ava'
 import { REQUESTS_PER_SESSION_MAX } from '../../../lib/core/base/limits.js'
 import { acl } from '../../../lib/index.js'

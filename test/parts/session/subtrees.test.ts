@@ -1,4 +1,6 @@
-/** Methods that send several requests: creating with ancestors, and deleting and counting a subtree. */
+/**
+ * Methods that send several requests: creating with ancestors, and deleting and counting a subtree.
+ */
 import test from 'ava'
 import type { CreateOperation, RequestBody } from '../../../lib/core/protocol/request.js'
 import type { ZooKeeperError } from '../../../lib/core/protocol/zookeeper-error.js'

@@ -1,4 +1,7 @@
-/** A sync waits for a zxid that the leader names or the only voter publishes. It is a txn only for an earlier leader. */
+/**
+ * A sync waits for a zxid that the leader names or the only voter publishes. It is a txn only for
+ * an earlier leader.
+ */
 import test from 'ava'
 import type { Published } from '../../../lib/app/session/lifecycle/port.js'
 import { INCARNATION_KEY, openScene, tick } from './fake-replica.js'

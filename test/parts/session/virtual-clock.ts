@@ -1,6 +1,6 @@
 /**
- * A clock whose time passes only when a test says so. Timers fire in the order of their times, and for equal times in
- * the order of their creation.
+ * A clock whose time passes only when a test says so. Timers fire in the order of their times, and
+ * for equal times in the order of their creation.
  */
 import type { Clock, TimerHandle } from '../../../lib/app/session/lifecycle/port.js'
 

@@ -1,6 +1,6 @@
 /**
- * Sessions get no events about znodes that they may not read (CVE-2024-23944). Such an event still ends a one-shot
- * watch.
+ * Sessions get no events about znodes that they may not read (CVE-2024-23944). Such an event still
+ * ends a one-shot watch.
  */
 import test from 'ava'
 import type { WatchEvent } from '../../../lib/core/protocol/watch-event.js'

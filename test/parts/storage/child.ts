@@ -1,6 +1,6 @@
 /**
- * A process that opens a database, for tests that kill it, fill its disk or compete with it. `node child.js <what>
- * <directory>` writes one JSON value per line to its standard output.
+ * A process that opens a database, for tests that kill it, fill its disk or compete with it.
+ * `node child.js <what> <directory>` writes one JSON value per line to its standard output.
  */
 import { readFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
@@ -34,7 +34,8 @@ function hold(storage: SqliteStorage): void {
   readFileSync(join(directory, '1.db'))
   readFileSync(join(directory, '1.db-wal'))
   say('open')
-  // The timer keeps the storage reachable. A garbage collection would close the database, and release its lock.
+  // The timer keeps the storage reachable. A garbage collection would close the database, and
+  // release its lock.
   setInterval(() => storage.bytes, 1000)
 }
 

@@ -1,6 +1,7 @@
 /**
- * After a crash at any point, the disk has exactly one of the states that were written. It never has new epochs with an
- * old log, a truncation without the entries that follow it, or a snapshot without its end.
+ * After a crash at any point, the disk has exactly one of the states that were written. It never
+ * has new epochs with an old log, a truncation without the entries that follow it, or a snapshot
+ * without its end.
  */
 import { readFileSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
@@ -30,7 +31,8 @@ const FRAME_BYTES = 24 + PAGE_BYTES
 const WRITES = 17
 
 /**
- * The writes of a replica over a long time: bootstrap, txns, the end of a leadership, its own snapshots and a leader's.
+ * The writes of a replica over a long time: bootstrap, txns, the end of a leadership, its own
+ * snapshots and a leader's.
  */
 function life({ meta: first }: Recovered): readonly (readonly Write[])[] {
   let meta: Meta = first
@@ -85,7 +87,10 @@ function expectedAfter(count: number): string {
   return opened(new MemoryStorage(disk, IDENTITY, dice())).state
 }
 
-/** Executes all writes. After each, `afterEach` gets a copy of the files as a `kill -9` at that moment leaves them. */
+/**
+ * Executes all writes. After each, `afterEach` gets a copy of the files as a `kill -9` at that
+ * moment leaves them.
+ */
 function live(t: ExecutionContext, afterEach: (directory: string, count: number) => void): void {
   const directory = temporaryDirectory(t)
   const storage = sqliteIn(directory, { random: dice() })

@@ -19,7 +19,10 @@ import { PAGE_BYTES } from '../../../lib/shell/storage/database-file.js'
 import { StorageError } from '../../../lib/shell/storage/storage-error.js'
 import { append, copyFiles, sqliteIn, temporaryDirectory, zxids, zxidsOf } from './support.js'
 
-/** These tests run one after the other, because some replace the function with which a storage pauses. */
+/**
+ * These tests run one after the other, because some replace the function with which a storage
+ * pauses.
+ */
 const test = ava.serial
 
 const CHILD = fileURLToPath(new URL('child.js', import.meta.url))

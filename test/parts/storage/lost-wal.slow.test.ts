@@ -1,7 +1,7 @@
 /**
- * A replica without its write-ahead log (WAL) loses its vote only if acknowledged writes were lost with it. Often
- * nothing is lost: SQLite moves the WAL into the database when the last connection closes, for example when a thread is
- * terminated or after a tool has opened the database.
+ * A replica without its write-ahead log (WAL) loses its vote only if acknowledged writes were lost
+ * with it. Often nothing is lost: SQLite moves the WAL into the database when the last connection
+ * closes, for example when a thread is terminated or after a tool has opened the database.
  */
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
@@ -30,7 +30,10 @@ const FRAME_HEADER_BYTES = 24
 const SEEDS = 4
 const WRITES = 50
 
-/** Opens and closes the database, like a tool. SQLite then moves the WAL into the database and removes it. */
+/**
+ * Opens and closes the database, like a tool. SQLite then moves the WAL into the database and
+ * removes it.
+ */
 function run(directory: string, sql: string): unknown {
   const database = connect(join(directory, '1.db'))
   const statement = database.prepare(sql)
@@ -72,8 +75,8 @@ function moveSomePages(directory: string, random: Random): void {
 }
 
 /**
- * Endless writes of a replica: txns, truncations by new leaders, promises, and snapshots with the trimming that
- * follows.
+ * Endless writes of a replica: txns, truncations by new leaders, promises, and snapshots with the
+ * trimming that follows.
  */
 function* randomWrites(random: Random, first: Meta): Generator<readonly Write[], never> {
   let meta: Meta = { ...first, clusterId: 'c', voter: true, currentEpoch: 1 }
@@ -137,7 +140,10 @@ const HARMS: readonly Harm[] = [
   },
 ]
 
-/** Everything that must not be lost. The data of the txns is left out, because their rows have checksums. */
+/**
+ * Everything that must not be lost. The data of the txns is left out, because their rows have
+ * checksums.
+ */
 function summaryOf(recovered: Recovered): string {
   const { meta, base, snapshot } = recovered
   const nodes = [...(snapshot?.nodes ?? [])].flat().map(({ path }) => path)

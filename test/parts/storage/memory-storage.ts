@@ -22,7 +22,10 @@ interface CompleteSnapshot {
   readonly batches: readonly (readonly ZnodeRecord[])[]
 }
 
-/** The contents of a disk. A transaction replaces the object, except that new entries are appended in place. */
+/**
+ * The contents of a disk. A transaction replaces the object, except that new entries are appended
+ * in place.
+ */
 interface Contents {
   readonly identity: StorageIdentity
   readonly meta: Meta
@@ -193,7 +196,10 @@ function trim(contents: Contents, upTo: Zxid): Contents {
   return { ...contents, base: upTo, entries: entries.filter(({ zxid }) => zxid > upTo) }
 }
 
-/** Returns the contents with the batches of an unfinished snapshot replaced, or with that snapshot removed. */
+/**
+ * Returns the contents with the batches of an unfinished snapshot replaced, or with that snapshot
+ * removed.
+ */
 function withOpen(
   contents: Contents,
   snapshot: number,

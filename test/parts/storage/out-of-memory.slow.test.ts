@@ -1,4 +1,7 @@
-/** Without a limit on the state, a replica's thread can run out of memory. It reports that, and loses no data. */
+/**
+ * Without a limit on the state, a replica's thread can run out of memory. It reports that, and
+ * loses no data.
+ */
 import { spawnSync } from 'node:child_process'
 import test from 'ava'
 import { temporaryDirectory } from './support.js'
@@ -6,7 +9,8 @@ import { temporaryDirectory } from './support.js'
 const LIBRARY = new URL('../../../lib/index.js', import.meta.url).href
 
 /**
- * Joins, and creates znodes with long names up to a number. Prints how many existed before and exist now, or the error.
+ * Joins, and creates znodes with long names up to a number. Prints how many existed before and
+ * exist now, or the error.
  */
 const PROGRAM = `
   import { join } from ${JSON.stringify(LIBRARY)}

@@ -26,7 +26,10 @@ const TRANSACTIONS = 30
 const LAST = 4
 const ENTRIES = TRANSACTIONS + LAST
 
-/** What happens to a database with a flipped bit. `wrong` means that it gave data that was not written. */
+/**
+ * What happens to a database with a flipped bit. `wrong` means that it gave data that was not
+ * written.
+ */
 type Finding = 'intact' | 'refused' | 'given up' | 'last transaction lost' | 'wrong'
 
 test('a bit flipped in the database is noticed or does not matter', (t) => {

@@ -1,4 +1,5 @@
-// No other replica could restore an only voter. So no data is deleted, and complete data never counts as damaged.
+// No other replica could restore an only voter. So no data is deleted, and complete data never
+// counts as damaged.
 import test from 'ava'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

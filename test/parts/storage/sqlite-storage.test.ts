@@ -104,7 +104,10 @@ test('the damaged database of an only voter stays, even if the options name more
   t.throws(() => sqliteIn(directory).open(), { code: 'DAMAGED', message: /only voter/ })
 })
 
-/** Opens the database of replica 1 with these voters in the options, and returns the voters that it stores. */
+/**
+ * Opens the database of replica 1 with these voters in the options, and returns the voters that it
+ * stores.
+ */
 function storedVoters(directory: string, voterIds: number[]): readonly number[] | undefined {
   const storage = sqliteIn(directory, { identity: { replicaId: 1, voterIds, isListed: true } })
   try {

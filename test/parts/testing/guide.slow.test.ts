@@ -1,4 +1,5 @@
-// The example of docs/reference/testing-your-application.md works as it is shown, under node:test and under AVA.
+// The example of docs/reference/testing-your-application.md works as it is shown, under node:test
+// and under AVA.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'

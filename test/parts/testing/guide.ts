@@ -13,7 +13,9 @@ export function shownFile(name: string): string {
   throw new Error(`the page shows no ${name}`)
 }
 
-/** The test from the page, for another runner. Only the import of `test` and `afterEach` differs. */
+/**
+ * The test from the page, for another runner. Only the import of `test` and `afterEach` differs.
+ */
 export function testFor(imports: string): string {
   const shown = shownFile('office.test.js')
   const line = "import test, { afterEach } from 'node:test'"

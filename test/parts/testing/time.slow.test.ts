@@ -7,7 +7,9 @@ import type { Session } from '../../../lib/index.js'
 import { ensemble } from '../../../lib/testing/index.js'
 import { codeOf, errorOf, world } from './support.js'
 
-/** A run with many faults. Returns all its events, including those that an application cannot see. */
+/**
+ * A run with many faults. Returns all its events, including those that an application cannot see.
+ */
 async function story(t: ExecutionContext, seed: number): Promise<string[]> {
   const seen: string[] = []
   const five = await world(t, { seed, size: 5, trace: (line) => seen.push(line) })

@@ -1,4 +1,6 @@
-/** Views in other threads of the application, when the replica fails or the thread ends suddenly. */
+/**
+ * Views in other threads of the application, when the replica fails or the thread ends suddenly.
+ */
 import { EventEmitter, once } from 'node:events'
 import { MessageChannel } from 'node:worker_threads'
 import test from 'ava'

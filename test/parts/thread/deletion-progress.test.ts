@@ -1,7 +1,9 @@
 import test from 'ava'
 import { DeletionProgress } from '../../../lib/shell/thread/deletion-progress.js'
 
-/** Checks every 20 ms, and returns the time at which the deletion has been idle for half a second. */
+/**
+ * Checks every 20 ms, and returns the time at which the deletion has been idle for half a second.
+ */
 function settledAt(entriesAt: (now: number) => number): number {
   const deletion = new DeletionProgress(0)
   for (let now = 0; ; now += 20) {

@@ -1,4 +1,5 @@
-// The library relies on behaviour of V8 and Node.js that they do not document. These tests fail when it changes.
+// The library relies on behaviour of V8 and Node.js that they do not document. These tests fail
+// when it changes.
 import test from 'ava'
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
@@ -6,7 +7,10 @@ import { temporaryDirectory } from '../../support.js'
 
 const MIB = 1024 * 1024
 
-/** Runs a program that has the exports of a file of `lib/shell` as `lib`. Resolves with the number that it prints. */
+/**
+ * Runs a program that has the exports of a file of `lib/shell` as `lib`. Resolves with the number
+ * that it prints.
+ */
 async function printedBy(
   file: string,
   program: string,
@@ -82,7 +86,8 @@ test('a freed buffer gives its memory back without a garbage collection', async 
 })
 
 test('the hint makes V8 collect the whole heap', async (t) => {
-  // Only a full collection ends an object of a registry. Node 24 ignores the hint until its first one.
+  // Only a full collection ends an object of a registry. Node 24 ignores the hint until its first
+  // one.
   const program = `
     let collections = 0
     const registry = new FinalizationRegistry(() => collections++)
@@ -112,7 +117,8 @@ for (const [name, file, copier] of [
   ],
 ] as const) {
   test(`the system gets the memory of mapped ${name} back, which malloc would keep`, async (t) => {
-    // After a large buffer was freed, malloc takes smaller ones from its own heap. The small survivors pin that heap.
+    // After a large buffer was freed, malloc takes smaller ones from its own heap. The small
+    // survivors pin that heap.
     const program = `
       const collect = async () => {
         for (let n = 0; n < 3; n++) await new Promise((resolve) => setTimeout(resolve, 50, gc()))

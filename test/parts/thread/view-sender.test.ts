@@ -1,6 +1,6 @@
 /**
- * A thread that is blocked for long gets only the changes that its View needs, so that memory does not grow
- * (limits.ts).
+ * A thread that is blocked for long gets only the changes that its View needs, so that memory does
+ * not grow (limits.ts).
  */
 import test from 'ava'
 import { PRELOADED_BATCHES_MAX, VIEW_BATCHES_MAX } from '../../../lib/core/base/limits.js'

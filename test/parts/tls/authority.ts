@@ -1,4 +1,7 @@
-/** A certificate authority for tests. It makes its files with the command `openssl`, in a temporary directory. */
+/**
+ * A certificate authority for tests. It makes its files with the command `openssl`, in a temporary
+ * directory.
+ */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

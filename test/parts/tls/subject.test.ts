@@ -1,4 +1,5 @@
-// The subject of a certificate is written as Java writes it. The expected texts come from `X500Principal` of Java 17.
+// The subject of a certificate is written as Java writes it. The expected texts come from
+// `X500Principal` of Java 17.
 import { execFileSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'

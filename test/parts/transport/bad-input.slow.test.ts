@@ -1,6 +1,6 @@
 /**
- * Invalid data from other processes and faulty peers. In each case only the socket of that data ends, and the refusal
- * is counted with its reason. A correct link stays up meanwhile.
+ * Invalid data from other processes and faulty peers. In each case only the socket of that data
+ * ends, and the refusal is counted with its reason. A correct link stays up meanwhile.
  */
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
@@ -112,7 +112,8 @@ scene('random garbage is always refused', async (given) => {
   await expectUndisturbed(given, async () => {
     for (let round = 0; round < 100; round++) {
       const bytes = Buffer.from(Array.from({ length: 64 }, () => random.integer(256)))
-      // Half of the random bytes are in a frame with a correct length, so that more code processes them.
+      // Half of the random bytes are in a frame with a correct length, so that more code processes
+      // them.
       const wire = peer.open()
       wire.socket.end(round % 2 === 0 ? bytes : framed(bytes))
       await wire.ended

@@ -1,4 +1,7 @@
-/** A worker of node:cluster for cluster.test.ts. It listens on the given address, and reports the result. */
+/**
+ * A worker of node:cluster for cluster.test.ts. It listens on the given address, and reports the
+ * result.
+ */
 import { SocketTransport } from '../../../lib/shell/transport/socket-transport.js'
 import { TransportError } from '../../../lib/shell/transport/transport-error.js'
 import { Recorder, memberOf } from './support.js'

@@ -454,7 +454,9 @@ async function sendMany(node: Node, peer: number): Promise<void> {
   }
 }
 
-/** Returns a text of 6 to 3,000 bytes, so that frames begin and end anywhere in the received chunks. */
+/**
+ * Returns a text of 6 to 3,000 bytes, so that frames begin and end anywhere in the received chunks.
+ */
 function textOf(index: number): string {
   return `${index}:`.padEnd(6 + ((index * 7919) % (index % 10 === 0 ? 3000 : 60)), '.')
 }

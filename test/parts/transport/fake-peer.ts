@@ -1,6 +1,6 @@
 /**
- * A peer that the test controls socket by socket and message by message, so that it can break the protocol. By default
- * it uses the oldest version of the protocol, in which frames are sent whole.
+ * A peer that the test controls socket by socket and message by message, so that it can break the
+ * protocol. By default it uses the oldest version of the protocol, in which frames are sent whole.
  */
 import { randomBytes } from 'node:crypto'
 import { connect, createServer, type Server, type Socket } from 'node:net'

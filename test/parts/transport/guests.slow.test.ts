@@ -1,6 +1,6 @@
 /**
- * Guests: members that are not in a replica's list. The tests check which ones it dials back, and that nothing is kept
- * about them.
+ * Guests: members that are not in a replica's list. The tests check which ones it dials back, and
+ * that nothing is kept about them.
  */
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
@@ -27,8 +27,8 @@ interface Scene {
 const secret = Buffer.from('right')
 
 /**
- * The list of replica 1 contains only itself, so every member that it dials is a guest. The tests are serial, because
- * they check the open resources of the process.
+ * The list of replica 1 contains only itself, so every member that it dials is a guest. The tests
+ * are serial, because they check the open resources of the process.
  */
 function scene(
   title: string,

@@ -1,4 +1,7 @@
-/** One side of a link inside the process. Frames reach the other side in a later tick of the event loop. */
+/**
+ * One side of a link inside the process. Frames reach the other side in a later tick of the event
+ * loop.
+ */
 import { assert } from '../../../lib/core/base/assert.js'
 import type { Member } from '../../../lib/core/protocol/member.js'
 import type { Link, TransportEvents } from '../../../lib/shell/transport/transport.js'
@@ -68,7 +71,9 @@ export class LocalLink implements Link {
     this.#deliverLater()
   }
 
-  /** Ends both sides during this call. Delivers the first `kept` waiting frames of each direction. */
+  /**
+   * Ends both sides during this call. Delivers the first `kept` waiting frames of each direction.
+   */
   cut(kept: number, reason: string): void {
     const sides = [this, this.#otherSide]
     for (const side of sides) {

@@ -1,7 +1,7 @@
 /**
- * Links inside one process, for tests. They behave like links over sockets: frames are copied, arrive later, and can be
- * lost with their link. But nothing is encoded, and members need not prove their identity. These links use the real
- * event loop. Under virtual time there is another network.
+ * Links inside one process, for tests. They behave like links over sockets: frames are copied,
+ * arrive later, and can be lost with their link. But nothing is encoded, and members need not prove
+ * their identity. These links use the real event loop. Under virtual time there is another network.
  */
 import { randomInt } from 'node:crypto'
 import { assert } from '../../../lib/core/base/assert.js'
@@ -24,8 +24,8 @@ export interface LocalTransportOptions {
   /** Ids of the peers that it dials and accepts, without its own. Default: all in the network. */
   readonly peers?: readonly number[] | undefined
   /**
-   * The host's policy for members that are not among `peers`: any string accepts the member. Default: all are
-   * refused.
+   * The host's policy for members that are not among `peers`: any string accepts the member.
+   * Default: all are refused.
    */
   readonly guests?: ((member: Member) => string | undefined) | undefined
   readonly frameBytesMax?: number | undefined
@@ -77,8 +77,8 @@ export class LocalNetwork {
   }
 
   /**
-   * Breaks the link of two members. The first `kept` waiting frames of each direction still arrive, and the others are
-   * lost. The members connect again as after any break.
+   * Breaks the link of two members. The first `kept` waiting frames of each direction still arrive,
+   * and the others are lost. The members connect again as after any break.
    */
   cut(one: number, other: number, kept = 0): void {
     for (const pair of this.#pairs) {

@@ -191,7 +191,8 @@ test('a stranger that claims to be a linked peer does not affect the link', asyn
     t.deepEqual([...hosts[0].links, ...hosts[1].links], links)
     t.is(hosts[0].of('down').length + hosts[1].of('down').length, 0)
     t.deepEqual(hosts[0].refusals, ['HANDSHAKE_TIMEOUT', 'HANDSHAKE_TIMEOUT'])
-    // The growing delays limit the number of attempts. Without them there would be one per round trip.
+    // The growing delays limit the number of attempts. Without them there would be one per round
+    // trip.
     t.true(hosts[1].refusals.length < 200)
   } finally {
     await Promise.all(transports.map((transport) => transport.close()))

@@ -1,4 +1,7 @@
-/** The stream of a link, part by part. Either the received data equals the sent data, or the stream is refused. */
+/**
+ * The stream of a link, part by part. Either the received data equals the sent data, or the stream
+ * is refused.
+ */
 import test from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
 import {
@@ -40,7 +43,9 @@ function bytesOf({ header, content }: Part): Buffer {
   return Buffer.concat([header, content])
 }
 
-/** Returns the frames that a reader gets from these chunks, and its refusal if it refuses a part. */
+/**
+ * Returns the frames that a reader gets from these chunks, and its refusal if it refuses a part.
+ */
 function read(...chunks: Uint8Array[]): { readonly heard: (string | number)[]; refusal?: string } {
   const heard: (string | number)[] = []
   const reader = new PartReader(FRAME_BYTES_MAX, {

@@ -153,8 +153,8 @@ test('a host whose database gets a new id closes every link, also one that its r
   strings.up(known)
   await untilItHasStepped()
 
-  // Both happen in one tick: member 2 reports that it knows a later start of this database, and then the link to member
-  // 3 comes up.
+  // Both happen in one tick: member 2 reports that it knows a later start of this database, and
+  // then the link to member 3 comes up.
   const { databaseId, incarnation } = former
   const newest = { databaseId, incarnation: incarnation + 1, incarnationKey: 0 }
   strings.message(known, { kind: 'oldCopy', newest })

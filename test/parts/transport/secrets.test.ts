@@ -1,11 +1,15 @@
-// A member with several forms of its secret links with members that know one of them, and with no others.
+// A member with several forms of its secret links with members that know one of them, and with no
+// others.
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { SocketTransport } from '../../../lib/shell/transport/socket-transport.js'
 import { temporaryDirectory } from '../../support.js'
 import { Recorder, memberOf } from './support.js'
 
-/** Starts members 1 and 2, each with its forms of the secret. Member 1 lists only the ids in `listed`. */
+/**
+ * Starts members 1 and 2, each with its forms of the secret. Member 1 lists only the ids in
+ * `listed`.
+ */
 async function start(
   t: ExecutionContext,
   secrets: readonly (readonly string[])[],

@@ -141,7 +141,10 @@ export class Recorder implements TransportEvents {
   }
 }
 
-/** Returns the open resources of this process. Waits a few ticks first, so that those that are ending do not count. */
+/**
+ * Returns the open resources of this process. Waits a few ticks first, so that those that are
+ * ending do not count.
+ */
 export async function openResources(): Promise<string[]> {
   for (let ticks = 0; ticks < 20; ticks++) await tick()
   const ours = /^(TCP|Pipe|Timeout|GetAddrInfo)/

@@ -1,4 +1,5 @@
-// Links over TCP with TLS: members with valid certificates are linked, and all others are refused with the reason.
+// Links over TCP with TLS: members with valid certificates are linked, and all others are refused
+// with the reason.
 import { X509Certificate, generateKeyPairSync } from 'node:crypto'
 import { copyFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { connect as connectPlainly, type Socket } from 'node:net'
@@ -169,7 +170,8 @@ test('a revoked certificate is refused once the list names it, and a new one is 
   await heard(three, /refused this replica: the certificate is revoked/)
   t.deepEqual(one.host.links, [kept])
   const second = authority.issue('second', `IP:${hostOf(3)}`)
-  // The new certificate does not match the old key. So the old pair stays in use until both files are new.
+  // The new certificate does not match the old key. So the old pair stays in use until both files
+  // are new.
   copyFileSync(second.cert, `${place}.pem`)
   await new Promise((resolve) => setTimeout(resolve, 1100))
   copyFileSync(second.key, `${place}.key`)

@@ -1,4 +1,6 @@
-/** The buffers that a tree keeps in memory are in proportion to its data, in any order of writes. */
+/**
+ * The buffers that a tree keeps in memory are in proportion to its data, in any order of writes.
+ */
 import test from 'ava'
 import { SPARSE_BYTES_MAX } from '../../../lib/core/base/limits.js'
 import type { RequestBody } from '../../../lib/core/protocol/request.js'
@@ -12,7 +14,9 @@ import { Leader, create, remove, setData } from './leader.js'
 const MARKS = 600
 const FILLER = 'f'.repeat(1990)
 
-/** Writes to the tree of a replica and to that of a View, which get their data in different buffers. */
+/**
+ * Writes to the tree of a replica and to that of a View, which get their data in different buffers.
+ */
 class Trees {
   readonly replica = new Tree()
   readonly view = new Tree()
@@ -31,7 +35,9 @@ class Trees {
   }
 }
 
-/** The bytes of the tree's buffers beyond twice its data. Also checks the data against its hashes. */
+/**
+ * The bytes of the tree's buffers beyond twice its data. Also checks the data against its hashes.
+ */
 function excessOf(tree: Tree): number {
   tree.check()
   const values = [...tree.znodes.values()].flatMap(({ data }) => data ?? [])

@@ -7,7 +7,10 @@ import { Tree } from '../../../lib/core/tree/tree.js'
 import { WatchTable } from '../../../lib/core/tree/watches.js'
 import { Leader, create, multi, randomStep, remove, setData } from './leader.js'
 
-/** Two states of one history: after the requests `before`, and after the requests `between` that follow. */
+/**
+ * Two states of one history: after the requests `before`, and after the requests `between` that
+ * follow.
+ */
 function states(
   before: readonly RequestBody[],
   between: readonly RequestBody[],

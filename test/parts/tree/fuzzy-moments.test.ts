@@ -111,7 +111,10 @@ function begin({ before }: Story): Scene {
   return { leader, session, other }
 }
 
-/** Executes the story during a walk: the first `split` steps before row `first`, the others before row `second`. */
+/**
+ * Executes the story during a walk: the first `split` steps before row `first`, the others before
+ * row `second`.
+ */
 function snapshotAround(story: Story, first: number, split: number, second: number): Restored {
   const scene = begin(story)
   const { tree } = scene.leader

@@ -1,6 +1,6 @@
 /**
- * A leader without consensus: it prepares requests over an overlay, and commits them to a tree when the test says so.
- * This file also makes random requests.
+ * A leader without consensus: it prepares requests over an overlay, and commits them to a tree when
+ * the test says so. This file also makes random requests.
  */
 import type { Random } from '../../../lib/core/base/random.js'
 import { PERMS } from '../../../lib/core/protocol/acl.js'
@@ -143,7 +143,8 @@ export function multi(...operations: Operation[]): RequestBody {
 }
 
 /**
- * One random step: a request for one of few paths, so that many requests conflict, or the begin or end of a session.
+ * One random step: a request for one of few paths, so that many requests conflict, or the begin or
+ * end of a session.
  */
 export function randomStep(leader: Leader, random: Random): void {
   const sessions = [...leader.overlay.sessions()].map((session) => session.id)
@@ -171,7 +172,10 @@ export function randomStep(leader: Leader, random: Random): void {
 const SUPER: readonly Identity[] = [{ scheme: 'super', id: '' }]
 const USER: readonly Identity[] = [{ scheme: 'digest', id: 'user:hash' }]
 
-/** The ACLs of random requests. `undefined` means the open ACL or, where a list is required, an invalid one. */
+/**
+ * The ACLs of random requests. `undefined` means the open ACL or, where a list is required, an
+ * invalid one.
+ */
 const ACLS: readonly (readonly Acl[] | undefined)[] = [
   undefined,
   [{ perms: PERMS.ALL, scheme: 'world', id: 'anyone' }],

@@ -24,8 +24,8 @@ function setAcl(path: string, list: readonly Acl[], version: number = -1): Reque
 }
 
 /**
- * The znode /p and its child /p/c, each with its own permissions for everybody, and an ephemeral /e that allows
- * nothing.
+ * The znode /p and its child /p/c, each with its own permissions for everybody, and an ephemeral /e
+ * that allows nothing.
  */
 function prepared(parent: number, child: number): { leader: Leader; session: number } {
   const leader = new Leader()
@@ -69,7 +69,9 @@ for (const [body, where, perm] of NEEDS) {
 
 const INVALID: readonly Acl[] = []
 
-/** Each request has two faults, and nobody has a permission. The code shows which check comes first. */
+/**
+ * Each request has two faults, and nobody has a permission. The code shows which check comes first.
+ */
 const ORDER: readonly (readonly [string, RequestBody, TxnErrorCode])[] = [
   ['a bad retention before everything', create('nopath', { retention: -7 }), 'BAD_ARGUMENTS'],
   ['a path without a slash before the ACL', create('nopath', { acl: INVALID }), 'BAD_ARGUMENTS'],

@@ -36,7 +36,8 @@ test('a View ignores repeated txns', async (t) => {
 })
 
 test('a child deleted after its parent’s row was taken fires the watches on the parent’s children', async (t) => {
-  // ZOOKEEPER-3125: the parent came back with its old pzxid, and the reconnecting watcher got no event.
+  // ZOOKEEPER-3125: the parent came back with its old pzxid, and the reconnecting watcher got no
+  // event.
   const { replica, session } = await openScene()
   await session.create('/e')
   const events: WatchEvent[] = []
@@ -103,7 +104,8 @@ test('a consumer that never reads its events delays no others, and loses none', 
 })
 
 test('without a leader a read-only View does not change', async (t) => {
-  // ZOOKEEPER-3526: a read-only server kept counting, and was later truncated to a state that it never had.
+  // ZOOKEEPER-3526: a read-only server kept counting, and was later truncated to a state that it
+  // never had.
   const { replica, session, view } = await openScene({ readOnly: true })
   await session.create('/a')
   replica.look()

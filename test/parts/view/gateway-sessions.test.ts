@@ -1,5 +1,6 @@
-// Sessions of remote clients. They outlive the process through which they were opened, and another replica can attach
-// them with their ephemerals. The tests run whole ensembles of the real code under virtual time.
+// Sessions of remote clients. They outlive the process through which they were opened, and another
+// replica can attach them with their ephemerals. The tests run whole ensembles of the real code
+// under virtual time.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Outcome, RequestBody } from '../../../lib/core/protocol/request.js'

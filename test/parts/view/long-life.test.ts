@@ -1,4 +1,7 @@
-/** A session stays alive by heartbeats and a monotonic clock alone. A busy application does not end it. */
+/**
+ * A session stays alive by heartbeats and a monotonic clock alone. A busy application does not end
+ * it.
+ */
 import test from 'ava'
 import { openScene, tick } from '../session/fake-replica.js'
 import type { OpenScene } from '../session/fake-replica.js'

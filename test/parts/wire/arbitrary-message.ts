@@ -1,4 +1,7 @@
-/** Seeded random messages: one function for each member of each union. So the compiler finds a missing one. */
+/**
+ * Seeded random messages: one function for each member of each union. So the compiler finds a
+ * missing one.
+ */
 import type { Random } from '../../../lib/core/base/random.js'
 import type { Message } from '../../../lib/core/replica/message.js'
 import type {

@@ -80,7 +80,9 @@ function smallFrame(random: Random): Uint8Array {
   }
 }
 
-/** Rethrows errors other than a WireError, also those of messages that decode but cannot be encoded. */
+/**
+ * Rethrows errors other than a WireError, also those of messages that decode but cannot be encoded.
+ */
 function decodes(frame: Uint8Array): boolean {
   try {
     encodeMessages(decodeMessages(frame))

@@ -1,4 +1,6 @@
-/** The txns of a log keep their bytes outside the memory of `malloc`, and their garbage is limited. */
+/**
+ * The txns of a log keep their bytes outside the memory of `malloc`, and their garbage is limited.
+ */
 import { setImmediate as tick } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'

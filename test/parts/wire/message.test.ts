@@ -1,6 +1,6 @@
 /**
- * Messages between members: encoding and decoding gives the same message, and an invalid frame always throws a
- * WireError.
+ * Messages between members: encoding and decoding gives the same message, and an invalid frame
+ * always throws a WireError.
  */
 import { isDeepStrictEqual } from 'node:util'
 import test from 'ava'

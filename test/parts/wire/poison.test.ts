@@ -1,7 +1,7 @@
 /**
- * A request that passes all checks and cannot be applied would stop every replica at every start (ZOOKEEPER-2213,
- * 2623). So every request is either refused before it has a zxid, or its txn can be encoded, decoded, applied and
- * replayed.
+ * A request that passes all checks and cannot be applied would stop every replica at every start
+ * (ZOOKEEPER-2213, 2623). So every request is either refused before it has a zxid, or its txn can
+ * be encoded, decoded, applied and replayed.
  */
 import test from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
@@ -129,7 +129,9 @@ function randomBody(random: Random): RequestBody {
   return operation.kind === 'check' ? { kind: 'sync' } : operation
 }
 
-/** The request as the leader gets it from another replica; `undefined` if the decoder refuses it. */
+/**
+ * The request as the leader gets it from another replica; `undefined` if the decoder refuses it.
+ */
 function forwarded(request: SessionRequest): SessionRequest | undefined {
   try {
     const [message] = decodeMessages(encodeMessages([{ kind: 'forward', requests: [request] }]))
@@ -190,7 +192,10 @@ for (const seed of [1, 2, 3, 4, 5, 6]) {
   })
 }
 
-/** Replays the log over a state that already includes it, which recovery may do. The state must not change. */
+/**
+ * Replays the log over a state that already includes it, which recovery may do. The state must not
+ * change.
+ */
 function replayAll(log: readonly Positioned[], end: Tree): void {
   const tree = new Tree()
   tree.load([...end.znodes].map(([path, znode]) => znode.toRecord(path)))

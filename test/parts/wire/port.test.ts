@@ -1,4 +1,7 @@
-/** Messages between a replica and a View: they arrive as they were sent, in one buffer that can be transferred. */
+/**
+ * Messages between a replica and a View: they arrive as they were sent, in one buffer that can be
+ * transferred.
+ */
 import test from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
 import {

@@ -25,7 +25,8 @@ const SESSION = makeZxid(3, 9)
 const HEAD = '94cb4278bcfe5687b000cb432000000000000293cb42080000004800000403'
 
 /**
- * One body of each kind, and its bytes. Users have such bytes on their disks, so a change needs a new format version.
+ * One body of each kind, and its bytes. Users have such bytes on their disks, so a change needs a
+ * new format version.
  */
 const GOLDEN: readonly (readonly [TxnBody, string])[] = [
   [

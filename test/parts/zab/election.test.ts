@@ -1,4 +1,7 @@
-/** The pure functions of elections: the order of votes, and majorities of databases that have a vote. */
+/**
+ * The pure functions of elections: the order of votes, and majorities of databases that have a
+ * vote.
+ */
 import test from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
 import {

@@ -1,5 +1,6 @@
-// docs/api/ has everything that the package declares. `npm run docs -- check` only compares it with the generator's output,
-// so it misses what the generator leaves out. report.test.ts checks that the declared values are those of the run time.
+// docs/api/ has everything that the package declares. `npm run docs -- check` only compares it with
+// the generator's output, so it misses what the generator leaves out. report.test.ts checks that
+// the declared values are those of the run time.
 import test from 'ava'
 import { basename } from 'node:path'
 import { ERRNO } from '../../../lib/core/protocol/error-code.js'
@@ -15,7 +16,10 @@ const { entries, reachable } = publishedApi(rootPath())
 const EXPORTS = [...entries.values()].flatMap((exports) => [...exports])
 const PAGES = pages().filter((page) => page.startsWith('docs/api/'))
 
-/** A type without a page, such as a base class, must show its members on the pages of the types that use it. */
+/**
+ * A type without a page, such as a base class, must show its members on the pages of the types that
+ * use it.
+ */
 function pagesOf(declaration: Declaration): string[] {
   const found: string[] = []
   const types = new Set([declaration])

@@ -1,4 +1,5 @@
-// An editor has a description for everything that it offers. test/system/examples/doc-comments.slow.test.ts runs the examples.
+// An editor has a description for everything that it offers.
+// test/system/examples/doc-comments.slow.test.ts runs the examples.
 import test from 'ava'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,7 @@
-/** `npm run undocumented -- [PREFIX …]`: prints what lacks a doc comment or an example, in the files whose path begins so. */
+/**
+ * `npm run undocumented -- [PREFIX …]`: prints what lacks a doc comment or an example, in the files
+ * whose path begins so.
+ */
 import { rootPath } from '../../support.js'
 import { undocumented } from './undocumented.js'
 

@@ -1,6 +1,7 @@
 /**
- * Finds the public declarations: what each entry point exports, and every declaration that these exports refer to. It
- * reads the published `.d.ts` files as text, because the compiler writes them in one fixed layout.
+ * Finds the public declarations: what each entry point exports, and every declaration that these
+ * exports refer to. It reads the published `.d.ts` files as text, because the compiler writes them
+ * in one fixed layout.
  */
 import { readFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
@@ -34,7 +35,10 @@ export interface Declaration {
 export interface PublishedApi {
   /** The exports of each entry point, such as `vivarium/recipes`, by their names. */
   readonly entries: ReadonlyMap<string, ReadonlyMap<string, Export>>
-  /** The exported declarations and all that they refer to, each with the part of its text that users can reach. */
+  /**
+   * The exported declarations and all that they refer to, each with the part of its text that users
+   * can reach.
+   */
   readonly reachable: ReadonlyMap<Declaration, string>
 }
 

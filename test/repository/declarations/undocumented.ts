@@ -1,4 +1,7 @@
-/** Finds the public declarations for which an editor shows no description, or which lack a required example. */
+/**
+ * Finds the public declarations for which an editor shows no description, or which lack a required
+ * example.
+ */
 import { join, relative, sep } from 'node:path'
 import { publishedApi } from './published-api.js'
 import type { Declaration } from './published-api.js'
@@ -7,7 +10,10 @@ const MEMBER =
   /^( +)(?:(?:abstract|static|readonly|get|set) )*([\w$]+|'[^']+'|\[Symbol\.\w+\])\??[:(<]/
 /** A doc comment that has text before its first tag. */
 const DESCRIPTION = /^\/\*\*\s*[^\s@*]/
-/** A line that opens an object type in the result of a function. The function's comment describes that. */
+/**
+ * A line that opens an object type in the result of a function. The function's comment describes
+ * that.
+ */
 const RESULT = /\): (?:\w+<)*\{$/
 /** A line that opens an object type, and adds it to a named type. */
 const INTERSECTION = /(\w+) & \{$/
@@ -17,13 +23,16 @@ export interface Item {
   /** The names from the declaration down to the member. */
   readonly names: readonly string[]
   readonly comment: string
-  /** The types whose member of this name has the comment that an editor shows if this one has none. */
+  /**
+   * The types whose member of this name has the comment that an editor shows if this one has none.
+   */
   readonly bases: readonly string[]
 }
 
 /**
- * Returns a line such as `lib/open/shared.ts Shared.queue` for each missing description, and the same with ` @example`
- * for each missing example. Members of a type that no entry point exports need comments too, but that type itself does not.
+ * Returns a line such as `lib/open/shared.ts Shared.queue` for each missing description, and the
+ * same with ` @example` for each missing example. Members of a type that no entry point exports
+ * need comments too, but that type itself does not.
  *
  * @param root The folder of a package that has been built.
  */
@@ -97,7 +106,9 @@ export function itemsOf(name: string, text: string): Item[] {
   return items
 }
 
-/** True for a setter, which shares the comment of its getter, and for a part of a function's result. */
+/**
+ * True for a setter, which shares the comment of its getter, and for a part of a function's result.
+ */
 function isDescribedElsewhere(line: string, enclosing: readonly string[]): boolean {
   return /^ +set \w/.test(line) || enclosing.some((outer) => RESULT.test(outer))
 }

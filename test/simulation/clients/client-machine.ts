@@ -1,9 +1,9 @@
 /**
- * A simulated process that is no replica: the clock, the random numbers and the network for the real client, and their
- * faults. The seed of the ensemble decides everything.
+ * A simulated process that is no replica: the clock, the random numbers and the network for the
+ * real client, and their faults. The seed of the ensemble decides everything.
  *
- * Virtual time passes only while a test waits, and for some seconds after a client's call. `until` of the ensemble
- * waits longer.
+ * Virtual time passes only while a test waits, and for some seconds after a client's call. `until`
+ * of the ensemble waits longer.
  */
 import type { Random } from '../../../lib/core/base/random.js'
 import type { Clock, TimerHandle } from '../../../lib/app/session/lifecycle/port.js'
@@ -47,8 +47,8 @@ export class ClientMachine implements Clock, Network {
   #isIsolated = false
   #isPaused = false
   /**
-   * The times of this machine's latest event and latest timer. Calls of the test keep time running, but heartbeats must
-   * not, or an idle ensemble would never rest.
+   * The times of this machine's latest event and latest timer. Calls of the test keep time running,
+   * but heartbeats must not, or an idle ensemble would never rest.
    */
   #eventAt = -1
   #timerAt = -1
@@ -69,19 +69,28 @@ export class ClientMachine implements Clock, Network {
     return [...this.#connections].map(({ server }) => server)
   }
 
-  /** Opens a session of the real client at the gateways. Each call makes a further client in this process. */
+  /**
+   * Opens a session of the real client at the gateways. Each call makes a further client in this
+   * process.
+   */
   connect(options?: ConnectOptions, chroot = ''): Promise<Client> {
     const surroundings = { clock: this, network: this, random: this.random }
     return connectIn(surroundings, this.#gateways.connectString + chroot, options)
   }
 
-  /** Breaks all connections. Each direction loses a random suffix of its bytes, and then both ends are told. */
+  /**
+   * Breaks all connections. Each direction loses a random suffix of its bytes, and then both ends
+   * are told.
+   */
   cut(): void {
     for (const { up, down } of this.#connections) for (const pipe of [up, down]) pipe.cut()
     this.#gateways.inside.wake()
   }
 
-  /** Like `cut`, but nobody is told. With a direction, the other one still works. New connections work too. */
+  /**
+   * Like `cut`, but nobody is told. With a direction, the other one still works. New connections
+   * work too.
+   */
   silence(direction?: 'up' | 'down'): void {
     for (const { up, down } of this.#connections) {
       if (direction !== 'down') up.lose()
@@ -117,8 +126,8 @@ export class ClientMachine implements Clock, Network {
   }
 
   /**
-   * For the servers this is `kill -9`. The client's timers still run, so that the test can end the waiting calls with
-   * `close({ timeout: 0 })`. Do not heal the machine afterwards.
+   * For the servers this is `kill -9`. The client's timers still run, so that the test can end the
+   * waiting calls with `close({ timeout: 0 })`. Do not heal the machine afterwards.
    */
   kill(): void {
     this.#isIsolated = true

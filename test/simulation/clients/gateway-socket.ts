@@ -1,4 +1,6 @@
-/** The gateway's end of a simulated connection. It has the methods of a socket that a gateway uses. */
+/**
+ * The gateway's end of a simulated connection. It has the methods of a socket that a gateway uses.
+ */
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import type { Pipe } from './pipe.js'

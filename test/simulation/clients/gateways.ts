@@ -1,4 +1,7 @@
-/** The real gateway in each process of an ensemble under virtual time. Client machines connect to them. */
+/**
+ * The real gateway in each process of an ensemble under virtual time. Client machines connect to
+ * them.
+ */
 import { remoteSessions } from '../../../lib/app/view/gateway-sessions.js'
 import type { Server } from '../../../lib/client/link/connect-string.js'
 import { Gateway } from '../../../lib/gateway/gateway.js'
@@ -36,7 +39,10 @@ export class Gateways {
     return this.servers.map(({ name }) => name).join(',')
   }
 
-  /** Returns the gateway of that process, and starts it at its first use; `undefined` if the process does not run. */
+  /**
+   * Returns the gateway of that process, and starts it at its first use; `undefined` if the process
+   * does not run.
+   */
   at(id: number): RunningGateway | undefined {
     const replica = this.inside.replicas.get(id)
     const thread = replica?.process.views[0]

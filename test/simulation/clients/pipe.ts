@@ -1,4 +1,7 @@
-/** One direction of a simulated connection. Bytes arrive in order, after a delay, and in chunks of any size. */
+/**
+ * One direction of a simulated connection. Bytes arrive in order, after a delay, and in chunks of
+ * any size.
+ */
 import type { Random } from '../../../lib/core/base/random.js'
 import type { Scheduler } from '../../../lib/testing/scheduler.js'
 
@@ -35,7 +38,10 @@ export class Pipe {
     this.#isEnded = true
   }
 
-  /** Loses a random suffix of the bytes that are in flight, and all later ones. The receiver is not told. */
+  /**
+   * Loses a random suffix of the bytes that are in flight, and all later ones. The receiver is not
+   * told.
+   */
   lose(): void {
     if (this.#isDeaf) return
     const total = this.#onTheWay.reduce((sum, chunk) => sum + (chunk?.length ?? 0), 0)

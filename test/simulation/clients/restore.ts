@@ -22,7 +22,9 @@ export function backupOf(ensemble: Ensemble): Restoration {
   return backup
 }
 
-/** Kills all replicas, and gives them disks with the state of the backup. The caller restarts them. */
+/**
+ * Kills all replicas, and gives them disks with the state of the backup. The caller restarts them.
+ */
 export async function restore(ensemble: Ensemble, backup: Restoration): Promise<void> {
   const { world } = insideOf(ensemble)
   const { tree } = backup

@@ -1,9 +1,9 @@
 /**
  * The state of a member as text. Members with equal texts behave alike from now on.
  *
- * It includes all reachable state, except for what cannot affect behaviour: counters for people, and random numbers
- * (fixed here). Absolute values that the code only compares become relative: times to now, tickets to the last durable
- * one.
+ * It includes all reachable state, except for what cannot affect behaviour: counters for people,
+ * and random numbers (fixed here). Absolute values that the code only compares become relative:
+ * times to now, tickets to the last durable one.
  */
 import { inspect } from 'node:util'
 import { LAID_OPEN } from './library.js'

@@ -1,7 +1,7 @@
 /**
- * The invariants of every reachable state, named as in the paper and in Zab.tla: leadership, prefix consistency,
- * integrity, total order, primary order, leader log completeness and committed log durability. Also, epochs never
- * decrease, and messages claim only durable state.
+ * The invariants of every reachable state, named as in the paper and in Zab.tla: leadership, prefix
+ * consistency, integrity, total order, primary order, leader log completeness and committed log
+ * durability. Also, epochs never decrease, and messages claim only durable state.
  */
 import { epochOf, formatZxid } from '../../../lib/core/protocol/zxid.js'
 import type { Zxid } from '../../../lib/core/protocol/zxid.js'
@@ -115,7 +115,10 @@ export class Checks {
     return number
   }
 
-  /** Checks that an epoch has one leader, and that its log, fully delivered by now, equals the decided txns. */
+  /**
+   * Checks that an epoch has one leader, and that its log, fully delivered by now, equals the
+   * decided txns.
+   */
   establish(past: number, id: number, output: Output & { kind: 'established' }): number {
     const { decided, reigns } = this.past(past)
     const { epoch, base, entries } = output
@@ -135,9 +138,10 @@ export class Checks {
   }
 
   /**
-   * Committed log durability: a majority of the voters has every decided txn on disk. After a reconfiguration, members may
-   * have different lists of voters. Then the check is that no member whose disk lacks a decided txn could
-   * be elected: each member counts by the list in its own log, and elects no member with an older log.
+   * Committed log durability: a majority of the voters has every decided txn on disk. After a
+   * reconfiguration, members may have different lists of voters. Then the check is that no member
+   * whose disk lacks a decided txn could be elected: each member counts by the list in its own log,
+   * and elects no member with an older log.
    */
   durable(past: number, row: Row, imageOf: (number: number) => Image): void {
     if (this.past(past).decided.length === 0) return

@@ -1,6 +1,6 @@
 /**
- * Loads a temporary copy of the built core in which private fields are public, so that the whole state of a member can
- * be read. A bug may be planted in the copy.
+ * Loads a temporary copy of the built core in which private fields are public, so that the whole
+ * state of a member can be read. A bug may be planted in the copy.
  */
 import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,7 @@
-/** A member as the explorer drives it. It takes one input at a time, and returns its outputs as plain data. */
+/**
+ * A member as the explorer drives it. It takes one input at a time, and returns its outputs as
+ * plain data.
+ */
 import type { Member } from '../../../lib/core/protocol/member.js'
 import type { Zxid } from '../../../lib/core/protocol/zxid.js'
 import type { Write } from '../../../lib/core/replica/effect.js'

@@ -33,13 +33,19 @@ export class Moves extends Ensemble {
     return actions
   }
 
-  /** In spaces with random elections, a member that asks to be led waits until the other one leads or follows. */
+  /**
+   * In spaces with random elections, a member that asks to be led waits until the other one leads
+   * or follows.
+   */
   #isEarly(row: Row, pair: number, number: number, action: number): boolean {
     const member = this.#asked.get(action, number, () => this.#askedBy(pair, number, action))
     return member >= 0 && this.facts(row, member)?.role === 'looking'
   }
 
-  /** The member whose next message on this pair is a request to lead the sender; -1 if there is none. */
+  /**
+   * The member whose next message on this pair is a request to lead the sender; -1 if there is
+   * none.
+   */
   #askedBy(pair: number, number: number, action: number): number {
     const what = this.actions.at(action)
     if (what.kind !== 'deliver') return -1

@@ -1,6 +1,7 @@
 /**
- * The links between two members, each FIFO in both directions. A broken link still delivers a prefix of its messages
- * until the receiver notices the break. If the space allows it, the next link may be up before that.
+ * The links between two members, each FIFO in both directions. A broken link still delivers a
+ * prefix of its messages until the receiver notices the break. If the space allows it, the next
+ * link may be up before that.
  */
 import type { Member } from '../../../lib/core/protocol/member.js'
 import type { Carried } from './machine.js'
@@ -15,7 +16,9 @@ export type Item =
 export type End = 0 | 1
 
 export interface Link {
-  /** Tells links of one pair apart, which exist at the same time; a newer one has a larger number. */
+  /**
+   * Tells links of one pair apart, which exist at the same time; a newer one has a larger number.
+   */
   readonly generation: number
   readonly broken: boolean
   /** For each end: true if it has noticed the break, or is dead. */

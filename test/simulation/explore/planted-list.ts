@@ -174,7 +174,8 @@ export const PLANTED: readonly Planted[] = [
     budget: { breaks: 1 },
   },
   {
-    // A leader whose epoch is in no log may then change the voters. Raft's original single-server changes had this bug.
+    // A leader whose epoch is in no log may then change the voters. Raft's original single-server
+    // changes had this bug.
     name: 'adopted-epochs-ignored',
     bug: 'elections compare only the last zxids and ignore currentEpoch, which makes a change of the voters unsafe',
     changes: [

@@ -1,6 +1,6 @@
 /**
- * Checks liveness under a fair schedule without faults: all messages arrive, and all clocks advance together. Within a
- * time limit there must be a leader, and all members must be caught up.
+ * Checks liveness under a fair schedule without faults: all messages arrive, and all clocks advance
+ * together. Within a time limit there must be a leader, and all members must be caught up.
  */
 import type { Facts } from './machine.js'
 import { Violation } from './violation.js'
@@ -50,7 +50,9 @@ export class Progress {
   }
 }
 
-/** Runs the pending deliveries, disk writes and steps of elections in rotation, until none is left. */
+/**
+ * Runs the pending deliveries, disk writes and steps of elections in rotation, until none is left.
+ */
 export function arriveAll(world: World, start: Row): Row {
   let row = start
   for (let count = 0; count < ARRIVALS_MAX; count += 1) {

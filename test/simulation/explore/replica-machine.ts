@@ -1,6 +1,6 @@
 /**
- * A whole replica for the explorer. One replica has a View that makes requests. So the search also covers requests, the
- * session table, snapshots and registrations.
+ * A whole replica for the explorer. One replica has a View that makes requests. So the search also
+ * covers requests, the session table, snapshots and registrations.
  */
 import { Random } from '../../../lib/core/base/random.js'
 import type { RequestBody, SessionOrigin } from '../../../lib/core/protocol/request.js'

@@ -21,9 +21,9 @@ export interface WorldOptions {
   /** True if a member may get a new link before it has noticed that the old one broke. */
   readonly overlap: boolean
   /**
-   * Elections are random: a looking member may begin to lead, or to follow any leader, at any moment. So safety that
-   * holds here holds for every election algorithm. Of its messages only the notice that a member looks again is
-   * modelled.
+   * Elections are random: a looking member may begin to lead, or to follow any leader, at any
+   * moment. So safety that holds here holds for every election algorithm. Of its messages only the
+   * notice that a member looks again is modelled.
    */
   readonly oracle: boolean
   /** A name that no two decided entries may share. */
@@ -36,7 +36,9 @@ const PAIRS = 6
 /** The disk of a member that does not exist. */
 export const NO_IMAGE = -1
 
-/** The members, their disks, their write queues, their links (pair.ts), the history and the budget. */
+/**
+ * The members, their disks, their write queues, their links (pair.ts), the history and the budget.
+ */
 export type Row = Int32Array
 export const IMAGE: number = MEMBERS
 export const QUEUE: number = 2 * MEMBERS

@@ -1,7 +1,7 @@
 /**
  * Explores each space with each of its budgets: `npm run long -- explore [space …] [--small]
- * [--states n] [--depth n] [--crashes n --breaks n --stalls n --asks n --elections n]`. A budget on the command line
- * replaces those of the space. The exit code is 1 after a violation.
+ * [--states n] [--depth n] [--crashes n --breaks n --stalls n --asks n --elections n]`. A budget on
+ * the command line replaces those of the space. The exit code is 1 after a violation.
  */
 import { parseArgs } from 'node:util'
 import { NO_LIMITS, explore } from './explore.js'

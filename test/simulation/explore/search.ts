@@ -1,6 +1,6 @@
 /**
- * A breadth-first search of all reachable states. It stores every row exactly, so it visits none twice, and finds a
- * shortest path to a violation.
+ * A breadth-first search of all reachable states. It stores every row exactly, so it visits none
+ * twice, and finds a shortest path to a violation.
  */
 import { WIDTH } from './row.js'
 import type { Row } from './row.js'

@@ -74,7 +74,9 @@ function established(world: World, start: Row, leader: number, followers: readon
   })
 }
 
-/** One member has a snapshot instead of a log, one has the whole log, and one only its beginning. */
+/**
+ * One member has a snapshot instead of a log, one has the whole log, and one only its beginning.
+ */
 function differentLogs(world: World): Row {
   const log = logOf('1:1', '1:2', '2:1')
   const epochs = { accepted: 2, current: 2 }
@@ -86,7 +88,9 @@ function differentLogs(world: World): Row {
   return world.begin(images, log.slice(0, 2), NOTHING)
 }
 
-/** The last member alone has logged a txn. The others have continued without it in the next epoch. */
+/**
+ * The last member alone has logged a txn. The others have continued without it in the next epoch.
+ */
 function parted(world: World): Row {
   const log = logOf('1:1', '2:1')
   const epochs = { accepted: 2, current: 2 }
@@ -104,7 +108,10 @@ function beginLooking(world: World): Row {
   return world.begin(images, logOf('1:1'), NOTHING)
 }
 
-/** The first two members have the same zxids, but the log of the second is wrong. Its id would win the election. */
+/**
+ * The first two members have the same zxids, but the log of the second is wrong. Its id would win
+ * the election.
+ */
 function beginWithWrongLog(world: World): Row {
   const log = logOf('1:1', '1:2')
   const images = [
@@ -195,7 +202,10 @@ function changing(
   return { world, starts: [established(world, row, 0, [1, 2])] }
 }
 
-/** Member 2 has accepted an epoch that the others do not know. They have removed it, and have a leader. */
+/**
+ * Member 2 has accepted an epoch that the others do not know. They have removed it, and have a
+ * leader.
+ */
 function removedWhileAway(world: World): Row {
   const change = { voterIds: [1, 3], removed: 2 }
   const removal = { zxid: makeZxid(2, 1), txn: 'voters 1,3', registration: change }
@@ -209,8 +219,8 @@ function removedWhileAway(world: World): Row {
 }
 
 /**
- * Member 1 alone has logged the removal of member 4. Member 3 leads the others in the next epoch, and has removed
- * member 1. Member 2 has adopted that epoch, but has not received the removal.
+ * Member 1 alone has logged the removal of member 4. Member 3 leads the others in the next epoch,
+ * and has removed member 1. Member 2 has adopted that epoch, but has not received the removal.
  */
 function twoLists(world: World): Row {
   const { voterIds } = world.options

@@ -1,6 +1,6 @@
 /**
- * Numbers the states of members, and caches their transitions. So millions of states of an ensemble need only a few
- * thousand real steps.
+ * Numbers the states of members, and caches their transitions. So millions of states of an ensemble
+ * need only a few thousand real steps.
  *
  * Members cannot be copied. To reach a state, a new member gets the inputs that first led to it.
  */
@@ -81,8 +81,8 @@ export class States {
   }
 
   /**
-   * Takes random walks through the cached transitions, and repeats them with a real member. Returns the number of
-   * compared steps.
+   * Takes random walks through the cached transitions, and repeats them with a real member. Returns
+   * the number of compared steps.
    *
    * @throws If the member reaches another state than the cached one.
    */

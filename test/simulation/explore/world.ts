@@ -1,9 +1,9 @@
 /**
  * A small ensemble as one row of numbers, and its transitions.
  *
- * A row has each member's state, disk and pending writes, the links, the decided txns, and the remaining budget of
- * faults. A lost link is dialled again at once, and a dead member restarts at once. This omits no behaviour, because
- * their first messages may take any time.
+ * A row has each member's state, disk and pending writes, the links, the decided txns, and the
+ * remaining budget of faults. A lost link is dialled again at once, and a dead member restarts at
+ * once. This omits no behaviour, because their first messages may take any time.
  */
 import { PROTOCOL_VERSION } from '../../../lib/core/protocol/member.js'
 import type { Entry } from '../../../lib/core/zab/entry.js'
@@ -148,7 +148,9 @@ export class World extends Moves {
     this.#stepBy(row, member, input)
   }
 
-  /** If elections are replaced by arbitrary choices, a looking member ignores the votes of others. */
+  /**
+   * If elections are replaced by arbitrary choices, a looking member ignores the votes of others.
+   */
   #isUnheard(row: Row, member: number, message: Carried): boolean {
     if (!this.isOracle || this.facts(row, member)?.role !== 'looking') return false
     return message.kind === 'notification'

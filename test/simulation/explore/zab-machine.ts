@@ -1,9 +1,9 @@
 /**
- * A member with consensus only: a `ZabMember` whose txns are names. The rest of a replica is minimal. A snapshot is one
- * message with its end, and a leader grants votes like a real replica.
+ * A member with consensus only: a `ZabMember` whose txns are names. The rest of a replica is
+ * minimal. A snapshot is one message with its end, and a leader grants votes like a real replica.
  *
- * The requests `add 3` and `remove 1` change the voters by the replica's own rules, and are retried while the member
- * leads. A removed member does not stop, but observes.
+ * The requests `add 3` and `remove 1` change the voters by the replica's own rules, and are retried
+ * while the member leads. A removed member does not stop, but observes.
  */
 import { Random } from '../../../lib/core/base/random.js'
 import type { Member } from '../../../lib/core/protocol/member.js'
@@ -263,7 +263,8 @@ class ZabMachine implements Machine {
     if (verdict.kind === 'refuse' && verdict.grant !== undefined) this.#giveVote(verdict.grant)
     if (verdict.kind === 'refuse' && !PASSING.includes(verdict.code))
       throw new Error(`the voters cannot change: ${verdict.code}`)
-    // A refusal is a txn. Only the first of an epoch is proposed here, because a hand-over waits for it.
+    // A refusal is a txn. Only the first of an epoch is proposed here, because a hand-over waits
+    // for it.
     const isOwnRemoval = this.#change.remove === this.#zab.options.id
     if (verdict.kind === 'refuse' && isOwnRemoval && counterOf(leading.nextZxid) === 1)
       this.#propose('refusal', undefined)

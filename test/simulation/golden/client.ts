@@ -1,4 +1,7 @@
-/** The client at one member of a script: its sessions, their requests, and the outcomes that the View has received. */
+/**
+ * The client at one member of a script: its sessions, their requests, and the outcomes that the
+ * View has received.
+ */
 import { refusalOf } from '../../../lib/core/protocol/change-refusal.js'
 import type {
   Request,

@@ -1,6 +1,7 @@
 /**
- * The real replicas of a script, with links and disks that the script controls. `settle` completes all messages and
- * writes that are not held, oldest first. The other operations complete one. Time passes only when the script says so.
+ * The real replicas of a script, with links and disks that the script controls. `settle` completes
+ * all messages and writes that are not held, oldest first. The other operations complete one. Time
+ * passes only when the script says so.
  */
 import { assert } from '../../../lib/core/base/assert.js'
 import { Random } from '../../../lib/core/base/random.js'
@@ -43,7 +44,10 @@ export class Ensemble {
   readonly heldDisks: Set<number> = new Set()
   /** Once a message of this kind has arrived, what follows is not recorded. */
   toldThrough: Message['kind'] | undefined
-  /** Held directions. A message of a listed kind blocks its direction. An empty list blocks all messages. */
+  /**
+   * Held directions. A message of a listed kind blocks its direction. An empty list blocks all
+   * messages.
+   */
   readonly heldLanes: Map<string, readonly string[]> = new Map()
   /** Pairs `1-2` that cannot reach each other. */
   readonly apart: Set<string> = new Set()
@@ -57,7 +61,10 @@ export class Ensemble {
   #bounds: ReplicaBounds = DEFAULT_BOUNDS
   #sequence = 0
   #newestLink = 0
-  /** Automatic consequences of a step: returned credit, and the end of a link that a member has closed. */
+  /**
+   * Automatic consequences of a step: returned credit, and the end of a link that a member has
+   * closed.
+   */
   #immediate: (() => void)[] = []
 
   form(voters: number, observers: number, bounds: Partial<ReplicaBounds>): void {
@@ -125,7 +132,10 @@ export class Ensemble {
     this.step(id, { kind: 'start', recovered }, 'loads from its disk')
   }
 
-  /** Kills the process and all replicas that it hosts. The first `kept` pending transactions reach the disk. */
+  /**
+   * Kills the process and all replicas that it hosts. The first `kept` pending transactions reach
+   * the disk.
+   */
   crash(id: number, kept: number): void {
     const member = this.member(id)
     const { pending } = this.processOf(id)
@@ -175,7 +185,10 @@ export class Ensemble {
     }
   }
 
-  /** Breaks all links between two members. Messages in flight are lost. Both members are notified later. */
+  /**
+   * Breaks all links between two members. Messages in flight are lost. Both members are notified
+   * later.
+   */
   cut(a: number, b: number): void {
     for (const link of this.links.filter((each) => each.joins(a, b))) {
       for (const lane of link.lanes) lane.close(this.sequence(), true)
@@ -230,7 +243,10 @@ export class Ensemble {
     this.finish()
   }
 
-  /** Completes all messages and writes that are not held. When none are left, members without a link dial again. */
+  /**
+   * Completes all messages and writes that are not held. When none are left, members without a link
+   * dial again.
+   */
   settle(): void {
     for (let moves = 0; moves < MOVES_MAX; moves += 1) {
       const move = this.#nextMove()

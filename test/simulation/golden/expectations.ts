@@ -1,6 +1,6 @@
 /**
- * `expect …` states the guarantee of a script, independent of its trace. If an expectation does not hold, the script
- * fails and its trace is not rewritten. `expect not …` negates it.
+ * `expect …` states the guarantee of a script, independent of its trace. If an expectation does not
+ * hold, the script fails and its trace is not rewritten. `expect not …` negates it.
  */
 import { formatZxid } from '../../../lib/core/protocol/zxid.js'
 import type { LoadedReplica } from '../../../lib/core/replica/loaded-replica.js'
@@ -19,7 +19,10 @@ interface Finding {
 type Expectation = (ensemble: Ensemble, words: Words) => Finding
 
 const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
-  /** `leader 2`, `leader none`: the established leader. A leader that is cut off may not know that it is replaced. */
+  /**
+   * `leader 2`, `leader none`: the established leader. A leader that is cut off may not know that
+   * it is replaced.
+   */
   leader: (ensemble, words) => {
     const leaders = ensemble.running.filter((id) => {
       const status = ensemble.processOf(id).replica.status
@@ -105,7 +108,10 @@ const EXPECTATIONS: Readonly<Record<string, Expectation>> = {
     const found = answers.length === 0 ? 'none' : answers.join(' ')
     return finding(found === words.rest(), found)
   },
-  /** `confirmed 1 3`: the newest heartbeat of its newest session that its View knows to be confirmed; 0 is none. */
+  /**
+   * `confirmed 1 3`: the newest heartbeat of its newest session that its View knows to be
+   * confirmed; 0 is none.
+   */
   confirmed: (ensemble, words) => {
     const { client } = ensemble.processOf(words.number('a replica'))
     const found = client.confirmed.get(client.session?.id ?? 0) ?? 0

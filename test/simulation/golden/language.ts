@@ -24,7 +24,10 @@ type Command = (ensemble: Ensemble, words: Words) => void
 const COMMANDS: Readonly<Record<string, Command>> = {
   /** `replicas 3 [observers 1] [bound=number …]`: creates an ensemble, and starts no replica. */
   replicas,
-  /** Like `replicas`, but starts them, elects a leader and opens one session at each member. Records no trace. */
+  /**
+   * Like `replicas`, but starts them, elects a leader and opens one session at each member. Records
+   * no trace.
+   */
   formed: (ensemble, words) => {
     const { trace } = ensemble
     trace.isMuted = true
@@ -38,10 +41,16 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     trace.isMuted = false
     tellState(ensemble)
   },
-  /** Opens the database, starts the replica, and links it with all running members that it can reach. */
+  /**
+   * Opens the database, starts the replica, and links it with all running members that it can
+   * reach.
+   */
   start,
   restart: start,
-  /** `adopt 1 2 by 3`: the process of 3 opens their databases, and hosts them, without Views, until it dies. */
+  /**
+   * `adopt 1 2 by 3`: the process of 3 opens their databases, and hosts them, without Views, until
+   * it dies.
+   */
   adopt: (ensemble, words) => {
     const ids = words.numbers('a replica')
     if (!words.accept('by')) throw new Error('somebody adopts them')
@@ -50,8 +59,9 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     for (const id of ids) ensemble.start(id, host)
   },
   /**
-   * `crash 2 [keep 1]`: kills the process. Its pending writes are lost, except the first `keep`. Its sent messages may
-   * arrive. `crash 2 after 1`: kills it in its next step with effects, after that many messages and writes.
+   * `crash 2 [keep 1]`: kills the process. Its pending writes are lost, except the first `keep`.
+   * Its sent messages may arrive. `crash 2 after 1`: kills it in its next step with effects, after
+   * that many messages and writes.
    */
   crash: (ensemble, words) => {
     const ids = words.numbers('a replica')
@@ -69,7 +79,10 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   },
   /** Wipes the database of a stopped replica. */
   wipe: (ensemble, words) => onDisk(ensemble, words).wipe(),
-  /** Damages a log row of a stopped replica, so that its checksum fails. `rot 1 meta` damages its variables instead. */
+  /**
+   * Damages a log row of a stopped replica, so that its checksum fails. `rot 1 meta` damages its
+   * variables instead.
+   */
   rot: (ensemble, words) => {
     onDisk(ensemble, words).disk.rot = words.accept('meta') ? 'meta' : 'log'
   },
@@ -83,7 +96,9 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   resume: (ensemble, words) => {
     for (const id of words.numbers('a replica')) ensemble.processOf(id).isPaused = false
   },
-  /** Changes the replica's digest in memory. `corrupt 1 /a` changes a number of that znode instead. */
+  /**
+   * Changes the replica's digest in memory. `corrupt 1 /a` changes a number of that znode instead.
+   */
   corrupt: (ensemble, words) => {
     const { loaded } = ensemble.processOf(words.number('a replica')).replica
     if (loaded === undefined) throw new Error('it is loading')
@@ -113,7 +128,9 @@ const COMMANDS: Readonly<Record<string, Command>> = {
       if (lane !== undefined) lane.isStuck = true
     }
   },
-  /** `drop 1->2`: breaks the link. Messages in flight from 1 are lost; those from 2 still arrive. */
+  /**
+   * `drop 1->2`: breaks the link. Messages in flight from 1 are lost; those from 2 still arrive.
+   */
   drop: (ensemble, words) => {
     const lane = laneOf(ensemble, words)
     lane.close(ensemble.sequence(), true)
@@ -140,7 +157,10 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     ensemble.dial(a, b)
     ensemble.finish()
   },
-  /** `hold 1->2 [kind …]`, `hold disk 2`: `settle` skips that direction or disk. With kinds, it stops at the first such message. */
+  /**
+   * `hold 1->2 [kind …]`, `hold disk 2`: `settle` skips that direction or disk. With kinds, it
+   * stops at the first such message.
+   */
   hold: (ensemble, words) => {
     if (words.accept('disk')) {
       for (const id of words.numbers('a replica')) ensemble.heldDisks.add(id)
@@ -151,7 +171,10 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     while (!words.isAtEnd) kinds.push(words.next('a kind'))
     ensemble.heldLanes.set(`${from}->${to}`, kinds)
   },
-  /** Ends holds: `release 1->2`, `release disk 2`, `release all`. `release 1->2'` releases older links. */
+  /**
+   * Ends holds: `release 1->2`, `release disk 2`, `release all`. `release 1->2'` releases older
+   * links.
+   */
   release: (ensemble, words) => {
     if (words.accept('all')) {
       ensemble.heldLanes.clear()
@@ -171,7 +194,10 @@ const COMMANDS: Readonly<Record<string, Command>> = {
         if (lane?.to === to) lane.isStuck = false
       }
   },
-  /** `deliver 1->2 [3 | all | through kind | before kind]`: delivers one or more messages, even held ones. */
+  /**
+   * `deliver 1->2 [3 | all | through kind | before kind]`: delivers one or more messages, even held
+   * ones.
+   */
   deliver: (ensemble, words) => {
     const lane = laneOf(ensemble, words)
     const isWanted = takeUntil(lane, words)
@@ -186,7 +212,10 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   },
   /** Advances the time to the deadline of that replica, and fires only its timer. */
   timeout: (ensemble, words) => ensemble.timeout(words.number('a replica')),
-  /** `advance 200`: runs the ensemble for 200 ms. `advance until leader [3]`: runs it until there is a leader. */
+  /**
+   * `advance 200`: runs the ensemble for 200 ms. `advance until leader [3]`: runs it until there is
+   * a leader.
+   */
   advance: (ensemble, words) => {
     if (!words.accept('until')) return ensemble.advance(words.number('ms'))
     if (!words.accept('leader')) throw new Error('one waits for a leader')
@@ -202,15 +231,18 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     ensemble.settle()
   },
   /**
-   * Completes all messages and writes that are not held. `settle through upToDate` records only up to the first message
-   * of that kind.
+   * Completes all messages and writes that are not held. `settle through upToDate` records only up
+   * to the first message of that kind.
    */
   settle: (ensemble, words) => {
     if (words.accept('through')) ensemble.toldThrough = words.next('a kind') as Message['kind']
     ensemble.settle()
     ensemble.toldThrough = undefined
   },
-  /** `session 1 [remote] [timeout 2000]`: its View opens a session, or one for a client that is elsewhere. */
+  /**
+   * `session 1 [remote] [timeout 2000]`: its View opens a session, or one for a client that is
+   * elsewhere.
+   */
   session: (ensemble, words) => {
     const ids = words.numbers('a replica')
     const isRemote = words.accept('remote')
@@ -218,8 +250,8 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     for (const id of ids) openSession(ensemble, id, timeoutMs, isRemote)
   },
   /**
-   * `attach 2 1:7 [from 1:9]`: the View of 2 attaches that remote session. `from` defaults to the attachment in its
-   * state.
+   * `attach 2 1:7 [from 1:9]`: the View of 2 attaches that remote session. `from` defaults to the
+   * attachment in its state.
    */
   attach: (ensemble, words) => {
     const id = words.number('a replica')
@@ -233,8 +265,9 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   /** The member's View sends a heartbeat for its sessions. */
   heartbeat: (ensemble, words) => ensemble.heartbeat(words.number('a replica')),
   /**
-   * `write 1 create /a [data] [ephemeral] [sequential]`, `write 1 set /a data [version 3]`, `write 1 delete /a`,
-   * `write 1 sync`, `write 1 close`, `write 1 multi create /a + create /b`, `write 1 add 4`, `write 1 remove 3`: asked of the View of 1, in its newest session.
+   * `write 1 create /a [data] [ephemeral] [sequential]`, `write 1 set /a data [version 3]`,
+   * `write 1 delete /a`, `write 1 sync`, `write 1 close`, `write 1 multi create /a + create /b`,
+   * `write 1 add 4`, `write 1 remove 3`: asked of the View of 1, in its newest session.
    */
   write: (ensemble, words) => {
     const id = words.number('a replica')
@@ -247,7 +280,9 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   },
   /** `garble 1->2`: flips one bit in the oldest proposal in flight that has data. */
   garble: (ensemble, words) => laneOf(ensemble, words).garble(),
-  /** `forge 1->2 commit 1:9` and so on: a message that its sender never sent, and that arrives next. */
+  /**
+   * `forge 1->2 commit 1:9` and so on: a message that its sender never sent, and that arrives next.
+   */
   forge: (ensemble, words) => {
     const lane = laneOf(ensemble, words)
     const messages = forge(words, ensemble.processOf(lane.from).replica.loaded)
@@ -270,8 +305,8 @@ const COMMANDS: Readonly<Record<string, Command>> = {
 }
 
 /**
- * Executes one command and records it in `ensemble.trace`. `quietly …` records only complaints. `repeat 20 …` repeats
- * it.
+ * Executes one command and records it in `ensemble.trace`. `quietly …` records only complaints.
+ * `repeat 20 …` repeats it.
  */
 export function execute(ensemble: Ensemble, words: Words): void {
   const isQuiet = words.accept('quietly')

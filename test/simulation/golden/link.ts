@@ -1,6 +1,7 @@
 /**
- * A link between two members of a script: one FIFO queue for each direction. The script decides when a message arrives.
- * The item `end` closes a direction: the receiver gets the messages before it, and then learns that the link is down.
+ * A link between two members of a script: one FIFO queue for each direction. The script decides
+ * when a message arrives. The item `end` closes a direction: the receiver gets the messages before
+ * it, and then learns that the link is down.
  */
 import type { LinkNumber } from '../../../lib/core/replica/input.js'
 import type { Message } from '../../../lib/core/replica/message.js'

@@ -1,4 +1,7 @@
-/** One member of a script's ensemble: a disk whose writes end when the script says so, and the process on it, if it runs. */
+/**
+ * One member of a script's ensemble: a disk whose writes end when the script says so, and the
+ * process on it, if it runs.
+ */
 import type { Random } from '../../../lib/core/base/random.js'
 import type { Write } from '../../../lib/core/replica/effect.js'
 import type { Ticket } from '../../../lib/core/replica/input.js'

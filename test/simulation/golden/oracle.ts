@@ -1,7 +1,7 @@
 /**
- * Rules for every script, in addition to its own expectations: all replicas apply the same txns in one order, which are
- * on the disks of a majority; a member acknowledges only what its disk holds; an epoch has at most one established
- * leader.
+ * Rules for every script, in addition to its own expectations: all replicas apply the same txns in
+ * one order, which are on the disks of a majority; a member acknowledges only what its disk holds;
+ * an epoch has at most one established leader.
  */
 import { formatZxid } from '../../../lib/core/protocol/zxid.js'
 import type { Epoch, Zxid } from '../../../lib/core/protocol/zxid.js'

@@ -1,6 +1,6 @@
 /**
- * Bugs to plant (planted.ts), each with the script whose expectations must then fail. Bugs of the simulator's list are
- * referred to by name.
+ * Bugs to plant (planted.ts), each with the script whose expectations must then fail. Bugs of the
+ * simulator's list are referred to by name.
  */
 import { MUTANTS } from '../sim/mutants/mutant-list.js'
 import type { Mutant } from '../sim/mutants/mutant-list.js'
@@ -643,7 +643,8 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
   [
     'a-leader-changes-voters-only-after-a-quorum-adopted-its-epoch',
     {
-      // A leader whose epoch is in no log can then change the voters, as in the bug of Raft's single-server changes.
+      // A leader whose epoch is in no log can then change the voters, as in the bug of Raft's
+      // single-server changes.
       name: 'adopted-epochs-ignored',
       bug: 'a leader is followed by members that have adopted a newer epoch, if their logs are no longer than its own',
       file: 'core/zab/election.js',

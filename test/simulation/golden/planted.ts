@@ -1,6 +1,7 @@
 /**
- * Shows that the scripts can fail. It plants one bug at a time in a copy of the built library. An expectation of the
- * bug's script must then fail; a different trace is not enough. Run `node dist/test/simulation/golden/planted.js [name]`.
+ * Shows that the scripts can fail. It plants one bug at a time in a copy of the built library. An
+ * expectation of the bug's script must then fail; a different trace is not enough. Run
+ * `node dist/test/simulation/golden/planted.js [name]`.
  */
 import { spawnSync } from 'node:child_process'
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'

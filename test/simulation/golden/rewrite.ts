@@ -1,6 +1,7 @@
 /**
- * Runs the scripts after a build and says which are red: `npm run long -- scripts [name …]`. With `--rewrite` the new
- * traces are written, but never that of a script whose expectations do not hold.
+ * Runs the scripts after a build and says which are red: `npm run long -- scripts [name …]`. With
+ * `--rewrite` the new traces are written, but never that of a script whose expectations do not
+ * hold.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

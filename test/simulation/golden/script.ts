@@ -1,6 +1,6 @@
 /**
- * A script has comments and one command per line. The indented lines after a command are its trace. A run returns the
- * same text with the new trace.
+ * A script has comments and one command per line. The indented lines after a command are its trace.
+ * A run returns the same text with the new trace.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -175,7 +175,10 @@ export class StepRunner {
   }
 }
 
-/** `2@4 following*`: replica 2 has adopted epoch 4. The star marks an established leader, or a learner that it serves. */
+/**
+ * `2@4 following*`: replica 2 has adopted epoch 4. The star marks an established leader, or a
+ * learner that it serves.
+ */
 function nameOf(id: number, process: Process): string {
   const status = process.replica.status
   if (status === undefined) return `${id}`

@@ -1,6 +1,8 @@
 /** The lines that a script records below each command, and the complaints that make it fail. */
 
-/** A quiet step without effects is recorded only in verbose mode. A hidden one is never recorded. */
+/**
+ * A quiet step without effects is recorded only in verbose mode. A hidden one is never recorded.
+ */
 export type Loudness = 'loud' | 'quiet' | 'hidden'
 
 /** A step, and what it did. */

@@ -1,4 +1,7 @@
-/** Permissions in the model: ZooKeeper's order of checks, the stored ACLs, and filtered watch events. */
+/**
+ * Permissions in the model: ZooKeeper's order of checks, the stored ACLs, and filtered watch
+ * events.
+ */
 import test from 'ava'
 import { fixed, isAllowed } from './access.js'
 import { Scene, bytes, check, codeOf, create, only, remove, set } from './scene.js'

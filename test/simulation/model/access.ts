@@ -1,10 +1,16 @@
-/** Access control lists: who may do what, and which lists are accepted (PrepRequestProcessor.fixupACL, checkACL). */
+/**
+ * Access control lists: who may do what, and which lists are accepted
+ * (PrepRequestProcessor.fixupACL, checkACL).
+ */
 import type { Acl, Identity } from './types.js'
 
 /** The default ACL. */
 export const OPEN: readonly Acl[] = [{ perms: 31, scheme: 'world', id: 'anyone' }]
 
-/** Bounds of this system, ZooKeeper has none: entries of one list, UTF-16 units of an id, bytes of one list. */
+/**
+ * Bounds of this system, ZooKeeper has none: entries of one list, UTF-16 units of an id, bytes of
+ * one list.
+ */
 const ENTRIES_MAX = 128
 const ID_UNITS_MAX = 256
 const BYTES_MAX = 8192

@@ -1,6 +1,6 @@
 /**
- * Every change of every znode, in order, and which watch hears of which: the table "what fires what" of ZooKeeper's
- * DataTree and WatchManager.
+ * Every change of every znode, in order, and which watch hears of which: the table "what fires
+ * what" of ZooKeeper's DataTree and WatchManager.
  *
  * | change of a path | its data | its children | its parent's children | recursively, there or above |
  * |---|---|---|---|---|
@@ -77,7 +77,9 @@ export class Changes {
       )
   }
 
-  /** All events of the txns in (after, upTo] for a watch of that kind that is set again each time. */
+  /**
+   * All events of the txns in (after, upTo] for a watch of that kind that is set again each time.
+   */
   heard(path: string, kind: WatchKind, after: Zxid, upTo: Zxid): Placed[] {
     const around = this.#around.get(path)
     if (around === undefined) return []
@@ -108,7 +110,10 @@ export class Changes {
     return new Set(changes.map(({ node }) => node.event.path))
   }
 
-  /** A cheap check: true if a watch of any kind on the path could get an event of the txns in (after, upTo]. */
+  /**
+   * A cheap check: true if a watch of any kind on the path could get an event of the txns in
+   * (after, upTo].
+   */
   isQuiet(path: string, after: Zxid, upTo: Zxid): boolean {
     const around = this.#around.get(path)
     if (around === undefined) return true

@@ -1,6 +1,6 @@
 /**
- * The names of a znode's children at every position: all creations and deletions, with periodic copies of the whole
- * list.
+ * The names of a znode's children at every position: all creations and deletions, with periodic
+ * copies of the whole list.
  */
 import { Timeline } from './timeline.js'
 import type { Zxid } from './types.js'

@@ -1,10 +1,11 @@
 /**
- * The digest of the replicated state, from its written definition: the sum modulo 2^52 of one hash per znode, session,
- * kept outcome and registered member.
+ * The digest of the replicated state, from its written definition: the sum modulo 2^52 of one hash
+ * per znode, session, kept outcome and registered member.
  *
- * A hash runs two 32-bit lanes over a list of 32-bit words and folds them into 52 bits. Numbers go in as two words (the
- * low 32 bits, then what is above them), bytes as little-endian words, text as UTF-16 units; the kind of thing, and the
- * length of bytes and text, go into the lanes' seeds, so that equal words of different kinds hash differently.
+ * A hash runs two 32-bit lanes over a list of 32-bit words and folds them into 52 bits. Numbers go
+ * in as two words (the low 32 bits, then what is above them), bytes as little-endian words, text as
+ * UTF-16 units; the kind of thing, and the length of bytes and text, go into the lanes' seeds, so
+ * that equal words of different kinds hash differently.
  */
 import { ERRNO } from './types.js'
 import type { Acl, FailureCode, Origin, Registration, Retention, SessionId, Zxid } from './types.js'

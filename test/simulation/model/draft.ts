@@ -1,6 +1,7 @@
 /**
- * The pending changes of one txn. Each operation is checked against the effects of the earlier ones. Then all are
- * applied, or none. The checks and their order are those of PrepRequestProcessor.
+ * The pending changes of one txn. Each operation is checked against the effects of the earlier
+ * ones. Then all are applied, or none. The checks and their order are those of
+ * PrepRequestProcessor.
  */
 import { OPEN, fixed, isAllowed, isOpen } from './access.js'
 import { hasPathShape, isValidPath, parentPath } from './path.js'
@@ -57,7 +58,10 @@ export interface Done {
   readonly result: Result
 }
 
-/** The maximum total length of a session's ephemeral paths. They must all fit in the txn that closes it. */
+/**
+ * The maximum total length of a session's ephemeral paths. They must all fit in the txn that closes
+ * it.
+ */
 export const EPHEMERAL_LENGTH_MAX: number = 4 * 2 ** 20
 
 const SEQUENCE_DIGITS = 10

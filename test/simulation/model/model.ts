@@ -1,7 +1,8 @@
 /**
- * The independent model: a plain sequential znode tree that executes *requests*, one at a time in the order in which
- * they were decided, and so says what every result, stat, child list, event and digest must be, now and at every
- * earlier position. Written from ZooKeeper's rules; shares nothing with the library that it is there to check.
+ * The independent model: a plain sequential znode tree that executes *requests*, one at a time in
+ * the order in which they were decided, and so says what every result, stat, child list, event and
+ * digest must be, now and at every earlier position. Written from ZooKeeper's rules; shares nothing
+ * with the library that it is there to check.
  *
  * It knows no replicas, no time of its own and no failures but those that ZooKeeper defines.
  */
@@ -202,7 +203,8 @@ export class Model implements Base {
   }
 
   /**
-   * The leader deletes containers or expired znodes, by its own clock. Returns the reason if that is not allowed.
+   * The leader deletes containers or expired znodes, by its own clock. Returns the reason if that
+   * is not allowed.
    */
   clean(zxid: Zxid, timeMs: number, paths: readonly string[]): string | undefined {
     this.#begin(zxid)
@@ -232,7 +234,8 @@ export class Model implements Base {
   /**
    * The leader ends a session.
    *
-   * @param order Of the deletions, which ZooKeeper leaves open; counts only if it names exactly the session's ephemerals.
+   * @param order Of the deletions, which ZooKeeper leaves open; counts only if it names exactly the
+   *   session's ephemerals.
    */
   closeSession(zxid: Zxid, session: SessionId, order?: readonly string[]): Executed {
     this.#begin(zxid)
@@ -240,7 +243,8 @@ export class Model implements Base {
   }
 
   /**
-   * Registers a replica's incarnation. That ends the sessions of the previous one, if it had the same database.
+   * Registers a replica's incarnation. That ends the sessions of the previous one, if it had the
+   * same database.
    *
    * @returns those sessions.
    */
@@ -358,7 +362,9 @@ export class Model implements Base {
   }
 }
 
-/** A failed multi names the failed operation. Earlier ones are OK, and later ones were not tried. */
+/**
+ * A failed multi names the failed operation. Earlier ones are OK, and later ones were not tried.
+ */
 function failed(code: FailureCode, index?: number, count = 0): Executed {
   if (index === undefined) return { outcome: { kind: 'error', code }, effects: [], closed: [] }
   const results = Array.from({ length: count }, (_, at): Result => {

@@ -1,6 +1,9 @@
 /** ZooKeeper's paths: the grammar (PathUtils.validatePath), parents and names. */
 
-/** Control characters, surrogates, the private use area and the specials: first and last of each range. */
+/**
+ * Control characters, surrogates, the private use area and the specials: first and last of each
+ * range.
+ */
 const FORBIDDEN = [
   [0x00, 0x1f],
   [0x7f, 0x9f],

@@ -1,6 +1,7 @@
 /**
- * Quotas, from ZooKeeper's znodes for them: `/zookeeper/quota/<path>/zookeeper_limits` says how many znodes and bytes the
- * subtree at `/<path>` may have, `…/zookeeper_stats` shows how many it has. Everything is counted anew each time.
+ * Quotas, from ZooKeeper's znodes for them: `/zookeeper/quota/<path>/zookeeper_limits` says how
+ * many znodes and bytes the subtree at `/<path>` may have, `…/zookeeper_stats` shows how many it
+ * has. Everything is counted anew each time.
  */
 import { isAtOrBelow, parentPath } from './path.js'
 import type { Znode } from './znode.js'

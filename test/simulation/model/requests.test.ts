@@ -1,4 +1,7 @@
-/** Requests of the model, one rule of ZooKeeper each: which check wins, what a stat shows, what a multi takes back. */
+/**
+ * Requests of the model, one rule of ZooKeeper each: which check wins, what a stat shows, what a
+ * multi takes back.
+ */
 import test from 'ava'
 import { EPHEMERAL_LENGTH_MAX } from './draft.js'
 import {

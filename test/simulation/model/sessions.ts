@@ -1,4 +1,7 @@
-/** The sessions of the ensemble: which are open, what they own, and the outcomes that are kept for them. */
+/**
+ * The sessions of the ensemble: which are open, what they own, and the outcomes that are kept for
+ * them.
+ */
 import {
   minus,
   outcomeHash,
@@ -46,7 +49,10 @@ export class OpenSession {
     this.#identity = this.#identify()
   }
 
-  /** Gives the session to another View. Its cxids start at 1 again, and earlier outcomes are dropped. */
+  /**
+   * Gives the session to another View. Its cxids start at 1 again, and earlier outcomes are
+   * dropped.
+   */
   attach(origin: Origin, zxid: Zxid): void {
     this.origin = origin
     this.attached = zxid

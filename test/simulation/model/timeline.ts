@@ -1,4 +1,6 @@
-/** One value as it changes from txn to txn: every state it ever had, found by position in O(log n). */
+/**
+ * One value as it changes from txn to txn: every state it ever had, found by position in O(log n).
+ */
 import type { Zxid } from './types.js'
 
 export class Timeline<T> {
@@ -14,7 +16,10 @@ export class Timeline<T> {
     return this.#values.at(-1)
   }
 
-  /** From `zxid` on the value is this. Of several in one txn the last counts: nobody sees the others. */
+  /**
+   * From `zxid` on the value is this. Of several in one txn the last counts: nobody sees the
+   * others.
+   */
   set(zxid: Zxid, value: T): void {
     if (this.#zxids.at(-1) === zxid) this.#values[this.#values.length - 1] = value
     else this.push(zxid, value)

@@ -1,6 +1,6 @@
 /**
- * The types of the model: requests, results, codes and events, as ZooKeeper defines them. They are repeated on purpose,
- * so that the model is independent of the library.
+ * The types of the model: requests, results, codes and events, as ZooKeeper defines them. They are
+ * repeated on purpose, so that the model is independent of the library.
  */
 
 /** `epoch × 2³² + counter`: the place of a txn in the order. */
@@ -56,7 +56,10 @@ export interface Acl extends Identity {
   readonly perms: number
 }
 
-/** How long a znode stays that no session owns: 0 until it is deleted, −1 a container, else ms to live without children. */
+/**
+ * How long a znode stays that no session owns: 0 until it is deleted, −1 a container, else ms to
+ * live without children.
+ */
 export type Retention = number
 
 export interface CreateRequest {

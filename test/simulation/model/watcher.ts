@@ -1,6 +1,6 @@
 /**
- * One watcher (in ZooKeeper a connection, here a listener) with its watches. It computes the expected events as the
- * state advances, txn by txn or by a snapshot.
+ * One watcher (in ZooKeeper a connection, here a listener) with its watches. It computes the
+ * expected events as the state advances, txn by txn or by a snapshot.
  */
 import { isAllowed } from './access.js'
 import type { Placed } from './changes.js'
@@ -31,7 +31,10 @@ interface News {
 
 export class Watcher {
   readonly #model: Model
-  /** The watcher's identities. An event of an unreadable znode uses up a one-shot watch, but is not delivered. */
+  /**
+   * The watcher's identities. An event of an unreadable znode uses up a one-shot watch, but is not
+   * delivered.
+   */
   readonly #auth: readonly Identity[]
   /** The position up to which the watcher has its events. */
   #position: Zxid
@@ -57,7 +60,10 @@ export class Watcher {
     this.#watches.push({ path, kind })
   }
 
-  /** All its watches on the path, or those of one kind, are removed. @returns what the watcher is told, in this order. */
+  /**
+   * All its watches on the path, or those of one kind, are removed. @returns what the watcher is
+   * told, in this order.
+   */
   unwatch(path: string, kind?: WatchKind): WatchEvent[] {
     const isMeant = (watch: Watch): boolean => {
       return watch.path === path && (kind === undefined || watch.kind === kind)
@@ -93,8 +99,8 @@ export class Watcher {
   }
 
   /**
-   * Jumps to the state at `upTo`. The watcher gets the net changes at that position: at most one event per path and
-   * kind. A znode with another czxid was deleted and created again.
+   * Jumps to the state at `upTo`. The watcher gets the net changes at that position: at most one
+   * event per path and kind. A znode with another czxid was deleted and created again.
    */
   jump(upTo: Zxid): Catchup {
     const from = this.#position
@@ -166,7 +172,10 @@ export class Catchup {
   }
 }
 
-/** Deletions come first, children's before their parents'; the rest as it happened, parents before their children. */
+/**
+ * Deletions come first, children's before their parents'; the rest as it happened, parents before
+ * their children.
+ */
 function mustPrecede(left: News, right: News): boolean {
   const isLoss = left.event.type === 'NodeDeleted'
   if (isLoss !== (right.event.type === 'NodeDeleted')) return isLoss

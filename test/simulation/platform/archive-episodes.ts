@@ -1,4 +1,7 @@
-/** All disks are lost, go back in time, or seem lost, while the service has an archive. Only a drill may need an operator. */
+/**
+ * All disks are lost, go back in time, or seem lost, while the service has an archive. Only a drill
+ * may need an operator.
+ */
 import { Listing } from '../../../lib/app/archive/listing.js'
 import { demand } from '../sim/observation.js'
 import { begin } from './episodes.js'
@@ -51,7 +54,10 @@ export async function beginReadOnly(platform: Platform, archive: SimulatedArchiv
   archive.isReadOnly = false
 }
 
-/** All disks come back from snapshots. An only instance may restart before it reaches the archive. Three further generations then prune. */
+/**
+ * All disks come back from snapshots. An only instance may restart before it reaches the archive.
+ * Three further generations then prune.
+ */
 async function returnToSnapshots(platform: Platform, archive: SimulatedArchive): Promise<void> {
   const { random, ledger } = platform
   const { clusterId } = await becomesHealthy(platform)
@@ -94,7 +100,10 @@ async function returnToSnapshots(platform: Platform, archive: SimulatedArchive):
   demand(/older copy/.test(archive.warnings.join()), 'warnings', () => 'nobody names the snapshot')
 }
 
-/** A restored copy runs beside the service with the same archive, and is still there while the service is scaled to zero. */
+/**
+ * A restored copy runs beside the service with the same archive, and is still there while the
+ * service is scaled to zero.
+ */
 async function drill(platform: Platform, archive: SimulatedArchive): Promise<void> {
   const leader = await becomesHealthy(platform)
   // Beside an owner that has been silent for long, a drill looks like a real restore.
@@ -134,7 +143,9 @@ async function changeSecret(platform: Platform, archive: SimulatedArchive): Prom
   demand(listingOf(archive).kept.length > before, 'pruning', () => 'no backup was kept')
 }
 
-/** Instances with `founders: 0` name the archive's backup, and restore it only with `autoRestore`. */
+/**
+ * Instances with `founders: 0` name the archive's backup, and restore it only with `autoRestore`.
+ */
 async function forbidFounding(platform: Platform, archive: SimulatedArchive): Promise<void> {
   const written = await endAll(platform, archive)
   archive.autoRestore = false
@@ -189,7 +200,9 @@ async function crashAll(platform: Platform, archive: SimulatedArchive): Promise<
   demand(isWarned, 'warnings', () => 'nobody says how old the restored state is')
 }
 
-/** Empty instances see only each other and the archive. They must not replace the running ensemble. */
+/**
+ * Empty instances see only each other and the archive. They must not replace the running ensemble.
+ */
 async function startUnseen(platform: Platform, archive: SimulatedArchive): Promise<void> {
   const { instances: old, names, ledger } = platform
   await platform.until(SAVED_MS, () => listingOf(archive).generation > 0)

@@ -1,4 +1,7 @@
-/** Ordinary deployments of programs that never drain or that crash. None of them may need an operator. */
+/**
+ * Ordinary deployments of programs that never drain or that crash. None of them may need an
+ * operator.
+ */
 import { TRIAL_MS } from '../../../lib/core/replica/instance/arrivals.js'
 import { demand } from '../sim/observation.js'
 import { becomeReady, scaleTo, shuffled, stop } from './episodes.js'
@@ -50,7 +53,9 @@ async function rollWithoutDrain(platform: Platform): Promise<void> {
   await platform.pass(GRACE_MS + 1)
 }
 
-/** One or two instances of a version that crashes start beside the healthy ones, and are deleted. */
+/**
+ * One or two instances of a version that crashes start beside the healthy ones, and are deleted.
+ */
 async function tryBrokenVersion(platform: Platform): Promise<void> {
   const { random } = platform
   const healthy = await steadyInstances(platform, random.range(1, 3))
@@ -67,7 +72,10 @@ async function tryBrokenVersion(platform: Platform): Promise<void> {
   await platform.pass(GRACE_MS + 1)
 }
 
-/** All instances crash soon after each start. The platform deletes one of them for each healthy one that gets ready. */
+/**
+ * All instances crash soon after each start. The platform deletes one of them for each healthy one
+ * that gets ready.
+ */
 async function undoCrashLoop(platform: Platform): Promise<void> {
   const { random } = platform
   const old = await steadyInstances(platform, random.range(1, 3))
@@ -121,7 +129,8 @@ function isStuck({ instances }: Platform): boolean {
 }
 
 /**
- * Kills the instance `lifeMs` after it has got a leader, and starts it again ever later. Its address stays listed.
+ * Kills the instance `lifeMs` after it has got a leader, and starts it again ever later. Its
+ * address stays listed.
  *
  * @returns A function that deletes it. If it still runs after the grace period, it drains.
  */

@@ -1,4 +1,7 @@
-/** What a platform does to a healthy ensemble. The kind of an episode says how well the ensemble must tolerate it. */
+/**
+ * What a platform does to a healthy ensemble. The kind of an episode says how well the ensemble
+ * must tolerate it.
+ */
 import { clockZxid, COUNTER_MAX, epochOf, formatZxid } from '../../../lib/core/protocol/zxid.js'
 import { majorityOf } from '../../../lib/core/zab/election.js'
 import { Disk } from '../../../lib/testing/disk.js'
@@ -30,7 +33,10 @@ export async function scaleTo(platform: Platform, count: number): Promise<void> 
   await stop(platform, shuffled(platform).slice(count))
 }
 
-/** Replaces every instance. The new ones start before or after the old ones end, and with their disks or without. */
+/**
+ * Replaces every instance. The new ones start before or after the old ones end, and with their
+ * disks or without.
+ */
 async function roll(platform: Platform): Promise<void> {
   const { random, instances } = platform
   const isSurge = instances.length === 1 || random.chance(0.6)
@@ -155,7 +161,10 @@ export async function begin(platform: Platform, count: number, pauseMs: number):
   }
 }
 
-/** Does everything at random, and waits for nothing. Half of the blows wait for a founding or a change of the voters. */
+/**
+ * Does everything at random, and waits for nothing. Half of the blows wait for a founding or a
+ * change of the voters.
+ */
 export async function storm(platform: Platform): Promise<void> {
   const { random } = platform
   const pauseMs = random.pick([30, 500, 4000])
@@ -184,7 +193,10 @@ export async function storm(platform: Platform): Promise<void> {
   await platform.until(READY_MS, () => platform.instances.every(({ state }) => state === 'staying'))
 }
 
-/** Starts an instance with a new directory, with the former one, or with the former id and a wiped database. */
+/**
+ * Starts an instance with a new directory, with the former one, or with the former id and a wiped
+ * database.
+ */
 function replace(platform: Platform, former: InstanceHost | undefined): void {
   const { random, world } = platform
   if (former === undefined || random.chance(0.4)) return void platform.start()

@@ -1,4 +1,7 @@
-/** Checks by the inputs of an instance that it founds no ensemble beside a listed address that is silent or has data. */
+/**
+ * Checks by the inputs of an instance that it founds no ensemble beside a listed address that is
+ * silent or has data.
+ */
 import type { NodeDescriptor } from '../../../lib/core/protocol/descriptor.js'
 import type { Input } from '../../../lib/core/replica/input.js'
 import type { Process } from '../../../lib/testing/process.js'

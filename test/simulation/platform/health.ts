@@ -10,7 +10,10 @@ export function leaderOf({ instances }: Platform): InstanceHost | undefined {
   return instances.find(({ id, status }) => status?.leader === id)
 }
 
-/** Waits until all instances are settled under one leader, and the votes are where they belong. Then it checks the writes. */
+/**
+ * Waits until all instances are settled under one leader, and the votes are where they belong. Then
+ * it checks the writes.
+ */
 export async function becomesHealthy(platform: Platform): Promise<InstanceHost> {
   await platform.until(PATIENCE_MS, () => ailmentOf(platform) === undefined)
   const [ailment, leader] = [ailmentOf(platform), leaderOf(platform)]

@@ -1,4 +1,7 @@
-/** The host of one simulated instance, from its start to its end. It looks up, probes and dials as the replica asks. */
+/**
+ * The host of one simulated instance, from its start to its end. It looks up, probes and dials as
+ * the replica asks.
+ */
 import type { Random } from '../../../lib/core/base/random.js'
 import type { Effect } from '../../../lib/core/replica/effect.js'
 import type { InstanceOptions } from '../../../lib/core/replica/instance/events.js'
@@ -156,7 +159,10 @@ export class InstanceHost {
     return dial?.address === address && this.#platform.now < dial.until
   }
 
-  /** A link needs a socket from each side. A peer is dialled only at its known address, and a guest at the one that it tells. */
+  /**
+   * A link needs a socket from each side. A peer is dialled only at its known address, and a guest
+   * at the one that it tells.
+   */
   #accepts({ id, options: { address }, process }: InstanceHost): boolean {
     if ((this.#peers.get(id) ?? address) !== address || this.#hangsAt(id, address)) return false
     const linked = this.process.replica.loaded?.zab.links.all().map(({ member }) => member)

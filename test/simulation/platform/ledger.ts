@@ -1,4 +1,7 @@
-/** Records what each ensemble has decided and acknowledged. It checks that an ensemble has one history and one leader for each epoch. */
+/**
+ * Records what each ensemble has decided and acknowledged. It checks that an ensemble has one
+ * history and one leader for each epoch.
+ */
 import { formatZxid } from '../../../lib/core/protocol/zxid.js'
 import type { Epoch, Zxid } from '../../../lib/core/protocol/zxid.js'
 import { revivalOf } from '../../../lib/core/replica/instance/lineage.js'
@@ -55,7 +58,10 @@ export class Ledger {
     this.ensembles.set(clusterId, { ...newEnsemble(machine.instance?.service), lastZxid })
   }
 
-  /** Returns a function that takes the record of this ensemble back to now, for disks that go back to snapshots. */
+  /**
+   * Returns a function that takes the record of this ensemble back to now, for disks that go back
+   * to snapshots.
+   */
   snapshot(clusterId: string): () => void {
     const { decided, leaders, acknowledged, ...others } = this.ensembles.get(clusterId)!
     const copy = {
@@ -94,7 +100,10 @@ export class Ledger {
     this.#witnessed.set(disk, (this.#witnessed.get(disk) ?? new Set<string>()).add(path))
   }
 
-  /** Checks that an established leader has the acknowledged writes of its ensemble, and those of each member. */
+  /**
+   * Checks that an established leader has the acknowledged writes of its ensemble, and those of
+   * each member.
+   */
   checkWrites(leader: Process, members: readonly Process[]): void {
     const paths = [
       ...this.#ensembleOf(leader).acknowledged.keys(),

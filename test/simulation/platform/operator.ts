@@ -1,4 +1,6 @@
-/** The operator after a disaster. It does only what the warnings advise, and checks that they come. */
+/**
+ * The operator after a disaster. It does only what the warnings advise, and checks that they come.
+ */
 import { majorityOf } from '../../../lib/core/zab/election.js'
 import { demand } from '../sim/observation.js'
 import { ailmentOf, leaderOf } from './health.js'

@@ -1,4 +1,7 @@
-/** `npm run long -- planted-platform [NAME]` plants one bug at a time in a copy of the build, and runs seeds until one fails. */
+/**
+ * `npm run long -- planted-platform [NAME]` plants one bug at a time in a copy of the build, and
+ * runs seeds until one fails.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

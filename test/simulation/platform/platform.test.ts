@@ -1,4 +1,7 @@
-/** Some seeds of the platform, and a short story for each rule of instances. `npm run long -- platform` runs 500 seeds. */
+/**
+ * Some seeds of the platform, and a short story for each rule of instances.
+ * `npm run long -- platform` runs 500 seeds.
+ */
 import test from 'ava'
 import { sample } from '../../sample.js'
 import { IS_THOROUGH } from '../../thorough.js'

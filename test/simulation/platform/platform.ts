@@ -1,4 +1,7 @@
-/** A simulated platform. It starts and kills instances, gives them addresses, and cuts the network between them. */
+/**
+ * A simulated platform. It starts and kills instances, gives them addresses, and cuts the network
+ * between them.
+ */
 import type { Random } from '../../../lib/core/base/random.js'
 import { INSTANCE_ID_MIN } from '../../../lib/core/protocol/descriptor.js'
 import { DEFAULT_BOUNDS, DEFAULT_REPLICA_TIMING } from '../../../lib/core/replica/options.js'
@@ -59,7 +62,10 @@ export class Platform {
   readonly #refusesUntil = new Map<string, number>()
   readonly #held = new Set<string>()
   readonly #ids = new Set<number>()
-  /** During a partition, the side of each id. The sides -1 and 1 are cut off from each other, and 0 reaches both. */
+  /**
+   * During a partition, the side of each id. The sides -1 and 1 are cut off from each other, and 0
+   * reaches both.
+   */
   #sides = new Map<number, number>()
 
   constructor(options: PlatformOptions, trace: Trace = new Trace()) {
@@ -138,7 +144,10 @@ export class Platform {
     this.names.remove(host.options.address)
   }
 
-  /** Keeps the address of a crashed instance listed and unused, as while its container waits for a restart. */
+  /**
+   * Keeps the address of a crashed instance listed and unused, as while its container waits for a
+   * restart.
+   */
   hold(address: string): void {
     this.#held.add(address)
     this.names.add(SERVICE, address)
@@ -223,7 +232,10 @@ export class Platform {
   }
 }
 
-/** The times are those of production. In half of the worlds the log is so short that newcomers get snapshots. */
+/**
+ * The times are those of production. In half of the worlds the log is so short that newcomers get
+ * snapshots.
+ */
 function worldOptionsOf(seed: number): WorldOptions {
   const short = { logBytesBeforeSnapshot: 20_000, logBytesRetained: 2000 }
   return {

@@ -1,4 +1,7 @@
-/** `npm run long -- platform [--seeds 500] [--from 1]` runs seeds and prints a summary. `--seed 7` prints the trace of one. */
+/**
+ * `npm run long -- platform [--seeds 500] [--from 1]` runs seeds and prints a summary. `--seed 7`
+ * prints the trace of one.
+ */
 import { parseArgs } from 'node:util'
 import { Trace } from '../../../lib/testing/trace.js'
 import { simulate } from './simulation.js'

@@ -1,4 +1,7 @@
-/** An archive that is slow and can fail, and the real code that saves to it and restores from it. A backup is a copy of a disk. */
+/**
+ * An archive that is slow and can fail, and the real code that saves to it and restores from it. A
+ * backup is a copy of a disk.
+ */
 import { Founder } from '../../../lib/app/archive/founder.js'
 import { fingerprintsOf } from '../../../lib/app/archive/fingerprint.js'
 import { Ownership } from '../../../lib/app/archive/ownership.js'
@@ -83,7 +86,8 @@ export class SimulatedArchive {
   }
 
   /**
-   * Runs the saver of an ensemble that was restored by hand from this instance's present state, with the same settings.
+   * Runs the saver of an ensemble that was restored by hand from this instance's present state,
+   * with the same settings.
    *
    * @returns A function that restarts its process, or ends it with a last save.
    */

@@ -1,4 +1,6 @@
-/** The application in the instances. Each has one session, which creates znodes one after the other. */
+/**
+ * The application in the instances. Each has one session, which creates znodes one after the other.
+ */
 import { ZooKeeperError } from '../../../lib/core/protocol/zookeeper-error.js'
 import type { ReplicaHandle, Session } from '../../../lib/app/session/session.js'
 import type { InstanceHost } from './instance-host.js'

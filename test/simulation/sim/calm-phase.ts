@@ -1,6 +1,7 @@
 /**
- * The last phase of a run: the ensemble is healed, idle and caught up, and must stay so. First there are no requests
- * for a while. Then each View makes some writes in sequence. Each write must succeed and cost only a few messages.
+ * The last phase of a run: the ensemble is healed, idle and caught up, and must stay so. First
+ * there are no requests for a while. Then each View makes some writes in sequence. Each write must
+ * succeed and cost only a few messages.
  */
 import type { Session } from '../../../lib/app/session/session.js'
 import type { Experiment } from './experiment.js'
@@ -39,7 +40,9 @@ export async function runCalm(experiment: Experiment, patienceMs: number): Promi
   experiment.observe({ ...calmSince(experiment, work, writes), sizes: [] })
 }
 
-/** Writes at Views with sessions. Each write starts when the previous one has arrived everywhere. */
+/**
+ * Writes at Views with sessions. Each write starts when the previous one has arrived everywhere.
+ */
 async function write(experiment: Experiment, patienceMs: number): Promise<number> {
   const { scheduler, clients } = experiment
   let writes = 0
@@ -69,7 +72,8 @@ function lookAround(experiment: Experiment): Before {
     messages: new Map(experiment.inspector.messages),
     elections: countOf(experiment, 'elections'),
     rollovers: countOf(experiment, 'rollovers'),
-    // Remote sessions are omitted, because a silent one may still expire. The `silence` checker covers them.
+    // Remote sessions are omitted, because a silent one may still expire. The `silence` checker
+    // covers them.
     sessions: new Set(experiment.clients.flatMap(({ liveSessions }) => liveSessions)),
     sizes: sizesOf(experiment),
   }

@@ -1,6 +1,6 @@
 /**
- * A saved run: a seed with all its options, so that it stays the same when the drawing of options changes. In its JSON,
- * `null` stands for Infinity.
+ * A saved run: a seed with all its options, so that it stays the same when the drawing of options
+ * changes. In its JSON, `null` stands for Infinity.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'

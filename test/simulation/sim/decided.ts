@@ -1,6 +1,7 @@
 /**
- * The reference history of a run: every txn in the order in which it was first applied, and the resulting sessions and
- * znodes. It shares no code with the library's tree. The model checks the results of requests.
+ * The reference history of a run: every txn in the order in which it was first applied, and the
+ * resulting sessions and znodes. It shares no code with the library's tree. The model checks the
+ * results of requests.
  */
 import type { SessionId } from '../../../lib/core/protocol/request.js'
 import type { Zxid } from '../../../lib/core/protocol/zxid.js'
@@ -32,7 +33,10 @@ export class Decided {
     return index === undefined ? undefined : this.entries[index]
   }
 
-  /** The txn that answered a request. @param attached  Of a remote session: the txn that gave it to its View. */
+  /**
+   * The txn that answered a request. @param attached Of a remote session: the txn that gave it to
+   * its View.
+   */
   answer(session: SessionId, cxid: number, attached?: Zxid): Entry<Txn> | undefined {
     return this.#byRequest.get(requestKey(session, cxid, attached))
   }

@@ -27,8 +27,8 @@ export function listsIn(world: World): readonly (readonly number[])[] {
 }
 
 /**
- * True if an old copy has the present list of voters. With an older list it could lead, because no majority of that
- * list may be left to recognize it as old.
+ * True if an old copy has the present list of voters. With an older list it could lead, because no
+ * majority of that list may be left to recognize it as old.
  */
 export function hasPresentList(copy: Disk, world: World): boolean {
   const list = String(listOn(copy, world))

@@ -1,6 +1,6 @@
 /**
- * The run of one seed: a simulated world, a workload, the decided history and the checkers. This file only connects
- * them. The behaviour is in lib/testing, clients/ and faults/.
+ * The run of one seed: a simulated world, a workload, the decided history and the checkers. This
+ * file only connects them. The behaviour is in lib/testing, clients/ and faults/.
  */
 import type { Random } from '../../../lib/core/base/random.js'
 import type { SessionId } from '../../../lib/core/protocol/request.js'
@@ -230,7 +230,8 @@ export class Experiment implements WorldListener {
 
   established(process: Process, epoch: number): void {
     const { id, incarnationKey, replica } = process
-    // A paused leader may become established after later epochs have begun. It need not have their txns.
+    // A paused leader may become established after later epochs have begun. It need not have their
+    // txns.
     const last = this.decided.entries.findLast(({ zxid }) => epochOf(zxid) <= epoch)
     const holdsAllDecided = last === undefined || replica.loaded?.history.has(last.zxid) === true
     this.count('epochs', 1)
@@ -246,9 +247,9 @@ export class Experiment implements WorldListener {
   }
 
   /**
-   * Counts the voting databases that lack the txn, and the votes that one of them needs to be elected. While the voters
-   * change, each counts by the list in its own log, and only members without a newer log elect it. Returns the counts
-   * of the one that is closest to a majority.
+   * Counts the voting databases that lack the txn, and the votes that one of them needs to be
+   * elected. While the voters change, each counts by the list in its own log, and only members
+   * without a newer log elect it. Returns the counts of the one that is closest to a majority.
    */
   #lacking({ zxid, txn }: Entry<Txn>): { readonly lacking: number; readonly majority: number } {
     const machines = this.world.machines.filter(({ disk, hasVote }) => {

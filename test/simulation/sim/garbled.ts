@@ -1,4 +1,7 @@
-/** The txn with one flipped bit in its data, as if no checksum had noticed. An entry without data is not changed. */
+/**
+ * The txn with one flipped bit in its data, as if no checksum had noticed. An entry without data is
+ * not changed.
+ */
 import type { Txn } from '../../../lib/core/tree/txn.js'
 import type { Entry } from '../../../lib/core/zab/entry.js'
 

@@ -44,7 +44,9 @@ export class Gauges {
     this.#bounds = bounds
   }
 
-  /** @param loaded  `undefined` while the disk is being loaded: Views give credit back all the same. */
+  /**
+   * @param loaded  `undefined` while the disk is being loaded: Views give credit back all the same.
+   */
   stepped(
     process: Process,
     loaded: LoadedReplica | undefined,

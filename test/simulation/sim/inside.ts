@@ -1,6 +1,6 @@
 /**
- * Observations of the inside of replicas: their logs, states, promises and disks. They are plain data, like those in
- * observation.ts. inspector.ts makes them.
+ * Observations of the inside of replicas: their logs, states, promises and disks. They are plain
+ * data, like those in observation.ts. inspector.ts makes them.
  */
 import type { SessionId } from '../../../lib/core/protocol/request.js'
 import type { Epoch, Zxid } from '../../../lib/core/protocol/zxid.js'
@@ -16,7 +16,10 @@ export interface Appended {
   readonly entries: readonly Entry<Txn>[]
 }
 
-/** A replica is about to lead an epoch that has had an established leader. Its log ends at `lastZxid`. */
+/**
+ * A replica is about to lead an epoch that has had an established leader. Its log ends at
+ * `lastZxid`.
+ */
 export interface EpochKept {
   readonly kind: 'epochKept'
   readonly replica: number
@@ -32,7 +35,10 @@ export interface Informed {
   readonly entries: readonly Entry<Txn>[]
 }
 
-/** The number of voters that follow an established leader and have its history, including the leader. */
+/**
+ * The number of voters that follow an established leader and have its history, including the
+ * leader.
+ */
 export interface Led {
   readonly kind: 'led'
   readonly epoch: Epoch
@@ -48,7 +54,10 @@ export interface WentBack {
   readonly to: Zxid
 }
 
-/** Durable state, either claimed by a message or found on a disk. Unclaimed fields are zero or false. */
+/**
+ * Durable state, either claimed by a message or found on a disk. Unclaimed fields are zero or
+ * false.
+ */
 export interface Durables {
   /** The sender's log is durable up to here. */
   readonly lastZxid: Zxid
@@ -92,7 +101,9 @@ export interface EpochsSeen {
   readonly lastLogged: Zxid
 }
 
-/** A replica has loaded its state from its disk: what it applies from now on comes after `position`. */
+/**
+ * A replica has loaded its state from its disk: what it applies from now on comes after `position`.
+ */
 export interface Loaded {
   readonly kind: 'loaded'
   readonly replica: number
@@ -108,7 +119,10 @@ export interface StartState {
   readonly log: readonly string[]
 }
 
-/** A replica has started from the tree of another one. `disk` is the state that a load from its disk would give. */
+/**
+ * A replica has started from the tree of another one. `disk` is the state that a load from its disk
+ * would give.
+ */
 export interface WarmStarted {
   readonly kind: 'warmStart'
   readonly replica: number
@@ -161,7 +175,10 @@ export interface Glanced {
   }[]
 }
 
-/** A session has created an ephemeral. Tells whether an earlier owner of the path considers itself alive. */
+/**
+ * A session has created an ephemeral. Tells whether an earlier owner of the path considers itself
+ * alive.
+ */
 export interface Handed {
   readonly kind: 'handed'
   readonly path: string
@@ -201,7 +218,10 @@ export interface Calm {
   }[]
 }
 
-/** The state of a member, a View or a session at the end of a run. `pending` describes its unfinished work. */
+/**
+ * The state of a member, a View or a session at the end of a run. `pending` describes its
+ * unfinished work.
+ */
 export interface Standing {
   readonly who: string
   readonly pending: string | undefined

@@ -1,7 +1,7 @@
 /**
- * Inspects the replicas of a running simulation for the checkers (inside.ts). It reports the entries and promises of
- * each step with the disk's content at that moment, and samples the sizes of queues. It changes nothing and uses no
- * random numbers.
+ * Inspects the replicas of a running simulation for the checkers (inside.ts). It reports the
+ * entries and promises of each step with the disk's content at that moment, and samples the sizes
+ * of queues. It changes nothing and uses no random numbers.
  */
 import type { Zxid } from '../../../lib/core/protocol/zxid.js'
 import type { LoadedReplica } from '../../../lib/core/replica/loaded-replica.js'
@@ -139,7 +139,10 @@ export class Inspector {
     this.#lifeOf(process).compared = 0
   }
 
-  /** The history of a leader is decided when it is established. Its proposals in the same step are not. */
+  /**
+   * The history of a leader is decided when it is established. Its proposals in the same step are
+   * not.
+   */
   established({ id, replica }: Process): void {
     const { loaded } = replica
     if (loaded === undefined) return
@@ -170,7 +173,9 @@ export class Inspector {
     if (this.#advances % GLANCES_SAMPLED === 0) this.#glance(view)
   }
 
-  /** In a watch callback, the View must have applied the whole txn of the event, and no later one. */
+  /**
+   * In a watch callback, the View must have applied the whole txn of the event, and no later one.
+   */
   glanceInCallback(view: ViewHost): void {
     this.#callbacks += 1
     if (this.#callbacks % GLANCES_SAMPLED === 0) this.#glance(view)
@@ -233,7 +238,8 @@ export class Inspector {
   }
 
   #lookAtPosition({ id: replica }: Process, life: Life, { tree, history }: LoadedReplica): void {
-    // A replica that is behind a shared tree may exchange it for a leader's snapshot of a slightly older state.
+    // A replica that is behind a shared tree may exchange it for a leader's snapshot of a slightly
+    // older state.
     const to = Math.min(tree.lastZxid, history.committed)
     const from = life.position
     life.position = to

@@ -1,6 +1,7 @@
 /**
- * The observations that checkers get. They are plain data, so that a checker's test can spell out a history. Zxids
- * order them. `number` identifies a session or a request of the workload within the run.
+ * The observations that checkers get. They are plain data, so that a checker's test can spell out a
+ * history. Zxids order them. `number` identifies a session or a request of the workload within the
+ * run.
  */
 import type { Identity } from '../../../lib/core/protocol/acl.js'
 import type { OperationResult, RequestBody, SessionId } from '../../../lib/core/protocol/request.js'
@@ -31,7 +32,9 @@ export interface Asked {
   readonly session: SessionId
   /** For a remote session: the txn that attached it to this View. */
   readonly attached?: Zxid
-  /** The number of the request in its session, from 1. A remote session counts again at each View. */
+  /**
+   * The number of the request in its session, from 1. A remote session counts again at each View.
+   */
   readonly cxid: number
   readonly body: RequestBody
   /** The identities of the requester; absent if it is anonymous. */
@@ -60,7 +63,10 @@ export interface Settled {
   readonly remote?: { readonly zxid: Zxid; readonly count?: number | undefined }
 }
 
-/** An asynchronous read was issued. Contains the session's last cxid and the View's position at that time. */
+/**
+ * An asynchronous read was issued. Contains the session's last cxid and the View's position at that
+ * time.
+ */
 export interface Reading {
   readonly kind: 'reading'
   readonly at: number
@@ -80,8 +86,9 @@ export interface Reading {
 }
 
 /**
- * A read was answered while the View stood at `position`. A Sync form (`read` is undefined) shows exactly that state; an
- * asynchronous one was evaluated in the apply loop and is answered later, when the View may have gone on.
+ * A read was answered while the View stood at `position`. A Sync form (`read` is undefined) shows
+ * exactly that state; an asynchronous one was evaluated in the apply loop and is answered later,
+ * when the View may have gone on.
  */
 export interface Read {
   readonly kind: 'read'
@@ -122,7 +129,9 @@ export type Observation =
       readonly lacking: number
       readonly majority: number
     }
-  /** A disk has dropped entries. Counts the voting databases that now lack the newest decided txn. */
+  /**
+   * A disk has dropped entries. Counts the voting databases that now lack the newest decided txn.
+   */
   | {
       readonly kind: 'logTruncated'
       readonly zxid: Zxid
@@ -132,8 +141,8 @@ export type Observation =
   /** A state in memory, or in a snapshot, at a position. */
   | { readonly kind: 'state'; readonly where: string; readonly zxid: Zxid; readonly digest: number }
   /**
-   * A session of this View began. A remote session was created or attached by the txn at `attached`, and has another
-   * number at each View.
+   * A session of this View began. A remote session was created or attached by the txn at
+   * `attached`, and has another number at each View.
    */
   | {
       readonly kind: 'opened'
@@ -186,7 +195,9 @@ export type Observation =
       /** True for an iterator, which buffers its events. */
       readonly isBuffered: boolean
     }
-  /** Watches on the path were removed: all kinds or one, of that watcher or of the whole session. */
+  /**
+   * Watches on the path were removed: all kinds or one, of that watcher or of the whole session.
+   */
   | {
       readonly kind: 'unwatched'
       readonly watcher: number | undefined
@@ -206,7 +217,9 @@ export type Observation =
       readonly event: WatchEvent
       readonly position: Zxid
     }
-  /** A View is about to catch up by a snapshot. `from` is its position right before the snapshot. */
+  /**
+   * A View is about to catch up by a snapshot. `from` is its position right before the snapshot.
+   */
   | { readonly kind: 'jumping'; readonly view: number; readonly from: Zxid; readonly to: Zxid }
   /** The ensemble has ended that session. `alive` is the value that its owner sees. */
   | { readonly kind: 'lease'; readonly session: SessionId; readonly alive: boolean }

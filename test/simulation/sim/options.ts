@@ -1,4 +1,7 @@
-/** The options of one run. All are drawn from the seed. Each kind of fault is on or off (swarm testing). */
+/**
+ * The options of one run. All are drawn from the seed. Each kind of fault is on or off (swarm
+ * testing).
+ */
 import { CLEANER_INTERVAL_MS } from '../../../lib/core/base/limits.js'
 import { Random } from '../../../lib/core/base/random.js'
 import type { ReplicaBounds } from '../../../lib/core/replica/options.js'
@@ -100,8 +103,9 @@ export interface SimOptions extends WorldOptions {
 }
 
 /**
- * The maximum drift of monotonic clocks. A lease is a tenth shorter than the session timeout (lib/app/api/lease.ts), so
- * a leader's clock may run 1 / 0.9 times as fast as an owner's: (1 + d) / (1 - d) < 1.11 as long as d < 0.052.
+ * The maximum drift of monotonic clocks. A lease is a tenth shorter than the session timeout
+ * (lib/app/api/lease.ts), so a leader's clock may run 1 / 0.9 times as fast as an owner's: (1 + d)
+ * / (1 - d) < 1.11 as long as d < 0.052.
  */
 const DRIFTS = [0, 0.001, 0.05]
 

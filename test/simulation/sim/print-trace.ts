@@ -18,7 +18,10 @@ export async function printEnd(options: SimOptions, say: (line: string) => void)
   return outcome
 }
 
-/** Runs the seed twice, and prints the whole trace. Returns true if it passes and both runs are equal. */
+/**
+ * Runs the seed twice, and prints the whole trace. Returns true if it passes and both runs are
+ * equal.
+ */
 export async function printAll(
   options: SimOptions,
   isQuiet: boolean,

@@ -11,10 +11,11 @@
  *   --shrink N [--keep STORY] [--budget MINUTES]
  *                            makes a red seed (or `--case`) as small as possible, and writes it down as a case
  *
- * `--lifeline` ends this process when its standard input ends, which means that its parent has ended.
+ * `--lifeline` ends this process when its standard input ends, which means that its parent has
+ * ended.
  *
- * The exit code is 1 if a guarantee was violated, if a seed did not replay exactly, or if a mark that so many seeds must
- * see was never seen.
+ * The exit code is 1 if a guarantee was violated, if a seed did not replay exactly, or if a mark
+ * that so many seeds must see was never seen.
  */
 import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -33,7 +34,9 @@ import { Totals } from './totals.js'
 /** One in this many seeds is run twice. */
 const TWICE_EVERY = 100
 const PROGRESS_MS = 10_000
-/** The time limit of one run of the shrinker, in real ms. A slower run does not count as simpler. */
+/**
+ * The time limit of one run of the shrinker, in real ms. A slower run does not count as simpler.
+ */
 const SHRINK_RUN_MS_MAX = 30_000
 
 const { values } = parseArgs({

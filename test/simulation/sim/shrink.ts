@@ -1,8 +1,9 @@
 /**
- * Shrinks a failing run while the same checker fails: first the world and the workload, then single faults (delta
- * debugging).
+ * Shrinks a failing run while the same checker fails: first the world and the workload, then single
+ * faults (delta debugging).
  *
- * With other options the violation may show only under another seed. So each change is tried with several seeds.
+ * With other options the violation may show only under another seed. So each change is tried with
+ * several seeds.
  */
 import type { ThreadPool } from './thread-pool.js'
 import type { SimOptions } from './options.js'

@@ -1,6 +1,6 @@
 /**
- * Whole ensembles under virtual time and seeded faults: some seeds, and every case that was kept. `npm run long -- sim`
- * runs as many as you like.
+ * Whole ensembles under virtual time and seeded faults: some seeds, and every case that was kept.
+ * `npm run long -- sim` runs as many as you like.
  */
 import test from 'ava'
 import { IS_THOROUGH } from '../../thorough.js'

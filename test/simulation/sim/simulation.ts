@@ -1,4 +1,7 @@
-/** One seed from its beginning to its end: faults and workload, then healing, then everything must come to rest. */
+/**
+ * One seed from its beginning to its end: faults and workload, then healing, then everything must
+ * come to rest.
+ */
 import { unrefused } from './faults/majority-loss.js'
 import { Faults } from './faults/injector.js'
 import { drawOptions } from './options.js'
@@ -23,7 +26,10 @@ export interface Outcome {
   readonly violation: Error | undefined
 }
 
-/** A phase ends after this many txns. Otherwise a run with few faults would take as long as twenty others. */
+/**
+ * A phase ends after this many txns. Otherwise a run with few faults would take as long as twenty
+ * others.
+ */
 const DECIDED_MAX = 3000
 /** After healing, the workload continues for at most this time. */
 const AFTER_HEALING_MS = 1000
@@ -95,7 +101,10 @@ async function run(experiment: Experiment, faults: Faults): Promise<void> {
   experiment.observe({ kind: 'quiet', liveSessions: experiment.liveSessions })
 }
 
-/** A majority is lost permanently: nothing is ever decided, and every status names the missing members. */
+/**
+ * A majority is lost permanently: nothing is ever decided, and every status names the missing
+ * members.
+ */
 async function expectRefusal(experiment: Experiment): Promise<void> {
   const { scheduler, decided } = experiment
   const before = decided.last?.zxid
@@ -111,8 +120,8 @@ async function expectRefusal(experiment: Experiment): Promise<void> {
 }
 
 /**
- * The time in which the healed ensemble must come to rest: a few elections and synchronizations, and every session's
- * timeout.
+ * The time in which the healed ensemble must come to rest: a few elections and synchronizations,
+ * and every session's timeout.
  */
 function patienceMs({ timing, sessionTimeoutsMs }: SimOptions): number {
   return 10 * (timing.silenceMs + timing.initMs) + 2 * Math.max(...sessionTimeoutsMs) + 10_000

@@ -1,6 +1,6 @@
 /**
- * Runs many seeds on all cores, one at a time in each thread. Threads end with this process, even if it is killed. A
- * thread that does not answer is replaced.
+ * Runs many seeds on all cores, one at a time in each thread. Threads end with this process, even
+ * if it is killed. A thread that does not answer is replaced.
  */
 import { availableParallelism } from 'node:os'
 import { Worker } from 'node:worker_threads'

@@ -1,7 +1,7 @@
 /**
- * Runs one seed twice. The second run must equal the first line by line: every input, every message with its content,
- * every event of a View. This detects code that reads a real clock, uses other random numbers or depends on earlier
- * runs.
+ * Runs one seed twice. The second run must equal the first line by line: every input, every message
+ * with its content, every event of a View. This detects code that reads a real clock, uses other
+ * random numbers or depends on earlier runs.
  */
 import { createHash } from 'node:crypto'
 import { Trace } from '../../../lib/testing/trace.js'
@@ -11,7 +11,10 @@ import type { SimOptions } from './options.js'
 import { simulate } from './simulation.js'
 import type { Outcome } from './simulation.js'
 
-/** Returns the outcome of the first run. If it passes and the second run differs, the difference is the violation. */
+/**
+ * Returns the outcome of the first run. If it passes and the second run differs, the difference is
+ * the violation.
+ */
 export async function simulateTwice(
   seed: number,
   options: SimOptions = drawOptions(seed),

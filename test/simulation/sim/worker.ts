@@ -1,4 +1,7 @@
-/** A thread of the simulator: runs the tasks that it is sent, one at a time. It ends with the process that started it. */
+/**
+ * A thread of the simulator: runs the tasks that it is sent, one at a time. It ends with the
+ * process that started it.
+ */
 import { parentPort } from 'node:worker_threads'
 import { Trace } from '../../../lib/testing/trace.js'
 import { drawOptions } from './options.js'

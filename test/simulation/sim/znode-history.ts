@@ -1,6 +1,6 @@
 /**
- * The czxid, mzxid and owner of every znode at every zxid, and the open sessions, according to the decided txns. It
- * uses no code of the library. The model checks the data.
+ * The czxid, mzxid and owner of every znode at every zxid, and the open sessions, according to the
+ * decided txns. It uses no code of the library. The model checks the data.
  */
 import type { SessionId } from '../../../lib/core/protocol/request.js'
 import type { Zxid } from '../../../lib/core/protocol/zxid.js'

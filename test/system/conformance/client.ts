@@ -1,4 +1,7 @@
-/** The session interface for the rows of the table. It is implemented with the public API, and with ZooKeeper's protocol. */
+/**
+ * The session interface for the rows of the table. It is implemented with the public API, and with
+ * ZooKeeper's protocol.
+ */
 import type { Acl } from '../../../lib/core/protocol/acl.js'
 import type { AnySessionId } from '../../../lib/core/protocol/stat.js'
 

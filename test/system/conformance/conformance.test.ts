@@ -1,5 +1,5 @@
-// Checks ZooKeeper's rules, one per row, in process, through the gateway, and with `connect` at the gateway and at Apache
-// ZooKeeper.
+// Checks ZooKeeper's rules, one per row, in process, through the gateway, and with `connect` at the
+// gateway and at Apache ZooKeeper.
 import test from 'ava'
 import { ensemble } from '../../../lib/testing/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'

@@ -8,7 +8,9 @@ export interface Scene {
   readonly base: string
   /** A further session, closed when the row is done. */
   readonly other: () => Promise<Client>
-  /** Syncs, then returns the client's events below `base` in order, with paths relative to `base`. */
+  /**
+   * Syncs, then returns the client's events below `base` in order, with paths relative to `base`.
+   */
   readonly events: (client?: Client) => Promise<string[]>
   /** Waits in real time until the condition is true. */
   readonly until: (condition: () => Promise<boolean>) => Promise<void>
@@ -18,9 +20,15 @@ export interface Row {
   readonly rule: string
   readonly run: (scene: Scene) => Promise<unknown>
   readonly expect: unknown
-  /** The expected result with the public API, if the library refuses the argument before it sends a request. */
+  /**
+   * The expected result with the public API, if the library refuses the argument before it sends a
+   * request.
+   */
   readonly inProcess?: unknown
-  /** The result at Debian's ZooKeeper 3.8.0, where that server differs. docs/reference/client.md names each case. */
+  /**
+   * The result at Debian's ZooKeeper 3.8.0, where that server differs. docs/reference/client.md
+   * names each case.
+   */
   readonly atApache?: unknown
   /** True if the result at that server depends on timing. */
   readonly variesAtApache?: true

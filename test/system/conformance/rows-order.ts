@@ -1,5 +1,6 @@
 /**
- * The order of checks: each request breaks two rules at once, and the one that ZooKeeper looks at first decides.
+ * The order of checks: each request breaks two rules at once, and the one that ZooKeeper looks at
+ * first decides.
  *
  * @see org.apache.zookeeper.server.PrepRequestProcessor
  */

@@ -1,4 +1,7 @@
-/** An archive whose storage misbehaves, or whose operator makes a mistake, with real files and processes. */
+/**
+ * An archive whose storage misbehaves, or whose operator makes a mistake, with real files and
+ * processes.
+ */
 import { execFile, execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import {

@@ -1,4 +1,7 @@
-/** The option `archive`, with real sockets and files. test/simulation/platform/ checks its rules under faults. */
+/**
+ * The option `archive`, with real sockets and files. test/simulation/platform/ checks its rules
+ * under faults.
+ */
 import { mkdirSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join as pathOf } from 'node:path'
 import test from 'ava'

@@ -1,4 +1,6 @@
-/** Instances with real sockets and files. test/simulation/platform/ checks their rules under faults. */
+/**
+ * Instances with real sockets and files. test/simulation/platform/ checks their rules under faults.
+ */
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join as pathOf } from 'node:path'
 import test from 'ava'

@@ -1,4 +1,7 @@
-/** Each test brings about a state, reads the advice, and follows it. No data may be lost, and no ensemble may split. */
+/**
+ * Each test brings about a state, reads the advice, and follows it. No data may be lost, and no
+ * ensemble may split.
+ */
 import {
   copyFileSync,
   cpSync,
@@ -70,7 +73,9 @@ function damage(file: string): void {
   database.close()
 }
 
-/** Recovers the database with the longest log, which an operator would choose by `vivarium inspect`. */
+/**
+ * Recovers the database with the longest log, which an operator would choose by `vivarium inspect`.
+ */
 async function recoverBest(dir: string, lost: readonly number[]): Promise<void> {
   const intact = (await inspect(dir)).filter(({ voters }) => voters !== undefined)
   const [best] = intact.toSorted((a, b) => (b.log?.count ?? 0) - (a.log?.count ?? 0))

@@ -19,7 +19,10 @@ export function ageDatabase(
   database.close()
 }
 
-/** Replaces the log of the only voter by a snapshot at that zxid, which must be in its current epoch. */
+/**
+ * Replaces the log of the only voter by a snapshot at that zxid, which must be in its current
+ * epoch.
+ */
 export async function skipToZxid(dir: string, zxid: number): Promise<void> {
   const { tree } = await recoverState(dir, 1)
   const txn = {

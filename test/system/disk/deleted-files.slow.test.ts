@@ -1,4 +1,7 @@
-/** Files of a directory are deleted or replaced while its processes run, in every kind of deployment. */
+/**
+ * Files of a directory are deleted or replaced while its processes run, in every kind of
+ * deployment.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {
@@ -31,7 +34,10 @@ const { serial } = test
 /** Longer than a replica needs to notice a deletion and to put the files back. */
 const NOTICED_MS = 1500
 
-/** For a process that is stopped while others start, which can outlast the default timeout on a busy machine. */
+/**
+ * For a process that is stopped while others start, which can outlast the default timeout on a busy
+ * machine.
+ */
 const LONG_TIMEOUT = { sessionTimeout: 60_000 }
 
 interface Deployment {
@@ -96,7 +102,10 @@ async function startAll(t: ExecutionContext, all: readonly JoinOptions[]) {
   return remotes
 }
 
-/** The output without the warning of a process that has waited for the next one to start, as it does on a busy machine. */
+/**
+ * The output without the warning of a process that has waited for the next one to start, as it does
+ * on a busy machine.
+ */
 function outputAfterStart({ output }: Remote) {
   return output.replace(/^.*VivariumWarning: .* waits for .*\n\(Use `node --trace-warnings.*\n/, '')
 }
@@ -274,8 +283,8 @@ for (const [ending, size] of [
 }
 
 /**
- * Deletes like `rm -r` on a slow disk. Returns false, without the last step, if this process was held up for so long that a
- * replica may take the deletion for finished.
+ * Deletes like `rm -r` on a slow disk. Returns false, without the last step, if this process was
+ * held up for so long that a replica may take the deletion for finished.
  */
 async function deleteSlowly(dir: string) {
   let last = performance.now()
@@ -304,9 +313,11 @@ for (const hasArchive of [false, true]) {
     if (hasArchive) await eventually('it has saved', hasSaved)
     await eventually('the save has ended', () => !namesIn(dir).includes('archiving-1'))
     const names = namesIn(dir).filter((name) => /\d\.(db|lock|life)$/.test(name))
-    // These come last, so the deletion goes on for longer than a tick of the archive after the replica's files are gone.
+    // These come last, so the deletion goes on for longer than a tick of the archive after the
+    // replica's files are gone.
     for (let n = 0; n < 20; n++) writeFileSync(pathOf(dir, `own-${n}`), '')
-    // A repetition would meet the next save, so a run that was held up only shows that the files come back.
+    // A repetition would meet the next save, so a run that was held up only shows that the files
+    // come back.
     if (!(await deleteSlowly(dir))) t.log('the machine is too busy for an even deletion')
     await areBack(dir, names)
     await remote.call('sync')

@@ -1,9 +1,10 @@
 /**
- * Replicas on a file system that is full for a while. `node full-disk-program.js <full> <outside> <scenario>`,
- * where `full` is a small file system of its own. Prints the outcome of every write as one line of JSON.
+ * Replicas on a file system that is full for a while.
+ * `node full-disk-program.js <full> <outside> <scenario>`, where `full` is a small file system of
+ * its own. Prints the outcome of every write as one line of JSON.
  *
- * Started by itself with `member` as the first argument, it is one of the replicas, which writes until it is told
- * to stop.
+ * Started by itself with `member` as the first argument, it is one of the replicas, which writes
+ * until it is told to stop.
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -51,7 +52,8 @@ async function runMember(options: JoinOptions): Promise<void> {
   const resolved: Record<string, string> = {}
   const rejected: string[] = []
   const there: Record<string, string> = {}
-  // The first message stops the writes. The second comes when all have stopped: read the znodes and exit.
+  // The first message stops the writes. The second comes when all have stopped: read the znodes and
+  // exit.
   let orders = 0
   process.on('message', () => (orders += 1))
   zk.on('state', (state) => states.push(state))

@@ -1,4 +1,7 @@
-/** A disk that is full for seconds under living replicas: they come back by themselves, and so do their sessions. */
+/**
+ * A disk that is full for seconds under living replicas: they come back by themselves, and so do
+ * their sessions.
+ */
 import { spawn } from 'node:child_process'
 import { text } from 'node:stream/consumers'
 import type { ExecutionContext } from 'ava'

@@ -1,7 +1,8 @@
 /**
- * A replica whose disk will fail: `node refusing-disk-program.js <directory> <size> <reaction to the first
- * retry>`. Writes in the main thread and in another thread until SIGTERM, and then prints how many writes of each
- * were rejected.
+ * A replica whose disk will fail:
+ * `node refusing-disk-program.js <directory> <size> <reaction to the first retry>`. Writes in the
+ * main thread and in another thread until SIGTERM, and then prints how many writes of each were
+ * rejected.
  */
 import { Worker, isMainThread, parentPort, workerData } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
@@ -49,7 +50,10 @@ async function runThread(port: MessagePort): Promise<void> {
 
 let isStopped = false
 
-/** Writes sequentially until it is stopped or the session ends. Returns the number of rejected writes. */
+/**
+ * Writes sequentially until it is stopped or the session ends. Returns the number of rejected
+ * writes.
+ */
 async function write(zk: Session, written: () => void): Promise<number> {
   let rejected = 0
   while (!isStopped && (zk.state === 'connected' || zk.state === 'suspended')) {

@@ -1,4 +1,7 @@
-/** The rest of a process whose replica's disk fails: other threads, adopted replicas, and the process's end. */
+/**
+ * The rest of a process whose replica's disk fails: other threads, adopted replicas, and the
+ * process's end.
+ */
 import { rmSync } from 'node:fs'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'

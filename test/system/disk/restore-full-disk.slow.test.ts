@@ -9,7 +9,10 @@ import { programPath, temporaryDirectory } from '../../support.js'
 
 const ZNODES = 60
 const ZNODE_BYTES = 20_000
-/** Too small for the empty database, for the state, and for moving the state from the write-ahead log to its place. */
+/**
+ * Too small for the empty database, for the state, and for moving the state from the write-ahead
+ * log to its place.
+ */
 const TOO_SMALL_KIB = [40, 1000, 1400, 1800, 2200]
 const ENOUGH_KIB = 20_000
 

@@ -1,6 +1,8 @@
 /**
- * Restores a backup into small file systems. `node restore-program.js <backup> <mount point> <KiB> …` prints for each size
- * the error's code and the files that are left but for locks and `.gitignore`, as one line of JSON. It needs a mount namespace of its own.
+ * Restores a backup into small file systems.
+ * `node restore-program.js <backup> <mount point> <KiB> …` prints for each size the error's code
+ * and the files that are left but for locks and `.gitignore`, as one line of JSON. It needs a mount
+ * namespace of its own.
  */
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'

@@ -1,6 +1,6 @@
 /**
- * Damage to a replica's files while it was down. Such a replica has no vote until a leader has restored it. Its
- * damaged files are kept aside, and a majority that lost its data is refused.
+ * Damage to a replica's files while it was down. Such a replica has no vote until a leader has
+ * restored it. Its damaged files are kept aside, and a majority that lost its data is refused.
  */
 import { existsSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

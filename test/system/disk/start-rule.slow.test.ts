@@ -39,7 +39,9 @@ async function hasOrder(options: JoinOptions): Promise<boolean> {
   return zk.existsSync('/order') !== null
 }
 
-/** Kills a voter and an observer after an order. `walBytes` is the voter's WAL before that write. */
+/**
+ * Kills a voter and an observer after an order. `walBytes` is the voter's WAL before that write.
+ */
 async function crashed(t: ExecutionContext): Promise<{ dir: string; walBytes: number }> {
   const dir = newDirectory(t)
   const [voter, observer] = [await Remote.join(t, { dir }), await Remote.join(t, { dir })]

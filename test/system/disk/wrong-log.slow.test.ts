@@ -1,4 +1,7 @@
-/** A log with a txn that differs from the decided one although its checksum is right, with real processes and files. */
+/**
+ * A log with a txn that differs from the decided one although its checksum is right, with real
+ * processes and files.
+ */
 import { join } from 'node:path'
 import test from 'ava'
 import { SqliteStorage } from '../../../lib/shell/storage/sqlite-storage.js'

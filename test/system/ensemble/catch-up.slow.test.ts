@@ -64,7 +64,8 @@ test('undecided writes of a deposed leader are truncated when it returns', async
   await leader.call('create', '/a', '')
   const before = await agreed(remotes)
 
-  // While stopped they keep their links and acknowledge nothing: the leader's writes stay undecided.
+  // While stopped they keep their links and acknowledge nothing: the leader's writes stay
+  // undecided.
   first!.stop()
   second!.stop()
   await leader.call('issue', '/a', 0, 20)

@@ -1,4 +1,7 @@
-/** Members that must not be linked, because they share an id or belong to two ensembles, say so on both sides. */
+/**
+ * Members that must not be linked, because they share an id or belong to two ensembles, say so on
+ * both sides.
+ */
 import { join } from 'node:path'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'

@@ -1,4 +1,6 @@
-/** With real processes, a read after a sync sees every resolved write, and costs no write itself. */
+/**
+ * With real processes, a read after a sync sees every resolved write, and costs no write itself.
+ */
 import { readdirSync, renameSync, statSync } from 'node:fs'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'

@@ -1,4 +1,5 @@
-// Locks, elections, jobs, consumers and deletions work in a full state, also at the first use of a name or a path.
+// Locks, elections, jobs, consumers and deletions work in a full state, also at the first use of a
+// name or a path.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { connect } from '../../../lib/client/index.js'
@@ -118,7 +119,8 @@ for (const kind of ['replica', 'client']) {
   })
 }
 
-// These two keep the event loop busy for many seconds. Beside them, each step of another test would wait for a long tick.
+// These two keep the event loop busy for many seconds. Beside them, each step of another test would
+// wait for a long tick.
 test.serial(
   'a full queue drains although all its jobs fail, with more consumers than the reserve has capacity for',
   async (t) => {

@@ -1,4 +1,7 @@
-/** Mistakes of an operator must neither split a shared directory into two ensembles nor lock its processes out. */
+/**
+ * Mistakes of an operator must neither split a shared directory into two ensembles nor lock its
+ * processes out.
+ */
 import { renameSync, rmSync } from 'node:fs'
 import { relative } from 'node:path'
 import test from 'ava'

@@ -29,7 +29,8 @@ test.serial(
     await observer.call('create', '/held', '', { ephemeral: true })
     await eventually('it is seen', () => voter!.call('exists', '/held'))
     await observer.kill()
-    // Its session would end after an hour of silence; it ends because its process is known to be gone.
+    // Its session would end after an hour of silence; it ends because its process is known to be
+    // gone.
     await eventually('it goes', async () => !(await voter!.call('exists', '/held')))
     t.is((await Remote.join(t, { dir })).id, observer.id)
   },
@@ -48,7 +49,8 @@ test.serial(
     first!.stop()
     second!.stop()
     await observers[0]!.call('issue', '', 0, 1)
-    // A stopped process is not dead: no other process takes its slot, and the remaining ones have no quorum.
+    // A stopped process is not dead: no other process takes its slot, and the remaining ones have
+    // no quorum.
     await eventually('the last voter has no quorum', async () => {
       return !(await third!.call('status')).established
     })

@@ -1,4 +1,7 @@
-/** Permissions of directories: modes are respected, files are private, and a refused user learns the reason. */
+/**
+ * Permissions of directories: modes are respected, files are private, and a refused user learns the
+ * reason.
+ */
 import { spawnSync } from 'node:child_process'
 import { chmodSync, chownSync, mkdirSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,6 @@
-/** Directories, databases and options that must not be used: each a coded error, with nothing lost. */
+/**
+ * Directories, databases and options that must not be used: each a coded error, with nothing lost.
+ */
 import {
   chmodSync,
   mkdirSync,
@@ -19,7 +21,9 @@ import { eventually, temporaryDirectory } from '../../support.js'
 /** The tests run serially, because each starts several processes. */
 const test = ava.serial
 
-/** Returns the code and message of the error from `join`. The refused process must exit by itself. */
+/**
+ * Returns the code and message of the error from `join`. The refused process must exit by itself.
+ */
 async function refusalOf(t: ExecutionContext, options: JoinOptions): Promise<string> {
   const remote = Remote.start(t)
   const error = await t.throwsAsync(remote.join(options), { instanceOf: RemoteError })

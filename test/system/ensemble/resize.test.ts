@@ -138,7 +138,10 @@ test.serial(
   },
 )
 
-/** Returns the session of slot 1 in a directory of three voters. Slot 3 runs too, and slot 2 is free. */
+/**
+ * Returns the session of slot 1 in a directory of three voters. Slot 3 runs too, and slot 2 is
+ * free.
+ */
 async function withFreeMiddleSlot(t: ExecutionContext) {
   const dir = temporaryDirectory(t)
   const zk = await join({ dir })

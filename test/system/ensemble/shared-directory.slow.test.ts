@@ -1,6 +1,6 @@
 /**
- * Processes that share a directory find each other by the directory itself: under any path of any length, also after a
- * move. A copy is another directory.
+ * Processes that share a directory find each other by the directory itself: under any path of any
+ * length, also after a move. A copy is another directory.
  */
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -28,7 +28,9 @@ import { IS_LINUX, onLinux, onUnix } from '../../systems.js'
 /** The tests run serially, because each starts several processes. */
 const test = ava.serial
 
-/** Runs a command in a mount namespace of its own, after these mounts. They stand for a container. */
+/**
+ * Runs a command in a mount namespace of its own, after these mounts. They stand for a container.
+ */
 function container(mounts: string): RemoteOptions {
   return { wrapper: afterMounts(mounts) }
 }

@@ -1,6 +1,6 @@
 /**
- * Invalid data on the socket of a running replica: each sender loses its own socket, and the ensemble is not
- * disturbed. (The tests of the transport cover every malformed byte.)
+ * Invalid data on the socket of a running replica: each sender loses its own socket, and the
+ * ensemble is not disturbed. (The tests of the transport cover every malformed byte.)
  */
 import { randomBytes } from 'node:crypto'
 import { connect } from 'node:net'
@@ -20,8 +20,8 @@ import { eventually, temporaryDirectory } from '../../support.js'
 const test = ava.serial
 
 /**
- * Any new epoch must be caused by the invalid data, so no process may count as dead because the machine stands
- * still.
+ * Any new epoch must be caused by the invalid data, so no process may count as dead because the
+ * machine stands still.
  */
 const DEBUG: RemoteOptions = {
   env: { DEBUG: 'vivarium:transport', DEBUG_COLORS: 'no' },

@@ -1,4 +1,7 @@
-/** The successor of the only voter starts from the tree of its process, and loads the disk if it cannot. */
+/**
+ * The successor of the only voter starts from the tree of its process, and loads the disk if it
+ * cannot.
+ */
 import { join } from 'node:path'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'

@@ -19,7 +19,10 @@ import { Child, eventually, freePorts, rootPath, temporaryDirectory } from '../.
 const MINUTES = 60_000
 const PAGE = readFileSync(rootPath('docs/guide/deploying.md'), 'utf8')
 
-/** Writes the programs into a folder like that of `npm init`. Only the ports and the number of processes differ. */
+/**
+ * Writes the programs into a folder like that of `npm init`. Only the ports and the number of
+ * processes differ.
+ */
 function application(t: ExecutionContext, adminPort: number): string {
   const dir = temporaryDirectory(t)
   mkdirSync(join(dir, 'node_modules'))

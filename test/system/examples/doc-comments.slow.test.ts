@@ -1,5 +1,6 @@
-// Each `@example` of a doc comment works when pasted: it compiles in strict TypeScript, prints what it says, and ends by itself.
-// EXAMPLES_IN=lib/open/ selects the files whose path begins so. Commas separate several such prefixes.
+// Each `@example` of a doc comment works when pasted: it compiles in strict TypeScript, prints what
+// it says, and ends by itself. EXAMPLES_IN=lib/open/ selects the files whose path begins so. Commas
+// separate several such prefixes.
 import test from 'ava'
 import { execFile } from 'node:child_process'
 import {
@@ -57,7 +58,10 @@ function installImports(code: string, dir: string): void {
   }
 }
 
-/** Runs Node without the variables `VIVARIUM_…` of the shell, which could send `open` to a real ensemble. */
+/**
+ * Runs Node without the variables `VIVARIUM_…` of the shell, which could send `open` to a real
+ * ensemble.
+ */
 async function node(
   args: readonly string[],
   cwd: string,

@@ -1,4 +1,5 @@
-// The programs of docs/reference/frameworks.md get SIGTERM under load, while a job and a request need a database pool.
+// The programs of docs/reference/frameworks.md get SIGTERM under load, while a job and a request
+// need a database pool.
 import test from 'ava'
 import { transformSync } from 'esbuild'
 import { symlinkSync, writeFileSync } from 'node:fs'
@@ -13,8 +14,9 @@ const PAGE = readPage('docs/reference/frameworks.md')
 const CLIENTS = 8
 
 /**
- * The job and the slow request go on until the signal has come. The request outlasts the job, and also the load, whose
- * end the test reports with SIGWINCH. NestJS would shut down on the usual signals.
+ * The job and the slow request go on until the signal has come. The request outlasts the job, and
+ * also the load, whose end the test reports with SIGWINCH. NestJS would shut down on the usual
+ * signals.
  */
 const POOL = `
 let isPoolOpen = true

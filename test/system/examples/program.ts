@@ -1,4 +1,6 @@
-/** Runs a program of this repository as a child process, and reports its output lines and its exit. */
+/**
+ * Runs a program of this repository as a child process, and reports its output lines and its exit.
+ */
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { createInterface } from 'node:readline'

@@ -1,4 +1,5 @@
-// The programs of the README work when pasted: they compile under strict settings, run, and run again.
+// The programs of the README work when pasted: they compile under strict settings, run, and run
+// again.
 import type { ExecutionContext } from 'ava'
 import { execFile } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
@@ -15,7 +16,10 @@ const PROGRAMS = [
   ...readFileSync(rootPath('README.md'), 'utf8').matchAll(/```ts\n([^]*?)```/g),
 ].map(([, code = '']) => code)
 
-/** An application that depends on this package. Has the README's programs as 0.ts and 0.js, 1.ts and 1.js … */
+/**
+ * An application that depends on this package. Has the README's programs as 0.ts and 0.js, 1.ts and
+ * 1.js …
+ */
 function application(t: ExecutionContext): string {
   const dir = project(t)
   writeFileSync(join(dir, 'package.json'), '{ "type": "module" }')

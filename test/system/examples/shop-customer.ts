@@ -14,7 +14,10 @@ export interface Answer {
 
 const HANG_MS = 30_000
 
-/** Each request has a new connection, so the workers of one port take turns. @param route Such as `GET /me`. */
+/**
+ * Each request has a new connection, so the workers of one port take turns. @param route Such as
+ * `GET /me`.
+ */
 export function send(port: number, route: string, cookie = '', form?: string): Promise<Answer> {
   const [method, path] = route.split(' ')
   const headers = { cookie, 'content-type': 'application/x-www-form-urlencoded' }
@@ -75,7 +78,10 @@ export class Customer {
     return answer
   }
 
-  /** True if the login holds at that port, and if all acknowledged orders have arrived in their order. */
+  /**
+   * True if the login holds at that port, and if all acknowledged orders have arrived in their
+   * order.
+   */
   async isServed(port: number): Promise<boolean> {
     const { status, body } = await send(port, 'GET /orders', this.cookie)
     if (status !== 200) return false

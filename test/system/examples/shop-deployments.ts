@@ -41,7 +41,10 @@ export async function onListedMembers(scope: Scope): Promise<Shop> {
   }))
 }
 
-/** The gateways are listed members, because in one directory the survivor would take over the votes of killed ones. */
+/**
+ * The gateways are listed members, because in one directory the survivor would take over the votes
+ * of killed ones.
+ */
 export async function atGateways(scope: Scope): Promise<Shop> {
   const [dir, peers, ports] = [temporaryDirectory(scope), await freePeers(), await threePorts()]
   const voters = votersOf((index) =>

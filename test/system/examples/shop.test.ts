@@ -1,5 +1,5 @@
-// The shop runs unchanged in each deployment, and no request hangs while the majority is lost. The bounds here suit a
-// busy machine. test/parts/open/timeouts.test.ts has the exact ones.
+// The shop runs unchanged in each deployment, and no request hangs while the majority is lost. The
+// bounds here suit a busy machine. test/parts/open/timeouts.test.ts has the exact ones.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { io } from 'socket.io-client'
@@ -22,7 +22,10 @@ const TIMEOUT_MS = 5000
 /** Two timeouts in a row exceed it. */
 const LONGEST_MS = 1.9 * TIMEOUT_MS
 const AT_ONCE_MS = TIMEOUT_MS / 5
-/** A request that waits for the ensemble takes the whole timeout. A busy machine alone makes none this slow. */
+/**
+ * A request that waits for the ensemble takes the whole timeout. A busy machine alone makes none
+ * this slow.
+ */
 const WAITED_MS = 0.8 * TIMEOUT_MS
 const RECOVERY_MS = 100_000
 const TEST_MS = 400_000

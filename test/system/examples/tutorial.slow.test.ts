@@ -1,5 +1,6 @@
-// The tutorial works as it is written: its files are saved, its commands are typed, and their output is compared.
-// Two things differ: the port is a free one, and a link to this checkout stands for the installation.
+// The tutorial works as it is written: its files are saved, its commands are typed, and their
+// output is compared. Two things differ: the port is a free one, and a link to this checkout stands
+// for the installation.
 import test from 'ava'
 import { exec, spawnSync } from 'node:child_process'
 import {
@@ -15,7 +16,10 @@ import { promisify } from 'node:util'
 import { Child, eventually, freePorts, rootPath, temporaryDirectory } from '../../support.js'
 
 const MINUTES = 60_000
-/** These commands only look. A reader types slowly, so a test repeats them until the service has had its time. */
+/**
+ * These commands only look. A reader types slowly, so a test repeats them until the service has had
+ * its time.
+ */
 const LOOK = /^curl -s \S+\/(price)?$|^(sleep \d+; )?tail /
 
 const withCurl = spawnSync('curl', ['--version']).status === 0 ? test : test.skip

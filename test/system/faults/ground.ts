@@ -1,4 +1,7 @@
-/** The storage for the rounds: a small file system if this system allows one, otherwise a temporary directory. */
+/**
+ * The storage for the rounds: a small file system if this system allows one, otherwise a temporary
+ * directory.
+ */
 import { spawnSync } from 'node:child_process'
 import { chmodSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -14,8 +17,9 @@ const DISK_BYTES = '160m'
 const ENTERED = 'VIVARIUM_FAULTS_GROUND'
 
 /**
- * Runs this program again in a mount namespace of its own, with a small tmpfs in it, and ends with its exit code.
- * The namespace, and the file system with it, are gone when the last process in it ends.
+ * Runs this program again in a mount namespace of its own, with a small tmpfs in it, and ends with
+ * its exit code. The namespace, and the file system with it, are gone when the last process in it
+ * ends.
  */
 export function enterGround(): Ground {
   const entered = process.env[ENTERED]

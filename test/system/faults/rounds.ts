@@ -1,8 +1,10 @@
 /**
- * Rounds of process, disk and directory faults on the same data. Three programs join, write, and end in random ways.
- * Then the directory is moved or copied, or a tool opens a database. Then they join again.
+ * Rounds of process, disk and directory faults on the same data. Three programs join, write, and
+ * end in random ways. Then the directory is moved or copied, or a tool opens a database. Then they
+ * join again.
  *
- * After each round the ensemble must open without putting a database aside, and contain every resolved write once.
+ * After each round the ensemble must open without putting a database aside, and contain every
+ * resolved write once.
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -230,7 +232,8 @@ export class Rounds {
   }
 
   #start(form: Form): Program[] {
-    // The user is drawn even if it cannot be used, so that a seed gives the same faults for everybody.
+    // The user is drawn even if it cannot be used, so that a seed gives the same faults for
+    // everybody.
     const user = form === this.#shared ? USERS.first + this.#random.integer(USERS.count) : undefined
     this.#user = this.#ground.mayChangeUser ? user : undefined
     if (this.#user !== undefined) this.#count(`as user ${this.#user}`)

@@ -1,4 +1,7 @@
-/** `npm run long -- faults --rounds 200 --seed 7` runs the rounds of rounds.ts. The exit code is 1 if a write was lost. */
+/**
+ * `npm run long -- faults --rounds 200 --seed 7` runs the rounds of rounds.ts. The exit code is 1
+ * if a write was lost.
+ */
 import { parseArgs } from 'node:util'
 import { enterGround } from './ground.js'
 import { Rounds } from './rounds.js'

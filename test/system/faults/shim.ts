@@ -1,4 +1,7 @@
-/** A disk with a hiccup: a preloaded library that lets one read, or one sync, of a database fail with EIO. It can also let every sync hang while a file exists. */
+/**
+ * A disk with a hiccup: a preloaded library that lets one read, or one sync, of a database fail
+ * with EIO. It can also let every sync hang while a file exists.
+ */
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,9 +1,10 @@
 /**
- * A program that joins, writes without pause and notes each resolved write in a file, until something ends it.
- * `node writer.js <notes> <join options as JSON>`, driven over the channel of `fork`.
+ * A program that joins, writes without pause and notes each resolved write in a file, until
+ * something ends it. `node writer.js <notes> <join options as JSON>`, driven over the channel of
+ * `fork`.
  *
- * With `VIVARIUM_IN_THREAD` all of it runs in a worker thread of the program, which can then be terminated, or run out
- * of memory, while its process lives.
+ * With `VIVARIUM_IN_THREAD` all of it runs in a worker thread of the program, which can then be
+ * terminated, or run out of memory, while its process lives.
  */
 import { openSync, writeSync } from 'node:fs'
 import { Worker, isMainThread, parentPort } from 'node:worker_threads'

@@ -1,4 +1,7 @@
-/** Gives the projects of `npm run install-matrix` the binary of better-sqlite3 12, if this Node needs that version. */
+/**
+ * Gives the projects of `npm run install-matrix` the binary of better-sqlite3 12, if this Node
+ * needs that version.
+ */
 import { copyFileSync, mkdirSync, realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'

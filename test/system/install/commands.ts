@@ -1,4 +1,7 @@
-/** The commands of `npm run install-matrix`. They work in a temporary folder, which is deleted at the end. */
+/**
+ * The commands of `npm run install-matrix`. They work in a temporary folder, which is deleted at
+ * the end.
+ */
 import { spawn } from 'node:child_process'
 import type { ChildProcess, StdioOptions } from 'node:child_process'
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
@@ -99,7 +102,10 @@ export async function said(
   throw new Error(`${command} ${args.join(' ')} ended with ${code}\n${started.output}`)
 }
 
-/** Runs one check and prints its line. A check that throws or gives another answer makes the exit code 1. */
+/**
+ * Runs one check and prints its line. A check that throws or gives another answer makes the exit
+ * code 1.
+ */
 export async function row(
   name: string,
   check: () => Promise<string>,

@@ -1,4 +1,6 @@
-/** Runs the programs of docs/reference/frameworks.md as they are written, with the real frameworks. */
+/**
+ * Runs the programs of docs/reference/frameworks.md as they are written, with the real frameworks.
+ */
 import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { freePorts, pause, rootPath } from '../../support.js'
@@ -53,7 +55,10 @@ class Application {
     return said(this.#dir, this.#node, ...args)
   }
 
-  /** Starts a server on an empty directory, checks its counter and its job, and ends it with SIGTERM after `use`. */
+  /**
+   * Starts a server on an empty directory, checks its counter and its job, and ends it with SIGTERM
+   * after `use`.
+   */
   async serve(args: readonly string[], use?: (server: Server) => Promise<void>): Promise<string> {
     rmSync(join(this.#dir, 'data'), { recursive: true, force: true })
     const port = String(await freePorts(1))

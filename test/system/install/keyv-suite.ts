@@ -1,4 +1,7 @@
-/** A part of `npm run install-matrix`: Keyv's suite for storage adapters, which needs Vitest, and Keyv 6. */
+/**
+ * A part of `npm run install-matrix`: Keyv's suite for storage adapters, which needs Vitest, and
+ * Keyv 6.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { lendAddon } from './addon.js'
@@ -44,7 +47,10 @@ test.it('Keyv 6 keeps values, times and namespaces', async ({ expect }) => {
 })
 `
 
-/** One test of the suite gives one store to two namespaces. The adapter refuses that (docs/reference/adapters.md). */
+/**
+ * One test of the suite gives one store to two namespaces. The adapter refuses that
+ * (docs/reference/adapters.md).
+ */
 const TITLES = '^(?!.*yield values from other namespaces)'
 
 export async function checkKeyv(node: string, tarball: string): Promise<void> {

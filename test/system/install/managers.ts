@@ -1,4 +1,7 @@
-/** The README's first program after each package manager, with its defaults and the steps of docs/reference/installing.md. */
+/**
+ * The README's first program after each package manager, with its defaults and the steps of
+ * docs/reference/installing.md.
+ */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { rootPath } from '../../support.js'
@@ -59,7 +62,9 @@ export async function checkManagers(nodes: readonly string[], tarball: string): 
   }
 }
 
-/** The guide's installation from a lock file keeps SQLite, and runs the script of another package. */
+/**
+ * The guide's installation from a lock file keeps SQLite, and runs the script of another package.
+ */
 async function checkDockerfile(
   title: string,
   env: NodeJS.ProcessEnv,

@@ -1,7 +1,8 @@
 /**
- * `npm run install-matrix -- [--only PART] [NODE …]`: installs the package with each package manager, and loads it with the runtimes,
- * tools and frameworks that people use, as they are in the registry. Each NODE is the path of another Node, with its npm beside it.
- * Prints a table; the exit code is 1 if a row fails.
+ * `npm run install-matrix -- [--only PART] [NODE …]`: installs the package with each package
+ * manager, and loads it with the runtimes, tools and frameworks that people use, as they are in the
+ * registry. Each NODE is the path of another Node, with its npm beside it. Prints a table; the exit
+ * code is 1 if a row fails.
  */
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -99,7 +100,8 @@ async function checkTools(): Promise<void> {
     if (config !== undefined) writeFileSync(join(tools, `${file}.config.cjs`), config)
     await said(tools, process.execPath, ...args)
   }
-  // The bundle is moved, so that it finds only the packages beside it, and none in its build folder.
+  // The bundle is moved, so that it finds only the packages beside it, and none in its build
+  // folder.
   const elsewhere = join(base, 'elsewhere')
   renameSync(tools, elsewhere)
   for (const { name, file, expected } of BUNDLERS) {

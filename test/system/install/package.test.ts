@@ -1,4 +1,7 @@
-/** Installs the packed package in a new project, then loads it and compiles against it, without a network. */
+/**
+ * Installs the packed package in a new project, then loads it and compiles against it, without a
+ * network.
+ */
 import { execFile } from 'node:child_process'
 import {
   cpSync,

@@ -22,7 +22,10 @@ const { join, ZooKeeperError } = require('vivarium')
 const { Lock } = require('vivarium/recipes')
 ${WORK}`
 
-/** Uses all files that the library looks for while it runs: the console's page, a parser, the preload of a worker, package.json. */
+/**
+ * Uses all files that the library looks for while it runs: the console's page, a parser, the
+ * preload of a worker, package.json.
+ */
 const PARTS = `
 async function main() {
   const { join } = vivarium
@@ -65,7 +68,9 @@ const { startWorkers } = require('vivarium/cluster')
 const { schedule } = require('vivarium/recipes')
 ${PARTS}`
 
-/** Loads each adapter by `import` and by `require`, and prints its exports or the code of its error. */
+/**
+ * Loads each adapter by `import` and by `require`, and prints its exports or the code of its error.
+ */
 export const ADAPTERS: string = `
 async function main() {
   for (const name of ['express-rate-limit', 'express-session', 'fastify-rate-limit', 'keyv', 'nestjs-throttler', 'socket.io']) {
@@ -77,7 +82,10 @@ async function main() {
 main()
 `
 
-/** Uses a type of each entry point. The errors of a wrong call are expected, so that a package without types does not pass. */
+/**
+ * Uses a type of each entry point. The errors of a wrong call are expected, so that a package
+ * without types does not pass.
+ */
 export const TYPED: string = `
 import { join, ZooKeeperError, type Session } from 'vivarium'
 import { RateLimitStore } from 'vivarium/adapters/express-rate-limit'

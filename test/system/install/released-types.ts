@@ -1,4 +1,7 @@
-/** Programs that compile with the declarations of a release. They use the forms that a new member or a new type parameter breaks. */
+/**
+ * Programs that compile with the declarations of a release. They use the forms that a new member or
+ * a new type parameter breaks.
+ */
 
 const FOR_SESSIONS = `
 import type { ReplicaHandle, Session, Status } from 'vivarium'

@@ -1,4 +1,6 @@
-/** The README's programs on each Node, on Bun and on Deno, after an installation without a compiler. */
+/**
+ * The README's programs on each Node, on Bun and on Deno, after an installation without a compiler.
+ */
 import {
   existsSync,
   mkdtempSync,
@@ -90,14 +92,20 @@ export function writePrograms(dir: string): void {
     writeFileSync(join(dir, `${index}.mjs`), code)
 }
 
-/** Runs the short program with `first`. Then both runtimes start the job, and each takes it over from the other. */
+/**
+ * Runs the short program with `first`. Then both runtimes start the job, and each takes it over
+ * from the other.
+ */
 async function runPrograms(cwd: string, first: Runtime, second: Runtime): Promise<string> {
   writePrograms(cwd)
   const place: Place = { cwd, env: { DENO_DIR: join(base, 'deno') } }
   return `${await said(place, ...first, '1.mjs')} ${await takeOver(place, [first, second, first])}`
 }
 
-/** Starts the README's first program with each runtime in turn, and then kills the process before it. */
+/**
+ * Starts the README's first program with each runtime in turn, and then kills the process before
+ * it.
+ */
 export async function takeOver(place: Place, runtimes: readonly Runtime[]): Promise<string> {
   const started: Command[] = []
   try {

@@ -1,4 +1,7 @@
-/** Finds Debian's Apache ZooKeeper, starts it on loopback with its own directory and port, and stops it. */
+/**
+ * Finds Debian's Apache ZooKeeper, starts it on loopback with its own directory and port, and stops
+ * it.
+ */
 import '../../guard.js'
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -13,7 +16,9 @@ const CLI = '/usr/share/zookeeper/bin/zkCli.sh'
 const START_TIMEOUT_MS = 30_000
 const STARTS = 3
 
-/** User `super` with the password `secret`, as ZooKeeper's DigestAuthenticationProvider writes it. */
+/**
+ * User `super` with the password `secret`, as ZooKeeper's DigestAuthenticationProvider writes it.
+ */
 export const SUPER_DIGEST = 'super:lK75jTNcA+U9vtVEw5vB51mj/w4='
 
 /** A server that clients may be sent to. */
@@ -43,7 +48,8 @@ export function zkCliPath(): string | undefined {
 }
 
 /**
- * One standalone ZooKeeper that does not wait for its disk. Ends with `stop`, and at the latest with this process.
+ * One standalone ZooKeeper that does not wait for its disk. Ends with `stop`, and at the latest
+ * with this process.
  *
  * @param lines  Extra lines of zoo.cfg. If a key occurs twice, the last value wins.
  */

@@ -1,4 +1,7 @@
-/** The requests of ZooKeeper's protocol, valid and invalid ones, and their encoding. The replies are in answer.ts. */
+/**
+ * The requests of ZooKeeper's protocol, valid and invalid ones, and their encoding. The replies are
+ * in answer.ts.
+ */
 import { Writer } from './jute.js'
 
 /** Opcodes (ZooDefs.OpCode). */

@@ -1,6 +1,6 @@
 /**
- * One TCP connection to a ZooKeeper or a gateway. It sends any request, valid or not, and records all received frames
- * in order. It never reconnects or pings by itself.
+ * One TCP connection to a ZooKeeper or a gateway. It sends any request, valid or not, and records
+ * all received frames in order. It never reconnects or pings by itself.
  */
 import { createConnection } from 'node:net'
 import type { Socket } from 'node:net'
@@ -165,7 +165,8 @@ export class Connection {
     const [sent] = index < 0 ? [] : this.#sent.splice(index, 1)
     if (sent === undefined)
       return { kind: 'strange', text: `a reply to nothing, xid ${header.xid}` }
-    // Only the answer to auth may overtake others: it belongs to the connection, not to its session.
+    // Only the answer to auth may overtake others: it belongs to the connection, not to its
+    // session.
     if (index > 0 && sent.ask.op !== 'auth') {
       return { kind: 'strange', text: `a reply to ${sent.ask.op} before its turn` }
     }

@@ -1,8 +1,10 @@
 /**
- * Contenders for a lock in Vivarium, Curator and kazoo. The programs of the other two read the line `KIND PATH`, acquire
- * the lock and print `held`. After the next line they release it and print `released`.
+ * Contenders for a lock in Vivarium, Curator and kazoo. The programs of the other two read the line
+ * `KIND PATH`, acquire the lock and print `held`. After the next line they release it and print
+ * `released`.
  *
- * A third word is an option for kazoo. `unaware`: it has no `extra_lock_patterns`. `renamed`: its znodes get Curator's label.
+ * A third word is an option for kazoo. `unaware`: it has no `extra_lock_patterns`. `renamed`: its
+ * znodes get Curator's label.
  */
 import '../../guard.js'
 import { spawn, spawnSync } from 'node:child_process'

@@ -1,5 +1,5 @@
-// A client at a follower that is cut off from its leader. The follower still answers, but the client must know in time
-// that it cannot be sure of its lock.
+// A client at a follower that is cut off from its leader. The follower still answers, but the
+// client must know in time that it cannot be sure of its lock.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { fileURLToPath } from 'node:url'

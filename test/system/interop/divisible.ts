@@ -1,4 +1,7 @@
-/** Three servers that reach each other through proxies, so that a test can cut one off from the others in silence. */
+/**
+ * Three servers that reach each other through proxies, so that a test can cut one off from the
+ * others in silence.
+ */
 import '../../guard.js'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -10,7 +13,10 @@ import { configurationText, fourLetterWord } from './apache-zookeeper.js'
 import { Proxy } from './proxy.js'
 
 const IDS = [1, 2, 3]
-/** A follower without a leader answers its clients for 30 s, far longer than the sessions of a test last. */
+/**
+ * A follower without a leader answers its clients for 30 s, far longer than the sessions of a test
+ * last.
+ */
 const LIMITS = ['initLimit=120', 'syncLimit=60']
 const START_MS = 100_000
 

@@ -1,9 +1,11 @@
 /**
- * Three `vivarium serve` processes; the one that a client is connected to is killed, again and again.
+ * Three `vivarium serve` processes; the one that a client is connected to is killed, again and
+ * again.
  *
  *   npm run long -- failover --rounds 20
  *
- * Prints how long the client was without a server each time; ends with 1 if a session, an ephemeral or a watch was lost.
+ * Prints how long the client was without a server each time; ends with 1 if a session, an ephemeral
+ * or a watch was lost.
  */
 import { parseArgs } from 'node:util'
 import { failover } from './failover.js'

@@ -1,4 +1,7 @@
-/** A client whose server is killed keeps its session, ephemerals and watches. failover-run.ts repeats this 20 times. */
+/**
+ * A client whose server is killed keeps its session, ephemerals and watches. failover-run.ts
+ * repeats this 20 times.
+ */
 import test from 'ava'
 import { zkCliPath, zooKeeperMissing } from './apache-zookeeper.js'
 import { failover, serverOf } from './failover.js'

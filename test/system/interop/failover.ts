@@ -1,6 +1,7 @@
 /**
- * Clients that must move: the process they are connected to is killed, and they go on elsewhere with their session,
- * their ephemerals and their watches. One is node-zookeeper-client, the other ours.
+ * Clients that must move: the process they are connected to is killed, and they go on elsewhere
+ * with their session, their ephemerals and their watches. One is node-zookeeper-client, the other
+ * ours.
  */
 import { ClientError, connect, reconnect } from '../../parts/jute/one-connection.js'
 import type { ZooKeeperClient } from '../../parts/jute/one-connection.js'
@@ -13,7 +14,10 @@ const TIMEOUT_MS = 30_000
 /** This limit only detects hangs. */
 const PATIENCE_MS = 45_000
 
-/** How long a client was without a server: from the kill to the session elsewhere, and to its first write. */
+/**
+ * How long a client was without a server: from the kill to the session elsewhere, and to its first
+ * write.
+ */
 export interface Gap {
   readonly client: string
   readonly connectedMs: number
@@ -43,7 +47,10 @@ interface Mover {
   close(): Promise<void>
 }
 
-/** Kills, one after the other, the processes that the client is connected to. @throws Error that says what was lost. */
+/**
+ * Kills, one after the other, the processes that the client is connected to. @throws Error that
+ * says what was lost.
+ */
 export async function failover(
   ensemble: VivariumEnsemble,
   kind: 'node' | 'ours',
@@ -279,7 +286,10 @@ function noNode(error: unknown): void {
   if (!(error instanceof ClientError) || error.errno !== -101) throw error
 }
 
-/** Retries while the connection is lost. Ignores errors that an earlier attempt has caused, and those in `fine`. */
+/**
+ * Retries while the connection is lost. Ignores errors that an earlier attempt has caused, and
+ * those in `fine`.
+ */
 async function insist<T>(
   attempt: () => Promise<T>,
   fine: readonly number[] = [-110],

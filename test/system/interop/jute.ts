@@ -1,6 +1,6 @@
 /**
- * A second implementation of ZooKeeper's encoding, for the tests: a comparison of two servers must not use the codec of
- * one of them. It is lenient, so that tests can send what no client would.
+ * A second implementation of ZooKeeper's encoding, for the tests: a comparison of two servers must
+ * not use the codec of one of them. It is lenient, so that tests can send what no client would.
  */
 
 /** Bytes of one frame, without its length. */

@@ -10,7 +10,10 @@ import { eventually, warningsLike } from '../../support.js'
 const WAIT_MS = 60_000
 const NAME_BYTES = 4000
 
-/** Both folders get other names of that many bytes, which makes their listings long without many items. */
+/**
+ * Both folders get other names of that many bytes, which makes their listings long without many
+ * items.
+ */
 export async function checkLongQueue(
   t: ExecutionContext,
   client: Client,

@@ -1,4 +1,7 @@
-/** A process that waits for the lock `/lock` at a server. It prints the machine's monotonic time at which it got it. */
+/**
+ * A process that waits for the lock `/lock` at a server. It prints the machine's monotonic time at
+ * which it got it.
+ */
 import { connect } from '../../../lib/client/index.js'
 import { Lock } from '../../../lib/recipes/index.js'
 

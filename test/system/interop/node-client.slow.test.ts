@@ -1,4 +1,7 @@
-/** Runs the unmodified node-zookeeper-client against our gateway, and against ZooKeeper to validate the tests. */
+/**
+ * Runs the unmodified node-zookeeper-client against our gateway, and against ZooKeeper to validate
+ * the tests.
+ */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Client } from 'node-zookeeper-client'
@@ -204,7 +207,8 @@ each(
     proxy.cut()
     await other.event(`NODE_DELETED ${path}/e`)
     const gone = performance.now() - start
-    // Its last ping was at most a third of its timeout earlier. The timeout of `event` is the upper limit.
+    // Its last ping was at most a third of its timeout earlier. The timeout of `event` is the upper
+    // limit.
     t.true(gone > 2500, `gone after ${gone} ms`)
     proxy.open()
     await client.until('it is told', () => client.states.includes('EXPIRED'))

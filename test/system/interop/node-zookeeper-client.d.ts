@@ -1,4 +1,6 @@
-/** The part of node-zookeeper-client 1.1.3 that the tests use; the package has no types of its own. */
+/**
+ * The part of node-zookeeper-client 1.1.3 that the tests use; the package has no types of its own.
+ */
 declare module 'node-zookeeper-client' {
   export interface State {
     readonly name: string

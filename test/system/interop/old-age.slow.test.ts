@@ -157,7 +157,10 @@ run('a numbered batch that comes late counts in its place, and a negative one ne
   t.is((await new Store(late, '/stale/store').ready()).get('n'), 12)
 })
 
-/** Makes each object of that class deny that the sequence numbers are exhausted, until that method is called without an argument. */
+/**
+ * Makes each object of that class deny that the sequence numbers are exhausted, until that method
+ * is called without an argument.
+ */
 function makeUnaware(t: ExecutionContext, prototype: object, method: string): void {
   const original = Object.getOwnPropertyDescriptors(prototype)
   const told = new WeakSet<object>()

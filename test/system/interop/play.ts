@@ -1,6 +1,6 @@
 /**
- * Runs a script against one server, and records the frames of each connection. Each step waits for its answers, so only
- * the server determines their content and order.
+ * Runs a script against one server, and records the frames of each connection. Each step waits for
+ * its answers, so only the server determines their content and order.
  */
 import type { Connected, Reply } from './answer.js'
 import { fourLetterWord } from './apache-zookeeper.js'
@@ -37,7 +37,10 @@ interface Actor {
 export const BEFORE = 'before '
 export const AFTER = 'after '
 
-/** @param isSpread Clients may be at different replicas, so each syncs before its step to see the others' writes. */
+/**
+ * @param isSpread Clients may be at different replicas, so each syncs before its step to see the
+ *   others' writes.
+ */
 export async function play(
   server: Server,
   steps: readonly Step[],
@@ -154,8 +157,8 @@ class Player {
   }
 
   /**
-   * Persistent watches are set separately, as if nothing was missed. The gateway would report missed events, and
-   * ZooKeeper would not.
+   * Persistent watches are set separately, as if nothing was missed. The gateway would report
+   * missed events, and ZooKeeper would not.
    */
   async #setWatches(
     connection: Connection,
@@ -216,8 +219,9 @@ class Player {
   }
 
   /**
-   * A client that may not read a znode must not learn whether it exists. Before ZooKeeper 3.8.4 it could, and `exists`
-   * also left a watch there. So the scripts set no `exists` watches on znodes that they may not read.
+   * A client that may not read a znode must not learn whether it exists. Before ZooKeeper 3.8.4 it
+   * could, and `exists` also left a watch there. So the scripts set no `exists` watches on znodes
+   * that they may not read.
    */
   async #careful(
     connection: Connection,

@@ -1,6 +1,6 @@
 /**
- * A TCP proxy before a server, so that a test can cut a client off, hold it, and let it come back, while neither client
- * nor server is touched.
+ * A TCP proxy before a server, so that a test can cut a client off, hold it, and let it come back,
+ * while neither client nor server is touched.
  */
 import { createConnection, createServer } from 'node:net'
 import type { Server, Socket } from 'node:net'

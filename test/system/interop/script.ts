@@ -1,6 +1,6 @@
 /**
- * A script lists the steps of several clients as plain data, so it can be run against any server, printed and shrunk.
- * It contains no expected results.
+ * A script lists the steps of several clients as plain data, so it can be run against any server,
+ * printed and shrunk. It contains no expected results.
  */
 import type { Ask, WatchLists } from './ask.js'
 
@@ -12,7 +12,10 @@ export type Step =
   | { readonly kind: 'open'; readonly client: Client }
   /** Sent at once, each answered before the next step. */
   | { readonly kind: 'send'; readonly client: Client; readonly asks: readonly Ask[] }
-  /** Asks about a child that exists: the `nth` of `parent`, in the order of their names; its path is put into the ask. */
+  /**
+   * Asks about a child that exists: the `nth` of `parent`, in the order of their names; its path is
+   * put into the ask.
+   */
   | {
       readonly kind: 'child'
       readonly client: Client
@@ -32,7 +35,10 @@ export type Step =
       readonly client: Client
       /** Sends a wrong password, so the server must treat the session as unknown. */
       readonly wrong?: boolean
-      /** The watches that the client sets again, and whether it claims to have seen all txns or none. */
+      /**
+       * The watches that the client sets again, and whether it claims to have seen all txns or
+       * none.
+       */
       readonly watches?: WatchLists & { readonly seen: 'all' | 'nothing'; readonly two: boolean }
     }
   /** Reads the whole tree as the super user. */

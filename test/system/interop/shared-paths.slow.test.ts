@@ -12,7 +12,9 @@ import type { Contender, Kind } from './contenders.js'
 const ROUNDS = 12
 const SHARED: readonly (readonly Kind[])[] = [['lock'], ['lead'], ['write', 'write', 'read']]
 
-/** A holder counts from its report until the order to release. That time is a part of the true one. */
+/**
+ * A holder counts from its report until the order to release. That time is a part of the true one.
+ */
 async function overlapsOf(
   contenders: Readonly<Record<string, Contender>>,
   kinds: readonly Kind[],

@@ -1,4 +1,7 @@
-/** `vivarium serve` in processes of its own, as its users start it: one replica, or several that share a directory. */
+/**
+ * `vivarium serve` in processes of its own, as its users start it: one replica, or several that
+ * share a directory.
+ */
 import '../../guard.js'
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -13,7 +16,9 @@ const COMMAND = rootPath('dist/module/cli.js')
 /** This limit only detects hangs. */
 const START_TIMEOUT_MS = 60_000
 
-/** Starts a single replica with the same zoo.cfg as ZooKeeper. @param lines  Extra lines of zoo.cfg. */
+/**
+ * Starts a single replica with the same zoo.cfg as ZooKeeper. @param lines  Extra lines of zoo.cfg.
+ */
 export async function startVivarium(lines: readonly string[] = []): Promise<Server> {
   const directory = mkdtempSync(join(tmpdir(), 'vivarium-interop-'))
   const port = await freePorts(1)
@@ -103,7 +108,9 @@ class ServeProcess {
     })
   }
 
-  /** Resolves when clients are served; rejects, with what it printed, if it ends or takes too long. */
+  /**
+   * Resolves when clients are served; rejects, with what it printed, if it ends or takes too long.
+   */
   async serving(): Promise<void> {
     const end = performance.now() + START_TIMEOUT_MS
     for (;;) {

@@ -1,4 +1,7 @@
-/** Debian's zkCli.sh, unmodified, at our gateway: what it prints, and that it prints the same at ZooKeeper. */
+/**
+ * Debian's zkCli.sh, unmodified, at our gateway: what it prints, and that it prints the same at
+ * ZooKeeper.
+ */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'

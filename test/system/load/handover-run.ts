@@ -1,6 +1,7 @@
 /**
- * Ends the process that hosts the only voter, by a drain or a kill, and kills further processes at random moments of the
- * handover that follows. No call may fail, no resolved write may be lost, and a lock never has two holders.
+ * Ends the process that hosts the only voter, by a drain or a kill, and kills further processes at
+ * random moments of the handover that follows. No call may fail, no resolved write may be lost, and
+ * a lock never has two holders.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -28,7 +29,10 @@ export interface HandoverReport {
 }
 
 const WORKERS = 4
-/** A further kill comes within this time after the voter's process has ended. A handover takes about as long. */
+/**
+ * A further kill comes within this time after the voter's process has ended. A handover takes about
+ * as long.
+ */
 const WINDOW_MS = 120
 
 async function optionsOf(form: HandoverOptions['form'], dir: string) {

@@ -1,6 +1,7 @@
 /**
- * A worker of handover-run.ts. It writes and takes one lock without pause, and appends what it was promised to a journal
- * that all workers share. It drains on SIGTERM, and reports each change of who hosts the voter.
+ * A worker of handover-run.ts. It writes and takes one lock without pause, and appends what it was
+ * promised to a journal that all workers share. It drains on SIGTERM, and reports each change of
+ * who hosts the voter.
  */
 import { appendFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'

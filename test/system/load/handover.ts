@@ -1,4 +1,7 @@
-/** `npm run long -- handover [--kills 200] [--form shared|listed|instance] [--seed 1]`: see handover-run.ts. */
+/**
+ * `npm run long -- handover [--kills 200] [--form shared|listed|instance] [--seed 1]`: see
+ * handover-run.ts.
+ */
 import { parseArgs } from 'node:util'
 import { FORMS, handovers } from './handover-run.js'
 

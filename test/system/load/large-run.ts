@@ -1,6 +1,6 @@
 /**
- * A large tree: filled, snapshotted while it is being written, and recovered by a new process. Used by the test
- * with a tenth of it, and by the command with all of it.
+ * A large tree: filled, snapshotted while it is being written, and recovered by a new process. Used
+ * by the test with a tenth of it, and by the command with all of it.
  */
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -100,7 +100,10 @@ async function writeDuringSnapshot(
   return { writesDuringSnapshot: writes, longestGapMs: Math.round(longestGapMs) }
 }
 
-/** Checks the recovered tree. Its digest differs, because the restart closes the session of the killed process. */
+/**
+ * Checks the recovered tree. Its digest differs, because the restart closes the session of the
+ * killed process.
+ */
 async function expectSame(
   back: Remote,
   znodes: number,

@@ -1,4 +1,5 @@
-// A client's burst of new names ends, although each parent waits for its first child for many seconds.
+// A client's burst of new names ends, although each parent waits for its first child for many
+// seconds.
 import test from 'ava'
 import { open } from '../../../lib/index.js'
 import type { Shared } from '../../../lib/index.js'

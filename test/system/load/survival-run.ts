@@ -1,6 +1,7 @@
 /**
- * Processes that share a directory, all writing without pause, while those that host its voters are killed: one after
- * the other, and then all at once. The remaining process hosts the voters and continues.
+ * Processes that share a directory, all writing without pause, while those that host its voters are
+ * killed: one after the other, and then all at once. The remaining process hosts the voters and
+ * continues.
  */
 import { Remote, agreed, ensemble } from '../remote.js'
 import { eventually, temporaryDirectory } from '../../support.js'
@@ -9,7 +10,10 @@ import type { Scope } from '../../support.js'
 export interface Blow {
   /** Replicas that were killed. */
   readonly killed: readonly number[]
-  /** Each survivor measures its longest gap between two writes. These are the minimum and the maximum, in ms. */
+  /**
+   * Each survivor measures its longest gap between two writes. These are the minimum and the
+   * maximum, in ms.
+   */
   readonly shortestGapMs: number
   readonly longestGapMs: number
 }

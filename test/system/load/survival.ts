@@ -1,4 +1,7 @@
-/** `npm run long -- survive`: eight processes, three votes; then twelve processes and one vote. Prints how long the others had to wait. */
+/**
+ * `npm run long -- survive`: eight processes, three votes; then twelve processes and one vote.
+ * Prints how long the others had to wait.
+ */
 import { survival } from './survival-run.js'
 import type { Blow, SurvivalOptions } from './survival-run.js'
 

@@ -1,8 +1,8 @@
 /**
- * The torture test: three processes, each a replica, all writing. Again and again a random one (sometimes two or
- * all) is killed with `kill -9` and restarted; or the leader writes undecided txns for a moment, and returns last.
- * At the end all resolved writes are compared with the data. The test runs it for half a minute, the command for
- * any time.
+ * The torture test: three processes, each a replica, all writing. Again and again a random one
+ * (sometimes two or all) is killed with `kill -9` and restarted; or the leader writes undecided
+ * txns for a moment, and returns last. At the end all resolved writes are compared with the data.
+ * The test runs it for half a minute, the command for any time.
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -159,8 +159,8 @@ class Torture {
   }
 
   /**
-   * Txns that the leader logs while the others are stopped stay undecided. The others continue without it, and
-   * it returns last.
+   * Txns that the leader logs while the others are stopped stay undecided. The others continue
+   * without it, and it returns last.
    */
   async #isolate(leader: Worker): Promise<void> {
     this.isolations += 1

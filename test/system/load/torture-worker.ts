@@ -1,9 +1,10 @@
 /**
- * One process of the torture: a replica that writes without pause, every write unique, and notes each answer in
- * a file before anything can kill it. `node torture-worker.js <directory> <id> <notes>`
+ * One process of the torture: a replica that writes without pause, every write unique, and notes
+ * each answer in a file before anything can kill it.
+ * `node torture-worker.js <directory> <id> <notes>`
  *
- * Its own writes are checked as they are answered: FIFO and exactly once make the answers predictable. Any other
- * answer, a rejection included, ends it with the code 98.
+ * Its own writes are checked as they are answered: FIFO and exactly once make the answers
+ * predictable. Any other answer, a rejection included, ends it with the code 98.
  */
 import { openSync, writeSync } from 'node:fs'
 import { joinWith } from '../../../lib/app/join/join.js'

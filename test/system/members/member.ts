@@ -1,4 +1,7 @@
-/** One member of the rounds: a process with a replica that writes all the time, and executes commands. */
+/**
+ * One member of the rounds: a process with a replica that writes all the time, and executes
+ * commands.
+ */
 import { ZooKeeperError, join } from 'vivarium'
 import type { Session } from 'vivarium'
 import type { Answer, Counter, MemberOptions, Order, Told } from './message.js'

@@ -1,6 +1,6 @@
 /**
- * Members come and go under load, while processes are killed: 1 → 3 → 5 → 3 → 1 voters in each round. Every acknowledged write
- * must be there, once.
+ * Members come and go under load, while processes are killed: 1 → 3 → 5 → 3 → 1 voters in each
+ * round. Every acknowledged write must be there, once.
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -191,8 +191,8 @@ export class Rounds {
   }
 
   /**
-   * Never kills a majority, also of the list after a pending removal, because that would test nothing. With only one or
-   * two voters, one may be killed if all members are healthy.
+   * Never kills a majority, also of the list after a pending removal, because that would test
+   * nothing. With only one or two voters, one may be killed if all members are healthy.
    */
   #mayDie(victim: Member): boolean {
     const serving = this.#members.filter(({ isServing }) => isServing)

@@ -1,11 +1,12 @@
 /**
- * `npm run long -- members --rounds 20 --rate 3500`: members come and go under load while processes are killed (rounds.ts). Prints
- * the longest time without an answer. Ends with 1 if a write is lost.
+ * `npm run long -- members --rounds 20 --rate 3500`: members come and go under load while processes
+ * are killed (rounds.ts). Prints the longest time without an answer. Ends with 1 if a write is
+ * lost.
  *
  * With `--shared` they are processes of one directory, and its `size` changes.
  *
- * The rate is that of all five processes together. Those that are started again write nothing meanwhile, so fewer writes are
- * counted: more than 2000 a second with the default.
+ * The rate is that of all five processes together. Those that are started again write nothing
+ * meanwhile, so fewer writes are counted: more than 2000 a second with the default.
  */
 import '../../guard.js'
 import { mkdtempSync, rmSync } from 'node:fs'

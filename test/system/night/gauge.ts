@@ -1,4 +1,7 @@
-/** Measures the memory of this process, and the longest tick of its event loop. Needs Linux and --expose-gc. */
+/**
+ * Measures the memory of this process, and the longest tick of its event loop. Needs Linux and
+ * --expose-gc.
+ */
 import { readFileSync } from 'node:fs'
 import type { PerformanceEntry } from 'node:perf_hooks'
 import { setTimeout as delay } from 'node:timers/promises'

@@ -1,6 +1,7 @@
 /**
- * The night: the receiver of a queue's jobs is down, through a deployment and a kill. Then it returns. The exit code is 1 if a
- * process ends, a call fails, or a job is lost or out of order. docs/internals/long-runs.md explains the table.
+ * The night: the receiver of a queue's jobs is down, through a deployment and a kill. Then it
+ * returns. The exit code is 1 if a process ends, a call fails, or a job is lost or out of order.
+ * docs/internals/long-runs.md explains the table.
  *
  *   npm run long -- night [--jobs 100000] [--size 1] [--zookeeper]
  */
@@ -21,7 +22,10 @@ import type { Message, Order } from './worker.js'
 import { startDefaultZooKeeper } from './zookeeper.js'
 
 const PROCESSES = 3
-/** Only guards against a hang. On a slow machine, the retries of older jobs keep the newest ones waiting for minutes. */
+/**
+ * Only guards against a hang. On a slow machine, the retries of older jobs keep the newest ones
+ * waiting for minutes.
+ */
 const PHASE_MS_MAX = 1_200_000
 const FAULTS_PRINTED = 10
 const CALLS = ['healthy', 'put', 'lock', 'limit', 'counts', 'cancel']
@@ -42,7 +46,10 @@ const jobs = Number(values.jobs)
 if (!Number.isInteger(jobs) || jobs < 1)
   throw new Error(`expected a positive integer for --jobs, found ${values.jobs}`)
 if (values.zookeeper && zooKeeperMissing() !== undefined) throw new Error(zooKeeperMissing())
-/** Due retries go before newer jobs. So the delay grows with the backlog, and leaves time for healthy jobs. */
+/**
+ * Due retries go before newer jobs. So the delay grows with the backlog, and leaves time for
+ * healthy jobs.
+ */
 const retryDelayMs = Math.max(2000, Math.round(0.15 * jobs))
 const [dir, port] = [mkdtempSync(join(tmpdir(), 'vivarium-night-')), await freePorts(1)]
 const place = values.zookeeper
@@ -200,7 +207,8 @@ await phase('kill', async () => {
   await kill([...workers].at(leads.indexOf(true))!).then(start)
   await untilFailed(3)
 })
-// The server must read the txns that close sessions with a backlog. By the end, a snapshot may have replaced them.
+// The server must read the txns that close sessions with a backlog. By the end, a snapshot may have
+// replaced them.
 if (values.zookeeper) await phase('restart', startAll)
 await phase('morning', async () => {
   await inAll((worker) => ask(worker, { kind: 'morning' }))

@@ -1,4 +1,7 @@
-/** One process of the night. It processes the queue, makes the other calls of a service, and tells run.ts what happens. */
+/**
+ * One process of the night. It processes the queue, makes the other calls of a service, and tells
+ * run.ts what happens.
+ */
 import assert from 'node:assert'
 import { randomUUID } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'

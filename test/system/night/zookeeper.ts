@@ -1,4 +1,7 @@
-/** Apache ZooKeeper with its default settings. The servers of the other tests have special ones, and lose their data when they stop. */
+/**
+ * Apache ZooKeeper with its default settings. The servers of the other tests have special ones, and
+ * lose their data when they stop.
+ */
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { openSync, writeFileSync } from 'node:fs'

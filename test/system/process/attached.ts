@@ -13,7 +13,10 @@ export interface AttachedActions {
   events(): Promise<string[]>
   states(): Promise<string[]>
   writeUntil(path: string, counter: SharedArrayBuffer, count: number): Promise<void>
-  /** Blocks until the `Blockade` ends. Returns whether the session was alive right before and right after. */
+  /**
+   * Blocks until the `Blockade` ends. Returns whether the session was alive right before and right
+   * after.
+   */
   block(control: SharedArrayBuffer): Promise<boolean[]>
   serve(): Promise<number>
   status(): Promise<{ ownSessions: number; watches: number; id: number }>

@@ -1,4 +1,6 @@
-/** A process with a blocked main thread, even the leader's, does not disturb the ensemble (P10, P8). */
+/**
+ * A process with a blocked main thread, even the leader's, does not disturb the ensemble (P10, P8).
+ */
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ava from 'ava'
@@ -37,8 +39,8 @@ test('while the leader’s main thread is blocked for 3 s, others write without 
   const before = await writer!.call('status')
 
   let gap = Infinity
-  // A shared machine, or one process of it, may itself stand still for that long. That is subtracted, or
-  // measured again.
+  // A shared machine, or one process of it, may itself stand still for that long. That is
+  // subtracted, or measured again.
   for (let round = 1; round <= 5 && gap > 500; round += 1) {
     const machine = watchTheMachine()
     await writer!.call('startWriter', '/a')

@@ -1,4 +1,7 @@
-/** A node:cluster application: each worker is a replica; the primary only starts them, and may be blocked. */
+/**
+ * A node:cluster application: each worker is a replica; the primary only starts them, and may be
+ * blocked.
+ */
 import cluster from 'node:cluster'
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join as joinPath } from 'node:path'

@@ -1,4 +1,7 @@
-/** Replaces the timers and the clock before or after it loads the library, and then uses a real and a simulated ensemble. */
+/**
+ * Replaces the timers and the clock before or after it loads the library, and then uses a real and
+ * a simulated ensemble.
+ */
 import { mock } from 'node:test'
 
 const [dir = '', when] = process.argv.slice(2)

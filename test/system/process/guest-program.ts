@@ -1,6 +1,7 @@
 /**
- * Applications in one process each, for the tests of P10: `node guest-program.js <scenario> <dir>`. They call
- * `process.exit` only if the scenario is about that. An unhandled rejection ends them with 99.
+ * Applications in one process each, for the tests of P10: `node guest-program.js <scenario> <dir>`.
+ * They call `process.exit` only if the scenario is about that. An unhandled rejection ends them
+ * with 99.
  */
 import { writeSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,4 +1,6 @@
-/** The library does not interfere with the application's process, especially with its exit (P10). */
+/**
+ * The library does not interfere with the application's process, especially with its exit (P10).
+ */
 import { symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'

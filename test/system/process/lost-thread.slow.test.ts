@@ -1,4 +1,7 @@
-/** A process whose replica's thread has died keeps its slot, until its blocked main thread has noticed that (P8). */
+/**
+ * A process whose replica's thread has died keeps its slot, until its blocked main thread has
+ * noticed that (P8).
+ */
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import type { Worker } from 'node:worker_threads'

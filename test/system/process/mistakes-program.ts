@@ -1,4 +1,7 @@
-/** A worker whose replica fails. Its arguments are the directory, and the way in which it works and reacts. */
+/**
+ * A worker whose replica fails. Its arguments are the directory, and the way in which it works and
+ * reacts.
+ */
 import { once } from 'node:events'
 import type { Worker } from 'node:worker_threads'
 import { join, open } from '../../../lib/index.js'

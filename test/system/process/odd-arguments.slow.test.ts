@@ -1,4 +1,7 @@
-/** The replica's thread checks each request when it decodes it. No argument of a caller may fail that check. */
+/**
+ * The replica's thread checks each request when it decodes it. No argument of a caller may fail
+ * that check.
+ */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { serve } from '../../../lib/gateway/index.js'

@@ -1,4 +1,7 @@
-/** Small services on `open`. The first argument chooses one, and the variables choose its deployment. */
+/**
+ * Small services on `open`. The first argument chooses one, and the variables choose its
+ * deployment.
+ */
 import cluster from 'node:cluster'
 import { once } from 'node:events'
 import { createRequire } from 'node:module'

@@ -1,4 +1,7 @@
-/** The list of sessions that `gracefulShutdown` drains. It is global, so this test needs a process of its own. */
+/**
+ * The list of sessions that `gracefulShutdown` drains. It is global, so this test needs a process
+ * of its own.
+ */
 import test from 'ava'
 import { addOpenSession, openSessions } from '../../../lib/app/session/open-sessions.js'
 

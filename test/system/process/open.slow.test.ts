@@ -1,4 +1,5 @@
-// What only real processes show of `open`: their exit, their threads, their ports and their module systems.
+// What only real processes show of `open`: their exit, their threads, their ports and their module
+// systems.
 import { fileURLToPath } from 'node:url'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'

@@ -1,4 +1,7 @@
-/** `vivarium/testing` under the test runners that people use, from the packed package, as the documentation says. */
+/**
+ * `vivarium/testing` under the test runners that people use, from the packed package, as the
+ * documentation says.
+ */
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

@@ -1,4 +1,7 @@
-/** Several calls of `join` for one directory in one process, as frameworks make them for routes and hot reloads. */
+/**
+ * Several calls of `join` for one directory in one process, as frameworks make them for routes and
+ * hot reloads.
+ */
 import { once } from 'node:events'
 import { existsSync, readdirSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'

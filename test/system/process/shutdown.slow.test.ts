@@ -1,4 +1,5 @@
-// `gracefulShutdown` in real processes: its order, its time limits, its exit codes, and each kind of server.
+// `gracefulShutdown` in real processes: its order, its time limits, its exit codes, and each kind
+// of server.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { once } from 'node:events'

@@ -1,4 +1,6 @@
-/** Joins the directory in its argument and serves `admin` on a free port. `/write` makes one write. */
+/**
+ * Joins the directory in its argument and serves `admin` on a free port. `/write` makes one write.
+ */
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { admin } from '../../../lib/admin/index.js'

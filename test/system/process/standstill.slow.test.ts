@@ -1,4 +1,5 @@
-// A process or a replica's thread that stands still is named, and one that runs is not. These tests mostly wait, so they run together.
+// A process or a replica's thread that stands still is named, and one that runs is not. These tests
+// mostly wait, so they run together.
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'

@@ -1,4 +1,7 @@
-/** Today's build of the library, and those of released commits, which are made from the repository's own history. */
+/**
+ * Today's build of the library, and those of released commits, which are made from the repository's
+ * own history.
+ */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { copyFile, mkdir, mkdtemp, readFile, rename, rm, symlink } from 'node:fs/promises'
@@ -11,11 +14,12 @@ import { rootPath } from '../../support.js'
 import { IS_WINDOWS } from '../../../lib/shell/platform/system.js'
 
 /**
- * Released commits, oldest first. After a release its commit is added here, and nowhere else. Files of every release must
- * open; ensembles are mixed with the last one.
+ * Released commits, oldest first. After a release its commit is added here, and nowhere else. Files
+ * of every release must open; ensembles are mixed with the last one.
  *
- * They use the packages that are installed for today's code. If a release needs other versions, let `compile` take its
- * package-lock.json too and run `npm ci` in its folder: Node finds packages there first.
+ * They use the packages that are installed for today's code. If a release needs other versions, let
+ * `compile` take its package-lock.json too and run `npm ci` in its folder: Node finds packages
+ * there first.
  */
 const RELEASED: readonly string[] = [
   '8c11f43e69f9a766db00029bc542ac34acc1d384',
@@ -70,8 +74,8 @@ async function releasedBuild(commit: string): Promise<Build> {
 }
 
 /**
- * Compiles `lib/` of a commit without checking its types. The result gets its final name when it is complete. If another process was
- * faster, its result is as good.
+ * Compiles `lib/` of a commit without checking its types. The result gets its final name when it is
+ * complete. If another process was faster, its result is as good.
  */
 async function compile(commit: string, folder: string): Promise<void> {
   await mkdir(CACHE, { recursive: true })
@@ -105,7 +109,10 @@ async function compile(commit: string, folder: string): Promise<void> {
   }
 }
 
-/** From `9143eb1` on, the replica's thread runs one CommonJS file. This makes it as `.build/bundle.js` of that release does. */
+/**
+ * From `9143eb1` on, the replica's thread runs one CommonJS file. This makes it as
+ * `.build/bundle.js` of that release does.
+ */
 async function bundleThread(host: string): Promise<void> {
   const name = 'replica-thread.bundle.cjs'
   if (!(await readFile(join(host, 'thread.js'), 'utf8')).includes(name)) return

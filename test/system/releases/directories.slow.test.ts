@@ -1,5 +1,6 @@
 /**
- * Each build opens the directories of the other with all data: an upgrade of all processes at once, and a downgrade.
+ * Each build opens the directories of the other with all data: an upgrade of all processes at once,
+ * and a downgrade.
  */
 import { existsSync, statSync, truncateSync } from 'node:fs'
 import { join as joinPath } from 'node:path'
@@ -80,8 +81,8 @@ for (const { writer, reader } of PAIRS) {
     const ensemble = await Ensemble.create(t, { form: 'shared', voters: 3, folder })
     for (const place of ensemble.places) ensemble.start(place, writer)
     await ensemble.written()
-    // Closed in good order: the database that will replace its own cannot prove that this process is gone, and its ephemeral
-    // would stay until the session's timeout.
+    // Closed in good order: the database that will replace its own cannot prove that this process
+    // is gone, and its ephemeral would stay until the session's timeout.
     const first =
       ensemble.places.find((place) => ensemble.member(place).report?.status.id === 1) ?? 0
     await ensemble.member(first).end('leave')

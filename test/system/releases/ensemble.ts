@@ -114,7 +114,10 @@ export class Ensemble {
     return find() ?? 0
   }
 
-  /** Replaces every process that is on another build, in the order of `startWorkers`: the leader last. */
+  /**
+   * Replaces every process that is on another build, in the order of `startWorkers`: the leader
+   * last.
+   */
   async replaceAll(build: Build): Promise<void> {
     for (;;) {
       const others = this.places.filter((place) => this.member(place).build !== build)

@@ -1,4 +1,7 @@
-/** Fills, reads or writes a store with one build, and prints each result as a line of JSON. filled-stores.ts starts it. */
+/**
+ * Fills, reads or writes a store with one build, and prints each result as a line of JSON.
+ * filled-stores.ts starts it.
+ */
 import { writeSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import type * as Library from '../../../lib/index.js'

@@ -1,4 +1,7 @@
-/** A release fills a store as far as it can. Today's code then reads and writes it, in the same heap. */
+/**
+ * A release fills a store as far as it can. Today's code then reads and writes it, in the same
+ * heap.
+ */
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { TODAY } from './builds.js'

@@ -1,4 +1,7 @@
-/** `Store` and `consume` need nothing of a leader that 0.1.0 lacks, and keep within the limits of a member of 0.3.0. */
+/**
+ * `Store` and `consume` need nothing of a leader that 0.1.0 lacks, and keep within the limits of a
+ * member of 0.3.0.
+ */
 import type * as Library from '../../../lib/index.js'
 import { RateLimiter, Store } from '../../../lib/recipes/index.js'
 import type * as Recipes from '../../../lib/recipes/index.js'

@@ -1,4 +1,7 @@
-/** Long queues and large jobs, if only the client or only the gateway has the extension for large messages. */
+/**
+ * Long queues and large jobs, if only the client or only the gateway has the extension for large
+ * messages.
+ */
 import type { ExecutionContext } from 'ava'
 import type * as Clients from '../../../lib/client/index.js'
 import type * as Gateway from '../../../lib/gateway/index.js'

@@ -6,7 +6,10 @@ export interface Tally {
   readonly writes: number
   /** The longest time without a resolved write. */
   readonly longestGapMs: number
-  /** A line for each write that failed, and for each process whose writes were lost or applied twice. */
+  /**
+   * A line for each write that failed, and for each process whose writes were lost or applied
+   * twice.
+   */
   readonly failures: readonly string[]
 }
 

@@ -38,7 +38,9 @@ export class Member {
     scope.teardown(() => this.end('kill'))
   }
 
-  /** The last report; `undefined` until it has joined. Throws if its process has ended by itself. */
+  /**
+   * The last report; `undefined` until it has joined. Throws if its process has ended by itself.
+   */
   get report(): Report | undefined {
     if (this.#end === undefined) return this.#report
     throw new Error(`a process on build ${this.build.name} ended (${this.#end}): ${this.#output}`)

@@ -1,6 +1,7 @@
 /**
- * An application on any build of the library: it has a znode of each kind, writes without pause, and serves ZooKeeper's clients.
- * It records each resolved write in a file, synchronously. `node program.js <settings as JSON>`
+ * An application on any build of the library: it has a znode of each kind, writes without pause,
+ * and serves ZooKeeper's clients. It records each resolved write in a file, synchronously.
+ * `node program.js <settings as JSON>`
  */
 import { openSync, writeSync } from 'node:fs'
 import type * as Gateway from '../../../lib/gateway/index.js'
@@ -24,7 +25,10 @@ export interface Report {
   readonly port: number
   /** The number of resolved writes. */
   readonly writes: number
-  /** The counters of all processes; `undefined` until the command `rest` has come and all own writes are settled. */
+  /**
+   * The counters of all processes; `undefined` until the command `rest` has come and all own writes
+   * are settled.
+   */
   readonly counters: readonly Counter[] | undefined
   /** The code with which the last change of the voters was refused. */
   readonly refusal: string | undefined
@@ -37,7 +41,10 @@ export interface Counter {
   readonly data: string
 }
 
-/** `rest`: write no more. `leave`: close everything and end. `change`: remove the first voter, which must be refused. */
+/**
+ * `rest`: write no more. `leave`: close everything and end. `change`: remove the first voter, which
+ * must be refused.
+ */
 export type Command = 'rest' | 'leave' | 'change'
 
 const REPORT_MS = 100

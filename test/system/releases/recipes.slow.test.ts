@@ -1,4 +1,7 @@
-/** Today's recipes share their znodes with those of earlier releases, and work at the gateways of every release. */
+/**
+ * Today's recipes share their znodes with those of earlier releases, and work at the gateways of
+ * every release.
+ */
 import type { ExecutionContext } from 'ava'
 import type * as Gateway from '../../../lib/gateway/index.js'
 import { connect } from '../../../lib/client/index.js'
@@ -114,7 +117,10 @@ for (const build of UP_TO_THIRD) {
   })
 }
 
-/** Returns the queue as a leader on that build and as today's build see it. It has a dead letter with an id and a key. */
+/**
+ * Returns the queue as a leader on that build and as today's build see it. It has a dead letter
+ * with an id and a key.
+ */
 async function withDeadLetter(
   t: ExecutionContext,
   build: Build,

@@ -1,4 +1,5 @@
-// The files that release 0.5.0 has written (write-stored-files.ts) open whole. The tests hold at any date, and change only copies.
+// The files that release 0.5.0 has written (write-stored-files.ts) open whole. The tests hold at
+// any date, and change only copies.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { cpSync, readFileSync, readdirSync } from 'node:fs'

@@ -1,4 +1,7 @@
-/** A sync stays right beside released builds. Those before 0.3.0 answer it by a txn and publish no zxid. */
+/**
+ * A sync stays right beside released builds. Those before 0.3.0 answer it by a txn and publish no
+ * zxid.
+ */
 import type * as Library from '../../../lib/index.js'
 import { ZxidReader } from '../../../lib/shell/directory/published-zxid.js'
 import { canPublish } from '../../parts/directory/publishing.js'

@@ -1,4 +1,7 @@
-/** Registers tests that need released builds. Where there are none, one line says so, and nothing else runs. */
+/**
+ * Registers tests that need released builds. Where there are none, one line says so, and nothing
+ * else runs.
+ */
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { TODAY, releasedBuilds } from './builds.js'
@@ -15,7 +18,10 @@ export const FIRST: Build = builds[0] ?? TODAY
 export const SECOND: Build = builds[1] ?? TODAY
 /** 0.2.0. Its queue knows no ids and no keys. */
 export const THIRD: Build = builds[2] ?? TODAY
-/** 0.3.0. It has no `acceptSecret`, its schedules record no runs, and its leader knows no multi with parts. */
+/**
+ * 0.3.0. It has no `acceptSecret`, its schedules record no runs, and its leader knows no multi with
+ * parts.
+ */
 export const FOURTH: Build = builds[3] ?? TODAY
 /** 0.4.0. It has no timed pause, no large messages and no kept backups, and keeps no epoch. */
 export const FIFTH: Build = builds[4] ?? TODAY

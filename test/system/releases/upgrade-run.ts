@@ -1,6 +1,7 @@
 /**
- * An upgrade under load: each process of an ensemble is replaced by one on today's code, the leader last, and then by one on the
- * last release again, while all of them write. Used by a test for one round, and by the command for as many as wanted.
+ * An upgrade under load: each process of an ensemble is replaced by one on today's code, the leader
+ * last, and then by one on the last release again, while all of them write. Used by a test for one
+ * round, and by the command for as many as wanted.
  */
 import type { Scope } from '../../support.js'
 import { TODAY } from './builds.js'

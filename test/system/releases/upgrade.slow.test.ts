@@ -1,4 +1,7 @@
-/** One round of an upgrade under load; `npm run long -- upgrade` does the same in each form, for as long as wanted. */
+/**
+ * One round of an upgrade under load; `npm run long -- upgrade` does the same in each form, for as
+ * long as wanted.
+ */
 import { LAST, test } from './test.js'
 import { upgrade } from './upgrade-run.js'
 

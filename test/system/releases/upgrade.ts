@@ -1,6 +1,6 @@
 /**
- * `npm run long -- upgrade [--form shared|tcp|unix] [--rounds 3] [--seconds 60]`: an upgrade under load in each form, or in one.
- * Ends with 1 if a write failed, was lost or was applied twice.
+ * `npm run long -- upgrade [--form shared|tcp|unix] [--rounds 3] [--seconds 60]`: an upgrade under
+ * load in each form, or in one. Ends with 1 if a write failed, was lost or was applied twice.
  */
 import { parseArgs } from 'node:util'
 import { releasedBuilds } from './builds.js'

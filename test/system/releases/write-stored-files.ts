@@ -1,8 +1,11 @@
 /**
- * Writes the files that stored-files.slow.test.ts opens into `stored/<version>/`. Run it once for a release, and commit the result:
- * `npm run build && node dist/test/system/releases/write-stored-files.js`. It needs Apache ZooKeeper.
+ * Writes the files that stored-files.slow.test.ts opens into `stored/<version>/`. Run it once for a
+ * release, and commit the result:
+ * `npm run build && node dist/test/system/releases/write-stored-files.js`. It needs Apache
+ * ZooKeeper.
  *
- * It leaves out what has a meaning only while processes run: locks, sockets, `N.pid`, `N.zxid`, `N.db.rescued` and a topic's messages.
+ * It leaves out what has a meaning only while processes run: locks, sockets, `N.pid`, `N.zxid`,
+ * `N.db.rescued` and a topic's messages.
  */
 import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, lstatSync, mkdirSync, mkdtempSync } from 'node:fs'
@@ -68,7 +71,10 @@ async function fill(zk: Session): Promise<void> {
   await jobs.pause({ duration: 9 * YEAR_MS })
 }
 
-/** Lets three histories write to the archive: an ensemble, an older copy that takes over, and the former owner beside that copy. */
+/**
+ * Lets three histories write to the archive: an ensemble, an older copy that takes over, and the
+ * former owner beside that copy.
+ */
 async function fillArchive(): Promise<void> {
   const [original, copy] = [pathOf(work, 'original'), pathOf(work, 'copy')]
   const write = async (dir: string, path: string): Promise<void> => {
@@ -89,7 +95,10 @@ async function fillArchive(): Promise<void> {
   await write(original, '/only-in-other')
 }
 
-/** Restores a directory from the archive, into a snapshot with the last number before the numbers restart. */
+/**
+ * Restores a directory from the archive, into a snapshot with the last number before the numbers
+ * restart.
+ */
 async function restoreAndFill(dir: string): Promise<void> {
   const { open } = Object.getOwnPropertyDescriptors(SqliteStorage.prototype)
   SqliteStorage.prototype.open = function () {
@@ -112,7 +121,10 @@ function restartSnapshotNumbers(dir: string): void {
   storage.close()
 }
 
-/** Writes the znodes that only Apache ZooKeeper causes, an unnumbered store and a parked job, and converts the server's files. */
+/**
+ * Writes the znodes that only Apache ZooKeeper causes, an unnumbered store and a parked job, and
+ * converts the server's files.
+ */
 async function writeAtZooKeeper(): Promise<void> {
   const dataDir = pathOf(work, 'zookeeper')
   const { znodes } = agedTree({ '/store': { created: ZOOKEEPER_SEQUENCE_LAST } })
@@ -143,7 +155,10 @@ async function writeAtZooKeeper(): Promise<void> {
   vivarium('convert', dataDir, pathOf(output, 'zookeeper.backup'))
 }
 
-/** Copies a directory's persistent files. The only edit replaces the temporary path that `ensemble.json` records. */
+/**
+ * Copies a directory's persistent files. The only edit replaces the temporary path that
+ * `ensemble.json` records.
+ */
 function storeDirectory(dir: string, name: string): void {
   const filter = (file: string): boolean => file === dir || /\.(db|witness|json)$/.test(file)
   cpSync(dir, pathOf(output, name), { recursive: true, filter })

@@ -1,4 +1,7 @@
-/** The guarantees that the journal and the final tree must show. Each function returns the violations. */
+/**
+ * The guarantees that the journal and the final tree must show. Each function returns the
+ * violations.
+ */
 import { OWNED } from './endless.js'
 import type { Fact, Hold, Line } from './journal.js'
 import type { Failure } from './load.js'

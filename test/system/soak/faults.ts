@@ -10,7 +10,10 @@ const BROKEN = ['ECONNRESET', 'EPIPE']
 /** A write may be lost with its session. A request that only waits through a pause must succeed. */
 const EXPIRED = ['OUTCOME_UNKNOWN']
 
-/** The time from a fault's first signal until its processes continue or have ended. Recovery is not part of it. */
+/**
+ * The time from a fault's first signal until its processes continue or have ended. Recovery is not
+ * part of it.
+ */
 export interface Window {
   readonly name: string
   readonly fromMs: number

@@ -1,4 +1,7 @@
-/** The four workers as the primary sees them: it asks them questions, and notices those that end without a reason. */
+/**
+ * The four workers as the primary sees them: it asks them questions, and notices those that end
+ * without a reason.
+ */
 import cluster from 'node:cluster'
 import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'

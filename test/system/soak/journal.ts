@@ -1,4 +1,7 @@
-/** The file in which all workers note what they did. A line is written at once, so it outlives a kill. */
+/**
+ * The file in which all workers note what they did. A line is written at once, so it outlives a
+ * kill.
+ */
 import { appendFileSync, readFileSync } from 'node:fs'
 
 /** A span of time in which the worker certainly held something. */
@@ -36,7 +39,10 @@ export class Journal {
     this.#append({ kind, value: String(value), atMs: nowMs() })
   }
 
-  /** Runs `work`. Notes its span if the owner still holds afterwards, because a lost owner stays lost. */
+  /**
+   * Runs `work`. Notes its span if the owner still holds afterwards, because a lost owner stays
+   * lost.
+   */
   async hold(
     path: string,
     share: number,

@@ -18,7 +18,10 @@ interface Gauge {
   readonly read: (sample: Sample) => number
   /** The growth that still counts as level. */
   readonly slack: number
-  /** True if the gauge rises and falls with the log. Then its peaks are compared instead of its medians. */
+  /**
+   * True if the gauge rises and falls with the log. Then its peaks are compared instead of its
+   * medians.
+   */
   readonly followsLog?: true
 }
 
@@ -47,7 +50,10 @@ export function diskBytesOf(dir: string): number {
   return readdirSync(dir).reduce((sum, name) => sum + sizeOf(name), 0)
 }
 
-/** Compares the last third of the samples with the middle third. In the first third the processes warm up. */
+/**
+ * Compares the last third of the samples with the middle third. In the first third the processes
+ * warm up.
+ */
 export function verdictsOf(samples: readonly Sample[]): { text: string; isLevel: boolean }[] {
   const third = Math.floor(samples.length / 3)
   const parts = [samples.slice(-2 * third, -third), samples.slice(-third)]

@@ -51,7 +51,10 @@ export class Load {
     this.failures.push({ route, key, cause, text, fromMs, toMs: nowMs() })
   }
 
-  /** Resolves with a text that begins with the code of the error; with `undefined` if the request succeeds. */
+  /**
+   * Resolves with a text that begins with the code of the error; with `undefined` if the request
+   * succeeds.
+   */
   #errorOf(path: string): Promise<string | undefined> {
     return new Promise((resolve) => {
       const onError = (error: unknown): void => resolve(`${codeOf(error)} ${String(error)}`)

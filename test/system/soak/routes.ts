@@ -1,6 +1,7 @@
 /**
- * What the service does for a request. Each route makes new recipe objects, and most use a key that was never used
- * before. The program deletes only the data that it has stored. The recipes must remove everything else.
+ * What the service does for a request. Each route makes new recipe objects, and most use a key that
+ * was never used before. The program deletes only the data that it has stored. The recipes must
+ * remove everything else.
  */
 import assert from 'node:assert/strict'
 import { setTimeout as delay } from 'node:timers/promises'

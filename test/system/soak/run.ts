@@ -4,8 +4,8 @@
  *   npm run long -- soak [--minutes 30] [--seed 1]
  *   npm run long -- soak --faults 'pause of all,deployment'      only these faults, one right after the other
  *
- * A new process hides the leaks of the old one. So in the middle two thirds of the run no fault ends the voter or the
- * measured observer. The verdict on growth covers that time.
+ * A new process hides the leaks of the old one. So in the middle two thirds of the run no fault
+ * ends the voter or the measured observer. The verdict on growth covers that time.
  */
 import '../../guard.js'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -160,7 +160,9 @@ function unexcused({ sent, failures }: Load): string[] {
   )
 }
 
-/** Waits until the service has finished its work and removed its keys, and checks the guarantees. */
+/**
+ * Waits until the service has finished its work and removed its keys, and checks the guarantees.
+ */
 async function finalProblems({ failures }: Load): Promise<string[]> {
   const endMs = nowMs()
   let problems: string[] = []

@@ -1,4 +1,7 @@
-/** The program of each worker: a web service as docs/guide/deploying.md describes it. It also answers the primary's questions. */
+/**
+ * The program of each worker: a web service as docs/guide/deploying.md describes it. It also
+ * answers the primary's questions.
+ */
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import { createServer } from 'node:http'

@@ -1,6 +1,7 @@
 /**
- * Runs tests on a Windows Node under wine: `npm run long -- wine NODE.EXE [PATH …] [flags of AVA]`. With only the first argument it
- * runs the tests of this folder, with 50 kills. docs/internals/windows.md says what to install.
+ * Runs tests on a Windows Node under wine: `npm run long -- wine NODE.EXE [PATH …] [flags of AVA]`.
+ * With only the first argument it runs the tests of this folder, with 50 kills.
+ * docs/internals/windows.md says what to install.
  */
 import { spawnSync } from 'node:child_process'
 import {
@@ -17,7 +18,10 @@ import { basename, join, resolve } from 'node:path'
 import '../../guard.js'
 import { rootPath } from '../../support.js'
 
-/** Wine 8 fails a connection that asks for keep-alive beforehand, as `fetch` does, and a write of over 1,024 buffers. */
+/**
+ * Wine 8 fails a connection that asks for keep-alive beforehand, as `fetch` does, and a write of
+ * over 1,024 buffers.
+ */
 const PRELOAD = `const { prototype } = require('node:net').Socket
 const { _writev } = prototype
 prototype.setKeepAlive = function () { return this }

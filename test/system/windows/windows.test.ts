@@ -1,4 +1,5 @@
-// Real processes on Windows, with the faults that it has. `npm run long -- wine` runs these tests on Linux.
+// Real processes on Windows, with the faults that it has. `npm run long -- wine` runs these tests
+// on Linux.
 import type { ExecutionContext } from 'ava'
 import { once } from 'node:events'
 import { existsSync, readFileSync, readdirSync } from 'node:fs'

@@ -8,7 +8,8 @@ export default {
   extends: DefaultTheme,
   enhanceApp({ app, siteData }) {
     app.component('MermaidDiagram', MermaidDiagram)
-    // VitePress sends the functions of its configuration to the browser as text, without what they import. These are complete.
+    // VitePress sends the functions of its configuration to the browser as text, without what they
+    // import. These are complete.
     const { themeConfig } = siteData.value
     const search = { ...themeConfig.search, options: { ...themeConfig.search.options, miniSearch } }
     siteData.value = { ...siteData.value, themeConfig: { ...themeConfig, search } }

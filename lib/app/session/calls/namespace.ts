@@ -1,6 +1,7 @@
 /**
- * A session object's part of the tree. The session itself shows the whole tree. A namespace shows the subtree of a
- * path, with names relative to that path. It has the id, lease, order of requests and identities of its session.
+ * A session object's part of the tree. The session itself shows the whole tree. A namespace shows
+ * the subtree of a path, with names relative to that path. It has the id, lease, order of requests
+ * and identities of its session.
  *
  * @see org.apache.zookeeper.client.Chroot
  */
@@ -25,7 +26,9 @@ import type { EventsOf } from '../lifecycle/session-events.js'
 import type { WatchOwner, SessionWatches } from '../watches/session-watches.js'
 import type { Requester } from '../requests/submission.js'
 
-/** A request of the application. `closeSession` is excluded, because only `close` may request it. */
+/**
+ * A request of the application. `closeSession` is excluded, because only `close` may request it.
+ */
 export type SubmittedBody = Exclude<RequestBody, { readonly kind: 'closeSession' }>
 
 export class Namespace implements WatchOwner, Requester {
@@ -34,18 +37,23 @@ export class Namespace implements WatchOwner, Requester {
   readonly prefix: string
   /** True if calls continue in the next session after an expiry. */
   readonly resumes: boolean
-  /** True if calls have backpressure: they wait for capacity instead of rejecting with `OVERLOADED`. */
+  /**
+   * True if calls have backpressure: they wait for capacity instead of rejecting with `OVERLOADED`.
+   */
   readonly isPatient: boolean
   /** True if the timeouts of recipes leave time to read answers after the thread was blocked. */
   toleratesBlockedThreads = false
   readonly watches: SessionWatches
   /**
-   * Listeners of the 'watch' event, which each namespace has for itself. Listeners of the other events belong to the
-   * session, in `target.listeners`.
+   * Listeners of the 'watch' event, which each namespace has for itself. Listeners of the other
+   * events belong to the session, in `target.listeners`.
    */
   readonly listeners: Listeners<EventsOf>
 
-  /** @param twin A namespace with the same target and prefix. The new one shares its watches and listeners. */
+  /**
+   * @param twin A namespace with the same target and prefix. The new one shares its watches and
+   *   listeners.
+   */
   constructor(target: SessionTarget, prefix = '', isPatient = false, twin?: Namespace) {
     this.target = target
     this.prefix = prefix
@@ -56,7 +64,10 @@ export class Namespace implements WatchOwner, Requester {
     this.watches = shared?.watches ?? target.watches.of(this)
   }
 
-  /** The session that accepts requests now. If the namespace resumes, it can be a different session after each `await`. */
+  /**
+   * The session that accepts requests now. If the namespace resumes, it can be a different session
+   * after each `await`.
+   */
   get core(): SessionCore {
     return this.target.core
   }
@@ -80,7 +91,9 @@ export class Namespace implements WatchOwner, Requester {
     return this.core.wasBlocked
   }
 
-  /** False while the Sync methods throw, because the session has ended or its replica has diverged. */
+  /**
+   * False while the Sync methods throw, because the session has ended or its replica has diverged.
+   */
   get isReadable(): boolean {
     return this.core.syncRefusal === undefined
   }
@@ -92,8 +105,9 @@ export class Namespace implements WatchOwner, Requester {
   }
 
   /**
-   * Returns a znode of a replica's tree, without checking its ACL or the state of the session. `created` counts all children that
-   * the znode has ever had. Do not keep the result, because later txns change it.
+   * Returns a znode of a replica's tree, without checking its ACL or the state of the session.
+   * `created` counts all children that the znode has ever had. Do not keep the result, because
+   * later txns change it.
    */
   peek(
     path: string,
@@ -129,11 +143,13 @@ export class Namespace implements WatchOwner, Requester {
   }
 
   /**
-   * Converts a path relative to the namespace to the full path in the tree. The path is checked before the prefix is
-   * added, so that no name leads out of a namespace.
+   * Converts a path relative to the namespace to the full path in the tree. The path is checked
+   * before the prefix is added, so that no name leads out of a namespace.
    *
-   * @param sequential The leader will append a number: a trailing slash is valid, and `/` means a child of the root.
-   * @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid, or too long together with the prefix.
+   * @param sequential The leader will append a number: a trailing slash is valid, and `/` means a
+   *   child of the root.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid, or too long together with the
+   *   prefix.
    */
   toTreePath(path: unknown, sequential = false): string {
     checkPath(path, sequential)
@@ -153,13 +169,18 @@ export class Namespace implements WatchOwner, Requester {
     this.listeners.emit('watch', event)
   }
 
-  /** @throws ZooKeeperError if the session refuses all calls, because it is closing or has ended. */
+  /**
+   * @throws ZooKeeperError if the session refuses all calls, because it is closing or has ended.
+   */
   checkOpen(): void {
     const { refusal } = this.core
     if (refusal !== undefined) throw refusalError(refusal)
   }
 
-  /** Submits a request whose paths include the namespace prefix. `convert` must strip the prefix from the result. */
+  /**
+   * Submits a request whose paths include the namespace prefix. `convert` must strip the prefix
+   * from the result.
+   */
   submit<T>(
     body: SubmittedBody,
     signal: AbortSignal | undefined,
@@ -169,12 +190,17 @@ export class Namespace implements WatchOwner, Requester {
     return this.core.submit(body, bytes, signal, convert, this)
   }
 
-  /** A sync that is always a txn, and so takes as long as a write. A plain sync can end after one tick of the event loop. */
+  /**
+   * A sync that is always a txn, and so takes as long as a write. A plain sync can end after one
+   * tick of the event loop.
+   */
   syncByTxn(signal?: AbortSignal): Promise<void> {
     return this.submit({ kind: 'sync', isTxn: true }, signal, () => undefined)
   }
 
-  /** Evaluates a read after the session's earlier requests. `operation` and `path` are for tracing. */
+  /**
+   * Evaluates a read after the session's earlier requests. `operation` and `path` are for tracing.
+   */
   read<T>(
     operation: string,
     path: string | undefined,
@@ -185,9 +211,10 @@ export class Namespace implements WatchOwner, Requester {
   }
 
   /**
-   * An *implicit parent* is a znode that a recipe has created to hold its own znodes, and that the leader deletes when it is empty.
-   * The application may rely on such a znode without knowing who created it. So the znode is made persistent once the application
-   * tries to create it too, or creates a child in it.
+   * An *implicit parent* is a znode that a recipe has created to hold its own znodes, and that the
+   * leader deletes when it is empty. The application may rely on such a znode without knowing who
+   * created it. So the znode is made persistent once the application tries to create it too, or
+   * creates a child in it.
    */
   onSettled(body: RequestBody, outcome: Outcome): void {
     if (this.core.localState.tree.retained.size === 0) return
@@ -196,7 +223,8 @@ export class Namespace implements WatchOwner, Requester {
       if (!body.ephemeral && (body.retention ?? KEPT) === KEPT) void this.keep(body.path)
       return
     }
-    // Recipes send all their requests with backpressure, and their own znodes must not make an implicit parent persistent.
+    // Recipes send all their requests with backpressure, and their own znodes must not make an
+    // implicit parent persistent.
     if (this.isPatient) return
     for (const operation of body.kind === 'multi' ? body.operations : [body]) {
       if (operation.kind === 'create') void this.keep(parentOf(operation.path))
@@ -204,7 +232,8 @@ export class Namespace implements WatchOwner, Requester {
   }
 
   /**
-   * If the znode is an implicit parent, makes it persistent by setting its ACL again, which fires no watch. Never rejects.
+   * If the znode is an implicit parent, makes it persistent by setting its ACL again, which fires
+   * no watch. Never rejects.
    *
    * @param path A path of the whole tree.
    * @returns false if the znode is gone.

@@ -1,13 +1,16 @@
 /**
- * Interfaces that both a replica and a client implement for recipes: synchronous reads, and the *origin* of a session, which is the
- * replica or the servers behind it.
+ * Interfaces that both a replica and a client implement for recipes: synchronous reads, and the
+ * *origin* of a session, which is the replica or the servers behind it.
  */
 import type { AnySessionId, Stat } from '../../../core/protocol/stat.js'
 import type { Decoded, Encoding } from '../../api/data.js'
 import type { Context } from '../state/context.js'
 import type { ReadOptions } from './read.js'
 
-/** Reads that answer from memory. A replica has the whole tree. A client has the parts that recipes mirror (mirror.ts). */
+/**
+ * Reads that answer from memory. A replica has the whole tree. A client has the parts that recipes
+ * mirror (mirror.ts).
+ */
 export interface LocalReads<Id extends AnySessionId = AnySessionId> {
   existsSync(path: string, options?: ReadOptions): Stat<Id> | null
   getDataSync<E extends Encoding = 'buffer'>(
@@ -20,15 +23,16 @@ export interface LocalReads<Id extends AnySessionId = AnySessionId> {
 /** The options of `openSession`. */
 export interface SessionOptions {
   /**
-   * The session timeout in ms: the session expires if the ensemble does not hear from it for this long. It is limited to the range
-   * from 500 ms to one day, and a client's server may limit it further. `session.timeout` has the actual value.
+   * The session timeout in ms: the session expires if the ensemble does not hear from it for this
+   * long. It is limited to the range from 500 ms to one day, and a client's server may limit it
+   * further. `session.timeout` has the actual value.
    *
    * @default 10000
    */
   readonly timeout?: number | undefined
   /**
-   * If true, the session object continues in a new session after an expiry, as with the option `resume` of `join`. Otherwise every
-   * call then rejects with `SESSION_EXPIRED`.
+   * If true, the session object continues in a new session after an expiry, as with the option
+   * `resume` of `join`. Otherwise every call then rejects with `SESSION_EXPIRED`.
    *
    * @default false
    */
@@ -39,22 +43,37 @@ export interface SessionOptions {
 
 /** Opens further sessions: the handle of a replica, or a client. */
 export interface SessionOpener<S> {
-  /** Opens another session, with its own timeout and ephemeral znodes. Closing it closes only that session. */
+  /**
+   * Opens another session, with its own timeout and ephemeral znodes. Closing it closes only that
+   * session.
+   */
   openSession(options?: SessionOptions): Promise<S>
 }
 
-/** The replica or the servers behind a session. Further sessions get its namespace and its identities. */
+/**
+ * The replica or the servers behind a session. Further sessions get its namespace and its
+ * identities.
+ */
 export interface Origin<S = unknown> extends SessionOpener<S> {
   /** The state that all sessions of this thread with this origin share. */
   readonly context: Context
   /** The limit on the size of the state; `Infinity` if it is unknown. */
   stateLimitBytes(): number
-  /** The oldest protocol version among the members; `Infinity` if none is known to be older than this release. */
+  /**
+   * The oldest protocol version among the members; `Infinity` if none is known to be older than
+   * this release.
+   */
   oldestProtocol(): number
   /** The size of the largest request. */
   readonly requestBytesMax: number
-  /** True if the servers are Apache ZooKeeper, which by default refuses the option `ttl`, and whose sequence numbers have 32 bits. */
+  /**
+   * True if the servers are Apache ZooKeeper, which by default refuses the option `ttl`, and whose
+   * sequence numbers have 32 bits.
+   */
   isZooKeeper(): boolean
-  /** A logical time that never decreases: for a replica, its last zxid. `scope.openedAt` is the position at which a session was opened. */
+  /**
+   * A logical time that never decreases: for a replica, its last zxid. `scope.openedAt` is the
+   * position at which a session was opened.
+   */
   position(): number
 }

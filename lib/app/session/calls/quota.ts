@@ -1,9 +1,10 @@
 /**
- * Sets and removes quotas as ZooKeeper's tools do: by znodes below `/zookeeper/quota`. core/tree/quotas.ts counts the usage
- * and enforces the limits.
+ * Sets and removes quotas as ZooKeeper's tools do: by znodes below `/zookeeper/quota`.
+ * core/tree/quotas.ts counts the usage and enforces the limits.
  *
- * Each change is one multi. It also writes `/zookeeper/quota` itself, on condition that its version is still the one
- * that was read. So if two sessions set quotas at the same time, one of the multis fails and is repeated.
+ * Each change is one multi. It also writes `/zookeeper/quota` itself, on condition that its version
+ * is still the one that was read. So if two sessions set quotas at the same time, one of the multis
+ * fails and is repeated.
  */
 import { MULTI_OPERATIONS_MAX, PATH_BYTES_MAX } from '../../../core/base/limits.js'
 import { assert } from '../../../core/base/assert.js'
@@ -21,17 +22,23 @@ import { refusalError } from '../../api/refusal.js'
 import { Namespace } from './namespace.js'
 
 /**
- * The limits of a subtree, for `setQuota`. A soft limit is only displayed. A hard limit rejects every write that would exceed it with
- * `QUOTA_EXCEEDED`. Each limit is a non-negative integer, or −1 to remove it. An omitted limit keeps its value.
+ * The limits of a subtree, for `setQuota`. A soft limit is only displayed. A hard limit rejects
+ * every write that would exceed it with `QUOTA_EXCEEDED`. Each limit is a non-negative integer, or
+ * −1 to remove it. An omitted limit keeps its value.
  */
 export interface QuotaLimits {
   /** Soft limit on the number of znodes, including the znode with the quota. It is not enforced. */
   readonly count?: number | undefined
   /** Soft limit on the bytes of data in the subtree. It is not enforced. */
   readonly bytes?: number | undefined
-  /** Hard limit on the number of znodes, including the znode with the quota. Writes beyond it reject with `QUOTA_EXCEEDED`. */
+  /**
+   * Hard limit on the number of znodes, including the znode with the quota. Writes beyond it reject
+   * with `QUOTA_EXCEEDED`.
+   */
   readonly hardCount?: number | undefined
-  /** Hard limit on the bytes of data in the subtree. Writes beyond it reject with `QUOTA_EXCEEDED`. */
+  /**
+   * Hard limit on the bytes of data in the subtree. Writes beyond it reject with `QUOTA_EXCEEDED`.
+   */
   readonly hardBytes?: number | undefined
 }
 
@@ -142,10 +149,12 @@ export async function removeQuota(
 }
 
 /**
- * Calls `plan` on the quotas' znodes and sends the operations as one multi. Tries again if a concurrent change of quotas
- * makes the multi fail. That change is applied here before the failure is reported, so the next plan sees it.
+ * Calls `plan` on the quotas' znodes and sends the operations as one multi. Tries again if a
+ * concurrent change of quotas makes the multi fail. That change is applied here before the failure
+ * is reported, so the next plan sees it.
  *
- * @throws ZooKeeperError with the code of the failed operation, unless a concurrent change caused the failure.
+ * @throws ZooKeeperError with the code of the failed operation, unless a concurrent change caused
+ *   the failure.
  */
 async function commit(
   namespace: Namespace,
@@ -157,7 +166,8 @@ async function commit(
   const whole = new Namespace(namespace.target, '', namespace.isPatient)
   for (;;) {
     const reading = read(whole, namespace.toTreePath(path))
-    // A replica sends its multi before the call returns, so the multi keeps its place among the session's requests.
+    // A replica sends its multi before the call returns, so the multi keeps its place among the
+    // session's requests.
     const tree = 'roots' in reading ? reading : await reading
     const operations = [...plan(tree), guard(tree)]
     // A replica cannot decode a longer multi. A client's server decides for itself.
@@ -180,7 +190,10 @@ async function commit(
   }
 }
 
-/** Returns an operation that makes the multi fail if another session has changed a quota since `tree` was read. */
+/**
+ * Returns an operation that makes the multi fail if another session has changed a quota since
+ * `tree` was read.
+ */
 function guard(tree: QuotaZnodes): Operation {
   const znode = tree.get(QUOTA_PATH)
   assert(znode !== undefined, '/zookeeper/quota must exist')
@@ -198,21 +211,26 @@ function settingOf(tree: QuotaZnodes, at: string, given: QuotaLimits): Operation
   if (tree.get(path) === undefined) operations.push(create(path, data))
   else operations.push({ kind: 'setData', path, data, version: -1 })
   const stats = tree.get(statsPath(at))
-  // Leave `zookeeper_stats` without data, whereas ZooKeeper's tools write data there. The leader then enforces this
-  // quota even for requests marked `QUOTA_EXEMPT` (isSetBySession in core/tree/quotas.ts).
+  // Leave `zookeeper_stats` without data, whereas ZooKeeper's tools write data there. The leader
+  // then enforces this quota even for requests marked `QUOTA_EXEMPT` (isSetBySession in
+  // core/tree/quotas.ts).
   if (stats === undefined) operations.push(create(statsPath(at), undefined))
   else if (stats.data !== undefined)
     operations.push({ kind: 'setData', path: statsPath(at), data: undefined, version: -1 })
   return operations
 }
 
-/** Returns the operations that delete the quota's znodes, and any ancestors below `/zookeeper/quota` left empty. */
+/**
+ * Returns the operations that delete the quota's znodes, and any ancestors below `/zookeeper/quota`
+ * left empty.
+ */
 function removalOf(tree: QuotaZnodes, at: string): Operation[] {
   const operations: Operation[] = [remove(limitsPath(at))]
   if (tree.get(statsPath(at)) !== undefined) operations.push(remove(statsPath(at)))
   let left = (tree.get(QUOTA_PATH + at)?.numChildren ?? 0) - operations.length
   for (let path = QUOTA_PATH + at; path !== QUOTA_PATH && left === 0;) {
-    // The guard must still fit into the multi. The remaining ancestors are empty, and limit nothing.
+    // The guard must still fit into the multi. The remaining ancestors are empty, and limit
+    // nothing.
     if (operations.length === MULTI_OPERATIONS_MAX - 1) break
     operations.push(remove(path))
     path = parentOf(path)
@@ -221,7 +239,10 @@ function removalOf(tree: QuotaZnodes, at: string): Operation[] {
   return operations
 }
 
-/** ZooKeeper checks only the quota of a znode's nearest ancestor that has one, so quotas must not be nested. */
+/**
+ * ZooKeeper checks only the quota of a znode's nearest ancestor that has one, so quotas must not be
+ * nested.
+ */
 function refuseNested(tree: QuotaZnodes, at: string, path: string): void {
   for (const other of tree.roots) {
     if (!other.startsWith(`${at}/`) && !at.startsWith(`${other}/`)) continue

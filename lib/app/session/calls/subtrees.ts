@@ -1,6 +1,6 @@
 /**
- * Creates a znode with its missing ancestors, and deletes a znode with its subtree. Neither is atomic: each znode has
- * its own request, so other sessions may see a partial result.
+ * Creates a znode with its missing ancestors, and deletes a znode with its subtree. Neither is
+ * atomic: each znode has its own request, so other sessions may see a partial result.
  */
 import { parentOf } from '../../../core/protocol/path.js'
 import type { CreateOperation } from '../../../core/protocol/request.js'
@@ -14,11 +14,17 @@ import { refusalError } from '../../api/refusal.js'
 import { createBody } from '../../api/request-body.js'
 import type { Namespace } from './namespace.js'
 
-/** What a session knows about the tree without sending a request. A replica looks into its tree; a client knows nothing. */
+/**
+ * What a session knows about the tree without sending a request. A replica looks into its tree; a
+ * client knows nothing.
+ */
 export interface TreeHints {
   /** True if the znode probably exists. */
   has(namespace: Namespace, path: string): boolean
-  /** Makes an existing znode persistent if it is an implicit parent (`Namespace.onSettled`). Returns false if the znode is gone. */
+  /**
+   * Makes an existing znode persistent if it is an implicit parent (`Namespace.onSettled`). Returns
+   * false if the znode is gone.
+   */
   keep(namespace: Namespace, path: string): boolean | Promise<boolean>
 }
 
@@ -57,7 +63,8 @@ export async function createPath(
       continue
     }
     if (!hasCode(error, 'NO_NODE')) throw error
-    // A namespace creates nothing above its root. If the parent of the root is missing, each attempt would fail.
+    // A namespace creates nothing above its root. If the parent of the root is missing, each
+    // attempt would fail.
     const first = reasonOf(settled[0])
     if (all[0]?.path === namespace.prefix && hasCode(first, 'NO_NODE')) throw first
     for (const one of settled) {
@@ -66,14 +73,15 @@ export async function createPath(
         continue
       throw reason
     }
-    // The create failed because an ancestor was deleted, and this replica did not know that when it computed `missing`.
-    // The replica has applied the deletion by now, so the next attempt creates the ancestor.
+    // The create failed because an ancestor was deleted, and this replica did not know that when it
+    // computed `missing`. The replica has applied the deletion by now, so the next attempt creates
+    // the ancestor.
   }
 }
 
 /**
- * Returns the ancestors of `path` that are missing in the local tree, from the top down. The local tree may be stale,
- * so the caller must expect NODE_EXISTS or NO_NODE when it creates them.
+ * Returns the ancestors of `path` that are missing in the local tree, from the top down. The local
+ * tree may be stale, so the caller must expect NODE_EXISTS or NO_NODE when it creates them.
  */
 function missingAncestors(namespace: Namespace, path: string, hints: TreeHints): string[] {
   const missing: string[] = []
@@ -113,8 +121,8 @@ export async function deleteRecursive(
   let hasStarted = false
   for (;;) {
     const { core } = namespace
-    // The list of znodes comes from the state in memory, even without a leader. If that state is stale, a deletion
-    // fails with NOT_EMPTY or NO_NODE.
+    // The list of znodes comes from the state in memory, even without a leader. If that state is
+    // stale, a deletion fails with NOT_EMPTY or NO_NODE.
     if (core.syncRefusal !== undefined) throw refusalError(core.syncRefusal)
     const found = bottomUp(core.localState.tree, root, core.auth, BATCH_MAX, namespace)
     if (found.length > 0) hasStarted = true
@@ -127,8 +135,8 @@ export async function deleteRecursive(
     for (const reason of reasons) {
       const isRace = hasCode(reason, 'NOT_EMPTY') || (hasStarted && hasCode(reason, 'NO_NODE'))
       if (reason !== undefined && !isRace) throw reason
-      // Another session has changed the subtree. This replica has applied that change by now, so the next call of
-      // `bottomUp` sees the change.
+      // Another session has changed the subtree. This replica has applied that change by now, so
+      // the next call of `bottomUp` sees the change.
       hasStarted = true
     }
   }

@@ -1,8 +1,8 @@
 /**
- * The operations that a replica and a client carry out differently, so that a recipe needs only one algorithm for both. A
- * replica answers from the tree in its memory (replica-access.ts). A client asks its server
- * (lib/client/session/server-access.ts). Paths are relative to the namespace of the session object, and requests wait
- * instead of rejecting with `OVERLOADED`.
+ * The operations that a replica and a client carry out differently, so that a recipe needs only one
+ * algorithm for both. A replica answers from the tree in its memory (replica-access.ts). A client
+ * asks its server (lib/client/session/server-access.ts). Paths are relative to the namespace of the
+ * session object, and requests wait instead of rejecting with `OVERLOADED`.
  */
 import type { OperationResult, Parts } from '../../../core/protocol/request.js'
 import type { AnySessionId, Stat } from '../../../core/protocol/stat.js'
@@ -13,7 +13,10 @@ export interface Znode<Data = Buffer> {
   readonly stat: Stat<AnySessionId>
 }
 
-/** The fields of a stat that a replica can read without allocating a stat. Do not keep the object: later txns change it. */
+/**
+ * The fields of a stat that a replica can read without allocating a stat. Do not keep the object:
+ * later txns change it.
+ */
 export type PartialStat = Readonly<Pick<Stat, 'czxid' | 'ctime' | 'mtime' | 'version'>>
 
 /** The names of a znode's children. */
@@ -23,17 +26,24 @@ export interface Listing extends Iterable<string> {
 
 export interface StatReader {
   /**
-   * Calls `use` with the znode's partial stat, or with `undefined` if the znode does not exist. A replica does so before it
-   * returns, and treats a znode that the session may not read as missing. A client rejects with `NO_AUTH` for such a znode.
+   * Calls `use` with the znode's partial stat, or with `undefined` if the znode does not exist. A
+   * replica does so before it returns, and treats a znode that the session may not read as missing.
+   * A client rejects with `NO_AUTH` for such a znode.
    */
   withStat(path: string, use: (stat: PartialStat | undefined) => void): Promise<void> | void
 }
 
-/** Watches one znode until it is deleted. A znode that is created later at the same path counts as a different znode. */
+/**
+ * Watches one znode until it is deleted. A znode that is created later at the same path counts as a
+ * different znode.
+ */
 export interface ZnodeWatch {
   /** False only if the znode is known to be gone. Can also be read after `stop`. */
   readonly isThere: boolean
-  /** Sets the watch for the next change. Call it once at the start, and again after each call of the listener. */
+  /**
+   * Sets the watch for the next change. Call it once at the start, and again after each call of the
+   * listener.
+   */
   renew(): void
   stop(): void
 }
@@ -41,7 +51,10 @@ export interface ZnodeWatch {
 export interface TreeAccess extends StatReader {
   /** The size of the whole state; `undefined` if it is unknown, as on a client. */
   readonly stateBytes: number | undefined
-  /** False if `sendParts` is known to apply nothing. Apache ZooKeeper, gateways and leaders up to 0.3.0 lack that request. */
+  /**
+   * False if `sendParts` is known to apply nothing. Apache ZooKeeper, gateways and leaders up to
+   * 0.3.0 lack that request.
+   */
   readonly acceptsParts: boolean
 
   /** Tells whether the znode exists, whatever its ACL; `undefined` if only a request can tell. */
@@ -54,8 +67,8 @@ export interface TreeAccess extends StatReader {
   fetchZnode(path: string, signal?: AbortSignal): Promise<Znode | undefined>
 
   /**
-   * Calls `write` with the result of `fetchZnode`. A replica does that before it returns, so the write keeps its place among
-   * the requests of the session.
+   * Calls `write` with the result of `fetchZnode`. A replica does that before it returns, so the
+   * write keeps its place among the requests of the session.
    */
   withZnode<T>(
     path: string,
@@ -69,7 +82,9 @@ export interface TreeAccess extends StatReader {
   /** Reads small znodes at one moment. The result is `undefined` for each that does not exist. */
   fetchTexts(paths: readonly string[], signal?: AbortSignal): Promise<(Znode<string> | undefined)[]>
 
-  /** Lists the children of several znodes at one moment. The listing of a missing znode is empty. */
+  /**
+   * Lists the children of several znodes at one moment. The listing of a missing znode is empty.
+   */
   list(paths: readonly string[]): Listing[] | Promise<Listing[]>
 
   /** Returns a reader for one loop over many znodes. On a client its reads can share requests. */
@@ -78,10 +93,15 @@ export interface TreeAccess extends StatReader {
   /** @param listener Called when `isThere` may have changed. */
   watchZnode(path: string, czxid: number, listener: () => void): ZnodeWatch
 
-  /** Sends a multi that moves or rewrites stored data. It may exceed a gateway's limit on requests. */
+  /**
+   * Sends a multi that moves or rewrites stored data. It may exceed a gateway's limit on requests.
+   */
   rewrite(ops: readonly Op[], signal?: AbortSignal): Promise<OperationResult<AnySessionId>[]>
 
-  /** Sends a multi whose *parts* (groups of operations) can fail separately. Resolves with no results if that is not supported. */
+  /**
+   * Sends a multi whose *parts* (groups of operations) can fail separately. Resolves with no
+   * results if that is not supported.
+   */
   sendParts(ops: readonly Op[], parts: Parts): Promise<OperationResult<AnySessionId>[]>
 
   /** True if a write has failed with that error because a broken connection has lost its answer. */

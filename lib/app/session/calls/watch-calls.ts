@@ -51,7 +51,10 @@ export function removeWatches(
   throw new ZooKeeperError('NO_WATCHER', `no such watch on ${path}`, { path })
 }
 
-/** Adds watches that come back if the application removes all watches of the path. Returns the function that removes them. */
+/**
+ * Adds watches that come back if the application removes all watches of the path. Returns the
+ * function that removes them.
+ */
 export function keepWatching(
   namespace: Namespace,
   path: string,

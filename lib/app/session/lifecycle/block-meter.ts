@@ -1,6 +1,7 @@
 /**
- * Detects that the event loop was blocked or the process was paused, so that a warning can name the cause of a session's expiry. It
- * wraps a clock and measures how late that clock's timers fire, so it needs no timer of its own. A *block* is such a period.
+ * Detects that the event loop was blocked or the process was paused, so that a warning can name the
+ * cause of a session's expiry. It wraps a clock and measures how late that clock's timers fire, so
+ * it needs no timer of its own. A *block* is such a period.
  */
 import { warn } from '../../api/warning.js'
 import { Log } from '../../api/log.js'
@@ -80,7 +81,10 @@ export class BlockMeter implements Clock {
     return block.endMono >= leaseUntil - timeoutMs / 2
   }
 
-  /** Warns if a block has caused the expiry of a session. Sessions that expire together share the warning. */
+  /**
+   * Warns if a block has caused the expiry of a session. Sessions that expire together share the
+   * warning.
+   */
   onExpiry(timeoutMs: number, leaseUntil: number): void {
     const block = this.#explains(timeoutMs, leaseUntil) ? this.#block : undefined
     if (block === undefined || block === this.#reported) return
@@ -100,7 +104,8 @@ export class BlockMeter implements Clock {
     let lateMs = 0
     for (const { dueMono } of this.#timers) lateMs = Math.max(lateMs, now - dueMono)
     lateMs = Math.min(lateMs, longestMs)
-    // A short block must not hide the long block before it, because the expiry that the long block causes may be reported later.
+    // A short block must not hide the long block before it, because the expiry that the long block
+    // causes may be reported later.
     const last = this.#block
     const isOver = last === undefined || now - last.endMono > last.longestMs
     if (lateMs >= BLOCK_MS_MIN && (isOver || lateMs > last.lateMs)) {

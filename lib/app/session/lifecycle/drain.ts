@@ -1,4 +1,7 @@
-/** The graceful shutdown of a session: it accepts no new work, waits for its running jobs (jobs.ts), and closes. */
+/**
+ * The graceful shutdown of a session: it accepts no new work, waits for its running jobs (jobs.ts),
+ * and closes.
+ */
 import type { AnySessionId } from '../../../core/protocol/stat.js'
 import { checkDuration, checkOptions } from '../../api/arguments.js'
 import type { Jobs } from './jobs.js'
@@ -12,7 +15,10 @@ import type { SessionState } from './session-events.js'
 
 const log = new Log('session')
 
-/** Together with the timeout of `close` this is less than the 10 s after which Docker kills a process. */
+/**
+ * Together with the timeout of `close` this is less than the 10 s after which Docker kills a
+ * process.
+ */
 const DRAIN_TIMEOUT_MS = 7000
 /** The number of jobs that the warning names. */
 const NAMES_MAX = 5
@@ -20,8 +26,9 @@ const NAMES_MAX = 5
 /** The options of `drain`, the graceful shutdown of a session. */
 export interface DrainOptions {
   /**
-   * How long to wait for running jobs and held locks, in ms, from 0 to 2³¹−1. After that, a warning names the remaining jobs, the
-   * session is closed, and `drain` resolves with `false`. Closing can take another 2,000 ms.
+   * How long to wait for running jobs and held locks, in ms, from 0 to 2³¹−1. After that, a warning
+   * names the remaining jobs, the session is closed, and `drain` resolves with `false`. Closing can
+   * take another 2,000 ms.
    *
    * @default 7000
    */
@@ -98,7 +105,10 @@ async function closeAfterJobs(
   return names.length === 0
 }
 
-/** Waits for the jobs and for their last requests. The answer to a request may start another job, such as a further write. */
+/**
+ * Waits for the jobs and for their last requests. The answer to a request may start another job,
+ * such as a further write.
+ */
 async function finished(
   session: Drainable,
   jobs: Jobs,

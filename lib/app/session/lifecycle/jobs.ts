@@ -1,25 +1,41 @@
-/** Tracks the running work that `Session.drain` waits for, such as a queue's job or a held lock. Recipes register it here. */
+/**
+ * Tracks the running work that `Session.drain` waits for, such as a queue's job or a held lock.
+ * Recipes register it here.
+ */
 
 export interface Job {
-  /** Names the job in the warning of a drain that runs out of time, such as "the lock /orders/1". */
+  /**
+   * Names the job in the warning of a drain that runs out of time, such as "the lock /orders/1".
+   */
   readonly name: string
   /** True if later writes join this job, so that it does not end while they keep coming. */
   readonly isPipeline?: boolean | undefined
-  /** Called once when the session starts to drain, or at once if it is already draining. Must not throw. */
+  /**
+   * Called once when the session starts to drain, or at once if it is already draining. Must not
+   * throw.
+   */
   readonly onDrain?: (() => void) | undefined
-  /** Called once right before the session is closed. The session still accepts requests. Must not throw. */
+  /**
+   * Called once right before the session is closed. The session still accepts requests. Must not
+   * throw.
+   */
   readonly onClose?: (() => void) | undefined
 }
 
 export class Jobs {
   /**
-   * Counts background work, such as a queue's worker, that the program has not stopped and cannot await. If the replica fails while
-   * there is such work and nothing handles the failure, the process exits with code 1 (app/join/unhandled-failure.ts).
+   * Counts background work, such as a queue's worker, that the program has not stopped and cannot
+   * await. If the replica fails while there is such work and nothing handles the failure, the
+   * process exits with code 1 (app/join/unhandled-failure.ts).
    */
   unawaitedWork = 0
-  /** Set from the first phase of a shutdown on (app/shutdown/phases.ts), which precedes the drain. */
+  /**
+   * Set from the first phase of a shutdown on (app/shutdown/phases.ts), which precedes the drain.
+   */
   shutdown: { needsListeners(): boolean } | undefined
-  /** Keeps the session object for a shutdown (open-sessions.ts), even if the program has dropped it. */
+  /**
+   * Keeps the session object for a shutdown (open-sessions.ts), even if the program has dropped it.
+   */
   owner: object | undefined
   readonly #parent: Jobs | undefined
   readonly #running = new Set<Job>()
@@ -78,7 +94,10 @@ export class Jobs {
     for (const job of this.#running) job.onDrain?.()
   }
 
-  /** Makes a drain of these jobs also drain and await `other`, which may come from another copy of this package. */
+  /**
+   * Makes a drain of these jobs also drain and await `other`, which may come from another copy of
+   * this package.
+   */
   include(other: Jobs): void {
     const end = this.begin({
       name: 'the jobs of other sessions of this process',

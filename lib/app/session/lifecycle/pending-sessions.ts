@@ -1,9 +1,9 @@
 /**
- * The sessions that callers of this View have requested but that are not open yet. A request either creates a session
- * or attaches an existing remote one.
+ * The sessions that callers of this View have requested but that are not open yet. A request either
+ * creates a session or attaches an existing remote one.
  *
- * Each request has a number that is unique in the View. The txn and the session table of a snapshot contain this
- * number, so the View recognizes its new session in both.
+ * Each request has a number that is unique in the View. The txn and the session table of a snapshot
+ * contain this number, so the View recognizes its new session in both.
  */
 import { assert } from '../../../core/base/assert.js'
 import type {
@@ -40,7 +40,10 @@ export interface PendingSession {
 interface TrackedSession extends PendingSession {
   /** The time at which the request was sent; `undefined` while it is unsent. */
   sent: Moment | undefined
-  /** True if the caller gave up after the request was sent. The View then closes the session as soon as it exists. */
+  /**
+   * True if the caller gave up after the request was sent. The View then closes the session as soon
+   * as it exists.
+   */
   abandoned: boolean
 }
 
@@ -93,7 +96,10 @@ export class PendingSessions {
     return requests
   }
 
-  /** Marks all requests as unsent, because the replica has lost them. Drops a request if its caller has given up. */
+  /**
+   * Marks all requests as unsent, because the replica has lost them. Drops a request if its caller
+   * has given up.
+   */
   resend(): void {
     for (const [number, session] of this.#sessions) {
       if (session.abandoned) this.#sessions.delete(number)
@@ -102,7 +108,8 @@ export class PendingSessions {
   }
 
   /**
-   * Removes and returns the request with that number. Called when the requested session has opened in this View.
+   * Removes and returns the request with that number. Called when the requested session has opened
+   * in this View.
    *
    * @returns `undefined` if the request was removed before.
    */
@@ -115,7 +122,10 @@ export class PendingSessions {
     return { ...session, sent }
   }
 
-  /** Rejects the requests to attach that session, because another View has attached it or it has ended. */
+  /**
+   * Rejects the requests to attach that session, because another View has attached it or it has
+   * ended.
+   */
   lost(session: SessionId, error: ZooKeeperError): void {
     for (const [number, { attach, caller }] of this.#sessions) {
       if (attach?.session !== session) continue
@@ -136,7 +146,10 @@ export class PendingSessions {
     return [...this.#sessions.values()].flatMap(({ attach }) => attach ?? [])
   }
 
-  /** Resolves the application's `openSession` calls without waiting for the commit, as `join({ readOnly })` allows. */
+  /**
+   * Resolves the application's `openSession` calls without waiting for the commit, as
+   * `join({ readOnly })` allows.
+   */
   answerAll(): void {
     for (const { caller, password, attach } of this.#sessions.values()) {
       if (password === undefined && attach === undefined) caller.resolve()

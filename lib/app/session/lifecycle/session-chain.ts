@@ -1,9 +1,11 @@
 /**
- * A session and the sessions that replace it, one after each expiry. Closing any of them closes the whole chain.
+ * A session and the sessions that replace it, one after each expiry. Closing any of them closes the
+ * whole chain.
  *
- * A plain session object stands for one session of the chain, and refuses every call after its expiry. An object from
- * `join({ resume: true })` always stands for the newest one. It has its own watches and listeners, which outlive the
- * sessions, and its unapplied requests move to the next session.
+ * A plain session object stands for one session of the chain, and refuses every call after its
+ * expiry. An object from `join({ resume: true })` always stands for the newest one. It has its own
+ * watches and listeners, which outlive the sessions, and its unapplied requests move to the next
+ * session.
  */
 import { checkDuration, checkOptions } from '../../api/arguments.js'
 import { Deferred } from '../../api/deferred.js'
@@ -29,8 +31,8 @@ export const TIMEOUT_MS_MAX: number = 2 ** 31 - 1
 /** The options of a session's `close`. */
 export interface CloseOptions {
   /**
-   * How long to wait for the ensemble to end the session, in ms, from 0 to 2³¹−1. After that, `close` resolves anyway, and undecided
-   * writes reject with `OUTCOME_UNKNOWN`.
+   * How long to wait for the ensemble to end the session, in ms, from 0 to 2³¹−1. After that,
+   * `close` resolves anyway, and undecided writes reject with `OUTCOME_UNKNOWN`.
    *
    * @default 2000
    */
@@ -44,10 +46,16 @@ export function closeTimeoutMs(options: CloseOptions | undefined): number {
   return timeoutMs
 }
 
-/** Closes the objects that were opened together with the session, such as the replica. Gets the timeout of `close`. */
+/**
+ * Closes the objects that were opened together with the session, such as the replica. Gets the
+ * timeout of `close`.
+ */
 export type OnClose = (timeoutMs: number) => Promise<void>
 
-/** The session behind a session object and its namespaces: one fixed session of the chain, or always the newest if it resumes. */
+/**
+ * The session behind a session object and its namespaces: one fixed session of the chain, or always
+ * the newest if it resumes.
+ */
 export interface SessionTarget {
   readonly chain: SessionChain
   /** True if `core` is replaced by the next session at an expiry. */
@@ -58,7 +66,10 @@ export interface SessionTarget {
   readonly listeners: Listeners<EventsOf>
   /** The result of the first `close`. */
   closing: Promise<void> | undefined
-  /** The session object without a namespace and without backpressure, so that all callers get the same one. */
+  /**
+   * The session object without a namespace and without backpressure, so that all callers get the
+   * same one.
+   */
   rootObject?: object
 }
 
@@ -69,7 +80,9 @@ export interface ChainOptions {
   readonly onResume: () => void
   /** Called by the first `close`. */
   readonly onClose: OnClose | undefined
-  /** Called by the first `drain`. Returns true if all sessions of the View will end with this chain. */
+  /**
+   * Called by the first `drain`. Returns true if all sessions of the View will end with this chain.
+   */
   readonly onLeave: (() => boolean) | undefined
   /** Default: a `SessionCore`. */
   readonly createCore?: (
@@ -131,7 +144,8 @@ export class SessionChain {
   /**
    * Waits for the expiry of a session, and resolves with the next one when that is open.
    *
-   * @throws ZooKeeperError `SESSION_CLOSED` if the chain was closed; `REPLICA_FAILED` if its replica has failed.
+   * @throws ZooKeeperError `SESSION_CLOSED` if the chain was closed; `REPLICA_FAILED` if its
+   *   replica has failed.
    */
   async after(target: SessionTarget): Promise<SessionTarget> {
     if (this.#closed === undefined) await expiryOf(target.core)
@@ -139,7 +153,9 @@ export class SessionChain {
     return this.#next.get(target) ?? this.#openNext(undefined)
   }
 
-  /** Ends the newest session. All earlier sessions of the chain have already expired. Idempotent. */
+  /**
+   * Ends the newest session. All earlier sessions of the chain have already expired. Idempotent.
+   */
   async close(target: SessionTarget, timeoutMs: number): Promise<void> {
     this.jobs.close()
     this.#opening?.rejectQuietly(refusalError(CLOSED))
@@ -225,7 +241,8 @@ export class SessionChain {
 /**
  * Resolves when the session has expired.
  *
- * @throws ZooKeeperError `SESSION_CLOSED` if the session was closed; `REPLICA_FAILED` if its replica has failed.
+ * @throws ZooKeeperError `SESSION_CLOSED` if the session was closed; `REPLICA_FAILED` if its
+ *   replica has failed.
  */
 function expiryOf(core: SessionCore): Promise<void> {
   return new Promise((resolve, reject) => {

@@ -1,6 +1,7 @@
 /**
- * One session inside its View: its identity, lease, unsettled requests and waiting reads. session.ts wraps it for the
- * application, checks arguments and converts results. A client's session extends it (lib/client/session/client-core.ts).
+ * One session inside its View: its identity, lease, unsettled requests and waiting reads.
+ * session.ts wraps it for the application, checks arguments and converts results. A client's
+ * session extends it (lib/client/session/client-core.ts).
  */
 // oxlint-disable max-lines -- lease, state and requests change together, in an order that must be visible
 import { assert } from '../../../core/base/assert.js'
@@ -52,9 +53,15 @@ import type { SessionEnd, SessionHost, ViewSession } from './session-host.js'
 
 const log = new Log('session')
 
-/** The callbacks through which a session with the option `resume` reports to its chain (session-chain.ts). No method may throw. */
+/**
+ * The callbacks through which a session with the option `resume` reports to its chain
+ * (session-chain.ts). No method may throw.
+ */
 export interface ResumeHooks {
-  /** The session has expired. `queue` has the requests for the next one. No listener has been called yet. */
+  /**
+   * The session has expired. `queue` has the requests for the next one. No listener has been called
+   * yet.
+   */
   onExpiry(queue: RequestQueue): void
   /** The session has got its id. Returns what must run after the session has reported its state. */
   onOpening(): (() => void) | undefined
@@ -78,20 +85,22 @@ export class SessionCore implements ViewSession, WatchOwner {
   readonly watches: SessionWatches
   readonly held: HeldWrites
   /**
-   * The session's identities, for the permission checks of all later requests and reads. The array is replaced, never
-   * changed.
+   * The session's identities, for the permission checks of all later requests and reads. The array
+   * is replaced, never changed.
    */
   auth: readonly Identity[] = NO_AUTH
   /**
-   * Why the Sync methods (`getDataSync` etc.) must throw; `undefined` if they may read. For speed, they check no other
-   * session state.
+   * Why the Sync methods (`getDataSync` etc.) must throw; `undefined` if they may read. For speed,
+   * they check no other session state.
    */
   syncRefusal: Refusal | undefined
   readonly #host: SessionHost
   readonly #hooks: ResumeHooks | undefined
   #queue: RequestQueue
   #id: SessionId = 0
-  /** Why every call is refused: the session is closing or has ended. `undefined` while it is open. */
+  /**
+   * Why every call is refused: the session is closing or has ended. `undefined` while it is open.
+   */
   #refusal: Refusal | undefined
   #ended: 'expired' | 'closed' | 'failed' | undefined
   #reportedState: SessionState = 'suspended'
@@ -171,8 +180,8 @@ export class SessionCore implements ViewSession, WatchOwner {
   }
 
   /**
-   * True while this session certainly still has its locks and ephemeral znodes. False from the call of `close` on,
-   * because the session may end at any moment after it.
+   * True while this session certainly still has its locks and ephemeral znodes. False from the call
+   * of `close` on, because the session may end at any moment after it.
    */
   get alive(): boolean {
     return this.#refusal === undefined && this.#hasLease
@@ -199,7 +208,10 @@ export class SessionCore implements ViewSession, WatchOwner {
     return this.#host.isEstablished && !this.#host.isDiverged && this.#hasLease
   }
 
-  /** The ensemble has created the session. `sent` is when this View asked for it; the first lease counts from then. */
+  /**
+   * The ensemble has created the session. `sent` is when this View asked for it; the first lease
+   * counts from then.
+   */
   opened(id: SessionId, attached: Zxid, sent: Moment): void {
     assert(this.#id === 0 && id > 0, 'a session must be opened only once, with a positive id')
     assert(attached === id, 'a session of the application must not move between Views')
@@ -214,8 +226,8 @@ export class SessionCore implements ViewSession, WatchOwner {
         process.pid,
         this.timeoutMs,
       )
-    // The leader counts the timeout from the moment when it applies the txn. That is later than `sent`, so a lease that
-    // starts at `sent` ends before the session can expire.
+    // The leader counts the timeout from the moment when it applies the txn. That is later than
+    // `sent`, so a lease that starts at `sent` ends before the session can expire.
     this.lease.confirm(sent)
     this.#flushUnsent()
     const afterwards = this.#hooks?.onOpening()
@@ -232,8 +244,8 @@ export class SessionCore implements ViewSession, WatchOwner {
   }
 
   /**
-   * Extends the lease. The lease may have lapsed before the timer could report it, so the first `refresh` reports that
-   * lapse before the extension hides it.
+   * Extends the lease. The lease may have lapsed before the timer could report it, so the first
+   * `refresh` reports that lapse before the extension hides it.
    */
   confirm(sent: Moment): void {
     this.refresh()
@@ -243,20 +255,25 @@ export class SessionCore implements ViewSession, WatchOwner {
     this.refresh()
   }
 
-  /** Every heartbeat includes this session, because the session lives as long as its process runs. */
+  /**
+   * Every heartbeat includes this session, because the session lives as long as its process runs.
+   */
   takeHeartbeatDue(): boolean {
     return true
   }
 
   /**
-   * Updates `syncRefusal`. Call it when the View's state has diverged from the leader's, and again after the repair.
-   * Fires no event.
+   * Updates `syncRefusal`. Call it when the View's state has diverged from the leader's, and again
+   * after the repair. Fires no event.
    */
   refreshRefusal(): void {
     this.syncRefusal = this.#refusal ?? (this.#host.isDiverged ? DIVERGED : undefined)
   }
 
-  /** Fires 'lapse' if the lease has lapsed, and 'state' if the state has changed, since the last report. */
+  /**
+   * Fires 'lapse' if the lease has lapsed, and 'state' if the state has changed, since the last
+   * report.
+   */
   refresh(): void {
     if (this.#ended !== undefined) return
     this.#reportLapse()
@@ -266,7 +283,8 @@ export class SessionCore implements ViewSession, WatchOwner {
   /**
    * Queues a request. It is sent in a microtask, once the session has its id.
    *
-   * @param trace Publishes how the request settles. Created here if absent and `vivarium:request` has subscribers.
+   * @param trace Publishes how the request settles. Created here if absent and `vivarium:request`
+   *   has subscribers.
    */
   submit<T>(
     body: RequestBody,
@@ -293,8 +311,8 @@ export class SessionCore implements ViewSession, WatchOwner {
   }
 
   /**
-   * Evaluates the read now. If the session has unsettled requests, evaluates it right after the newest of them is
-   * settled.
+   * Evaluates the read now. If the session has unsettled requests, evaluates it right after the
+   * newest of them is settled.
    *
    * @param operation The name of the session's method, for tracing. `path` is for tracing too.
    */
@@ -315,7 +333,8 @@ export class SessionCore implements ViewSession, WatchOwner {
     if (signal?.aborted === true) return handled(rejection(signal.reason, trace))
     const refusal = this.#readRefusal()
     if (refusal !== undefined && !owner.resumes) return rejection(refusalError(refusal), trace)
-    // A read that resumes waits for a leader and for the next session. The read is queued behind a sync, which keeps it in order.
+    // A read that resumes waits for a leader and for the next session. The read is queued behind a
+    // sync, which keeps it in order.
     const mustWait = refusal !== undefined || (this.#id === 0 && !this.#host.isReadOnly)
     if (mustWait && this.#queue.length === 0)
       void this.#enqueue({ kind: 'sync' }, 0, undefined, () => undefined, owner)
@@ -337,9 +356,10 @@ export class SessionCore implements ViewSession, WatchOwner {
   }
 
   /**
-   * Returns the unsent requests with their cxids, and marks them as sent. A session that resumes sends nothing while its
-   * lease has lapsed. If it has expired, these requests are then known to be unapplied and can move to the next session,
-   * even if the View catches up by a snapshot, which does not show what the expired session has applied.
+   * Returns the unsent requests with their cxids, and marks them as sent. A session that resumes
+   * sends nothing while its lease has lapsed. If it has expired, these requests are then known to
+   * be unapplied and can move to the next session, even if the View catches up by a snapshot, which
+   * does not show what the expired session has applied.
    */
   takeRequests(rounds: Rounds): SessionRequest[] {
     const isInDoubt = this.#hooks !== undefined && this.#refusal === undefined && !this.#hasLease
@@ -361,7 +381,10 @@ export class SessionCore implements ViewSession, WatchOwner {
     this.#flushUnsent()
   }
 
-  /** Settles requests from the outcomes in the session's record, after the View has caught up by a snapshot. */
+  /**
+   * Settles requests from the outcomes in the session's record, after the View has caught up by a
+   * snapshot.
+   */
   onRecord(record: Pick<SessionRecord, 'id' | 'lastCxid' | 'outcomes'>): void {
     assert(record.id === this.#id, 'the session record must have the id of this session')
     this.#queue.settleAll(record)
@@ -376,7 +399,8 @@ export class SessionCore implements ViewSession, WatchOwner {
   }
 
   /**
-   * Ends the session in this process. If the application has called `close`, the final state is `closed`.
+   * Ends the session in this process. If the application has called `close`, the final state is
+   * `closed`.
    *
    * @param refusal The error for all later calls.
    * @param pendingError The error for the unsettled requests.
@@ -404,7 +428,10 @@ export class SessionCore implements ViewSession, WatchOwner {
     this.#closed?.()
   }
 
-  /** Asks the ensemble to end the session, and waits until that txn is applied, at most `timeoutMs`. Never rejects. */
+  /**
+   * Asks the ensemble to end the session, and waits until that txn is applied, at most `timeoutMs`.
+   * Never rejects.
+   */
   close(timeoutMs: number): Promise<void> {
     this.held.submitCollected()
     this.#closing ??= this.#close(timeoutMs)

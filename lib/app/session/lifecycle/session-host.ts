@@ -1,6 +1,6 @@
 /**
- * The interface between a View and its sessions, which belong to the application (session-core.ts) or to a client of a
- * gateway (app/view/gateway-session.ts).
+ * The interface between a View and its sessions, which belong to the application (session-core.ts)
+ * or to a client of a gateway (app/view/gateway-session.ts).
  */
 import type { Outcome, SessionId, SessionRequest } from '../../../core/protocol/request.js'
 import type { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
@@ -15,7 +15,10 @@ import type { Clock } from './port.js'
 import type { Refusal } from '../../api/refusal.js'
 import type { Rounds } from '../requests/request-queue.js'
 
-/** How a session ends for its View. `moved`: another View has attached the remote session, which continues there. */
+/**
+ * How a session ends for its View. `moved`: another View has attached the remote session, which
+ * continues there.
+ */
 export type SessionEnd = 'expired' | 'closed' | 'failed' | 'moved'
 
 /** The caller that waits for a session to open. */
@@ -33,23 +36,30 @@ export interface ViewSession {
   readonly timeoutMs: number
   /** The number of unsettled requests. */
   readonly pending: number
-  /** Monotonic time in ms at which the lease ends and the session must report this; −Infinity if it has no lease. */
+  /**
+   * Monotonic time in ms at which the lease ends and the session must report this; −Infinity if it
+   * has no lease.
+   */
   readonly leaseUntil: number
 
   /**
-   * Called when the txn with zxid `attached` has given the session to this View. `sent` is the time at which this View
-   * requested the session.
+   * Called when the txn with zxid `attached` has given the session to this View. `sent` is the time
+   * at which this View requested the session.
    */
   opened(id: SessionId, attached: Zxid, sent: Moment): void
   /** Called when a quorum has confirmed the heartbeat that was sent at time `sent`. */
   confirm(sent: Moment): void
   /** @returns true if the next heartbeat must include the session. */
   takeHeartbeatDue(): boolean
-  /** Returns all unsent requests with their cxids (sequence numbers in the session), and marks them as sent. */
+  /**
+   * Returns all unsent requests with their cxids (sequence numbers in the session), and marks them
+   * as sent.
+   */
   takeRequests(rounds: Rounds): SessionRequest[]
   /**
-   * Resolves the session's `sync` calls whose round has ended. A *round* is a numbered group of concurrent syncs that
-   * share one answer (app/view/sync-rounds.ts). A sync behind an unsettled write of this session keeps waiting.
+   * Resolves the session's `sync` calls whose round has ended. A *round* is a numbered group of
+   * concurrent syncs that share one answer (app/view/sync-rounds.ts). A sync behind an unsettled
+   * write of this session keeps waiting.
    *
    * @param ended The number of the last round that has ended; `Infinity` for all rounds.
    * @returns true if the session still has waiting syncs.
@@ -57,16 +67,19 @@ export interface ViewSession {
   settleSyncs(ended: number): boolean
   /** Settles request `cxid`. Called after its txn is applied and its watches have fired. */
   onOutcome(cxid: number, outcome: Outcome): void
-  /** Settles requests from the outcomes in the session's record, after the View has caught up by a snapshot. */
+  /**
+   * Settles requests from the outcomes in the session's record, after the View has caught up by a
+   * snapshot.
+   */
   onRecord(record: Pick<SessionRecord, 'id' | 'lastCxid' | 'outcomes'>): void
   /**
-   * Call it when the View has lost or found a leader, or has detected or repaired a wrong state. Fires the events if
-   * the session's state has changed.
+   * Call it when the View has lost or found a leader, or has detected or repaired a wrong state.
+   * Fires the events if the session's state has changed.
    */
   refresh(): void
   /**
-   * Updates whether the session refuses synchronous reads. Call it when the View's state has diverged from the
-   * leader's, and again after the repair. Fires no event.
+   * Updates whether the session refuses synchronous reads. Call it when the View's state has
+   * diverged from the leader's, and again after the repair. Fires no event.
    */
   refreshRefusal(): void
   /** Rejects the waiting reads if there is no leader or the state may be wrong. */
@@ -79,8 +92,8 @@ export interface ViewSession {
    */
   end(why: SessionEnd, refusal: Refusal, pendingError: ZooKeeperError): void
   /**
-   * Ends the session; for a remote session, ends only its connection. Resolves when that is done, or when the timeout
-   * has passed. Never rejects.
+   * Ends the session; for a remote session, ends only its connection. Resolves when that is done,
+   * or when the timeout has passed. Never rejects.
    */
   close(timeoutMs: number): Promise<void>
 }
@@ -90,7 +103,10 @@ export interface SessionHost {
   /** The `origin.context` of its sessions. */
   readonly context: Context
   readonly clock: Clock
-  /** The clock of the timers that keep the sessions alive. Its late timers show for how long the thread was blocked. */
+  /**
+   * The clock of the timers that keep the sessions alive. Its late timers show for how long the
+   * thread was blocked.
+   */
   readonly blocks: BlockMeter
   readonly localState: LocalState
   /** True if a leader serves and everything committed is applied. */
@@ -101,11 +117,17 @@ export interface SessionHost {
   readonly isReadOnly: boolean
   /** `user:hash` of the superuser, if there is one. */
   readonly superDigest: string | undefined
-  /** True if the replica has stopped or failed. It turns true before the replica releases its database. */
+  /**
+   * True if the replica has stopped or failed. It turns true before the replica releases its
+   * database.
+   */
   readonly isGone: boolean
   /** The limit on the size of the state; `Infinity` if it is unknown. */
   readonly stateLimitBytes: number
-  /** The oldest protocol version among the members; `Infinity` if none is known to be older than this release. */
+  /**
+   * The oldest protocol version among the members; `Infinity` if none is known to be older than
+   * this release.
+   */
   readonly oldestProtocol: number
   /** Bytes of the unsettled requests of all sessions. */
   bytesInFlight: number

@@ -1,17 +1,23 @@
 /**
- * Lets recipes delay writes in order to batch them, without changing the order of the session's requests. A recipe registers a
- * `submit` callback that sends its batch. The session calls that callback before it submits its next request, and before it ends.
- * `collect`, `hold` and `postpone` differ in which other events also flush the batch.
+ * Lets recipes delay writes in order to batch them, without changing the order of the session's
+ * requests. A recipe registers a `submit` callback that sends its batch. The session calls that
+ * callback before it submits its next request, and before it ends. `collect`, `hold` and `postpone`
+ * differ in which other events also flush the batch.
  *
- * Unlike `serialized` in recipes/common/serialize.ts, this never makes a later call wait: that call flushes the held writes early
- * instead.
+ * Unlike `serialized` in recipes/common/serialize.ts, this never makes a later call wait: that call
+ * flushes the held writes early instead.
  */
 import { microtask } from '../../api/microtask.js'
 
 export class HeldWrites {
-  /** The batch that collects calls until the next microtask. Its calls came after those of all writes in `#held`. */
+  /**
+   * The batch that collects calls until the next microtask. Its calls came after those of all
+   * writes in `#held`.
+   */
   #collecting: (() => void) | undefined
-  /** The batches of `hold`, which may wait for longer. Their order among each other does not matter. */
+  /**
+   * The batches of `hold`, which may wait for longer. Their order among each other does not matter.
+   */
   #held = new Set<() => void>()
 
   readonly #postponed: Set<() => void>
@@ -26,7 +32,9 @@ export class HeldWrites {
     return this.#collecting !== undefined || this.#postponed.size > 0
   }
 
-  /** Calls `submit` once: in a microtask, or before the session's next request, waiting read or end. */
+  /**
+   * Calls `submit` once: in a microtask, or before the session's next request, waiting read or end.
+   */
   collect(submit: () => void): void {
     this.submitAll()
     this.#collecting = submit
@@ -40,8 +48,8 @@ export class HeldWrites {
   }
 
   /**
-   * Like `hold`, for a write that the program regards as done, such as the removal of a finished job. So reads flush it too,
-   * and so do the calls of the replica's other sessions.
+   * Like `hold`, for a write that the program regards as done, such as the removal of a finished
+   * job. So reads flush it too, and so do the calls of the replica's other sessions.
    */
   postpone(submit: () => void): void {
     if (this.#collecting !== undefined || this.#held.size > 0) this.submitAll()
@@ -76,7 +84,10 @@ export class HeldWrites {
     for (const submit of submits) submit()
   }
 
-  /** Calls `send` without flushing the batches of `hold`. So the requests that `send` makes synchronously are sent before them. */
+  /**
+   * Calls `send` without flushing the batches of `hold`. So the requests that `send` makes
+   * synchronously are sent before them.
+   */
   overtake<T>(send: () => T): T {
     const submits = this.#held
     this.#held = new Set()

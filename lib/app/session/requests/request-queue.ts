@@ -1,16 +1,17 @@
 /**
  * The unsettled requests of one session in their order, each with the reads that wait for it.
  *
- * A request first waits here until the View's next flush, usually in a microtask. Then it is sent to the replica and
- * gets its cxid, the number of the request within its session. So a request that is withdrawn while unsent leaves no
- * gap in the cxids. Sent requests come first in the queue, and are settled in order. If the limits for requests in
- * flight are reached, further requests stay unsent until earlier ones are settled.
+ * A request first waits here until the View's next flush, usually in a microtask. Then it is sent
+ * to the replica and gets its cxid, the number of the request within its session. So a request that
+ * is withdrawn while unsent leaves no gap in the cxids. Sent requests come first in the queue, and
+ * are settled in order. If the limits for requests in flight are reached, further requests stay
+ * unsent until earlier ones are settled.
  *
- * A sync keeps its place in that order, but gets no cxid. It waits for a *round*, in which the concurrent syncs of a
- * View share one answer (app/view/sync-rounds.ts).
+ * A sync keeps its place in that order, but gets no cxid. It waits for a *round*, in which the
+ * concurrent syncs of a View share one answer (app/view/sync-rounds.ts).
  *
- * Later writes do not wait for a sync. Their txns come after all that was committed when they were sent, so the sync is
- * settled right before the first of them at the latest.
+ * Later writes do not wait for a sync. Their txns come after all that was committed when they were
+ * sent, so the sync is settled right before the first of them at the latest.
  */
 import { assert } from '../../../core/base/assert.js'
 import { Fifo } from '../../../core/base/fifo.js'
@@ -29,7 +30,10 @@ import { sessionName } from '../../api/session-name.js'
 
 const log = new Log('session')
 
-/** Requests with backpressure use only half of the limit. The rest is left to the other requests, which are rejected at the limit. */
+/**
+ * Requests with backpressure use only half of the limit. The rest is left to the other requests,
+ * which are rejected at the limit.
+ */
 const BACKPRESSURE_BYTES_MAX = REQUEST_BYTES_IN_FLIGHT_MAX / 2
 
 const NO_RESULT = { kind: 'none' } as const
@@ -45,13 +49,18 @@ export interface WaitingRead {
 
 export interface PendingRequest {
   readonly body: RequestBody
-  /** Bytes of the request's paths, data and ACLs. They count toward the limit on bytes in flight. */
+  /**
+   * Bytes of the request's paths, data and ACLs. They count toward the limit on bytes in flight.
+   */
   readonly bytes: number
   /** The identities for the permission checks. */
   readonly auth?: readonly Identity[] | undefined
   /** True if the request moves to the next session when this one expires. */
   readonly resumes?: boolean
-  /** True if the request has backpressure: it waits for capacity instead of being rejected. Its bytes count only once it is sent. */
+  /**
+   * True if the request has backpressure: it waits for capacity instead of being rejected. Its
+   * bytes count only once it is sent.
+   */
   readonly isPatient?: boolean
   settle(outcome: Outcome): void
   fail(error: unknown): void
@@ -67,7 +76,9 @@ interface Budget {
 export interface Rounds {
   /** Returns the number of a round that begins after this call. */
   join(): number
-  /** The newest round that a leader of an earlier release could not answer. Its syncs need a txn. */
+  /**
+   * The newest round that a leader of an earlier release could not answer. Its syncs need a txn.
+   */
   readonly lastNeedingTxn: number
 }
 
@@ -79,7 +90,10 @@ export interface QueuedRequest {
   round: number | undefined
   /** True if the request is not sent while there is no leader. */
   readonly needsLeader: boolean
-  /** The neighbours of an unsent entry. Any of thousands of requests can be withdrawn in constant time. */
+  /**
+   * The neighbours of an unsent entry. Any of thousands of requests can be withdrawn in constant
+   * time.
+   */
   previous: QueuedRequest | undefined
   next: QueuedRequest | undefined
 }
@@ -112,7 +126,10 @@ export class RequestQueue {
     return this.#length
   }
 
-  /** The number of requests without backpressure. Only they count toward the limit at which requests are rejected. */
+  /**
+   * The number of requests without backpressure. Only they count toward the limit at which requests
+   * are rejected.
+   */
   get withoutBackpressure(): number {
     return this.#length - this.#withBackpressure
   }
@@ -148,8 +165,8 @@ export class RequestQueue {
   /**
    * Withdraws a request that was not sent yet.
    *
-   * @returns `undefined` if it was sent. Otherwise the reads that need not wait any more. The caller must evaluate
-   *   them.
+   * @returns `undefined` if it was sent. Otherwise the reads that need not wait any more. The
+   *   caller must evaluate them.
    */
   withdraw(entry: QueuedRequest): readonly WaitingRead[] | undefined {
     if (!entry.isUnsent) return undefined
@@ -161,9 +178,11 @@ export class RequestQueue {
   }
 
   /**
-   * Assigns cxids to the unsent requests that fit within the in-flight limits, marks them as sent, and returns them.
+   * Assigns cxids to the unsent requests that fit within the in-flight limits, marks them as sent,
+   * and returns them.
    *
-   * @param attached zxid of the txn that created the session in this View or attached it to this View.
+   * @param attached zxid of the txn that created the session in this View or attached it to this
+   *   View.
    * @param sentMax The greatest number of requests that are sent and not settled.
    */
   take(
@@ -196,14 +215,18 @@ export class RequestQueue {
     return requests
   }
 
-  /** Marks the first unsent request as sent, and returns it. Returns `undefined` if there is none, or if it exceeds a limit. */
+  /**
+   * Marks the first unsent request as sent, and returns it. Returns `undefined` if there is none,
+   * or if it exceeds a limit.
+   */
   takeNext(sentMax: number): PendingRequest | undefined {
     const entry = this.#firstUnsent
     if (entry === undefined) return undefined
     if (this.#sent.length >= sentMax) return this.#logLimit(sentMax, 'requests')
     const { bytes, isPatient } = entry.request
     if (isPatient === true) {
-      // With nothing in flight, no outcome would start another attempt. So the first request is always sent.
+      // With nothing in flight, no outcome would start another attempt. So the first request is
+      // always sent.
       const isFull = this.#budget.bytesInFlight + bytes > BACKPRESSURE_BYTES_MAX
       if (this.#sent.length > 0 && isFull) return this.#logLimit(BACKPRESSURE_BYTES_MAX, 'bytes')
       this.#budget.bytesInFlight += bytes
@@ -248,8 +271,8 @@ export class RequestQueue {
   }
 
   /**
-   * Settles the oldest request, then evaluates the reads that waited for it. Does nothing if the request with that cxid
-   * was settled before.
+   * Settles the oldest request, then evaluates the reads that waited for it. Does nothing if the
+   * request with that cxid was settled before.
    */
   settle(cxid: number, outcome: Outcome): void {
     if (cxid <= this.#lastSettledCxid) return
@@ -304,8 +327,8 @@ export class RequestQueue {
   }
 
   /**
-   * Makes this the queue of the next session, after an expiry. It keeps the requests and reads that resume, in their
-   * order. A write that may have been applied is not kept.
+   * Makes this the queue of the next session, after an expiry. It keeps the requests and reads that
+   * resume, in their order. A write that may have been applied is not kept.
    *
    * @param isCertain True if no sent request was applied.
    * @returns What was removed. The caller must settle it.

@@ -1,4 +1,7 @@
-/** A request of the application that waits for its outcome, and the promise that the outcome settles. */
+/**
+ * A request of the application that waits for its outcome, and the promise that the outcome
+ * settles.
+ */
 import type { Identity } from '../../../core/protocol/acl.js'
 import type { Outcome, OutcomeResult, RequestBody } from '../../../core/protocol/request.js'
 import type { Deferred } from '../../api/deferred.js'
@@ -89,8 +92,8 @@ export function abort<T>(
   reason: unknown,
 ): void {
   const freed = queue.withdraw(entry)
-  // A write that was sent may still take effect, so it rejects with OUTCOME_UNKNOWN. A sync changes nothing, so it
-  // rejects with the reason of the abort.
+  // A write that was sent may still take effect, so it rejects with OUTCOME_UNKNOWN. A sync changes
+  // nothing, so it rejects with the reason of the abort.
   const isUnknown = freed === undefined && entry.request.body.kind !== 'sync'
   answer.rejectQuietly(isUnknown ? outcomeUnknown('aborted after it was sent', reason) : reason)
   for (const read of freed ?? []) read.evaluate()

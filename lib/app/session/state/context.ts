@@ -1,9 +1,9 @@
 /**
- * The state that higher layers keep for one owner: a session (`session.context`), or all sessions of
- * this thread with the same replica or servers (`origin.context`). It is dropped with its owner.
+ * The state that higher layers keep for one owner: a session (`session.context`), or all sessions
+ * of this thread with the same replica or servers (`origin.context`). It is dropped with its owner.
  *
- * Each part of the state is an object of a class, and is found by that class. So this layer need not
- * know the recipes, and two copies of the package never get each other's objects.
+ * Each part of the state is an object of a class, and is found by that class. So this layer need
+ * not know the recipes, and two copies of the package never get each other's objects.
  */
 
 /** A class, whose constructor may be private. */

@@ -1,6 +1,6 @@
 /**
- * Reads a tree in memory, with the same checks in the same order as ZooKeeper. These functions do not handle watches,
- * session states or namespaces.
+ * Reads a tree in memory, with the same checks in the same order as ZooKeeper. These functions do
+ * not handle watches, session states or namespaces.
  *
  * @see org.apache.zookeeper.server.FinalRequestProcessor
  */
@@ -18,7 +18,8 @@ import type { Content } from '../../api/data.js'
 
 type Auth = readonly Identity[]
 
-// In the functions below, `shown` is the path for error messages: the path as the application passed it.
+// In the functions below, `shown` is the path for error messages: the path as the application
+// passed it.
 
 /**
  * @returns `undefined` if the znode does not exist.
@@ -37,8 +38,9 @@ export function statOf(
 }
 
 /**
- * Returns the data of a znode; `undefined` is ZooKeeper's null. Do not write to the bytes, because they are shared. For
- * a znode that shows the usage of a quota, the data is made from the present usage.
+ * Returns the data of a znode; `undefined` is ZooKeeper's null. Do not write to the bytes, because
+ * they are shared. For a znode that shows the usage of a quota, the data is made from the present
+ * usage.
  *
  * @throws ZooKeeperError `NO_NODE` if the znode is missing; `NO_AUTH` if its ACL forbids the read.
  */
@@ -56,7 +58,8 @@ export function dataOf(
 }
 
 /**
- * Returns the names of the children in a new array, in the order in which this replica created the znodes.
+ * Returns the names of the children in a new array, in the order in which this replica created the
+ * znodes.
  *
  * @throws ZooKeeperError `NO_NODE` if the znode is missing; `NO_AUTH` if its ACL forbids the read.
  */
@@ -72,7 +75,8 @@ export function childrenOf(
 }
 
 /**
- * Returns the ACL of a znode. Requires READ or ADMIN permission. Without ADMIN, password hashes are masked.
+ * Returns the ACL of a znode. Requires READ or ADMIN permission. Without ADMIN, password hashes are
+ * masked.
  *
  * @throws ZooKeeperError `NO_NODE` if the znode is missing; `NO_AUTH` if its ACL forbids the read.
  */
@@ -89,8 +93,8 @@ export function aclOf(
 }
 
 /**
- * Returns the paths of the session's ephemerals that begin with `prefix`, a plain string as in ZooKeeper. ACLs are not
- * checked.
+ * Returns the paths of the session's ephemerals that begin with `prefix`, a plain string as in
+ * ZooKeeper. ACLs are not checked.
  */
 export function ephemeralsOf(tree: Tree, session: SessionId, prefix: string): string[] {
   const paths: string[] = []
@@ -101,8 +105,8 @@ export function ephemeralsOf(tree: Tree, session: SessionId, prefix: string): st
 }
 
 /**
- * Returns the number of znodes in the subtree, without its root. Requires READ on the root only. Takes time linear in
- * the size of the subtree.
+ * Returns the number of znodes in the subtree, without its root. Requires READ on the root only.
+ * Takes time linear in the size of the subtree.
  *
  * @throws ZooKeeperError `NO_NODE` if the znode is missing; `NO_AUTH` if its ACL forbids the read.
  */
@@ -123,8 +127,9 @@ export function descendantsOf(tree: Tree, path: string, auth: Auth, shown: strin
 }
 
 /**
- * Returns up to `limit` paths of the subtree, children before their parents. In this order the znodes can be deleted.
- * If the root of the subtree is included, it is the last. The result is empty if the root does not exist.
+ * Returns up to `limit` paths of the subtree, children before their parents. In this order the
+ * znodes can be deleted. If the root of the subtree is included, it is the last. The result is
+ * empty if the root does not exist.
  *
  * @param names Converts paths for error messages.
  * @throws ZooKeeperError `NO_AUTH` if an ACL hides the children of a znode.
@@ -170,7 +175,10 @@ function existing(tree: Tree, path: string, shown: string): Znode {
   throw new ZooKeeperError('NO_NODE', `no znode ${shown}`, { path: shown })
 }
 
-/** Most znodes share the object `OPEN_ACL`, so a comparison by identity usually avoids checking the ACL entries. */
+/**
+ * Most znodes share the object `OPEN_ACL`, so a comparison by identity usually avoids checking the
+ * ACL entries.
+ */
 export function mayRead(znode: Pick<Znode, 'acl'>, auth: Auth): boolean {
   return znode.acl === OPEN_ACL || mayDo(znode.acl, PERMS.READ, auth)
 }
@@ -179,7 +187,10 @@ function noAuth(path: string): ZooKeeperError {
   return new ZooKeeperError('NO_AUTH', `no permission to read ${path}`, { path })
 }
 
-/** For a znode that shows the usage of a quota, `dataLength` is the length of the text that `dataOf` makes. */
+/**
+ * For a znode that shows the usage of a quota, `dataLength` is the length of the text that `dataOf`
+ * makes.
+ */
 function shownStat(
   tree: Tree,
   path: string,

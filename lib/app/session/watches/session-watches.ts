@@ -1,10 +1,11 @@
 /**
- * The watches that were set through one session object. The View's table decides which watches a change fires
- * (core/tree/watches.ts). This file has the watchers, which receive the events. There is one watcher per listener. So a
- * listener that is registered in several ways on a path gets each change once.
+ * The watches that were set through one session object. The View's table decides which watches a
+ * change fires (core/tree/watches.ts). This file has the watchers, which receive the events. There
+ * is one watcher per listener. So a listener that is registered in several ways on a path gets each
+ * change once.
  *
- * A session has one `SessionWatches`, and each of its namespaces has another, which reports the events with the paths
- * of the namespace. All of these objects end with the session.
+ * A session has one `SessionWatches`, and each of its namespaces has another, which reports the
+ * events with the paths of the namespace. All of these objects end with the session.
  */
 import { PERMS } from '../../../core/protocol/acl.js'
 import type { Identity } from '../../../core/protocol/acl.js'
@@ -24,22 +25,27 @@ import { WatchContexts } from './watch-contexts.js'
 /**
  * The mode of `addWatch`, as in ZooKeeper.
  *
- * - `persistent`: `NodeCreated`, `NodeDataChanged`, `NodeDeleted` and `NodeChildrenChanged` of the znode itself.
- * - `persistentRecursive`: `NodeCreated`, `NodeDataChanged` and `NodeDeleted` of the znode and of all its descendants.
+ * - `persistent`: `NodeCreated`, `NodeDataChanged`, `NodeDeleted` and `NodeChildrenChanged` of the
+ *   znode itself.
+ * - `persistentRecursive`: `NodeCreated`, `NodeDataChanged` and `NodeDeleted` of the znode and of
+ *   all its descendants.
  */
 export type WatchMode = 'persistent' | 'persistentRecursive'
 
 /**
- * The type of watches to remove: `data` (set by `exists` and `getData`), `child` (set by `getChildren`), `persistent` or
- * `persistentRecursive` (set by `addWatch` and `watch`), or `any`.
+ * The type of watches to remove: `data` (set by `exists` and `getData`), `child` (set by
+ * `getChildren`), `persistent` or `persistentRecursive` (set by `addWatch` and `watch`), or `any`.
  */
 export type WatchType = WatchKind | 'any'
 
-/** The options of `watch`. Aborting `signal` removes the watch, and the iterator throws the reason after its buffered events. */
+/**
+ * The options of `watch`. Aborting `signal` removes the watch, and the iterator throws the reason
+ * after its buffered events.
+ */
 export interface WatchOptions extends RequestOptions {
   /**
-   * Watches the whole subtree: the creation, data changes and deletion of the znode and of all its descendants. There is no
-   * `NodeChildrenChanged` then.
+   * Watches the whole subtree: the creation, data changes and deletion of the znode and of all its
+   * descendants. There is no `NodeChildrenChanged` then.
    *
    * @default false
    */
@@ -65,8 +71,8 @@ export interface Watcher {
   /** Delivers an event to the watcher. Must not throw. */
   notify(event: WatchEvent): void
   /**
-   * Called instead of `notify` if an ACL hides the event from this watcher. The hidden event still consumes a one-shot
-   * watch. Must not throw.
+   * Called instead of `notify` if an ACL hides the event from this watcher. The hidden event still
+   * consumes a one-shot watch. Must not throw.
    */
   withhold?(event: WatchEvent): void
 }
@@ -117,8 +123,8 @@ export function checkWatchType(type: unknown): asserts type is WatchType | undef
 }
 
 /**
- * Delivers the events of one txn. Watchers that only store events come first. A callback can already read the state
- * after the txn, so all events must be stored before any callback runs.
+ * Delivers the events of one txn. Watchers that only store events come first. A callback can
+ * already read the state after the txn, so all events must be stored before any callback runs.
  *
  * @returns false if an ACL has hidden an event from its watcher.
  */
@@ -130,7 +136,10 @@ export function notifyWatchers(firings: readonly Firing<Watcher>[]): boolean {
   return isComplete
 }
 
-/** A watcher gets no event about a znode that it may not read (CVE-2024-23944). Returns false in that case. */
+/**
+ * A watcher gets no event about a znode that it may not read (CVE-2024-23944). Returns false in
+ * that case.
+ */
 function notifyWatcher([watcher, event, readers]: Firing<Watcher>): boolean {
   const mayRead = readers === undefined || mayDo(readers, PERMS.READ, watcher.owner.auth)
   if (mayRead) watcher.notify(event)
@@ -160,7 +169,10 @@ export class SessionWatches {
     return new SessionWatches(this.#table, owner, this.#shared)
   }
 
-  /** Adds a one-shot watch, for the session's 'watch' event or for a listener. `context` defaults to the caller's. */
+  /**
+   * Adds a one-shot watch, for the session's 'watch' event or for a listener. `context` defaults to
+   * the caller's.
+   */
   addOnce(
     path: string,
     kind: 'data' | 'child',
@@ -172,7 +184,10 @@ export class SessionWatches {
     else this.#addListener(path, kind, target, context ?? new CallerContext())
   }
 
-  /** @param context The async context in which the listener runs. The library's own listeners need none. */
+  /**
+   * @param context The async context in which the listener runs. The library's own listeners need
+   *   none.
+   */
   add(path: string, mode: WatchMode, listener: WatchListener, context?: CallerContext): void {
     this.#table.checkCapacity(path, this.#watchers.get(listener))
     this.#addListener(path, mode, listener, context)
@@ -194,8 +209,9 @@ export class SessionWatches {
   }
 
   /**
-   * Removes the watches of that type on the path: all that were set through this object, or those of one listener.
-   * Their watchers get one event per kind of watch. Iterators end after that event.
+   * Removes the watches of that type on the path: all that were set through this object, or those
+   * of one listener. Their watchers get one event per kind of watch. Iterators end after that
+   * event.
    *
    * @param zxid The zxid of the events: the last one that the View has applied.
    * @returns true if at least one watch was removed.
@@ -214,7 +230,10 @@ export class SessionWatches {
     return firings.length > 0
   }
 
-  /** Removes all watches when the session ends. Iterators throw `error`, if given, after their buffered events. */
+  /**
+   * Removes all watches when the session ends. Iterators throw `error`, if given, after their
+   * buffered events.
+   */
   end(error: ZooKeeperError | undefined): void {
     this.#shared.ended = true
     for (const member of this.#shared.members) member.#end(error)
@@ -263,7 +282,10 @@ export class SessionWatches {
     return watcher === undefined ? [] : [watcher]
   }
 
-  /** Removes the watcher's watches of that type. Returns the event types to send, such as `DataWatchRemoved`. */
+  /**
+   * Removes the watcher's watches of that type. Returns the event types to send, such as
+   * `DataWatchRemoved`.
+   */
   #take(path: string, watcher: Watcher, type: WatchType): Set<WatchEventType> {
     const events = new Set<WatchEventType>()
     for (const kind of type === 'any' ? KINDS : [type]) {
@@ -315,8 +337,8 @@ export class SessionWatches {
   }
 
   /**
-   * Forgets a watcher without watches. Otherwise memory would leak in applications that pass a new function to each
-   * read.
+   * Forgets a watcher without watches. Otherwise memory would leak in applications that pass a new
+   * function to each read.
    */
   #forgetIfIdle(watcher: Watcher, listener: WatchListener | undefined): void {
     if (this.#table.isWatching(watcher)) return

@@ -1,12 +1,16 @@
 /**
- * Remembers the `AsyncLocalStorage` context in which each watch of one listener was set, so that the listener runs in that context.
- * One function may watch many paths, each for a different caller.
+ * Remembers the `AsyncLocalStorage` context in which each watch of one listener was set, so that
+ * the listener runs in that context. One function may watch many paths, each for a different
+ * caller.
  */
 import { parentOf } from '../../../core/protocol/path.js'
 import type { WatchEvent, WatchEventType, WatchKind } from '../../../core/protocol/watch-event.js'
 import type { CallerContext } from '../../api/caller-context.js'
 
-/** For each type of event: the kinds of watches on the event's own path that can cause it, or whose removal it reports. */
+/**
+ * For each type of event: the kinds of watches on the event's own path that can cause it, or whose
+ * removal it reports.
+ */
 const KINDS_OF: Readonly<Record<WatchEventType, readonly WatchKind[]>> = {
   NodeCreated: ['data', 'persistent'],
   NodeDataChanged: ['data', 'persistent'],
@@ -18,7 +22,10 @@ const KINDS_OF: Readonly<Record<WatchEventType, readonly WatchKind[]>> = {
 }
 
 export class WatchContexts {
-  /** The first watch is stored in fields, because most listeners have only one watch and then need no map. */
+  /**
+   * The first watch is stored in fields, because most listeners have only one watch and then need
+   * no map.
+   */
   readonly #firstPath: string
   readonly #firstKind: WatchKind
   #first: CallerContext | undefined
@@ -38,8 +45,9 @@ export class WatchContexts {
   }
 
   /**
-   * Returns the context of the watch that has fired, and forgets the watches that the event has ended. The event of a removal
-   * has no context here, because it is a part of the call of `removeWatches`.
+   * Returns the context of the watch that has fired, and forgets the watches that the event has
+   * ended. The event of a removal has no context here, because it is a part of the call of
+   * `removeWatches`.
    */
   take(
     { type, path }: WatchEvent,

@@ -1,6 +1,6 @@
 /**
- * Keeps an instance from founding (bootstrapping) an empty ensemble while its archive, the external store of its backups, has data
- * to restore. docs/internals/archive.md has the rules.
+ * Keeps an instance from founding (bootstrapping) an empty ensemble while its archive, the external
+ * store of its backups, has data to restore. docs/internals/archive.md has the rules.
  */
 import { SNAPSHOT_SLICE_BYTES } from '../../base/limits.js'
 import type { Txn } from '../../tree/txn.js'
@@ -30,8 +30,8 @@ export class ArchiveGate {
   }
 
   /**
-   * Returns the proposal unchanged if this instance is not a founder, or if the archive is empty. Otherwise returns a proposal to
-   * wait, and asks the archive when that is due.
+   * Returns the proposal unchanged if this instance is not a founder, or if the archive is empty.
+   * Otherwise returns a proposal to wait, and asks the archive when that is due.
    */
   pass(now: number, proposal: Proposal): Proposal {
     const index = proposal.founders.indexOf(this.#id)
@@ -48,8 +48,9 @@ export class ArchiveGate {
   }
 
   /**
-   * Returns the state that was restored from the archive, if any. Call it in each step: a restored state is discarded unless the
-   * instance may found an ensemble in the step in which the state arrives.
+   * Returns the state that was restored from the archive, if any. Call it in each step: a restored
+   * state is discarded unless the instance may found an ensemble in the step in which the state
+   * arrives.
    */
   takeRestored(): RestoredState | undefined {
     const restored = this.#permitted

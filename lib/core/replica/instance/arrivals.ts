@@ -1,19 +1,25 @@
 /**
- * The leader's record of when each member connected. It decides which members are *on trial* (too new to be trusted, because they
- * may soon crash), and spaces out the moments at which new members become *settled* (ready, so that the platform may stop another
- * instance).
+ * The leader's record of when each member connected. It decides which members are *on trial* (too
+ * new to be trusted, because they may soon crash), and spaces out the moments at which new members
+ * become *settled* (ready, so that the platform may stop another instance).
  */
 import type { Instant } from '../input.js'
 import type { Standing } from '../message.js'
 import { GONE_MS } from './vote-plan.js'
 
-/** A process that has started or restarted may soon crash. It stays on trial until it has had a leader for this long. */
+/**
+ * A process that has started or restarted may soon crash. It stays on trial until it has had a
+ * leader for this long.
+ */
 export const TRIAL_MS = 10_000
-/** The `startedAt` of an instance that has just restarted with its data. Release 0.3.0 treats such an instance as the oldest. */
+/**
+ * The `startedAt` of an instance that has just restarted with its data. Release 0.3.0 treats such
+ * an instance as the oldest.
+ */
 export const RESTARTED = 0
 /**
- * The least time between two instances becoming settled. Each ready instance lets the platform stop another one, and this gap keeps
- * those shutdowns apart if the platform checks readiness every 2 s.
+ * The least time between two instances becoming settled. Each ready instance lets the platform stop
+ * another one, and this gap keeps those shutdowns apart if the platform checks readiness every 2 s.
  */
 const SETTLE_GAP_MS = 3000
 /** Limits the wait when many instances start together. */
@@ -42,12 +48,16 @@ export class Arrivals {
     return member && this.#arrivals.get(member)
   }
 
-  /** Records a member when its first standing (its report to the leader) arrives. Later calls for the member are ignored. */
+  /**
+   * Records a member when its first standing (its report to the leader) arrives. Later calls for
+   * the member are ignored.
+   */
   add(now: number, member: object, { startedAt }: Standing, isAdmitted: boolean): void {
     if (this.#arrivals.has(member)) return
     const hasRestarted = startedAt === RESTARTED
-    // An instance that started before this leadership has followed another leader, or has waited for this one, so it is trusted. But
-    // an instance that connects late counts as new, whatever its clock says.
+    // An instance that started before this leadership has followed another leader, or has waited
+    // for this one, so it is trusted. But an instance that connects late counts as new, whatever
+    // its clock says.
     const isLate = !isAdmitted && now - this.#leadsSince.mono > GONE_MS
     const isOnTrial = hasRestarted || isLate || startedAt > this.#leadsSince.wall
     const trialEndsAt = isOnTrial ? now + TRIAL_MS : now
@@ -60,8 +70,8 @@ export class Arrivals {
   }
 
   /**
-   * Admits a member to become settled, or returns false while it must wait for `SETTLE_GAP_MS`. Call it when nothing else keeps the
-   * member from being settled.
+   * Admits a member to become settled, or returns false while it must wait for `SETTLE_GAP_MS`.
+   * Call it when nothing else keeps the member from being settled.
    */
   admit(now: number, arrival: Arrival | undefined, mustQueue: boolean): boolean {
     if (arrival === undefined || arrival.isAdmitted) return true

@@ -1,19 +1,28 @@
 /**
- * Decides whether an empty instance *founds* (bootstraps) a new ensemble, and chooses the founders, which become its first voters.
- * docs/internals/discovery.md has the rules.
+ * Decides whether an empty instance *founds* (bootstraps) a new ensemble, and chooses the founders,
+ * which become its first voters. docs/internals/discovery.md has the rules.
  */
 import type { NodeDescriptor } from '../../protocol/descriptor.js'
 import type { InstanceOptions } from './events.js'
 import { MEMORY_MS } from './roster.js'
 import type { Roster } from './roster.js'
 
-/** Before an ensemble is founded, the discovered list of addresses must have been unchanged for this long. */
+/**
+ * Before an ensemble is founded, the discovered list of addresses must have been unchanged for this
+ * long.
+ */
 export const STEADY_MS = 2000
 
 export interface Proposal {
-  /** The ids of the proposed founders, ascending. Empty while this instance must not found an ensemble. */
+  /**
+   * The ids of the proposed founders, ascending. Empty while this instance must not found an
+   * ensemble.
+   */
   readonly founders: readonly number[]
-  /** True if this instance is one of the founders, and the descriptors of all of them show the same list. */
+  /**
+   * True if this instance is one of the founders, and the descriptors of all of them show the same
+   * list.
+   */
   readonly isAgreed: boolean
   readonly waitingFor: string
 }
@@ -32,7 +41,10 @@ export class Founding {
     return this.#options.founders > 0 && this.#id === this.#options.mainId
   }
 
-  /** True if this instance may restore from its archive, but founds no empty ensemble. Other founders do not count it. */
+  /**
+   * True if this instance may restore from its archive, but founds no empty ensemble. Other
+   * founders do not count it.
+   */
   get onlyRestores(): boolean {
     const { founders, hasArchive, mainId } = this.#options
     return founders === 0 && hasArchive === true && this.#id === mainId

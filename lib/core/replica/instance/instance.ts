@@ -1,10 +1,12 @@
 /**
- * The part of a replica that implements the option `discover`. It finds the other instances of its service by probing them for their
- * node descriptors (protocol/descriptor.ts). It founds (bootstraps), joins or leaves their ensemble, or revives it after the loss of
- * a majority (revival.ts). The object survives reloads of the disk. docs/internals/discovery.md has the rules.
+ * The part of a replica that implements the option `discover`. It finds the other instances of its
+ * service by probing them for their node descriptors (protocol/descriptor.ts). It founds
+ * (bootstraps), joins or leaves their ensemble, or revives it after the loss of a majority
+ * (revival.ts). The object survives reloads of the disk. docs/internals/discovery.md has the rules.
  *
- * A *twin* is another process with this replica's id, as when a directory was copied. An instance that starts with data stays
- * *hidden* (it answers no probes and dials nobody) until it has checked for a twin.
+ * A *twin* is another process with this replica's id, as when a directory was copied. An instance
+ * that starts with data stays *hidden* (it answers no probes and dials nobody) until it has checked
+ * for a twin.
  */
 import { unreachable } from '../../base/assert.js'
 import type { NodeDescriptor } from '../../protocol/descriptor.js'
@@ -46,9 +48,14 @@ const ELECTION_MS = 500
 const OUTAGE_MS = 10_000
 /** A founding that has no txn after this long counts as failed. */
 const FOUNDING_MS = 5000
-/** A voter that leaves waits this long for links to a majority, without which nobody can take its vote. */
+/**
+ * A voter that leaves waits this long for links to a majority, without which nobody can take its
+ * vote.
+ */
 const ALONE_MS = 5000
-/** An instance with data probes the others for at most this long at startup before it stops hiding. */
+/**
+ * An instance with data probes the others for at most this long at startup before it stops hiding.
+ */
 const SURVEY_MS = 5000
 /** A revival waits for the longest session timeout, but no longer than this. */
 const LEASE_MS_MAX = 120_000
@@ -72,11 +79,16 @@ export class Instance {
   /** `undefined` while a leader serves this replica. */
   #leaderlessSince: number | undefined
   #firstServedAt: number | undefined
-  /** True if this process has found data in its directory, until it has had a leader for `TRIAL_MS`. */
+  /**
+   * True if this process has found data in its directory, until it has had a leader for `TRIAL_MS`.
+   */
   #hasRestarted = false
   /** Set while this instance is hidden. It stays hidden beyond this time while it sees a twin. */
   #hiddenUntil: number | undefined
-  /** The `Following` role in which the current standing (this instance's report about itself) was sent to the leader. */
+  /**
+   * The `Following` role in which the current standing (this instance's report about itself) was
+   * sent to the leader.
+   */
   #standingSentIn: Following<Txn> | undefined
   #dialled = ''
   /** Says what an operator can do, once the ensemble has had no leader for `OUTAGE_MS`. */
@@ -103,7 +115,10 @@ export class Instance {
     return this.#deadline
   }
 
-  /** Call it before the loaded replica starts. A database with txns first looks for a twin and for a revival. */
+  /**
+   * Call it before the loaded replica starts. A database with txns first looks for a twin and for a
+   * revival.
+   */
   onLoad(now: Instant, { zab }: LoadedReplica): void {
     const isNew = this.#startedAt === undefined && this.#options.isResident !== true
     if (isNew && zab.history.lastZxid > 0) this.#hiddenUntil = now.mono + SURVEY_MS
@@ -111,7 +126,10 @@ export class Instance {
     zab.isHeldBack = this.#hiddenUntil !== undefined
   }
 
-  /** The answer to a probe. A hidden instance gives none, so that nobody dials it in place of its twin. */
+  /**
+   * The answer to a probe. A hidden instance gives none, so that nobody dials it in place of its
+   * twin.
+   */
   shownDescriptorOf(loaded: LoadedReplica): NodeDescriptor | undefined {
     return this.#hiddenUntil === undefined ? this.descriptorOf(loaded) : undefined
   }
@@ -215,7 +233,8 @@ export class Instance {
     else this.#search(now, loaded, descriptors)
     const stored = votersIn(loaded.tree.get(CONFIG_PATH))
     const pace = this.#paceAt(now)
-    // A leader stores only the addresses of linked voters. A voter that has moved is dialled at the address in its newer descriptor.
+    // A leader stores only the addresses of linked voters. A voter that has moved is dialled at the
+    // address in its newer descriptor.
     const unlinked = this.#roster
       .descriptorsSince(this.#storedAt)
       .filter(({ id }) => !zab.links.of(id))
@@ -237,8 +256,8 @@ export class Instance {
   }
 
   /**
-   * Keeps this replica from standing for election while it is hidden, or while it sees that its ensemble was revived without it.
-   * Otherwise it could start a second, diverging history.
+   * Keeps this replica from standing for election while it is hidden, or while it sees that its
+   * ensemble was revived without it. Otherwise it could start a second, diverging history.
    */
   #holdBack(now: Instant, zab: ZabMember<Txn>, isServed: boolean): void {
     const { descriptors, isSurveyed } = this.#roster
@@ -371,7 +390,8 @@ export class Instance {
     const isSure = this.#roster.uncertainty(now.mono, STEADY_MS) === undefined
     if (!isSure && leadersIn(descriptors).length === 0) return
     zab.founders = []
-    // The epochs come from the clock, and may be newer than those of an ensemble that this instance could join.
+    // The epochs come from the clock, and may be newer than those of an ensemble that this instance
+    // could join.
     zab.history.setMeta({ registry: { asOf: 0, voters: [] }, acceptedEpoch: 0, currentEpoch: 0 })
     zab.renounceVote(`database ${now.wall}`, 'the founding has broken off')
     this.#leaderlessSince = now.mono
@@ -412,7 +432,8 @@ export class Instance {
     const isLost = this.#reviving.zab !== zab
     if (!isLost && !zab.journal.isDurable(this.#reviving.ticket)) return
     this.#reviving = undefined
-    // A former observer has its vote only now, so the election must start again with it as a candidate.
+    // A former observer has its vote only now, so the election must start again with it as a
+    // candidate.
     if (zab.role instanceof Looking) zab.look()
     this.#emit({ kind: 'revived', refusal: isLost ? 'its disk has failed' : undefined })
   }
@@ -433,7 +454,10 @@ export class Instance {
   }
 }
 
-/** The longest session timeout that the state shows, and at least the time that probing the others takes. */
+/**
+ * The longest session timeout that the state shows, and at least the time that probing the others
+ * takes.
+ */
 function leaseMsOf({ tree }: LoadedReplica): number {
   let leaseMs = OUTAGE_MS
   for (const { timeoutMs } of tree.sessions.values()) leaseMs = Math.max(leaseMs, timeoutMs)

@@ -1,10 +1,16 @@
-/** The graceful shutdown of an instance: how long it waits for a successor to take over its vote, and its warning if none came. */
+/**
+ * The graceful shutdown of an instance: how long it waits for a successor to take over its vote,
+ * and its warning if none came.
+ */
 import type { InstanceEffect, InstanceOptions } from './events.js'
 import type { Roster } from './roster.js'
 
 /** How long to wait for a fresh list of addresses, which may name a successor. */
 const LOOK_UP_MS = 500
-/** How long to wait for a listed successor to join. This is shorter than the default timeout of `drain`. */
+/**
+ * How long to wait for a listed successor to join. This is shorter than the default timeout of
+ * `drain`.
+ */
 const SUCCESSOR_MS = 5000
 
 export class Leave {
@@ -36,7 +42,10 @@ export class Leave {
     return this.#roster.hasNewcomer && waitedMs < SUCCESSOR_MS
   }
 
-  /** @param isLast  True if this instance has data, and knows of no remaining instance that has the data too. */
+  /**
+   * @param isLast True if this instance has data, and knows of no remaining instance that has the
+   *   data too.
+   */
   end(isLast: boolean): void {
     if (!this.hasBegun || this.#hasEnded) return
     this.#hasEnded = true

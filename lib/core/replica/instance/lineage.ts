@@ -1,6 +1,7 @@
 /**
- * The cluster id of a revived ensemble (revival.ts). It names the former ensemble and the survivor's history, so that a member which
- * comes late can tell whether the revived ensemble has all of its txns.
+ * The cluster id of a revived ensemble (revival.ts). It names the former ensemble and the
+ * survivor's history, so that a member which comes late can tell whether the revived ensemble has
+ * all of its txns.
  */
 import type { NodeDescriptor } from '../../protocol/descriptor.js'
 import { compareHistories } from '../../zab/election.js'
@@ -22,7 +23,10 @@ export function revivalOf(clusterId: string, former: string): Position | undefin
   return { clusterId: former, epoch: Number(epoch), zxid: Number(zxid) }
 }
 
-/** True if `clusterId` is a revival of the member's ensemble, and has all decided txns of that member. */
+/**
+ * True if `clusterId` is a revival of the member's ensemble, and has all decided txns of that
+ * member.
+ */
 export function continues(clusterId: string, member: Position): boolean {
   const survivor = revivalOf(clusterId, member.clusterId)
   return survivor !== undefined && comparePositions(member, survivor) <= 0

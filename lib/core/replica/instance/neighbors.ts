@@ -1,4 +1,7 @@
-/** Derives from the node descriptors of the other instances which peers an instance dials, and which warnings it emits. */
+/**
+ * Derives from the node descriptors of the other instances which peers an instance dials, and which
+ * warnings it emits.
+ */
 import type { NodeDescriptor } from '../../protocol/descriptor.js'
 import type { ListedVoter } from '../../protocol/voter-list.js'
 import { leadersIn } from './founding.js'
@@ -39,8 +42,8 @@ function electorsIn(own: NodeDescriptor, descriptors: readonly NodeDescriptor[])
 }
 
 /**
- * Returns the warning, if any, for a descriptor that has just arrived from the same service: a duplicate id, or a second ensemble.
- * Repetitions of a warning have the same `topic`.
+ * Returns the warning, if any, for a descriptor that has just arrived from the same service: a
+ * duplicate id, or a second ensemble. Repetitions of a warning have the same `topic`.
  */
 export function warningOf(
   own: NodeDescriptor,
@@ -68,8 +71,8 @@ export function warningOf(
 }
 
 /**
- * Returns a warning if this instance is empty and a listed instance has data under another service name, unless both names were set
- * explicitly.
+ * Returns a warning if this instance is empty and a listed instance has data under another service
+ * name, unless both names were set explicitly.
  */
 export function nameWarningOf(
   own: NodeDescriptor,

@@ -1,7 +1,7 @@
 /**
- * *Revival* (`vivarium revive`) recovers from the permanent loss of a majority: one surviving instance becomes the only voter, like
- * etcd's `--force-new-cluster`. This file decides whether a survivor may do that, and performs the change.
- * docs/internals/discovery.md has the rules.
+ * *Revival* (`vivarium revive`) recovers from the permanent loss of a majority: one surviving
+ * instance becomes the only voter, like etcd's `--force-new-cluster`. This file decides whether a
+ * survivor may do that, and performs the change. docs/internals/discovery.md has the rules.
  */
 import { EPOCH_MAX } from '../../protocol/zxid.js'
 import type { NodeDescriptor } from '../../protocol/descriptor.js'
@@ -10,7 +10,10 @@ import type { Ticket } from '../../zab/journal.js'
 import type { ZabMember } from '../../zab/member.js'
 import { comparePositions, revivalOf, revivedClusterId } from './lineage.js'
 
-/** One failed probe must not let a second survivor revive. So a reason against reviving holds this long after it was last seen. */
+/**
+ * One failed probe must not let a second survivor revive. So a reason against reviving holds this
+ * long after it was last seen.
+ */
 const OBJECTION_MS = 6000
 /** The lost voters may have held this many elections that no survivor has heard of. */
 const SKIPPED_EPOCHS = 100
@@ -18,7 +21,10 @@ const SKIPPED_EPOCHS = 100
 export class Revival {
   #objection: { readonly text: string; readonly at: number } | undefined
 
-  /** Records any reason against reviving that the descriptors of the others show. Call it while there is no leader. */
+  /**
+   * Records any reason against reviving that the descriptors of the others show. Call it while
+   * there is no leader.
+   */
   see(
     now: number,
     own: NodeDescriptor,
@@ -70,7 +76,10 @@ function objectionIn(
     : `the replica at ${best.address} has the newest state, so only its instance can`
 }
 
-/** Makes the member the only voter of a new ensemble with its whole log. It can lead once the ticket is durable. */
+/**
+ * Makes the member the only voter of a new ensemble with its whole log. It can lead once the ticket
+ * is durable.
+ */
 export function revive<T>(zab: ZabMember<T>, own: NodeDescriptor): Ticket {
   const { history, random } = zab
   const hex = [0, 0].map(() => random.uint32().toString(16).padStart(8, '0')).join('')

@@ -1,6 +1,7 @@
 /**
- * The addresses that an instance knows, each with the node descriptor that it last answered with. Schedules the *lookups*, which
- * fetch the list of addresses that `discover` names, and the *probes*, which ask one address for its descriptor.
+ * The addresses that an instance knows, each with the node descriptor that it last answered with.
+ * Schedules the *lookups*, which fetch the list of addresses that `discover` names, and the
+ * *probes*, which ask one address for its descriptor.
  */
 import { DESCRIPTOR_ADDRESSES_MAX } from '../../protocol/descriptor.js'
 import type { NodeDescriptor } from '../../protocol/descriptor.js'
@@ -19,7 +20,10 @@ interface Entry {
   failure: string | undefined
   /** The time at which the last probe began; -Infinity if one is wanted at once. */
   probedAt: number
-  /** The time of the last descriptor of this service, or of a later probe by its instance; -Infinity before the first. */
+  /**
+   * The time of the last descriptor of this service, or of a later probe by its instance; -Infinity
+   * before the first.
+   */
   answeredAt: number
   /** The start time of the last completed probe. */
   checkedAt: number
@@ -31,9 +35,15 @@ interface Entry {
 /** Limits the memory for a list or for descriptors that name ever more addresses. */
 const ADDRESSES_MAX = 1024
 const PENDING_MAX = 32
-/** A running instance answers a probe within this time. The address of a deleted container is silent. */
+/**
+ * A running instance answers a probe within this time. The address of a deleted container is
+ * silent.
+ */
 const PROMPT_MS = 300
-/** An unlisted address of the service is probed this long after its last answer. Its instance may be cut off, or restart. */
+/**
+ * An unlisted address of the service is probed this long after its last answer. Its instance may be
+ * cut off, or restart.
+ */
 export const MEMORY_MS = 30_000
 
 export class Roster {
@@ -68,7 +78,10 @@ export class Roster {
     return (this.#descriptors = [...byId.values()])
   }
 
-  /** The descriptors of the instances that have answered a probe, or have probed this instance, since `time`. */
+  /**
+   * The descriptors of the instances that have answered a probe, or have probed this instance,
+   * since `time`.
+   */
   descriptorsSince(time: number): NodeDescriptor[] {
     const fresh = [...this.#entries.values()].filter(({ answeredAt }) => answeredAt >= time)
     return this.descriptors.filter((descriptor) =>
@@ -76,7 +89,10 @@ export class Roster {
     )
   }
 
-  /** The addresses that this instance passes on in its own descriptor. Leaders and voters come first, because a newcomer needs them. */
+  /**
+   * The addresses that this instance passes on in its own descriptor. Leaders and voters come
+   * first, because a newcomer needs them.
+   */
   get known(): string[] {
     const rank = (descriptor: NodeDescriptor): number =>
       Number(descriptor.leader === descriptor.id) + Number(descriptor.voter)
@@ -93,8 +109,8 @@ export class Roster {
   }
 
   /**
-   * True if an empty instance is running, or an address has appeared in the list and has not answered yet. A fixed list never gains
-   * one.
+   * True if an empty instance is running, or an address has appeared in the list and has not
+   * answered yet. A fixed list never gains one.
    */
   get hasNewcomer(): boolean {
     const isAnnounced = [...this.#listed].some(
@@ -104,8 +120,9 @@ export class Roster {
   }
 
   /**
-   * True if the instance `id` seems to be gone from `address`: a probe that started at or after `since` did not find it, or no such
-   * probe has completed within `PROMPT_MS`. Schedules a probe if none is in flight.
+   * True if the instance `id` seems to be gone from `address`: a probe that started at or after
+   * `since` did not find it, or no such probe has completed within `PROMPT_MS`. Schedules a probe
+   * if none is in flight.
    */
   misses(id: number, address: string, since: number, now: number): boolean {
     const entry = this.#add(address)
@@ -132,8 +149,9 @@ export class Roster {
   }
 
   /**
-   * Returns what to wait for before this instance can be sure that no listed instance has data unnoticed: a successful lookup, an
-   * answer from every listed address, or a list that is unchanged for `steadyMs`. `undefined` if nothing is missing.
+   * Returns what to wait for before this instance can be sure that no listed instance has data
+   * unnoticed: a successful lookup, an answer from every listed address, or a list that is
+   * unchanged for `steadyMs`. `undefined` if nothing is missing.
    */
   uncertainty(now: number, steadyMs: number): string | undefined {
     if (this.#failure !== undefined) return `the list of instances (${this.#failure})`
@@ -216,7 +234,10 @@ export class Roster {
     return Math.min(lookUpAt, this.#roundAt + pace.roundMs)
   }
 
-  /** Addresses are forgotten only here. Otherwise two services that probe each other back would never stop. */
+  /**
+   * Addresses are forgotten only here. Otherwise two services that probe each other back would
+   * never stop.
+   */
   #beginRound(now: number, stored: readonly string[]): void {
     this.#roundAt = now
     for (const [address, { descriptor, isPending, probedAt, answeredAt }] of this.#entries) {

@@ -1,7 +1,8 @@
 /**
- * Maintains the voters of an ensemble that uses `discover`; only the established leader runs it. Each learner reports its *standing*
- * (zone, start time, whether it is shutting down). The leader changes the voters as `planChange` says, deletes the records of
- * members that are gone, and tells each learner its *verdict*: whether it is ready (settled), and whether it may exit (released).
+ * Maintains the voters of an ensemble that uses `discover`; only the established leader runs it.
+ * Each learner reports its *standing* (zone, start time, whether it is shutting down). The leader
+ * changes the voters as `planChange` says, deletes the records of members that are gone, and tells
+ * each learner its *verdict*: whether it is ready (settled), and whether it may exit (released).
  * The object is dropped when the leadership ends.
  */
 import { INSTANCE_ID_MIN } from '../../protocol/descriptor.js'
@@ -58,7 +59,9 @@ export class VoteKeeper {
     this.#arrivals = new Arrivals(now)
   }
 
-  /** True while `advance` should be called in every step. Otherwise a call at each ping is enough. */
+  /**
+   * True while `advance` should be called in every step. Otherwise a call at each ping is enough.
+   */
   get isBusy(): boolean {
     return this.#isBusy || this.#parts.zab.links.count !== this.#linkCount
   }
@@ -77,7 +80,10 @@ export class VoteKeeper {
     if (learner !== undefined) this.#settled.add(learner)
   }
 
-  /** Sends the verdicts that have changed, and requests the next change of the voters. Returns the verdict for the leader itself. */
+  /**
+   * Sends the verdicts that have changed, and requests the next change of the voters. Returns the
+   * verdict for the leader itself.
+   */
   advance(now: number, tree: Tree, own: Standing, isSettled: boolean): Verdict {
     const { zab, leading, proposer, options, emit } = this.#parts
     this.#arrivals.add(now, leading, own, true)
@@ -129,7 +135,8 @@ export class VoteKeeper {
       if (!isPresent) missingSince.set(id, this.#missingSince.get(id) ?? now)
       const missingMs = now - (missingSince.get(id) ?? now)
       if (standing?.isLeaving ?? (learner === undefined && this.#leavers.has(id))) leavers.add(id)
-      // A learner may want a vote until it has said otherwise. So may a member that is about to follow again.
+      // A learner may want a vote until it has said otherwise. So may a member that is about to
+      // follow again.
       const mayReturn = !leavers.has(id) && missingMs < (isListed ? GONE_MS : MISSING_MS)
       const isExpected = learner !== undefined || mayReturn
       const wantsVote = standing ? !standing.isLeaving && standing.mainId === id : isExpected
@@ -148,8 +155,8 @@ export class VoteKeeper {
   }
 
   /**
-   * True if the voter's process seems to have exited: it has no link, answers no probe, and no other process of its directory is
-   * there to adopt its slot. A false positive only moves a vote.
+   * True if the voter's process seems to have exited: it has no link, answers no probe, and no
+   * other process of its directory is there to adopt its slot. A false positive only moves a vote.
    */
   #hasEnded(now: number, id: number, tree: Tree, missingSince: number | undefined): boolean {
     const { zab, leading, roster } = this.#parts
@@ -168,7 +175,8 @@ export class VoteKeeper {
     const byId = new Map(members.map((member) => [member.id, member]))
     const staying = members.filter((each) => each.isListed && each.isPresent && each.wantsVote)
     const isFull = staying.length >= this.#parts.options.size
-    // Without a spare (an observer that could take the vote), waiting for a voter that is gone would gain nothing.
+    // Without a spare (an observer that could take the vote), waiting for a voter that is gone
+    // would gain nothing.
     const isImproving = members.some(
       ({ isListed, isPresent, wantsVote, isOnTrial }) =>
         wantsVote && isListed !== isPresent && (isListed || !isOnTrial),
@@ -184,7 +192,8 @@ export class VoteKeeper {
       members.filter(({ wantsVote }) => wantsVote).length > this.#parts.options.size
     return (id, { mainId, isLeaving }) => {
       const main = byId.get(mainId)
-      // A voter whose machine has vanished seems present for some seconds. So each voter must have answered since this member arrived.
+      // A voter whose machine has vanished seems present for some seconds. So each voter must have
+      // answered since this member arrived.
       const isProved = isDecided && isFinal && heardAt >= (arrivals.get(id)?.at ?? -Infinity)
       const isSafe =
         main?.isListed === true
@@ -201,8 +210,8 @@ export class VoteKeeper {
   }
 
   /**
-   * Returns a change that stores the voters' current addresses if the stored ones are stale, or else one that deletes the record of
-   * a member that is gone.
+   * Returns a change that stores the voters' current addresses if the stored ones are stale, or
+   * else one that deletes the record of a member that is gone.
    */
   #cleanupChange(members: readonly MemberInfo[], tree: Tree): PlannedChange | undefined {
     const { zab, proposer } = this.#parts
@@ -225,20 +234,22 @@ export class VoteKeeper {
     const { id: self } = zab.options
     if ('remove' in planned && !this.#isAnsweredWithout(planned.remove)) return
     const isOwnRemoval = 'remove' in planned && planned.remove === self
-    // An observer dials only the voters of its log. So it must learn of the successor from this leader.
+    // An observer dials only the voters of its log. So it must learn of the successor from this
+    // leader.
     const { changedAt } = zab.history.registry
     const isUntold = (each: Learner): boolean =>
       isCaughtUp(zab, each) && each.commitSent < changedAt
     if (isOwnRemoval && leading.learners.some(isUntold)) return
-    // A leader hands over only after its epoch has decided a txn. Adding itself again produces such a txn, and changes nothing.
+    // A leader hands over only after its epoch has decided a txn. Adding itself again produces such
+    // a txn, and changes nothing.
     const isEarly = epochOf(zab.history.committed) < leading.epoch
     const change = isOwnRemoval && isEarly ? { add: self } : planned
     proposer.change({ ...change, addressOf: (id) => this.#addressOf(id, tree) })
   }
 
   /**
-   * A voter that has vanished seems present for some seconds. So a removal waits until a majority of the remaining voters has
-   * answered since a member last began to leave.
+   * A voter that has vanished seems present for some seconds. So a removal waits until a majority
+   * of the remaining voters has answered since a member last began to leave.
    */
   #isAnsweredWithout(removed: number): boolean {
     const { voterIds, links, options } = this.#parts.zab

@@ -1,6 +1,7 @@
 /**
- * Chooses the next change of the voters in an ensemble that uses `discover`. A *spare* is a caught-up observer that could become a
- * voter. docs/internals/discovery.md lists the rules in the same order.
+ * Chooses the next change of the voters in an ensemble that uses `discover`. A *spare* is a
+ * caught-up observer that could become a voter. docs/internals/discovery.md lists the rules in the
+ * same order.
  */
 import { majorityOf } from '../../zab/election.js'
 
@@ -9,9 +10,15 @@ export interface MemberInfo {
   readonly id: number
   /** True if the member is in the list of voters. */
   readonly isListed: boolean
-  /** True if the member's database has the right to vote. A new voter gets that right before it is listed. */
+  /**
+   * True if the member's database has the right to vote. A new voter gets that right before it is
+   * listed.
+   */
   readonly hasVote: boolean
-  /** True if the member follows, has caught up, and has reported its standing. A listed member must also have its vote. */
+  /**
+   * True if the member follows, has caught up, and has reported its standing. A listed member must
+   * also have its vote.
+   */
   readonly isPresent: boolean
   /** How long the member has not been present; 0 while it is present. */
   readonly missingMs: number
@@ -116,7 +123,8 @@ function isHarmless(spare: MemberInfo, voters: readonly MemberInfo[], size: numb
 /**
  * Moves a vote away from an unstable voter, or to a zone with fewer voters.
  *
- * @param voters  All are present and want their vote. They are sorted so that the first is the first to lose its vote.
+ * @param voters All are present and want their vote. They are sorted so that the first is the first
+ *   to lose its vote.
  */
 function improvementOf(
   voters: readonly MemberInfo[],
@@ -129,7 +137,8 @@ function improvementOf(
     const isUneven = votersInZone(spare) + 1 < votersInZone(worst)
     if (isUneven || (isUnstable(worst) && !spare.hasRestarted)) return { add: spare.id }
   }
-  // The platform deletes an unstable voter when its successor is ready. An even number of voters may not tolerate that loss.
+  // The platform deletes an unstable voter when its successor is ready. An even number of voters
+  // may not tolerate that loss.
   const hasSuccessor = voters.some(({ hasRestarted, isSettled, isOnTrial }) => {
     return !hasRestarted && !isSettled && (voters.length > 2 || !isOnTrial)
   })

@@ -1,8 +1,9 @@
 /**
  * Decides when a leader deletes which of its empty containers and expired TTL znodes.
  *
- * One batch of deletions is undecided at a time, so other writes wait behind few of them. In addition, each new container or TTL
- * znode allows one more deletion. So the deletions keep pace with any rate of creations.
+ * One batch of deletions is undecided at a time, so other writes wait behind few of them. In
+ * addition, each new container or TTL znode allows one more deletion. So the deletions keep pace
+ * with any rate of creations.
  *
  * Containers share a txn, because locks with a key in their path leave one behind for each use.
  */

@@ -1,7 +1,8 @@
 /**
- * Watches for the death of processes that own sessions but have no link to the leader. A closed link does not prove a
- * death, because the network may be broken. Only the host (see effect.ts) can see whether a process has ended, and
- * only on its own machine. In other cases the sessions end by their timeout.
+ * Watches for the death of processes that own sessions but have no link to the leader. A closed
+ * link does not prove a death, because the network may be broken. Only the host (see effect.ts) can
+ * see whether a process has ended, and only on its own machine. In other cases the sessions end by
+ * their timeout.
  */
 import type { ProcessIdentity } from '../../protocol/member.js'
 import type { Links } from '../../zab/links.js'
@@ -27,8 +28,8 @@ export class DeathWatch {
     for (const owner of owners) {
       const { replica, incarnationKey } = owner
       if (replica === this.#self || this.#watched.get(replica) === incarnationKey) continue
-      // A replica with a link has been started again or never died. If it was started again, its registration ends the
-      // sessions of its previous process.
+      // A replica with a link has been started again or never died. If it was started again, its
+      // registration ends the sessions of its previous process.
       if (links.of(replica) !== undefined) continue
       this.#watched.set(replica, incarnationKey)
       effects.push({ kind: 'watchProcess', ...owner })

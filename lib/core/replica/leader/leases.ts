@@ -1,21 +1,27 @@
 /**
- * The leader's record of the sessions' leases: when each expires, and which heartbeats a quorum has confirmed.
+ * The leader's record of the sessions' leases: when each expires, and which heartbeats a quorum has
+ * confirmed.
  *
- * A heartbeat is confirmed once a quorum of voters has answered a ping that was sent after the heartbeat arrived. So a
- * leader that was paused or replaced confirms nothing. A new leader gives every session its full timeout when it is
- * established. So it cannot expire a session whose owner still relies on its lease (promise P8).
+ * A heartbeat is confirmed once a quorum of voters has answered a ping that was sent after the
+ * heartbeat arrived. So a leader that was paused or replaced confirms nothing. A new leader gives
+ * every session its full timeout when it is established. So it cannot expire a session whose owner
+ * still relies on its lease (promise P8).
  */
 import { assert } from '../../base/assert.js'
 import type { SessionId } from '../../protocol/request.js'
 import type { LinkNumber } from '../../zab/links.js'
 
-/** The origin of a heartbeat report, which also gets the confirmation: a link, or this replica's own Views. */
+/**
+ * The origin of a heartbeat report, which also gets the confirmation: a link, or this replica's own
+ * Views.
+ */
 export type ReportSource = LinkNumber | 'self'
 
 interface Lease {
   readonly timeoutMs: number
   /**
-   * Monotonic ms of the last report or other sign of life. The session expires when its timeout has passed since then.
+   * Monotonic ms of the last report or other sign of life. The session expires when its timeout has
+   * passed since then.
    */
   since: number
   /** True if the txn that closes the session is waiting or proposed. */
@@ -52,7 +58,10 @@ export class Leases {
     this.#leases.set(session, { timeoutMs, since: now, isClosing: false, isConfirmed: false })
   }
 
-  /** Restarts the session's timeout after a sign of life other than a heartbeat, such as an attach request. */
+  /**
+   * Restarts the session's timeout after a sign of life other than a heartbeat, such as an attach
+   * request.
+   */
   touch(now: number, session: SessionId): void {
     const lease = this.#leases.get(session)
     if (lease !== undefined && !lease.isClosing) lease.since = Math.max(lease.since, now)
@@ -71,7 +80,8 @@ export class Leases {
     pings: number,
   ): void {
     const lease = this.#leases.get(session)
-    // The session has ended while the heartbeat was on its way, or is not committed here yet (`Proposer.report`).
+    // The session has ended while the heartbeat was on its way, or is not committed here yet
+    // (`Proposer.report`).
     if (lease === undefined || lease.isClosing) return
     lease.since = Math.max(lease.since, now)
     this.#reports.push({ session, heartbeat, source, ping: pings + 1 })
@@ -85,8 +95,9 @@ export class Leases {
   }
 
   /**
-   * True if the session's next heartbeat should be confirmed at once. Either this leader has confirmed no heartbeat of
-   * the session yet, or the session was silent for more than half of its timeout.
+   * True if the session's next heartbeat should be confirmed at once. Either this leader has
+   * confirmed no heartbeat of the session yet, or the session was silent for more than half of its
+   * timeout.
    */
   isAwaited(now: number, session: SessionId): boolean {
     const lease = this.#leases.get(session)
@@ -94,7 +105,10 @@ export class Leases {
     return !lease.isConfirmed || now - lease.since > lease.timeoutMs / 2
   }
 
-  /** Called when a quorum has answered that ping. Confirms the reports that arrived before the ping was sent. */
+  /**
+   * Called when a quorum has answered that ping. Confirms the reports that arrived before the ping
+   * was sent.
+   */
   confirm(ping: number): Confirmation[] {
     let count = 0
     while (count < this.#reports.length && (this.#reports[count]?.ping ?? Infinity) <= ping)
@@ -111,7 +125,10 @@ export class Leases {
     return [...bySource].map(([source, sessions]) => ({ source, sessions }))
   }
 
-  /** Extends all leases by the time for which this replica did not run, and so could receive no reports. */
+  /**
+   * Extends all leases by the time for which this replica did not run, and so could receive no
+   * reports.
+   */
   extend(delayMs: number): void {
     for (const lease of this.#leases.values()) lease.since += delayMs
   }
@@ -145,8 +162,8 @@ export class Leases {
   }
 
   /**
-   * Marks a session that the leader closes for another reason than its timeout. False if it has ended or is closing
-   * already.
+   * Marks a session that the leader closes for another reason than its timeout. False if it has
+   * ended or is closing already.
    */
   markClosing(session: SessionId): boolean {
     const lease = this.#leases.get(session)

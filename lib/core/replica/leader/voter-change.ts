@@ -1,8 +1,10 @@
 /**
- * Decides whether the voters may change now. docs/internals/members.md has the rules and their reasons.
+ * Decides whether the voters may change now. docs/internals/members.md has the rules and their
+ * reasons.
  *
- * The checks run in the same order as in ZooKeeper. The first request to add a voter is refused, but grants the new
- * voter's database the right to vote. A repeated request can succeed once that grant is on the new voter's disk.
+ * The checks run in the same order as in ZooKeeper. The first request to add a voter is refused,
+ * but grants the new voter's database the right to vote. A repeated request can succeed once that
+ * grant is on the new voter's disk.
  */
 import { GUESTS_MAX } from '../../base/limits.js'
 import { PERMS } from '../../protocol/acl.js'
@@ -33,7 +35,9 @@ import type { ReplicaOptions } from '../options.js'
 export type ChangeDecision =
   | { readonly kind: 'refuse'; readonly code: ChangeRefusal; readonly grant?: Member | undefined }
   | { readonly kind: 'propose'; readonly txn: ReconfigureTxn }
-  /** This leader is to be removed. Nothing may be proposed until another voter has its whole log. */
+  /**
+   * This leader is to be removed. Nothing may be proposed until another voter has its whole log.
+   */
   | { readonly kind: 'wait' }
   /** This leader is to be removed, and another voter can lead. */
   | { readonly kind: 'handOver' }
@@ -124,8 +128,9 @@ export class VoterChanges {
   }
 
   /**
-   * False if the change does not fit the kind of ensemble. Voters that share a directory have the ids 1 to n and no
-   * addresses: only n + 1 can be added, and only n removed. In other ensembles a new voter needs an address.
+   * False if the change does not fit the kind of ensemble. Voters that share a directory have the
+   * ids 1 to n and no addresses: only n + 1 can be added, and only n removed. In other ensembles a
+   * new voter needs an address.
    */
   #isPossible({ add, remove }: VoterChange): boolean {
     const { areVotersSlots = false } = this.#options
@@ -135,8 +140,8 @@ export class VoterChanges {
   }
 
   /**
-   * The learner that is to become a voter, if it is in sync. The address is compared too, because a member that uses
-   * the same id from another address must not get the vote.
+   * The learner that is to become a voter, if it is in sync. The address is compared too, because a
+   * member that uses the same id from another address must not get the vote.
    */
   #inSync({ id, address }: ListedVoter): Learner | undefined {
     return this.#leading.learners.find((each) => {
@@ -146,9 +151,10 @@ export class VoterChanges {
   }
 
   /**
-   * True if the member is running and advertises an address other than the requested one. Its links would stay up, so the mistake
-   * would show only at the next start. A member that is not running can get any address. So can every member without
-   * `strictAddresses`, because a new address may be announced before the member moves there.
+   * True if the member is running and advertises an address other than the requested one. Its links
+   * would stay up, so the mistake would show only at the next start. A member that is not running
+   * can get any address. So can every member without `strictAddresses`, because a new address may
+   * be announced before the member moves there.
    */
   #isMistyped({ id, address }: ListedVoter, isNew: boolean, list: readonly ListedVoter[]): boolean {
     if (this.#options.strictAddresses !== true) return false
@@ -161,8 +167,9 @@ export class VoterChanges {
   }
 
   /**
-   * Refuses the request, and asks for a txn that grants the new voter its vote, unless such a txn is already in flight. A learner
-   * that skipped the granting txn by loading a snapshot needs a new grant.
+   * Refuses the request, and asks for a txn that grants the new voter its vote, unless such a txn
+   * is already in flight. A learner that skipped the granting txn by loading a snapshot needs a new
+   * grant.
    */
   #grant({ id, acked, link: { member } }: Learner): ChangeDecision {
     const { registry } = this.#zab.history
@@ -172,9 +179,9 @@ export class VoterChanges {
   }
 
   /**
-   * Decides a request to remove this leader. The leader hands over only after its epoch has decided a txn, or two
-   * voters that each ask for their own removal would hand over to each other forever. Until then it refuses. The
-   * refusal is itself a txn, so a repeated request passes this check.
+   * Decides a request to remove this leader. The leader hands over only after its epoch has decided
+   * a txn, or two voters that each ask for their own removal would hand over to each other forever.
+   * Until then it refuses. The refusal is itself a txn, so a repeated request passes this check.
    */
   #ownRemoval(ids: readonly number[]): ChangeDecision {
     const isNewEpoch = epochOf(this.#zab.history.committed) < this.#leading.epoch
@@ -182,7 +189,9 @@ export class VoterChanges {
     return { kind: this.#hasSuccessor(ids) ? 'handOver' : 'wait' }
   }
 
-  /** True if the whole log is decided, and another voter in `ids` has the whole log and so can lead. */
+  /**
+   * True if the whole log is decided, and another voter in `ids` has the whole log and so can lead.
+   */
   #hasSuccessor(ids: readonly number[]): boolean {
     const { history } = this.#zab
     if (history.committed < history.lastZxid) return false
@@ -191,7 +200,10 @@ export class VoterChanges {
     })
   }
 
-  /** The lines of the voters `ids` and of the observers after a change; `undefined` if there are too many observers. */
+  /**
+   * The lines of the voters `ids` and of the observers after a change; `undefined` if there are too
+   * many observers.
+   */
   #listOf(
     ids: readonly number[],
     known: readonly ListedServer[],
@@ -211,7 +223,8 @@ export class VoterChanges {
     const { areVotersSlots, addresses, servers } = this.#options
     if (areVotersSlots === true) return { id, address: '' }
     const listed = known.find((each) => each.id === id)
-    // The stored list has no addresses if the ensemble used to run in a shared directory. The options supply them.
+    // The stored list has no addresses if the ensemble used to run in a shared directory. The
+    // options supply them.
     const address = listed?.address || (addresses?.get(id) ?? '')
     // Curator connects only to the servers whose address for clients is listed.
     const configured = servers?.find((each) => each.id === id && each.address === address)
@@ -220,8 +233,8 @@ export class VoterChanges {
 }
 
 /**
- * True if the learner lags by at most one send window (`windowBytes`). A voter that lags more may need seconds to
- * catch up, and every write could have to wait for it.
+ * True if the learner lags by at most one send window (`windowBytes`). A voter that lags more may
+ * need seconds to catch up, and every write could have to wait for it.
  */
 export function isCaughtUp(
   { history, options }: ZabMember<Txn>,
@@ -231,7 +244,10 @@ export function isCaughtUp(
   return history.bytesBetween(acked, history.lastZxid) <= options.windowBytes
 }
 
-/** For the voters, listing an observer is the removal of its id. That changes nothing unless it is a voter. */
+/**
+ * For the voters, listing an observer is the removal of its id. That changes nothing unless it is a
+ * voter.
+ */
 function voterChangeOf(body: ReconfigureOperation): VoterChange {
   const { add, remove } = body
   return add?.isObserver === true && remove === undefined ? { remove: add.id } : body
@@ -241,7 +257,10 @@ function refusal(code: ChangeRefusal): ChangeDecision {
   return { kind: 'refuse', code }
 }
 
-/** The voter ids after the change; `undefined` unless the request is exactly one valid addition or removal. */
+/**
+ * The voter ids after the change; `undefined` unless the request is exactly one valid addition or
+ * removal.
+ */
 function changed(
   voterIds: readonly number[],
   add: number | undefined,

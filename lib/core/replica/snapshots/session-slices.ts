@@ -1,8 +1,8 @@
 /**
  * Cuts the sessions of a snapshot into slices that fit a message, and joins them again.
  *
- * One session may keep thousands of outcomes, each of a multi with a thousand results. It is then sent as several
- * consecutive records, each with some of the outcomes.
+ * One session may keep thousands of outcomes, each of a multi with a thousand results. It is then
+ * sent as several consecutive records, each with some of the outcomes.
  */
 import { assert } from '../../base/assert.js'
 import { SNAPSHOT_SLICE_BYTES } from '../../base/limits.js'
@@ -32,7 +32,9 @@ export function sliceSessions(sessions: readonly SessionRecord[]): SessionRecord
   return slices
 }
 
-/** Appends the records in `slice` to `sessions`, and merges consecutive records of the same session. */
+/**
+ * Appends the records in `slice` to `sessions`, and merges consecutive records of the same session.
+ */
 export function joinSessions(sessions: SessionRecord[], slice: readonly SessionRecord[]): void {
   for (const record of slice) {
     const last = sessions.at(-1)
@@ -48,7 +50,10 @@ export function joinSessions(sessions: SessionRecord[], slice: readonly SessionR
   }
 }
 
-/** Splits a session's stored request outcomes into parts. Returns at least one part, which may be empty. */
+/**
+ * Splits a session's stored request outcomes into parts. Returns at least one part, which may be
+ * empty.
+ */
 function sliceOutcomes(outcomes: readonly KeptOutcome[]): KeptOutcome[][] {
   const parts: KeptOutcome[][] = [[]]
   let bytes = 0

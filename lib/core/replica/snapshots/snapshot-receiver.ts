@@ -1,7 +1,8 @@
 /**
- * Learner: receives a snapshot from the leader. It writes the slices to disk under a new snapshot number, which
- * recovery ignores until the snapshot is complete. One transaction then makes the snapshot the state, and also stores
- * the epoch and the log after it. So neither memory nor disk ever has half a snapshot (ZOOKEEPER-3642, -2872).
+ * Learner: receives a snapshot from the leader. It writes the slices to disk under a new snapshot
+ * number, which recovery ignores until the snapshot is complete. One transaction then makes the
+ * snapshot the state, and also stores the epoch and the log after it. So neither memory nor disk
+ * ever has half a snapshot (ZOOKEEPER-3642, -2872).
  */
 import { InvariantError, assert } from '../../base/assert.js'
 import type { Zxid } from '../../protocol/zxid.js'
@@ -99,8 +100,8 @@ export class SnapshotReceiver {
 }
 
 /**
- * Runs `load`, and returns false if the rows are invalid or give a wrong digest. Then the sender is wrong. This
- * replica's own state is not affected, so the error is not rethrown.
+ * Runs `load`, and returns false if the rows are invalid or give a wrong digest. Then the sender is
+ * wrong. This replica's own state is not affected, so the error is not rethrown.
  */
 function isSound(load: () => void): boolean {
   try {

@@ -1,4 +1,7 @@
-/** Leader: sends one snapshot to one learner, a few slices ahead of those that the learner has on disk. */
+/**
+ * Leader: sends one snapshot to one learner, a few slices ahead of those that the learner has on
+ * disk.
+ */
 import { assert } from '../../base/assert.js'
 import type { Zxid } from '../../protocol/zxid.js'
 import type { Tree } from '../../tree/tree.js'
@@ -15,7 +18,9 @@ export class SnapshotSender {
   readonly #tree: Tree
   readonly #walk: Walk
   readonly #sliceBytes: number
-  /** The state other than znodes. It is set, together with `#sessions`, once all znodes are sent. */
+  /**
+   * The state other than znodes. It is set, together with `#sessions`, once all znodes are sent.
+   */
   #tail: SnapshotTail | undefined
   #sessions: SessionRecord[][] = []
   #sent = 0
@@ -35,7 +40,9 @@ export class SnapshotSender {
     return this.#ended
   }
 
-  /** Ignores the ack of a slice that was not sent, because a faulty peer must not stop the leader. */
+  /**
+   * Ignores the ack of a slice that was not sent, because a faulty peer must not stop the leader.
+   */
   ack(slice: number): void {
     if (slice < this.#sent) this.#acked = Math.max(this.#acked, slice + 1)
   }

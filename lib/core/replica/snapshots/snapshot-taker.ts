@@ -1,14 +1,14 @@
 /**
- * Takes this replica's own snapshots: fuzzy, in slices, while txns go on. Each slice is written before the next one is
- * read from the tree.
+ * Takes this replica's own snapshots: fuzzy, in slices, while txns go on. Each slice is written
+ * before the next one is read from the tree.
  *
- * A snapshot is taken when the log has grown by a number of bytes (or, for a large tree, by a share of its size). A
- * random part of that number differs between replicas, so that they do not all take snapshots at the same time. The
- * tree contains only committed txns, so a snapshot does too (a snapshot of uncommitted state made ZooKeeper 3.8.0
- * diverge permanently).
+ * A snapshot is taken when the log has grown by a number of bytes (or, for a large tree, by a share
+ * of its size). A random part of that number differs between replicas, so that they do not all take
+ * snapshots at the same time. The tree contains only committed txns, so a snapshot does too (a
+ * snapshot of uncommitted state made ZooKeeper 3.8.0 diverge permanently).
  *
- * A snapshot is also taken when a burst of writes is over, so that its log does not stay in memory, and
- * so that deleted data does not stay on the disk.
+ * A snapshot is also taken when a burst of writes is over, so that its log does not stay in memory,
+ * and so that deleted data does not stay on the disk.
  */
 import { assert } from '../../base/assert.js'
 import { LOG_BYTES_BEFORE_SNAPSHOT_MAX, LOG_BYTES_RETAINED } from '../../base/limits.js'
@@ -25,19 +25,27 @@ import type { Write } from '../effect.js'
 import type { ReplicaBounds } from '../options.js'
 
 /**
- * For a large tree, a snapshot is taken only when the log has grown to this share of the tree's size, or to
- * `LOG_BYTES_BEFORE_SNAPSHOT_MAX` if that is less.
+ * For a large tree, a snapshot is taken only when the log has grown to this share of the tree's
+ * size, or to `LOG_BYTES_BEFORE_SNAPSHOT_MAX` if that is less.
  */
 const TREE_SHARE = 0.5
 /** A burst is over when the log has grown by less than `QUIET_BYTES` in this time. */
 const QUIET_MS = 1000
 const QUIET_BYTES = 64 * 1024
-/** After a burst, a snapshot must free at least this many bytes of log, and this share of the tree's size. */
+/**
+ * After a burst, a snapshot must free at least this many bytes of log, and this share of the tree's
+ * size.
+ */
 const FREED_BYTES_MIN = LOG_BYTES_RETAINED
 const FREED_TREE_SHARE = 0.1
-/** A snapshot is also worthwhile once the tree has lost half of its size, and at least this much. */
+/**
+ * A snapshot is also worthwhile once the tree has lost half of its size, and at least this much.
+ */
 const DELETED_BYTES_MIN = 2 * LOG_BYTES_RETAINED
-/** After a warm start, a snapshot waits this long, so that it does not delay the election and the waiting writes. */
+/**
+ * After a warm start, a snapshot waits this long, so that it does not delay the election and the
+ * waiting writes.
+ */
 const WARM_START_MS = 1000
 
 interface Running {
@@ -118,7 +126,8 @@ export class SnapshotTaker {
         this.#isAfterBurst(nowMs, tree, history, sent))
     if (begins) this.#begin(tree)
     const running = this.#running
-    // Between snapshots, trims the log entries that learners or Views still needed when the last snapshot ended.
+    // Between snapshots, trims the log entries that learners or Views still needed when the last
+    // snapshot ended.
     if (running === undefined) return this.#trim(history, Math.min(this.#lastStart, pinned))
     if (!this.#journal.isDurable(running.ticket)) return
     assert(running.tree === tree, 'the tree must not be replaced while a snapshot is taken')
@@ -149,8 +158,8 @@ export class SnapshotTaker {
   }
 
   /**
-   * True if the last snapshot is older than the log in memory, as after a warm start. The size of the log on disk is unknown
-   * then, and it could grow without limit from one handover to the next.
+   * True if the last snapshot is older than the log in memory, as after a warm start. The size of
+   * the log on disk is unknown then, and it could grow without limit from one handover to the next.
    */
   #isAfterWarmStart(nowMs: number, history: History<Txn>): boolean {
     this.#startedAt ??= nowMs
@@ -163,10 +172,12 @@ export class SnapshotTaker {
     const { base, committed } = history
     this.#mark = { ms: nowMs, zxid: committed }
     if (history.bytesBetween(zxid, committed) >= QUIET_BYTES) return false
-    // The burst is not over for a blocked View. If the View got a snapshot instead of the txns, its watches would miss changes.
+    // The burst is not over for a blocked View. If the View got a snapshot instead of the txns, its
+    // watches would miss changes.
     if (history.bytesBetween(sent, committed) >= QUIET_BYTES) return false
     if (this.#peakBytes - tree.bytes > Math.max(DELETED_BYTES_MIN, tree.bytes)) return true
-    // A log that a learner or a View pins stays long after a snapshot. A further snapshot would not shorten it.
+    // A log that a learner or a View pins stays long after a snapshot. A further snapshot would not
+    // shorten it.
     if (history.bytesBetween(this.#lastStart, committed) < QUIET_BYTES) return false
     const freedBytes = history.bytesBetween(base, committed) - this.#bounds.logBytesRetained
     return freedBytes > Math.max(FREED_BYTES_MIN, tree.bytes * FREED_TREE_SHARE)
@@ -180,8 +191,8 @@ export class SnapshotTaker {
   }
 
   /**
-   * Completes the snapshot, and trims the log. Some entries before the snapshot are kept, for members that were away
-   * for a short time.
+   * Completes the snapshot, and trims the log. Some entries before the snapshot are kept, for
+   * members that were away for a short time.
    */
   #complete(number: number, tail: SnapshotTail, history: History<Txn>, pinned: Zxid): void {
     const { start } = tail
@@ -196,7 +207,10 @@ export class SnapshotTaker {
     this.#trim(history, Math.min(start, pinned))
   }
 
-  /** Trims the log, but keeps `logBytesRetained` before `newest`. Waits until there is more than twice as much. */
+  /**
+   * Trims the log, but keeps `logBytesRetained` before `newest`. Waits until there is more than
+   * twice as much.
+   */
   #trim(history: History<Txn>, newest: Zxid): void {
     const retained = this.#bounds.logBytesRetained
     if (newest <= history.base || history.bytesBetween(history.base, newest) <= 2 * retained) return
@@ -206,7 +220,10 @@ export class SnapshotTaker {
     this.#journal.write({ kind: 'trim', upTo })
   }
 
-  /** The newest zxid up to which the log can be trimmed so that `logBytesRetained` bytes remain before `newest`. */
+  /**
+   * The newest zxid up to which the log can be trimmed so that `logBytesRetained` bytes remain
+   * before `newest`.
+   */
   #trimPoint(history: History<Txn>, newest: Zxid): Zxid {
     const retained = this.#bounds.logBytesRetained
     let low = history.indexAfter(history.base)

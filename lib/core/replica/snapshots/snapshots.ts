@@ -1,6 +1,6 @@
 /**
- * All snapshots of one replica and their durations: those that it takes of its own state, those that it sends as a
- * leader, and the one that it may be receiving.
+ * All snapshots of one replica and their durations: those that it takes of its own state, those
+ * that it sends as a leader, and the one that it may be receiving.
  */
 import { assert } from '../../base/assert.js'
 import { LOG_BYTES_PINNED_MAX } from '../../base/limits.js'
@@ -153,7 +153,10 @@ export class Snapshots {
     for (const ack of receiver.onPersisted()) this.#send(receiver.link, ack)
   }
 
-  /** Drops a running snapshot of this replica's own state, because that state is about to be replaced. */
+  /**
+   * Drops a running snapshot of this replica's own state, because that state is about to be
+   * replaced.
+   */
   abandonOwn(): void {
     this.#taker.abandon(this.#zab.history.committed)
     this.#takingSince = undefined
@@ -177,8 +180,9 @@ export class Snapshots {
   }
 
   /**
-   * The log after this zxid must be kept for learners that are being sent a snapshot. A learner that would pin more
-   * than `LOG_BYTES_PINNED_MAX` is ignored, so that it cannot block trimming. It may have to start again.
+   * The log after this zxid must be kept for learners that are being sent a snapshot. A learner
+   * that would pin more than `LOG_BYTES_PINNED_MAX` is ignored, so that it cannot block trimming.
+   * It may have to start again.
    */
   #pinnedBySenders(): Zxid {
     const { history } = this.#zab
@@ -191,7 +195,10 @@ export class Snapshots {
     return pinned
   }
 
-  /** Sends the slices that may be sent now. After the last one, the leader continues the synchronization. */
+  /**
+   * Sends the slices that may be sent now. After the last one, the leader continues the
+   * synchronization.
+   */
   #sendSlices(now: Instant, link: LinkNumber, tree: Tree, { sender, since }: Sending): void {
     for (const message of sender.next()) this.#send(link, message)
     if (!sender.hasEnded) return

@@ -1,6 +1,6 @@
 /**
- * Finds the containers and TTL znodes that the leader must delete. It changes nothing: the leader checks again that a
- * znode is expired when it prepares the deletion.
+ * Finds the containers and TTL znodes that the leader must delete. It changes nothing: the leader
+ * checks again that a znode is expired when it prepares the deletion.
  *
  * @see org.apache.zookeeper.server.ContainerManager
  */
@@ -18,22 +18,26 @@ import type { Tree } from '../tree.js'
 import type { Znode } from '../znode.js'
 
 /**
- * While more than this many implicit parents (protocol/retention.ts) have never had a child, each is kept for `BURST_MS`. In a
- * burst, the client's request to create the child waits behind all its other requests. If the parents were deleted by then, the
- * client would retry the burst forever.
+ * While more than this many implicit parents (protocol/retention.ts) have never had a child, each
+ * is kept for `BURST_MS`. In a burst, the client's request to create the child waits behind all its
+ * other requests. If the parents were deleted by then, the client would retry the burst forever.
  */
 const UNUSED_MAX = 16
 const BURST_MS = 60_000
 
-/** Returns how the znode is kept now. An implicit parent counts as a container until its data or its ACL is set. */
+/**
+ * Returns how the znode is kept now. An implicit parent counts as a container until its data or its
+ * ACL is set.
+ */
 export function retentionOf(znode: Znode): Retention {
   if (!isCreatedAsImplicitParent(znode.retention)) return znode.retention
   return isStillImplicitParent(znode.retention, znode) ? CONTAINER : KEPT
 }
 
 /**
- * True for a container that had children and has none now, for an empty implicit parent, and for a TTL znode without children
- * whose TTL has passed since its data was last set. `wall` is ms since 1970.
+ * True for a container that had children and has none now, for an empty implicit parent, and for a
+ * TTL znode without children whose TTL has passed since its data was last set. `wall` is ms since
+ * 1970.
  */
 export function isExpired(znode: Znode, wall: number): boolean {
   const retention = retentionOf(znode)
@@ -43,11 +47,12 @@ export function isExpired(znode: Znode, wall: number): boolean {
 }
 
 /**
- * Follows the changes of a tree, and so knows its expired znodes without a search. A znode that is in use costs no time.
+ * Follows the changes of a tree, and so knows its expired znodes without a search. A znode that is
+ * in use costs no time.
  *
- * A container stays while it is in use: a client has created or deleted a child since the check before the last one. A container
- * whose last child was an expired container needs no further check, so a chain of nested containers is deleted without further
- * waiting.
+ * A container stays while it is in use: a client has created or deleted a child since the check
+ * before the last one. A container whose last child was an expired container needs no further
+ * check, so a chain of nested containers is deleted without further waiting.
  */
 export class ExpiredZnodes {
   readonly #tree: Tree
@@ -68,8 +73,8 @@ export class ExpiredZnodes {
   /** The implicit parents that have never had a child, each with its ctime. */
   readonly #unused = new Map<string, number>()
   /**
-   * The containers and TTL znodes that existed when this object was created. They are examined in slices, so that a million of them
-   * do not block the thread.
+   * The containers and TTL znodes that existed when this object was created. They are examined in
+   * slices, so that a million of them do not block the thread.
    */
   #unread: Iterator<string> | undefined
 
@@ -90,7 +95,8 @@ export class ExpiredZnodes {
   /**
    * Must be called after each txn that the tree has applied.
    *
-   * @param cleaned The retention of the expired znode that the txn deletes; `KEPT` for any other txn.
+   * @param cleaned The retention of the expired znode that the txn deletes; `KEPT` for any other
+   *   txn.
    * @returns The number of containers and TTL znodes that the txn has created.
    */
   applied(changes: readonly Change[], cleaned: Retention): number {
@@ -102,7 +108,8 @@ export class ExpiredZnodes {
       else if (retained.has(path)) {
         this.recheck(path)
         if (kind === 'created') created += 1
-        // A new implicit parent gets the same grace period for its first child as a container gets for its next child.
+        // A new implicit parent gets the same grace period for its first child as a container gets
+        // for its next child.
         if (this.#empty.has(path)) this.#used.add(path)
       }
       if (kind === 'data' || !retained.has(parent)) continue
@@ -113,7 +120,10 @@ export class ExpiredZnodes {
     return created
   }
 
-  /** Re-examines whether and when the znode expires. Call it for a path from `take` whose znode was not deleted. */
+  /**
+   * Re-examines whether and when the znode expires. Call it for a path from `take` whose znode was
+   * not deleted.
+   */
   recheck(path: string): void {
     const znode = this.#tree.get(path)
     const retention = znode === undefined ? KEPT : retentionOf(znode)
@@ -126,7 +136,10 @@ export class ExpiredZnodes {
     }
   }
 
-  /** Makes the znodes that have expired by now available to `take`. Examines at most `looksMax` of the znodes in `#unread`. */
+  /**
+   * Makes the znodes that have expired by now available to `take`. Examines at most `looksMax` of
+   * the znodes in `#unread`.
+   */
   check({ mono, wall }: { readonly mono: number; readonly wall: number }, looksMax: number): void {
     for (let looks = 0; looks < looksMax && this.#unread !== undefined; looks++) {
       const { done, value: path } = this.#unread.next()
@@ -145,8 +158,8 @@ export class ExpiredZnodes {
   /**
    * Removes and returns the path of a znode that is due; `undefined` if there is none.
    *
-   * @param isFull True if the state is at its size limit. The implicit parents of refused writes are then not kept for `BURST_MS`,
-   *   because they use up the reserve (state-size.ts).
+   * @param isFull True if the state is at its size limit. The implicit parents of refused writes
+   *   are then not kept for `BURST_MS`, because they use up the reserve (state-size.ts).
    */
   take(isFull = false): string | undefined {
     for (let path = this.#due.shift(); path !== undefined; path = this.#due.shift()) {

@@ -1,6 +1,6 @@
 /**
- * One session in the state after all proposed txns. It holds only the changes by proposed txns. The outcomes of applied
- * txns are in the tree's session.
+ * One session in the state after all proposed txns. It holds only the changes by proposed txns. The
+ * outcomes of applied txns are in the tree's session.
  */
 import { assert } from '../../base/assert.js'
 import { Fifo } from '../../base/fifo.js'
@@ -30,7 +30,10 @@ export class OverlaySession implements SessionSlot {
   zxid: Zxid = 0
   /** True if a proposed txn ends the session. */
   isClosed: boolean = false
-  /** Paths at which proposed txns created ephemerals of this session. Some may have been deleted since. */
+  /**
+   * Paths at which proposed txns created ephemerals of this session. Some may have been deleted
+   * since.
+   */
   readonly created: Set<string> = new Set()
   #createdMax: number = CREATED_MIN
   readonly #tree: Tree
@@ -85,7 +88,10 @@ export class OverlaySession implements SessionSlot {
     return addDigest(hashSession(this.#identity, this.#lastCxid), this.#outcomesDigest)
   }
 
-  /** Moves the session to another View. The session's cxids restart at 1, and its stored outcomes are dropped. */
+  /**
+   * Moves the session to another View. The session's cxids restart at 1, and its stored outcomes
+   * are dropped.
+   */
   attach(origin: SessionOrigin, zxid: Zxid): void {
     assert(zxid > this.#attached, 'a session’s moves between Views must be in zxid order')
     this.#origin = origin
@@ -106,16 +112,18 @@ export class OverlaySession implements SessionSlot {
   }
 
   /**
-   * Drops the outcomes up to the cxid `settled`, and subtracts their hashes from `#outcomesDigest`. The hashes come
-   * from `#proposed` for txns that the tree has not applied yet, and from the tree's session for applied txns. The
-   * tree's session still has these outcomes, because the overlay always drops an outcome before the tree does.
+   * Drops the outcomes up to the cxid `settled`, and subtracts their hashes from `#outcomesDigest`.
+   * The hashes come from `#proposed` for txns that the tree has not applied yet, and from the
+   * tree's session for applied txns. The tree's session still has these outcomes, because the
+   * overlay always drops an outcome before the tree does.
    */
   forget(settled: number): void {
     if (settled <= this.#settled) return
     const applied = this.#tree.lastZxid
     const committed = this.#tree.sessions.get(this.id)
-    // If a proposed txn has moved the session to another View, the tree still has the outcomes for the former View.
-    // Their hashes must not be subtracted from `#outcomesDigest`, because `attach` has already reset that sum to 0.
+    // If a proposed txn has moved the session to another View, the tree still has the outcomes for
+    // the former View. Their hashes must not be subtracted from `#outcomesDigest`, because `attach`
+    // has already reset that sum to 0.
     const isSame = committed?.attached === this.#attached
     const inTree = isSame ? committed.digestBetween(this.#settled, settled) : 0
     let dropped = inTree
@@ -127,7 +135,10 @@ export class OverlaySession implements SessionSlot {
     this.#settled = settled
   }
 
-  /** Drops changes that the tree has applied. `isProposed` tells whether a proposed txn has changed a path. */
+  /**
+   * Drops changes that the tree has applied. `isProposed` tells whether a proposed txn has changed
+   * a path.
+   */
   prune(applied: Zxid, isProposed: (path: string) => boolean): void {
     while ((this.#proposed.first?.zxid ?? Infinity) <= applied) this.#proposed.shift()
     if (this.created.size <= this.#createdMax) return

@@ -1,7 +1,8 @@
 /**
- * The state that the tree will have once every proposed txn is committed. It stores only the znodes, sessions and
- * members that proposed txns have changed, and reads all others from the tree. A leader keeps an overlay until it stops
- * leading. Verifying a log and restoring a backup use temporary overlays.
+ * The state that the tree will have once every proposed txn is committed. It stores only the
+ * znodes, sessions and members that proposed txns have changed, and reads all others from the tree.
+ * A leader keeps an overlay until it stops leading. Verifying a log and restoring a backup use
+ * temporary overlays.
  */
 import { assert } from '../../base/assert.js'
 import { Fifo } from '../../base/fifo.js'
@@ -25,19 +26,24 @@ import type { Positioned, Tree } from '../tree.js'
 import type { Digest } from '../txn.js'
 import type { Znode } from '../znode.js'
 
-/** The map of znodes is copied after this many pruned changes, and this many more for each entry that must be copied. */
+/**
+ * The map of znodes is copied after this many pruned changes, and this many more for each entry
+ * that must be copied.
+ */
 const RENEWAL_CHANGES_MIN = 256
 const RENEWAL_FACTOR = 4
 
 /** A path that a proposed txn changed. */
 interface ProposedZnode {
-  /** A copy of the tree's znode with the proposed changes; `undefined` if a proposed txn deletes it. */
+  /**
+   * A copy of the tree's znode with the proposed changes; `undefined` if a proposed txn deletes it.
+   */
   znode: Znode | undefined
   /** zxid of the last proposed txn that changed the path. */
   zxid: Zxid
   /**
-   * Number of the latest savepoint when `znode` was copied. While a newer savepoint is active, a change goes to a new
-   * copy, so that a rollback can restore this entry unchanged.
+   * Number of the latest savepoint when `znode` was copied. While a newer savepoint is active, a
+   * change goes to a new copy, so that a rollback can restore this entry unchanged.
    */
   readonly savepoint: number
 }
@@ -51,7 +57,9 @@ interface Undo {
 export class Overlay implements Store {
   readonly keepsResults = false
   readonly tree: Tree
-  /** These rows never move, so the overlay can keep its `Znode`s. It frees each one that it drops. */
+  /**
+   * These rows never move, so the overlay can keep its `Znode`s. It frees each one that it drops.
+   */
   readonly rows: Rows = new Rows()
   /** The digest that the tree will have after all proposed txns. */
   digest: Digest
@@ -65,15 +73,19 @@ export class Overlay implements Store {
   readonly #origins: Map<string, OverlaySession> = new Map()
   readonly #members: Map<number, { readonly member?: MemberRecord; readonly zxid: Zxid }> =
     new Map()
-  /** The path or session of each proposed change, oldest first, until the tree has applied the change. */
+  /**
+   * The path or session of each proposed change, oldest first, until the tree has applied the
+   * change.
+   */
   readonly #touched = new Fifo<{ readonly zxid: Zxid; readonly item: string | OverlaySession }>()
   /**
-   * Total length of the paths of each session's ephemerals. It is counted when first needed, and then kept up to date.
+   * Total length of the paths of each session's ephemerals. It is counted when first needed, and
+   * then kept up to date.
    */
   readonly #ephemeralBytes: Map<SessionId, number> = new Map()
   /**
-   * Lets a rollback restore `#ephemeralBytes`. For each entry that changed since the savepoint, it has the old value,
-   * or `undefined` if the entry did not exist.
+   * Lets a rollback restore `#ephemeralBytes`. For each entry that changed since the savepoint, it
+   * has the old value, or `undefined` if the entry did not exist.
    */
   readonly #savepointBytes: Map<SessionId, number | undefined> = new Map()
   #lastZxid: Zxid
@@ -106,7 +118,8 @@ export class Overlay implements Store {
   /**
    * Applies a txn that was prepared earlier, for example by a former leader.
    *
-   * @throws DivergenceError if the resulting digest differs from the txn's, or a znode no longer matches its hash.
+   * @throws DivergenceError if the resulting digest differs from the txn's, or a znode no longer
+   *   matches its hash.
    * @throws InvariantError if the txn does not fit this state.
    */
   apply(entry: Positioned): void {
@@ -133,8 +146,8 @@ export class Overlay implements Store {
   }
 
   /**
-   * Called before the changes of a multi. `rollbackToSavepoint` undoes them, including those to parents
-   * (ZOOKEEPER-1624).
+   * Called before the changes of a multi. `rollbackToSavepoint` undoes them, including those to
+   * parents (ZOOKEEPER-1624).
    */
   setSavepoint(): void {
     assert(this.#undo === undefined, 'savepoints must not be nested')
@@ -195,8 +208,8 @@ export class Overlay implements Store {
   }
 
   /**
-   * Keeps the `Map` in V8's young generation. An old one leaves its outgrown tables in the old generation, and they keep
-   * their znodes until a full collection.
+   * Keeps the `Map` in V8's young generation. An old one leaves its outgrown tables in the old
+   * generation, and they keep their znodes until a full collection.
    */
   #renewZnodes(): void {
     if (this.#pruned < RENEWAL_CHANGES_MIN + RENEWAL_FACTOR * this.#znodes.size) return
@@ -209,7 +222,8 @@ export class Overlay implements Store {
   #dropSession(session: OverlaySession): void {
     this.#sessions.delete(session.id)
     const key = originKey(session.origin)
-    // A newer session may have replaced this session under the same key. Keep the newer session's entry.
+    // A newer session may have replaced this session under the same key. Keep the newer session's
+    // entry.
     if (this.#origins.get(key) === session) this.#origins.delete(key)
   }
 
@@ -223,8 +237,8 @@ export class Overlay implements Store {
     if (proposed === undefined) {
       const committed = this.tree.get(path)
       if (committed === undefined) return undefined
-      // Verify the znode against its hash before copying it. Without this check, a bit that has flipped in this
-      // leader's memory would get into the txn, and so into every replica.
+      // Verify the znode against its hash before copying it. Without this check, a bit that has
+      // flipped in this leader's memory would get into the txn, and so into every replica.
       committed.prove(path, this.tree.lastZxid)
       return this.#propose(path, committed.copy(this.rows), undefined)
     }
@@ -257,7 +271,10 @@ export class Overlay implements Store {
     this.#set(path, undefined)
   }
 
-  /** Total length of the paths of the session's ephemerals. The txn that closes the session lists them all. */
+  /**
+   * Total length of the paths of the session's ephemerals. The txn that closes the session lists
+   * them all.
+   */
   ephemeralBytesOf(id: SessionId): number {
     let bytes = this.#ephemeralBytes.get(id)
     if (bytes === undefined) {
@@ -281,7 +298,10 @@ export class Overlay implements Store {
     this.quotas.limit(path, znode.data, this.#usageOf)
   }
 
-  /** Counts the znodes and data bytes of the subtree at `root` as they will be after all proposed txns. */
+  /**
+   * Counts the znodes and data bytes of the subtree at `root` as they will be after all proposed
+   * txns.
+   */
   readonly #usageOf = (root: string): Usage => {
     let { count, bytes } = countUsage(this.tree, root)
     for (const [path, { znode }] of this.#znodes) {
@@ -342,7 +362,9 @@ export class Overlay implements Store {
     return session.isClosed ? undefined : session.lastCxid
   }
 
-  /** zxid of the txn that gave the session to its View; `undefined` if the session does not exist. */
+  /**
+   * zxid of the txn that gave the session to its View; `undefined` if the session does not exist.
+   */
   attachedOf(id: SessionId): Zxid | undefined {
     const session = this.#sessions.get(id)
     if (session === undefined) return this.tree.sessions.get(id)?.attached
@@ -353,7 +375,10 @@ export class Overlay implements Store {
     return (this.#sessions.get(id) ?? this.tree.sessions.get(id))?.isRemote === true
   }
 
-  /** True if the request that `origin` identifies has opened a session, and that session still exists. */
+  /**
+   * True if the request that `origin` identifies has opened a session, and that session still
+   * exists.
+   */
   hasOrigin(origin: SessionOrigin): boolean {
     const proposed = this.#origins.get(originKey(origin))
     if (proposed !== undefined) return !proposed.isClosed

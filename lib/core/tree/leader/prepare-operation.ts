@@ -1,6 +1,7 @@
 /**
- * Checks one operation, alone or from a multi, in ZooKeeper's order: the first failing check decides the error. Reads
- * the overlay and changes nothing. The caller has checked that the session exists.
+ * Checks one operation, alone or from a multi, in ZooKeeper's order: the first failing check
+ * decides the error. Reads the overlay and changes nothing. The caller has checked that the session
+ * exists.
  *
  * @see org.apache.zookeeper.server.PrepRequestProcessor
  */
@@ -72,7 +73,8 @@ function prepareCreate(
   if (parent === undefined) return 'NO_NODE'
   if (!mayDo(parent.acl, PERMS.CREATE, auth)) return 'NO_AUTH'
   const path = operation.sequential ? operation.path + sequence(parent.created) : operation.path
-  // The path is validated after the parent lookup, so that an invalid path with a missing parent gives NO_NODE.
+  // The path is validated after the parent lookup, so that an invalid path with a missing parent
+  // gives NO_NODE.
   if (validatePath(path) !== undefined) return 'BAD_ARGUMENTS'
   if (overlay.get(path) !== undefined) return 'NODE_EXISTS'
   if (parent.owner !== 0) return 'NO_CHILDREN_FOR_EPHEMERALS'
@@ -182,8 +184,9 @@ function isVersion(wanted: number, found: number): boolean {
 }
 
 /**
- * The sequence number of a new child: the number of children that were ever created under the parent. So the parent
- * never uses a number twice. The number grows beyond ten digits instead of wrapping around.
+ * The sequence number of a new child: the number of children that were ever created under the
+ * parent. So the parent never uses a number twice. The number grows beyond ten digits instead of
+ * wrapping around.
  */
 function sequence(created: number): string {
   return String(created).padStart(SEQUENCE_DIGITS_MIN, '0')

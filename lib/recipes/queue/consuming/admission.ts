@@ -1,6 +1,6 @@
 /**
- * Counts the items that run at the same time. That enforces `concurrency`, and lets an item that may be crashing its process run
- * while no other item does.
+ * Counts the items that run at the same time. That enforces `concurrency`, and lets an item that
+ * may be crashing its process run while no other item does.
  */
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { Users, perPath } from '../../common/per-path.js'
@@ -31,8 +31,8 @@ export class RunningItems {
 }
 
 /**
- * The running items of all `consume` calls of one session and queue. An item can reserve the session to run alone. If the
- * process then crashes, no other item of the queue was the cause.
+ * The running items of all `consume` calls of one session and queue. An item can reserve the
+ * session to run alone. If the process then crashes, no other item of the queue was the cause.
  */
 export class Admission extends RunningItems {
   /** Counts the `consume` calls that share this object. */

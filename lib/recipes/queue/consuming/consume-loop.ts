@@ -1,10 +1,12 @@
 /**
- * The worker loop of one `consume` call in one session. The session's index (index/queue-index.ts) tells which items are *free*,
- * that is, ready to be locked. Whenever jobs have finished or items have become free, the loop sends one batch: the results of
- * the finished jobs, and lock requests for as many items as it has capacity for.
+ * The worker loop of one `consume` call in one session. The session's index (index/queue-index.ts)
+ * tells which items are *free*, that is, ready to be locked. Whenever jobs have finished or items
+ * have become free, the loop sends one batch: the results of the finished jobs, and lock requests
+ * for as many items as it has capacity for.
  *
- * A batch may offer *spare* items besides the wanted number, and the leader grants the first locks that succeed. So a consumer
- * does not lose a round trip when another process is faster. retries.ts has the rules for failures and crashes.
+ * A batch may offer *spare* items besides the wanted number, and the leader grants the first locks
+ * that succeed. So a consumer does not lose a round trip when another process is faster. retries.ts
+ * has the rules for failures and crashes.
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { onAbort } from '../../../app/api/abort.js'
@@ -39,13 +41,22 @@ import { fetchDeadLetterReason, isFinalAttempt, mustRunAlone, storeFailure } fro
 import type { RetryRules } from './retries.js'
 import { log, logJob, logQueue } from '../queue-log.js'
 
-/** The most locks that one batch asks for. With more, one process would take all items of a short queue. */
+/**
+ * The most locks that one batch asks for. With more, one process would take all items of a short
+ * queue.
+ */
 const WANTED_MAX = 50
-/** The items that a batch offers besides the wanted ones, in case that other processes lock those first. */
+/**
+ * The items that a batch offers besides the wanted ones, in case that other processes lock those
+ * first.
+ */
 const SPARE_MAX = 200
 /** The factor by which the number of spare items shrinks after a batch that has needed none. */
 const SPARE_DECAY = 0.9
-/** The bounds of the backoff after `QUOTA_EXCEEDED`, when other locks fill a quota or the reserve of a full tree. */
+/**
+ * The bounds of the backoff after `QUOTA_EXCEEDED`, when other locks fill a quota or the reserve of
+ * a full tree.
+ */
 const FULL_MS_MIN = 5
 const FULL_MS_MAX = 500
 
@@ -58,7 +69,10 @@ export interface ConsumePlan extends Job {
   readonly keepDead: KeepDead | undefined
   /** Must not throw. */
   readonly onError: (error: unknown, item: QueueItem<Coordinator>) => void
-  /** The async context of the `consume` call. Jobs run in it, not in the context of whichever event has started their batch. */
+  /**
+   * The async context of the `consume` call. Jobs run in it, not in the context of whichever event
+   * has started their batch.
+   */
   readonly context: CallerContext
   readonly late: LateResults
   /** True if the call continues in a new session after an expiry. */
@@ -73,7 +87,10 @@ export class ConsumeLoop {
   readonly #session: Coordinator
   readonly #plan: ConsumePlan
   readonly #index: QueueIndex
-  /** The running items of the call, across its sessions. Each counts from the request for its lock until its result is sent. */
+  /**
+   * The running items of the call, across its sessions. Each counts from the request for its lock
+   * until its result is sent.
+   */
   readonly #running: RunningItems
   readonly #admission: Admission
   readonly #throttle: JobThrottle | undefined
@@ -84,7 +101,10 @@ export class ConsumeLoop {
     onFree: () => this.#send(),
     onEnd: (error) => this.#ending.abort(error),
   }
-  /** Collected for the next batch: the results, the items that those remove, and the number of jobs that have finished. */
+  /**
+   * Collected for the next batch: the results, the items that those remove, and the number of jobs
+   * that have finished.
+   */
   #writes: Part[] = []
   #leaving: IndexEntry[] = []
   #ended = 0
@@ -94,11 +114,16 @@ export class ConsumeLoop {
   #batches = 0
   /** The number of spare items to offer. It adapts to the contention, and stays 0 on a client. */
   #spare = 0
-  /** Set while locks fail with `QUOTA_EXCEEDED`: the times of the first and latest refusal, and when items were last running. */
+  /**
+   * Set while locks fail with `QUOTA_EXCEEDED`: the times of the first and latest refusal, and when
+   * items were last running.
+   */
   #full: { readonly since: number; lastAt: number; busyAt: number } | undefined
   /** The first error that ends the loop. A job can throw `undefined`, so the error is wrapped. */
   #failure: { readonly error: unknown } | undefined
-  /** True if the log has said that `concurrency` is reached, and every batch since has reached it. */
+  /**
+   * True if the log has said that `concurrency` is reached, and every batch since has reached it.
+   */
   #hasLoggedLimit = false
 
   /** @param session A session that does not resume. */
@@ -113,11 +138,15 @@ export class ConsumeLoop {
       plan.rate && new JobThrottle(session, plan.queue, plan.rate, this.#waitForItems)
   }
 
-  /** Rejects after the running items have finished, or without waiting for them if the call continues in a new session. */
+  /**
+   * Rejects after the running items have finished, or without waiting for them if the call
+   * continues in a new session.
+   */
   async run(): Promise<never> {
     const { queue, signals, rules, resumes, keepDead } = this.#plan
     const [session, index, ending] = [this.#session, this.#index, this.#ending]
-    // After `close`, the parts of a failed batch could not be resent, so each is sent alone now. A duplicate just fails.
+    // After `close`, the parts of a failed batch could not be resent, so each is sent alone now. A
+    // duplicate just fails.
     const onClose = (): void => {
       this.#writes = []
       for (const part of this.#unanswered) void part.sendAlone()
@@ -219,12 +248,18 @@ export class ConsumeLoop {
       this.#sendSoon()
     })
 
-  /** Called before any other request of the process, because a call that follows a job must see that job as finished. */
+  /**
+   * Called before any other request of the process, because a call that follows a job must see that
+   * job as finished.
+   */
   readonly #sendWrites = (): void => {
     if (this.#writes.length > 0) void sendBatch(this.#session, this.#writes.splice(0))
   }
 
-  /** Schedules the next batch. While a batch is in flight, the jobs that finish in one tick of the event loop share the next. */
+  /**
+   * Schedules the next batch. While a batch is in flight, the jobs that finish in one tick of the
+   * event loop share the next.
+   */
   #sendSoon(): void {
     if (this.#isSendDue) return
     this.#isSendDue = true
@@ -236,7 +271,10 @@ export class ConsumeLoop {
     else this.#session.clock.afterTurn(send)
   }
 
-  /** Sends the collected results, and locks the next items. The batch stops before an item that must run alone. */
+  /**
+   * Sends the collected results, and locks the next items. The batch stops before an item that must
+   * run alone.
+   */
   #send(): void {
     this.#session.scope.held.release(this.#sendWrites)
     const [writes, leaving, ended] = [this.#writes.splice(0), this.#leaving.splice(0), this.#ended]
@@ -295,7 +333,9 @@ export class ConsumeLoop {
     }
   }
 
-  /** Locks up to `wanted` of the claimed items in one batch with `writes`, and starts their jobs. */
+  /**
+   * Locks up to `wanted` of the claimed items in one batch with `writes`, and starts their jobs.
+   */
   async #lock(claims: Claim[], wanted: number, writes: Part[], isReserved = false): Promise<void> {
     const { concurrency, rules } = this.#plan
     const { signal } = this.#ending
@@ -327,7 +367,10 @@ export class ConsumeLoop {
     for (const item of items) this.#start(this.#plan.context.run(() => this.#work(item, isAlone)))
   }
 
-  /** Backs off after `QUOTA_EXCEEDED`, because running items will free space. If no item runs for a second, the call fails. */
+  /**
+   * Backs off after `QUOTA_EXCEEDED`, because running items will free space. If no item runs for a
+   * second, the call fails.
+   */
   async #awaitSpace(refusal: unknown, wasBusy: boolean): Promise<void> {
     const now = this.#session.clock.mono()
     if (now - (this.#full?.lastAt ?? now) > 10 * FULL_MS_MAX) this.#full = undefined
@@ -347,9 +390,13 @@ export class ConsumeLoop {
     )
   }
 
-  /** Counts the items at the end of a batch that must be unlocked again, because more urgent items have become free meanwhile. */
+  /**
+   * Counts the items at the end of a batch that must be unlocked again, because more urgent items
+   * have become free meanwhile.
+   */
   #overtaken(items: readonly Item[]): number {
-    // With concurrent jobs or competing processes, older items become free all the time, so only the rank counts there.
+    // With concurrent jobs or competing processes, older items become free all the time, so only
+    // the rank counts there.
     const isStrict = this.#plan.concurrency === 1 && this.#spare < 0.5 && this.#session.hasWholeTree
     const overtakes = (free: IndexEntry, at: number): boolean => {
       const { entry } = items.at(-1 - at)!.place.claim
@@ -360,7 +407,10 @@ export class ConsumeLoop {
     return this.#index.firstFree(items.length).filter(overtakes).length
   }
 
-  /** Runs one locked item. Its capacity is released once its result is in a batch, so the next lock shares that round trip. */
+  /**
+   * Runs one locked item. Its capacity is released once its result is in a batch, so the next lock
+   * shares that round trip.
+   */
   async #work(item: Item, isAlone: boolean): Promise<void> {
     let storing: Promise<unknown> | undefined
     try {
@@ -390,7 +440,10 @@ export class ConsumeLoop {
     if (hasPermit !== true) await item.requeue().catch(this.#unlessHarmless)
   }
 
-  /** Dead-letters an item that has crashed too many processes. Otherwise unlocks the item unless it is running alone. */
+  /**
+   * Dead-letters an item that has crashed too many processes. Otherwise unlocks the item unless it
+   * is running alone.
+   */
   async #handleFinalAttempt(item: Item, rules: RetryRules, isAlone: boolean): Promise<void> {
     const reason = await fetchDeadLetterReason(rules, item.place.claim)
     if (reason !== undefined && item.held) {
@@ -400,7 +453,10 @@ export class ConsumeLoop {
     } else if (!isAlone) await item.requeue().catch(this.#unlessHarmless)
   }
 
-  /** Stores the result of an attempt: removes the item, unlocks it, counts the failure, or makes the item a dead letter. */
+  /**
+   * Stores the result of an attempt: removes the item, unlocks it, counts the failure, or makes the
+   * item a dead letter.
+   */
   #store(item: Item, failure: { readonly error: unknown } | undefined): Promise<unknown> {
     if (failure === undefined) {
       this.#leaving.push(item.place.claim.entry)
@@ -419,8 +475,8 @@ export class ConsumeLoop {
   }
 
   /**
-   * Ends the loop, except for NO_NODE (another client has deleted the item), CONNECTION_LOSS (the replica has diverged and
-   * refuses reads) and DATA_TOO_LARGE (the item was parked).
+   * Ends the loop, except for NO_NODE (another client has deleted the item), CONNECTION_LOSS (the
+   * replica has diverged and refuses reads) and DATA_TOO_LARGE (the item was parked).
    */
   readonly #unlessHarmless = (error: unknown): void => {
     const harmless: unknown[] = ['NO_NODE', 'CONNECTION_LOSS', 'DATA_TOO_LARGE']
@@ -462,7 +518,10 @@ export class ConsumeLoop {
     }
   }
 
-  /** Waits for the write only until the loop ends. Without a leader the write hangs, and must not delay the end of `consume`. */
+  /**
+   * Waits for the write only until the loop ends. Without a leader the write hangs, and must not
+   * delay the end of `consume`.
+   */
   #unlessEnding(writing: Promise<void>): Promise<void> {
     return abortable(writing, this.#ending.signal).catch(
       ignoring('wait for the late result of a job', this.#ending.signal),

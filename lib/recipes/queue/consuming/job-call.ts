@@ -1,4 +1,7 @@
-/** Calls the program's job function for one item, enforces the option `timeout`, and publishes the call to tracing channels. */
+/**
+ * Calls the program's job function for one item, enforces the option `timeout`, and publishes the
+ * call to tracing channels.
+ */
 import { codeOf } from '../../../core/base/kind.js'
 import { isTraced, trace } from '../../../app/api/job-channels.js'
 import type { DefaultSession } from '../../../app/session/any-session.js'
@@ -7,8 +10,9 @@ import type { QueueItem } from '../dequeuing/queue-item.js'
 import { idAndKeyOf } from '../znodes/queue-format.js'
 
 /**
- * The function that {@link Queue.consume} calls for each item. The item is removed when the function returns or its promise
- * resolves. If it throws or rejects, the attempt has failed. An item can run twice, so make the work idempotent.
+ * The function that {@link Queue.consume} calls for each item. The item is removed when the
+ * function returns or its promise resolves. If it throws or rejects, the attempt has failed. An
+ * item can run twice, so make the work idempotent.
  */
 export type Consumer<S extends Coordinator = DefaultSession> = (
   data: Buffer,

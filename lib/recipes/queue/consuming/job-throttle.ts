@@ -1,7 +1,8 @@
 /**
- * Applies the option `rate` for one consumer. A job gets its permit from the shared rate limiter after its item is locked, right
- * before it starts, so no permit is wasted on a lost race for an item or used late. A locked item waits only briefly: if the
- * next permit is further away, the item is unlocked and the consumer suspends its locking.
+ * Applies the option `rate` for one consumer. A job gets its permit from the shared rate limiter
+ * after its item is locked, right before it starts, so no permit is wasted on a lost race for an
+ * item or used late. A locked item waits only briefly: if the next permit is further away, the item
+ * is unlocked and the consumer suspends its locking.
  */
 import { joinPath } from '../../../core/protocol/path.js'
 import { onAbort } from '../../../app/api/abort.js'
@@ -16,12 +17,20 @@ import { logQueue } from '../queue-log.js'
 const WAIT_MS_MAX = 1000
 /** The interval at which a waiting item checks whether it should keep waiting. */
 const CHECK_MS = 100
-/** A suspended consumer tries again after at most this time, because an operator may have reset the limit. */
+/**
+ * A suspended consumer tries again after at most this time, because an operator may have reset the
+ * limit.
+ */
 const SUSPEND_MS_MAX = 30_000
 
-/** A rate limit for the jobs of a queue: at most `limit` attempts start within any `interval` ms. */
+/**
+ * A rate limit for the jobs of a queue: at most `limit` attempts start within any `interval` ms.
+ */
 export interface JobRate {
-  /** The number of attempts that may start within any interval, in all processes together: a positive integer. */
+  /**
+   * The number of attempts that may start within any interval, in all processes together: a
+   * positive integer.
+   */
   readonly limit: number
   /** The length of the sliding window in ms. */
   readonly interval: number

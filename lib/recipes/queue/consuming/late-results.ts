@@ -1,7 +1,8 @@
 /**
- * Handles jobs that finish after their session's lease has lapsed, so that their lock is no longer valid. That happens if a job
- * blocks the thread for long. A success still removes the item if no other process has taken it meanwhile. Otherwise this
- * process remembers the success, so that it does not run the item a second time.
+ * Handles jobs that finish after their session's lease has lapsed, so that their lock is no longer
+ * valid. That happens if a job blocks the thread for long. A success still removes the item if no
+ * other process has taken it meanwhile. Otherwise this process remembers the success, so that it
+ * does not run the item a second time.
  */
 import { op, checkSameZnode } from '../../../app/api/op.js'
 import { codeOf } from '../../../core/base/kind.js'
@@ -15,7 +16,10 @@ import { multiInFolders } from '../znodes/queue-folders.js'
 import { recordSurvival, markerDeletions, unlockedCheck } from '../znodes/queue-format.js'
 import type { LockedItem } from '../dequeuing/queue-item.js'
 
-/** Limits `#successes`. Other processes finish most of the remembered items, and this process does not learn of that. */
+/**
+ * Limits `#successes`. Other processes finish most of the remembered items, and this process does
+ * not learn of that.
+ */
 const SUCCESSES_MAX = 1000
 
 export class LateResults {
@@ -41,7 +45,10 @@ export class LateResults {
     })
   }
 
-  /** The job may be incomplete, so the item stays. Notes in the delivery record that the process has not crashed. Never rejects. */
+  /**
+   * The job may be incomplete, so the item stays. Notes in the delivery record that the process has
+   * not crashed. Never rejects.
+   */
   async onFailure(locked: LockedItem): Promise<void> {
     const { delivery } = locked
     if (delivery === undefined) return
@@ -57,7 +64,10 @@ export class LateResults {
       this.#successes.delete(this.#successes.values().next().value!)
   }
 
-  /** Runs `write` in the queue's session or, if that has expired for good, in a new one. If the write fails, the item runs again. */
+  /**
+   * Runs `write` in the queue's session or, if that has expired for good, in a new one. If the
+   * write fails, the item runs again.
+   */
   async #write(
     { claim }: LockedItem,
     write: (session: Coordinator) => Promise<void>,
@@ -78,12 +88,18 @@ export class LateResults {
   }
 }
 
-/** The identity includes the marker's version, because an item whose data was replaced must run again. */
+/**
+ * The identity includes the marker's version, because an item whose data was replaced must run
+ * again.
+ */
 function identityOf({ stat, marker }: LockedItem): string {
   return `${stat.czxid} ${marker?.version}`
 }
 
-/** Runs `write` in a new session, and closes that session afterwards so that it does not keep the process alive. */
+/**
+ * Runs `write` in a new session, and closes that session afterwards so that it does not keep the
+ * process alive.
+ */
 async function inOwnSession(
   expired: Coordinator,
   write: (session: Coordinator) => Promise<void>,

@@ -1,9 +1,11 @@
 /**
- * The retry rules of a consumer with `attempts`: what a failed attempt writes, and when crashes make an item a dead letter.
+ * The retry rules of a consumer with `attempts`: what a failed attempt writes, and when crashes
+ * make an item a dead letter.
  *
- * A crash leaves a delivery record behind for every item that was running, including the healthy ones. So an item with many such
- * records gets its final attempt while no other item of the queue runs in its session. It becomes a dead letter only if it has
- * had a crash while running alone. znodes/queue-format.ts describes the znodes.
+ * A crash leaves a delivery record behind for every item that was running, including the healthy
+ * ones. So an item with many such records gets its final attempt while no other item of the queue
+ * runs in its session. It becomes a dead letter only if it has had a crash while running alone.
+ * znodes/queue-format.ts describes the znodes.
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { badArguments, checkDuration, describe } from '../../../app/api/arguments.js'
@@ -30,30 +32,37 @@ import type { LockedItem, QueueItem } from '../dequeuing/queue-item.js'
 
 const DELAY_MS = 1000
 const DEATHS = 5
-/** If the queue has more error records than this, each new record stores only the beginning of its error. */
+/**
+ * If the queue has more error records than this, each new record stores only the beginning of its
+ * error.
+ */
 const FULL_ERRORS_MAX = 1000
-/** If the tree uses more than this share of its size limit, no new error records are created, to leave the space for items. */
+/**
+ * If the tree uses more than this share of its size limit, no new error records are created, to
+ * leave the space for items.
+ */
 const ERRORS_STATE_SHARE = 0.75
 
 /** The options that control retries, backoff and dead-lettering. */
 export interface RetryOptions {
   /**
-   * The number of failed attempts after which an item becomes a dead letter: a positive integer. A crash or a session expiry
-   * uses up no attempt. Without this option, the first failure unlocks the item and `consume` rejects, unless the item was put
-   * with its own `attempts`.
+   * The number of failed attempts after which an item becomes a dead letter: a positive integer. A
+   * crash or a session expiry uses up no attempt. Without this option, the first failure unlocks
+   * the item and `consume` rejects, unless the item was put with its own `attempts`.
    */
   readonly attempts?: number | undefined
   /**
-   * The backoff in ms before the second attempt, from 0 to 3,600,000. It doubles with each failure, up to an hour. Other items
-   * run meanwhile. Requires `attempts`.
+   * The backoff in ms before the second attempt, from 0 to 3,600,000. It doubles with each failure,
+   * up to an hour. Other items run meanwhile. Requires `attempts`.
    *
    * @default 1000
    */
   readonly retryDelay?: number | undefined
   /**
-   * The number of crashes or session expiries during an item's attempts after which it becomes a dead letter: a positive
-   * integer, or `Infinity`. This stops a poison message. The item gets its final attempt while no other item of the queue runs
-   * in that session, so healthy items are not dead-lettered along with it. Requires `attempts`.
+   * The number of crashes or session expiries during an item's attempts after which it becomes a
+   * dead letter: a positive integer, or `Infinity`. This stops a poison message. The item gets its
+   * final attempt while no other item of the queue runs in that session, so healthy items are not
+   * dead-lettered along with it. Requires `attempts`.
    *
    * @default 5
    */
@@ -113,7 +122,8 @@ export function storeFailure(
       index.retries.onOwnFailure(entry, stat.version + 1, rules?.delayMs ?? 0, write)
     const errorRecord = errorRecordWrite(place, error)
     if (errorRecord !== undefined) tryTo(...checks, errorRecord)
-    // Other consumers could not compute this item's backoff from its version and the registrations, so store an override.
+    // Other consumers could not compute this item's backoff from its version and the registrations,
+    // so store an override.
     if (metadata.retryDelay !== undefined || rules === undefined || failures !== stat.version) {
       const waitMs = backoffMs(metadata.retryDelay ?? rules?.delayMs ?? DELAY_MS, item.attempt)
       const override = pathIn(queue, RETRIES, overrideName(entry.name, stat.version + 1, waitMs))
@@ -123,7 +133,8 @@ export function storeFailure(
         op.create(override, ''),
       )
     }
-    // Apache ZooKeeper cannot check the lock's czxid. There, the delivery record or the version makes a resent write fail.
+    // Apache ZooKeeper cannot check the lock's czxid. There, the delivery record or the version
+    // makes a resent write fail.
     const counting = op.setData(item.path, item.storedData(), place.delivery ? -1 : stat.version)
     const [result] = await write([...checks, counting, ...unlockingOf(place)]).catch(
       async (refusal: unknown) => {
@@ -137,7 +148,10 @@ export function storeFailure(
   })
 }
 
-/** Returns the write that stores the item's last error; `undefined` if space is too short for a new error record. */
+/**
+ * Returns the write that stores the item's last error; `undefined` if space is too short for a new
+ * error record.
+ */
 function errorRecordWrite({ claim, failures }: LockedItem, error: unknown): Op | undefined {
   const { session, index, hasErrorRecord, errorRecordPath } = claim
   const isTight = session.scope.state.bytes > ERRORS_STATE_SHARE * session.origin.stateLimitBytes()
@@ -153,7 +167,10 @@ export function isFinalAttempt(rules: RetryRules, crashRecords: readonly string[
   return crashRecords.length >= Math.max(rules.deaths - 1, 1)
 }
 
-/** True for an item's final attempt, unless a replica can tell that the item will be dead-lettered without running. */
+/**
+ * True for an item's final attempt, unless a replica can tell that the item will be dead-lettered
+ * without running.
+ */
 export function mustRunAlone(rules: RetryRules, { session, crashRecords }: Claim): boolean {
   if (!isFinalAttempt(rules, crashRecords)) return false
   try {
@@ -166,7 +183,9 @@ export function mustRunAlone(rules: RetryRules, { session, crashRecords }: Claim
   }
 }
 
-/** Returns the reason for which its crashes make the item a dead letter; `undefined` if they do not. */
+/**
+ * Returns the reason for which its crashes make the item a dead letter; `undefined` if they do not.
+ */
 export async function fetchDeadLetterReason(
   rules: RetryRules,
   { session, crashRecords }: Claim,

@@ -1,10 +1,12 @@
 /**
- * `QueueItem`, the handle of a locked item, and the writes that end an attempt: completion, requeue and dead-lettering.
+ * `QueueItem`, the handle of a locked item, and the writes that end an attempt: completion, requeue
+ * and dead-lettering.
  *
- * Besides its lock, an item can have markers (the index entries of its id and key; the first stores the job metadata), a
- * delivery record (which counts as a crash if it is left behind), an error record and backoff overrides. znodes/queue-format.ts
- * describes them. A `put` with `replace` raises the first marker's version, so a result that checks that version fails, and the
- * replaced item stays in the queue.
+ * Besides its lock, an item can have markers (the index entries of its id and key; the first stores
+ * the job metadata), a delivery record (which counts as a crash if it is left behind), an error
+ * record and backoff overrides. znodes/queue-format.ts describes them. A `put` with `replace`
+ * raises the first marker's version, so a result that checks that version fails, and the replaced
+ * item stays in the queue.
  */
 import { codeOf, reasonOf } from '../../../core/base/kind.js'
 import { joinPath, nameOf } from '../../../core/protocol/path.js'
@@ -41,7 +43,10 @@ import type { OptionSet } from '../../../core/base/option-set.js'
 import { warn } from '../../../app/api/warning.js'
 import { log, logJob } from '../queue-log.js'
 
-/** A longer error is truncated before it may use the reserve, the space that remains when the tree has reached its size limit. */
+/**
+ * A longer error is truncated before it may use the reserve, the space that remains when the tree
+ * has reached its size limit.
+ */
 const RESERVED_ERROR_LENGTH_MAX = 700
 /** The length to which an error is truncated if the item's data almost fills a request. */
 const ERROR_LENGTH_MIN = 50
@@ -70,8 +75,9 @@ export interface LockedItem extends FoundMetadata {
 }
 
 /**
- * A queue item (job) that is locked for this process. It stays in the queue until it is acknowledged with `done`, and `requeue`
- * or disposal releases it. `consume` does that for you. If the session is lost, another process gets the item.
+ * A queue item (job) that is locked for this process. It stays in the queue until it is
+ * acknowledged with `done`, and `requeue` or disposal releases it. `consume` does that for you. If
+ * the session is lost, another process gets the item.
  */
 export class QueueItem<S extends Coordinator = DefaultSession> {
   /** The item's payload. It is a copy, which the program may change. */
@@ -82,7 +88,10 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   #stopping: AbortController | undefined
   /** Why the session was not alive when the ownership ended; `undefined` if it was. */
   #lapse: 'block' | 'outage' | undefined
-  /** True if the job could have learned of a lost lock: by `held`, by a write through `session`, or by a refused `token`. */
+  /**
+   * True if the job could have learned of a lost lock: by `held`, by a write through `session`, or
+   * by a refused `token`.
+   */
   #mayKnow = false
   #hasSignal = false
   #isSettling = false
@@ -121,7 +130,10 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     return this.place.claim.path
   }
 
-  /** The `id` option of `put`, if there was one. Assigning to this property changes nothing in the queue. */
+  /**
+   * The `id` option of `put`, if there was one. Assigning to this property changes nothing in the
+   * queue.
+   */
   get id(): string | undefined {
     return idAndKeyOf(this.place.claim.item, this.place.metadata).id
   }
@@ -130,7 +142,10 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     assign(this, 'id', value)
   }
 
-  /** The `key` option of `put`, if there was one. Assigning to this property changes nothing in the queue. */
+  /**
+   * The `key` option of `put`, if there was one. Assigning to this property changes nothing in the
+   * queue.
+   */
   get key(): string | undefined {
     return idAndKeyOf(this.place.claim.item, this.place.metadata).key
   }
@@ -139,42 +154,62 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     assign(this, 'key', value)
   }
 
-  /** The session that has locked the item. It does not resume, so a write through it cannot outlive that session. */
+  /**
+   * The session that has locked the item. It does not resume, so a write through it cannot outlive
+   * that session.
+   */
   get session(): S {
     this.#mayKnow = true
     return this.place.claim.session as S
   }
 
-  /** The fencing token. If any process locks the item later, its token is greater, so a resource can reject stale writes. */
+  /**
+   * The fencing token. If any process locks the item later, its token is greater, so a resource can
+   * reject stale writes.
+   */
   get token(): number {
     this.#mayKnow = true
     return this.place.token
   }
 
-  /** The number of this attempt: 1 at first, and one more after each failure in a `consume` with retries. Crashes do not count. */
+  /**
+   * The number of this attempt: 1 at first, and one more after each failure in a `consume` with
+   * retries. Crashes do not count.
+   */
   get attempt(): number {
     return this.place.failures + 1
   }
 
-  /** True while no other process can have the item. Once false, it stays false, even if the session survives. */
+  /**
+   * True while no other process can have the item. Once false, it stays false, even if the session
+   * survives.
+   */
   get held(): boolean {
     const { held } = this.#ownership
     this.#mayKnow ||= !held
     return held
   }
 
-  /** Aborted when the item's lock is lost, for example with the session. Another process may then run the item. */
+  /**
+   * Aborted when the item's lock is lost, for example with the session. Another process may then
+   * run the item.
+   */
   get lost(): AbortSignal {
     this.#hasSignal = true
     return this.#ownership.lost
   }
 
-  /** Aborted when the work on the item should stop: the item is lost, or the `timeout` of `consume` is over. */
+  /**
+   * Aborted when the work on the item should stop: the item is lost, or the `timeout` of `consume`
+   * is over.
+   */
   get signal(): AbortSignal {
     return this.#controller().signal
   }
 
-  /** Returns the newest data of the znode that this process knows. Used only by `Queue`. @internal */
+  /**
+   * Returns the newest data of the znode that this process knows. Used only by `Queue`. @internal
+   */
   storedData(): Buffer {
     const { stored, claim, stat } = this.place
     const isKnown = peekStat(claim.session, this.path)?.czxid === stat.czxid
@@ -188,12 +223,13 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   }
 
   /**
-   * Tells whether the lock was lost because the session's lease lapsed. `unnoticed`: a blocked thread was the cause, and the job
-   * had no reason to stop its work. `noticeable`: any other such loss, as in an outage. Call it as soon as the job has finished.
-   * Used only by `Queue`. @internal
+   * Tells whether the lock was lost because the session's lease lapsed. `unnoticed`: a blocked
+   * thread was the cause, and the job had no reason to stop its work. `noticeable`: any other such
+   * loss, as in an outage. Call it as soon as the job has finished. Used only by `Queue`. @internal
    */
   lapse(): 'unnoticed' | 'noticeable' | undefined {
-    // Node.js creates an `AbortSignal` at its first use. Most jobs need none, so it is read only if necessary.
+    // Node.js creates an `AbortSignal` at its first use. Most jobs need none, so it is read only if
+    // necessary.
     const ownership = this.#ownership
     const mayKnow = this.#mayKnow || (this.#hasSignal && ownership.lost.aborted)
     if (ownership.held || !ownership.lost.aborted || this.#lapse === undefined) return undefined
@@ -206,10 +242,11 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   }
 
   /**
-   * Ends this handle, and lets `write` store the item's result. If that fails, the item is unlocked or parked. Used only by
-   * `Queue`. @internal
+   * Ends this handle, and lets `write` store the item's result. If that fails, the item is unlocked
+   * or parked. Used only by `Queue`. @internal
    *
-   * @returns `undefined` if `put` has replaced the item meanwhile. The item then stays, and runs again.
+   * @returns `undefined` if `put` has replaced the item meanwhile. The item then stays, and runs
+   *   again.
    * @throws ZooKeeperError if `held` is false.
    */
   async settle<T>(write: () => Promise<T>): Promise<T | undefined> {
@@ -232,11 +269,11 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   }
 
   /**
-   * Acknowledges the item: deletes it and its lock in one transaction. If a `put` with `replace` has changed the item meanwhile,
-   * it stays in the queue and runs again.
+   * Acknowledges the item: deletes it and its lock in one transaction. If a `put` with `replace`
+   * has changed the item meanwhile, it stays in the queue and runs again.
    *
-   * @throws ZooKeeperError if `held` is false: `CONNECTION_LOSS`, `NO_NODE`, or the error that ended the session. If the lock
-   * was lost, another process has the item or will get it.
+   * @throws ZooKeeperError if `held` is false: `CONNECTION_LOSS`, `NO_NODE`, or the error that
+   *   ended the session. If the lock was lost, another process has the item or will get it.
    */
   async done(): Promise<void> {
     const { place } = this
@@ -245,12 +282,13 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   }
 
   /**
-   * Unlocks the item (a negative acknowledgement), so that any process can take it. The item keeps its position, and no attempt
-   * is used up. Has no effect if the item is no longer held.
+   * Unlocks the item (a negative acknowledgement), so that any process can take it. The item keeps
+   * its position, and no attempt is used up. Has no effect if the item is no longer held.
    *
-   * With `atEnd` or `delay`, one transaction replaces the item by a new one with the same id and the same position within its
-   * key. Its counts of failures and crashes restart at zero, so an item that is deferred again and again may never become a dead
-   * letter. An unknown option or an invalid `delay` is ignored, with a `VivariumWarning`.
+   * With `atEnd` or `delay`, one transaction replaces the item by a new one with the same id and
+   * the same position within its key. Its counts of failures and crashes restart at zero, so an
+   * item that is deferred again and again may never become a dead letter. An unknown option or an
+   * invalid `delay` is ignored, with a `VivariumWarning`.
    */
   async requeue(options?: RequeueOptions): Promise<void> {
     const delayMs = requeueDelayMs(options)
@@ -286,8 +324,10 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   /**
    * Moves the item to the queue's dead letters at once, without further retries.
    *
-   * @param error The reason. Its message, `code`, `cause` and `errors` are stored as text, in at most 10,000 characters.
-   * @throws ZooKeeperError if `held` is false: `CONNECTION_LOSS`, `NO_NODE`, or the error that ended the session.
+   * @param error The reason. Its message, `code`, `cause` and `errors` are stored as text, in at
+   *   most 10,000 characters.
+   * @throws ZooKeeperError if `held` is false: `CONNECTION_LOSS`, `NO_NODE`, or the error that
+   *   ended the session.
    */
   async bury(error: unknown): Promise<void> {
     await this.settle(() => bury(this.place, this.storedData(), error))
@@ -309,7 +349,10 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   }
 }
 
-/** Defines an ordinary own property. Up to 0.3.0 an item had no `id` and no `key`, so programs may assign such properties. */
+/**
+ * Defines an ordinary own property. Up to 0.3.0 an item had no `id` and no `key`, so programs may
+ * assign such properties.
+ */
 function assign(item: object, name: string, value: unknown): void {
   Object.defineProperty(item, name, { value, writable: true, enumerable: true, configurable: true })
 }
@@ -324,7 +367,10 @@ export function removeDeliveryRecord({
     deleteOwn(claim.session, delivery).catch(ignoring('delete a delivery record', INTERRUPTED))
 }
 
-/** Deletes the delivery record and then the lock, so that the next consumer does not count the record as a crash. Never rejects. */
+/**
+ * Deletes the delivery record and then the lock, so that the next consumer does not count the
+ * record as a crash. Never rejects.
+ */
 export function unlock(locked: HeldLock): Promise<void> {
   removeDeliveryRecord(locked)
   return deleteOwn(locked.claim.session, locked.lock, locked.lockZxid).catch(
@@ -333,8 +379,8 @@ export function unlock(locked: HeldLock): Promise<void> {
 }
 
 /**
- * Updates the index after a replacement, for which a client gets no event. With the old version, the client's next attempt to
- * lock the item would fail, and it would back off. Never rejects.
+ * Updates the index after a replacement, for which a client gets no event. With the old version,
+ * the client's next attempt to lock the item would fail, and it would back off. Never rejects.
  */
 async function learnVersion({ session, index, entry, path }: Claim): Promise<void> {
   const stat = await fetchStat(session, path).catch(ignoring('read the stat of a job', INTERRUPTED))
@@ -350,13 +396,19 @@ export function unreplacedCheck({ marker }: LockedItem): Op[] {
   return marker === undefined ? [] : [op.check(marker.path, marker.version)]
 }
 
-/** Deletes the item's znode, its error record and its backoff overrides, provided that the lock still exists. */
+/**
+ * Deletes the item's znode, its error record and its backoff overrides, provided that the lock
+ * still exists.
+ */
 function removalOf({ claim, lock, lockZxid }: LockedItem): Op[] {
   const paths = [claim.path, ...claim.retryPaths]
   return [checkSameZnode(lock, lockZxid), ...paths.map((path) => op.delete(path))]
 }
 
-/** Like `removalOf`, and also deletes the markers. They come first, so that a replacement fails the multi with `BAD_VERSION`. */
+/**
+ * Like `removalOf`, and also deletes the markers. They come first, so that a replacement fails the
+ * multi with `BAD_VERSION`.
+ */
 function removalWithMarkersOf(locked: LockedItem): Op[] {
   const { queue, item } = locked.claim
   return [...markerDeletions(queue, item, locked.marker?.version), ...removalOf(locked)]
@@ -375,9 +427,9 @@ function writeInReserve(
 }
 
 /**
- * A server without the extension for large messages cannot move or rewrite an item that almost fills a request. If the item were
- * unlocked, it would run again at once, endlessly. So it is *parked*: it gets a persistent lock of version 1, and counts as
- * delayed. Always rejects.
+ * A server without the extension for large messages cannot move or rewrite an item that almost
+ * fills a request. If the item were unlocked, it would run again at once, endlessly. So it is
+ * *parked*: it gets a persistent lock of version 1, and counts as delayed. Always rejects.
  */
 async function parkIfTooLarge(locked: LockedItem, error: unknown): Promise<never> {
   if (codeOf(error) !== 'DATA_TOO_LARGE') throw error
@@ -394,10 +446,12 @@ async function parkIfTooLarge(locked: LockedItem, error: unknown): Promise<never
 }
 
 /**
- * Makes the item a dead letter, and stores less of the error each time that the write is refused for its size.
+ * Makes the item a dead letter, and stores less of the error each time that the write is refused
+ * for its size.
  *
- * The unlocking is a separate write, because the leader accepts every multi that does not grow the tree. In one multi, errors
- * could use up the space of the locks and delivery records, until no consumer could create those any more.
+ * The unlocking is a separate write, because the leader accepts every multi that does not grow the
+ * tree. In one multi, errors could use up the space of the locks and delivery records, until no
+ * consumer could create those any more.
  */
 async function bury(locked: LockedItem, data: Buffer, error: unknown): Promise<void> {
   const { session, queue, item } = locked.claim
@@ -435,7 +489,10 @@ async function bury(locked: LockedItem, data: Buffer, error: unknown): Promise<v
   }
 }
 
-/** Resolves with the error code if the write is too large for the tree or for a request, and with `undefined` after a success. */
+/**
+ * Resolves with the error code if the write is too large for the tree or for a request, and with
+ * `undefined` after a success.
+ */
 async function refusalOf(writing: Promise<unknown>): Promise<unknown> {
   try {
     return void (await writing)
@@ -445,7 +502,10 @@ async function refusalOf(writing: Promise<unknown>): Promise<unknown> {
   }
 }
 
-/** A dead letter without an error always fits, even with its folder, because the same multi deletes the item and the lock. */
+/**
+ * A dead letter without an error always fits, even with its folder, because the same multi deletes
+ * the item and the lock.
+ */
 async function buryWithoutError(locked: LockedItem, data: Buffer, attempts: number): Promise<void> {
   const { session, queue, item } = locked.claim
   const folder = joinPath(queue, DEAD_LETTERS)
@@ -469,8 +529,8 @@ export interface RequeueOptions {
    */
   readonly atEnd?: boolean | undefined
   /**
-   * The time in ms before the item can be taken again, up to 3,650 days. It then goes behind all others of its priority. The
-   * delay is stored, so it outlives this process.
+   * The time in ms before the item can be taken again, up to 3,650 days. It then goes behind all
+   * others of its priority. The delay is stored, so it outlives this process.
    *
    * @default 0
    */
@@ -479,10 +539,16 @@ export interface RequeueOptions {
 
 const REQUEUE_OPTIONS: OptionSet<RequeueOptions> = { atEnd: true, delay: true }
 
-/** The options for which a warning was emitted. Each warns only once, because a consumer repeats its mistake with every item. The set belongs to the thread, like the warnings. */
+/**
+ * The options for which a warning was emitted. Each warns only once, because a consumer repeats its
+ * mistake with every item. The set belongs to the thread, like the warnings.
+ */
 const warned = new Set<string>()
 
-/** Returns the delay in whole ms; 0 if it is missing or invalid. Wrong options only warn, because 0.1.0 accepted any. */
+/**
+ * Returns the delay in whole ms; 0 if it is missing or invalid. Wrong options only warn, because
+ * 0.1.0 accepted any.
+ */
 function requeueDelayMs(options: RequeueOptions | undefined): number {
   if (typeof options !== 'object' || options === null) return 0
   for (const [name, value] of Object.entries(options)) {

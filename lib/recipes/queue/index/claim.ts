@@ -1,9 +1,10 @@
 /**
- * A claim reserves an item for one call within a session, so that the session's other calls skip the item while this call locks,
- * runs or deletes it. A claim exists only in memory: other processes see just the item's lock.
+ * A claim reserves an item for one call within a session, so that the session's other calls skip
+ * the item while this call locks, runs or deletes it. A claim exists only in memory: other
+ * processes see just the item's lock.
  *
- * A claim also provides the paths of the item's auxiliary znodes (znodes/queue-format.ts), as the session's index knows them,
- * for the multi that finishes the item.
+ * A claim also provides the paths of the item's auxiliary znodes (znodes/queue-format.ts), as the
+ * session's index knows them, for the multi that finishes the item.
  */
 import { onAbort } from '../../../app/api/abort.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
@@ -19,7 +20,10 @@ import type { ItemName } from '../znodes/queue-format.js'
 import type { IndexEntry } from './index-entry.js'
 import type { QueueIndex, Waiter } from './queue-index.js'
 
-/** An item that a call tries to take. A new claim reserves nothing until `reserve` is called; each `reserve` needs a `release`. */
+/**
+ * An item that a call tries to take. A new claim reserves nothing until `reserve` is called; each
+ * `reserve` needs a `release`.
+ */
 export class Claim {
   readonly index: QueueIndex
   readonly entry: IndexEntry
@@ -41,8 +45,9 @@ export class Claim {
   }
 
   /**
-   * False if the queue is paused, or if an earlier item of the same key is still in the queue. A batch can claim an item before
-   * its predecessor is removed, so check this before the program gets the item.
+   * False if the queue is paused, or if an earlier item of the same key is still in the queue. A
+   * batch can claim an item before its predecessor is removed, so check this before the program
+   * gets the item.
    */
   get mayRun(): boolean {
     return !this.index.isPaused && this.index.markers.admits(this.entry)
@@ -53,13 +58,17 @@ export class Claim {
     return this.index.records.errorRecords.has(this.entry.name)
   }
 
-  /** The paths of the item's backoff overrides, the znodes that replace its computed retry delay. */
+  /**
+   * The paths of the item's backoff overrides, the znodes that replace its computed retry delay.
+   */
   get overridePaths(): string[] {
     const names = this.index.records.overrides.get(this.entry.name) ?? []
     return names.map((name) => pathIn(this.queue, RETRIES, name))
   }
 
-  /** The paths of the error record and the backoff overrides, which must be deleted with the item. */
+  /**
+   * The paths of the error record and the backoff overrides, which must be deleted with the item.
+   */
   get retryPaths(): string[] {
     return this.hasErrorRecord ? [this.errorRecordPath, ...this.overridePaths] : this.overridePaths
   }
@@ -68,7 +77,10 @@ export class Claim {
     return pathIn(this.queue, RETRIES, this.entry.name)
   }
 
-  /** The paths of the delivery records that other sessions have left behind. Each stands for one crash or expiry during this item. */
+  /**
+   * The paths of the delivery records that other sessions have left behind. Each stands for one
+   * crash or expiry during this item.
+   */
   get crashRecords(): string[] {
     const { session, queue, entry } = this
     const names = this.index.records.deliveries.get(entry.name)

@@ -1,7 +1,8 @@
 /**
- * Randomized exponential backoff that keeps many clients from all trying to take the same item. A client that has lost a race
- * waits before its next attempt, and by then usually knows that the item is taken. It waits as long as the lost attempt took,
- * plus a random time whose bound doubles with each loss. A win resets the backoff.
+ * Randomized exponential backoff that keeps many clients from all trying to take the same item. A
+ * client that has lost a race waits before its next attempt, and by then usually knows that the
+ * item is taken. It waits as long as the lost attempt took, plus a random time whose bound doubles
+ * with each loss. A win resets the backoff.
  */
 import { Random } from '../../../core/base/random.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'

@@ -1,9 +1,10 @@
 /**
- * Promotes delayed items when they are due. A delayed item has its delay in its name, and no consumer takes an item with such a
- * name. At the due time, one transaction replaces it by an ordinary item, which consumers of every version accept.
+ * Promotes delayed items when they are due. A delayed item has its delay in its name, and no
+ * consumer takes an item with such a name. At the due time, one transaction replaces it by an
+ * ordinary item, which consumers of every version accept.
  *
- * The process that has put the item attempts that, and so does every process that consumes the queue. The leader's clock decides
- * whether an item is due.
+ * The process that has put the item attempts that, and so does every process that consumes the
+ * queue. The leader's clock decides whether an item is due.
  */
 import { explain } from '../../../core/base/explanation.js'
 import { codeOf } from '../../../core/base/kind.js'
@@ -31,10 +32,16 @@ import { logQueue } from '../queue-log.js'
 
 /** Ten years. */
 export const DELAY_MS_MAX: number = 3650 * 86_400_000
-/** At most this many items are replaced at once. The next batch leaves out those that other processes have replaced. */
+/**
+ * At most this many items are replaced at once. The next batch leaves out those that other
+ * processes have replaced.
+ */
 const BATCH_MAX = 200
 const RETRY_MS = 1000
-/** Every `TICK_MS`, at least this many items are looked up, because other processes may have cancelled them. */
+/**
+ * Every `TICK_MS`, at least this many items are looked up, because other processes may have
+ * cancelled them.
+ */
 const LOOKUPS_MIN = 20
 /** When this many lookups are pending, a producer makes them without waiting for the timer. */
 const LOOKUPS_MAX = 1000
@@ -51,7 +58,10 @@ export function delayOf({ delay = 0 }: { readonly delay?: number | undefined }):
   return typeof delay === 'number' && delay < 0 ? 0 : delay
 }
 
-/** Schedules the item's promotion. Does nothing if the item does not exist or the session cannot read it. */
+/**
+ * Schedules the item's promotion. Does nothing if the item does not exist or the session cannot
+ * read it.
+ */
 export function awaitDelay(
   session: Coordinator,
   queue: string,
@@ -76,7 +86,10 @@ export function forgetDelay(session: Coordinator, queue: string, name: string): 
   perPath(session, DelayScheduler, 'namespace').get(queue)?.delete(name)
 }
 
-/** The delayed items of one session and queue, with one timer for the earliest. It removes itself when it has no items. */
+/**
+ * The delayed items of one session and queue, with one timer for the earliest. It removes itself
+ * when it has no items.
+ */
 class DelayScheduler {
   readonly #session: Coordinator
   readonly #queue: string
@@ -100,7 +113,10 @@ class DelayScheduler {
     session.on('state', this.#schedule)
   }
 
-  /** @param needsLookup False for an item from a consumer's index, which calls `forgetDelay` when the item is deleted. */
+  /**
+   * @param needsLookup False for an item from a consumer's index, which calls `forgetDelay` when
+   *   the item is deleted.
+   */
   add({ name, delayMs }: ItemName, { czxid, ctime }: ItemStat, needsLookup: boolean): void {
     const known = this.#byName.get(name)
     if (known?.czxid === czxid) return
@@ -159,8 +175,8 @@ class DelayScheduler {
   }
 
   /**
-   * Forgets the items that other processes have removed. A producer has no watch, so it looks up one item for each that it has
-   * put, and four more for each that turns out to be gone.
+   * Forgets the items that other processes have removed. A producer has no watch, so it looks up
+   * one item for each that it has put, and four more for each that turns out to be gone.
    */
   async #forgetGone(): Promise<void> {
     this.#lookedAt = this.#session.clock.mono()
@@ -185,8 +201,9 @@ class DelayScheduler {
   }
 
   /**
-   * Reads the leader's clock by writing the earliest item's data again: the response has the leader's time. A quota never
-   * refuses that write, whereas it could refuse the znode that `fetchLeaderTime` creates.
+   * Reads the leader's clock by writing the earliest item's data again: the response has the
+   * leader's time. A quota never refuses that write, whereas it could refuse the znode that
+   * `fetchLeaderTime` creates.
    *
    * @returns `undefined` if no item seems due, or if the earliest item is gone.
    */

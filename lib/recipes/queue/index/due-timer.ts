@@ -1,7 +1,8 @@
 /**
- * A timer that fires at a time of the leader's clock. It estimates that clock from both local clocks, because the monotonic
- * clock stops while the machine sleeps, and the wall clock can be set back. The later estimate is used: if the timer fires too
- * early, the leader's response corrects it.
+ * A timer that fires at a time of the leader's clock. It estimates that clock from both local
+ * clocks, because the monotonic clock stops while the machine sleeps, and the wall clock can be set
+ * back. The later estimate is used: if the timer fires too early, the leader's response corrects
+ * it.
  */
 import type { Clock, TimerHandle } from '../../../app/session/lifecycle/port.js'
 import { withoutContext } from '../../../app/api/caller-context.js'

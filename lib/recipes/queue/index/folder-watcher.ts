@@ -1,18 +1,23 @@
 /**
- * Watches the children of a queue's *folders* (`items`, `locks` and so on), and reports each name to a listener: first all that
- * exist, and then each creation and deletion. This feeds the in-memory index without loading any payload.
+ * Watches the children of a queue's *folders* (`items`, `locks` and so on), and reports each name
+ * to a listener: first all that exist, and then each creation and deletion. This feeds the
+ * in-memory index without loading any payload.
  *
- * A replica reads its local tree. A client caches only the lists of children, and reads the stats that decide the items' order.
- * Both load long lists in *slices*, between which the event loop runs, so events can arrive during a load.
+ * A replica reads its local tree. A client caches only the lists of children, and reads the stats
+ * that decide the items' order. Both load long lists in *slices*, between which the event loop
+ * runs, so events can arrive during a load.
  *
- * Items are in two folders, `ITEMS` and `TEMPORARY_ITEMS`. The latter also has the markers, which index ids and keys. An item's
- * *rank* is its first sort key, derived from its priority (znodes/queue-format.ts).
+ * Items are in two folders, `ITEMS` and `TEMPORARY_ITEMS`. The latter also has the markers, which
+ * index ids and keys. An item's *rank* is its first sort key, derived from its priority
+ * (znodes/queue-format.ts).
  *
  * Loads run one after another, on the promise chain `work`. A client passes through these steps:
  *
- * 1. It waits until it has cached the children of all folders (`#isListed`), and then goes through those lists.
+ * 1. It waits until it has cached the children of all folders (`#isListed`), and then goes through
+ *    those lists.
  * 2. Names that may need a stat, from the lists or from later events, collect in the group `#next`.
- * 3. That group becomes `#reading`: its stats are fetched, and then its names are reported, with `isLoading` set. Steps 2 and 3 repeat.
+ * 3. That group becomes `#reading`: its stats are fetched, and then its names are reported, with
+ *    `isLoading` set. Steps 2 and 3 repeat.
  */
 import { joinPath } from '../../../core/protocol/path.js'
 import { codeOf } from '../../../core/base/kind.js'
@@ -40,31 +45,46 @@ import type { ItemStat, ItemName } from '../znodes/queue-format.js'
 
 /** The time before a client repeats reads that have failed. */
 const RETRY_MS = 100
-/** A client's load pauses between two slices while `urgentCalls` is above 0. The pauses are limited, so polling cannot stall it. */
+/**
+ * A client's load pauses between two slices while `urgentCalls` is above 0. The pauses are limited,
+ * so polling cannot stall it.
+ */
 const PAUSE_MS = 100
 const PAUSES_MAX = 100
 
 export interface FolderListener {
-  /** The folders to watch, in the order in which they are loaded. The folders with items must come last. */
+  /**
+   * The folders to watch, in the order in which they are loaded. The folders with items must come
+   * last.
+   */
   readonly folders: readonly string[]
   /** Called for each item that exists at the start, and then for each change. */
   readonly onItem: (item: ItemName, isThere: boolean, stat?: ItemStat) => void
   /** Like `onItem`, for all names that are not items. A key marker comes with its stat. */
   readonly onName?: (folder: string, name: string, isThere: boolean, stat?: ItemStat) => void
-  /** Tells whether a client must read the item's stat. A replica always has it. Without this function, a client reads no stats. */
+  /**
+   * Tells whether a client must read the item's stat. A replica always has it. Without this
+   * function, a client reads no stats.
+   */
   readonly needsStat?: (item: ItemName) => boolean
   /**
-   * Returns the names that the listener has from that folder, so that a reload can detect deletions. For a folder with items, it
-   * may return the items of both such folders.
+   * Returns the names that the listener has from that folder, so that a reload can detect
+   * deletions. For a folder with items, it may return the items of both such folders.
    */
   readonly known: (folder: string) => Iterable<string>
-  /** Called after the names of one or more changes were reported, but not while further names are being loaded. */
+  /**
+   * Called after the names of one or more changes were reported, but not while further names are
+   * being loaded.
+   */
   readonly onUpdate?: () => void
   /** The session has ended, or it cannot list a folder. */
   readonly onEnd: (error: Error) => void
 }
 
-/** Returns how long an unused index or lookup of that many items stays open. The time grows with the cost of loading it again. */
+/**
+ * Returns how long an unused index or lookup of that many items stays open. The time grows with the
+ * cost of loading it again.
+ */
 export function idleMsOf(items: number): number {
   return Math.min(Math.max(5000, 10 * items), 600_000)
 }
@@ -81,11 +101,13 @@ export function watchFolders(
 export abstract class FolderWatcher {
   /** The heap that this object needs for each name, besides what the listener needs. */
   abstract readonly bytesPerName: number
-  /** True if the names that were already reported are kept up to date even during the first load. */
+  /**
+   * True if the names that were already reported are kept up to date even during the first load.
+   */
   abstract readonly isUpToDateWhileLoading: boolean
   /**
-   * The number of calls that are scanning the queue themselves during the first load. They have a timeout, so they get priority.
-   * The users of the watcher maintain this count.
+   * The number of calls that are scanning the queue themselves during the first load. They have a
+   * timeout, so they get priority. The users of the watcher maintain this count.
    */
   urgentCalls = 0
   protected readonly session: Coordinator
@@ -94,9 +116,15 @@ export abstract class FolderWatcher {
   /** The functions that remove the watches. */
   protected readonly stops: (() => void)[] = []
   protected isOpen = true
-  /** True during a load, and while a client reports a group: the listener then has only some of the names. */
+  /**
+   * True during a load, and while a client reports a group: the listener then has only some of the
+   * names.
+   */
   protected isLoading = true
-  /** The tail of the chain of loads. It resolves when the loads that were scheduled so far have reported their names. */
+  /**
+   * The tail of the chain of loads. It resolves when the loads that were scheduled so far have
+   * reported their names.
+   */
   protected work: Promise<void> | undefined
   readonly #onLoad: (() => void)[] = []
   #isUpdateDue = false
@@ -107,7 +135,10 @@ export abstract class FolderWatcher {
     this.listener = listener
   }
 
-  /** True if no unreported item can come before the reported items of that rank, so that the first of those may be taken. */
+  /**
+   * True if no unreported item can come before the reported items of that rank, so that the first
+   * of those may be taken.
+   */
   isCompleteUpTo(_rank: number): boolean {
     return !this.isLoading
   }
@@ -164,8 +195,8 @@ class ReplicaWatcher extends FolderWatcher {
   readonly bytesPerName = 0
   readonly isUpToDateWhileLoading = true
   /**
-   * The generation of the tree that was loaded. A snapshot that repairs a diverged replica starts a new generation, and can
-   * change names without an event, so everything is then loaded again.
+   * The generation of the tree that was loaded. A snapshot that repairs a diverged replica starts a
+   * new generation, and can change names without an event, so everything is then loaded again.
    */
   #generation: number | undefined
 
@@ -193,7 +224,10 @@ class ReplicaWatcher extends FolderWatcher {
     this.report(folder, name, stat !== undefined, stat)
   }
 
-  /** Loads all folders, unless this generation is loaded. Each name is looked up in its slice, so it cannot undo an earlier event. */
+  /**
+   * Loads all folders, unless this generation is loaded. Each name is looked up in its slice, so it
+   * cannot undo an earlier event.
+   */
   async #load(): Promise<void> {
     const { session, queue, listener } = this
     if (!this.isOpen || this.#generation === session.scope.state.generation) return
@@ -202,7 +236,8 @@ class ReplicaWatcher extends FolderWatcher {
     try {
       for (const folder of listener.folders) {
         const read = (name: string): void => this.#read(folder, name)
-        // Skip the items of the other folder. Joined with this folder, their path could exceed the length limit.
+        // Skip the items of the other folder. Joined with this folder, their path could exceed the
+        // length limit.
         const reread = (name: string): void =>
           hasItems(folder) && folderOfName(name) !== folder ? undefined : read(name)
         await inSlices(session, listener.known(folder), reread)
@@ -215,7 +250,8 @@ class ReplicaWatcher extends FolderWatcher {
     } catch (error) {
       // The queue's path is so long that the path of a folder exceeds the limit.
       if (codeOf(error) === 'BAD_ARGUMENTS') return listener.onEnd(error as Error)
-      // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
+      // Reads fail while the replica has diverged or the session is ending. A `state` event follows
+      // in both cases.
       ignore(error, 'load a queue', 'CONNECTION_LOSS', SESSION_ENDED)
       this.#generation = undefined
     }
@@ -223,8 +259,8 @@ class ReplicaWatcher extends FolderWatcher {
 }
 
 /**
- * New items and markers whose stats a client reads together. The events of one update of its cache are unordered, so the listener gets the
- * whole group before its next `onUpdate`.
+ * New items and markers whose stats a client reads together. The events of one update of its cache
+ * are unordered, so the listener gets the whole group before its next `onUpdate`.
  */
 interface NameGroup {
   readonly names: Map<string, ItemStat | undefined>
@@ -233,13 +269,16 @@ interface NameGroup {
 }
 
 /**
- * The watcher of a client. New names collect in `#next`, while the stats of the previous group, `#reading`, are being read.
- * Deletions, and names in folders without items, are reported at once.
+ * The watcher of a client. New names collect in `#next`, while the stats of the previous group,
+ * `#reading`, are being read. Deletions, and names in folders without items, are reported at once.
  */
 class ClientWatcher extends FolderWatcher {
   readonly bytesPerName = 150
   readonly isUpToDateWhileLoading = false
-  /** True once the client has cached all folders and the first load has started. Earlier events are part of that listing. */
+  /**
+   * True once the client has cached all folders and the first load has started. Earlier events are
+   * part of that listing.
+   */
   #isListed = false
   #pauses = 0
   readonly #pacing: Pacing = {
@@ -253,7 +292,10 @@ class ClientWatcher extends FolderWatcher {
   }
   #reading: NameGroup | undefined
   #next: NameGroup | undefined
-  /** During the first load: the names that were deleted since the listing, by folder. The load skips them. */
+  /**
+   * During the first load: the names that were deleted since the listing, by folder. The load skips
+   * them.
+   */
   #deleted: Map<string, Set<string>> | undefined
 
   constructor(session: Coordinator, queue: string, listener: FolderListener) {
@@ -316,7 +358,10 @@ class ClientWatcher extends FolderWatcher {
     if (item?.delayMs === 0) group.rank = Math.min(group.rank, rankOf(item))
   }
 
-  /** Returns the group that collects new names. A new group is scheduled to be read after the earlier loads. */
+  /**
+   * Returns the group that collects new names. A new group is scheduled to be read after the
+   * earlier loads.
+   */
   #ensureNextGroup(): NameGroup {
     if (this.#next === undefined) this.work = this.work!.then(() => this.#read())
     return (this.#next ??= { names: new Map(), rank: Infinity })
@@ -347,7 +392,10 @@ class ClientWatcher extends FolderWatcher {
     this.update()
   }
 
-  /** Stores one name's stat in `names` if the listener needs it, or drops the name if its znode is gone. Retries after errors. */
+  /**
+   * Stores one name's stat in `names` if the listener needs it, or drops the name if its znode is
+   * gone. Retries after errors.
+   */
   #fetchStat(reader: StatReader, names: NameGroup['names'], name: string): Promise<void> | void {
     const { session, listener } = this
     const item = parseItemName(name)

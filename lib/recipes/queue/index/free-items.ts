@@ -1,9 +1,11 @@
 /**
- * Orders the *free* items of a session's index, those that are ready to be taken: by priority and age, unless an item starves.
+ * Orders the *free* items of a session's index, those that are ready to be taken: by priority and
+ * age, unless an item starves.
  *
- * A *repeat* is a further run of an item, after a failure or after a `replace` during its run. A repeat keeps the item's age, so
- * repeats could keep younger items waiting forever. An item *starves* if it still waits a few seconds after a repeat of its
- * priority has started, unless first attempts have had most of the runs since. Then first attempts and repeats alternate, and
+ * A *repeat* is a further run of an item, after a failure or after a `replace` during its run. A
+ * repeat keeps the item's age, so repeats could keep younger items waiting forever. An item
+ * *starves* if it still waits a few seconds after a repeat of its priority has started, unless
+ * first attempts have had most of the runs since. Then first attempts and repeats alternate, and
  * among the repeats, the one that has been free longest goes first.
  */
 import { assert } from '../../../core/base/assert.js'
@@ -12,9 +14,15 @@ import type { Clock } from '../../../app/session/lifecycle/port.js'
 import { compareEntries, priorityOf } from './index-entry.js'
 import type { IndexEntry, Repeat } from './index-entry.js'
 
-/** Starvation is detected for groups of items, not for each item, so an item may wait up to twice this time. */
+/**
+ * Starvation is detected for groups of items, not for each item, so an item may wait up to twice
+ * this time.
+ */
 const STARVING_MS = 2000
-/** This many first attempts make up for one repeat. When they have made up for all repeats, no item starves. */
+/**
+ * This many first attempts make up for one repeat. When they have made up for all repeats, no item
+ * starves.
+ */
 const DEBT_PER_REPEAT = 2
 const DEBT_MAX = 1000
 
@@ -25,7 +33,10 @@ interface Fairness {
   debt: number
   /** The items with a `waitsSince` up to this number starve. */
   starvingUpTo: number
-  /** The next group to starve: the items with a `waitsSince` up to `upTo`, from the monotonic time `starvesAt`. */
+  /**
+   * The next group to starve: the items with a `waitsSince` up to `upTo`, from the monotonic time
+   * `starvesAt`.
+   */
   passed: { readonly upTo: number; readonly starvesAt: number } | undefined
 }
 
@@ -34,14 +45,20 @@ export class FreeItems {
   now = 1
   readonly #clock: Clock
   readonly #hasFailed: (entry: IndexEntry) => boolean
-  /** The first attempts, in two heaps. In one heap, a new persistent item would hide a starving temporary item behind it. */
+  /**
+   * The first attempts, in two heaps. In one heap, a new persistent item would hide a starving
+   * temporary item behind it.
+   */
   readonly #persistent = new SlotHeap<IndexEntry>(compareEntries)
   readonly #temporary = new SlotHeap<IndexEntry>(compareEntries)
   readonly #repeats = new SlotHeap<IndexEntry>(compareEntries)
   readonly #repeatsByWait = new SlotHeap<Repeat>(compareWaits)
   readonly #fairness = new Map<number, Fairness>()
 
-  /** @param hasFailed True if the item has failed in any process. Other runs count only if this session has started them. */
+  /**
+   * @param hasFailed True if the item has failed in any process. Other runs count only if this
+   *   session has started them.
+   */
   constructor(clock: Clock, hasFailed: (entry: IndexEntry) => boolean) {
     this.#clock = clock
     this.#hasFailed = hasFailed
@@ -97,7 +114,10 @@ export class FreeItems {
     return entry.waitsSince <= (this.#fairnessOf(entry)?.starvingUpTo ?? -1)
   }
 
-  /** Call it when the program gets a claimed item. An item that is unlocked before that does not count as a run. */
+  /**
+   * Call it when the program gets a claimed item. An item that is unlocked before that does not
+   * count as a run.
+   */
   onRun(entry: IndexEntry): void {
     const [priority, isRepeat] = [priorityOf(entry), this.#isRepeat(entry)]
     let fairness = this.#fairnessOf(entry)
@@ -108,7 +128,8 @@ export class FreeItems {
       this.#fairness.set(priority, fairness)
     } else if (fairness !== undefined && --fairness.debt === 0) this.#fairness.delete(priority)
     if (fairness !== undefined) fairness.isFirstAttemptNext = isRepeat
-    // If the lock has been lost meanwhile, the item is in a heap again, whose order must not change.
+    // If the lock has been lost meanwhile, the item is in a heap again, whose order must not
+    // change.
     if (entry.slot >= 0) return
     entry.repeat ??= { entry, slot: -1 }
     entry.waitsSince = 0
@@ -118,7 +139,10 @@ export class FreeItems {
     assert(this.#repeats.size === this.#repeatsByWait.size, 'each free repeat is in both heaps')
   }
 
-  /** `next` asks only the head of a heap whether it starves, so an item that becomes the head inherits the wait of the former one. */
+  /**
+   * `next` asks only the head of a heap whether it starves, so an item that becomes the head
+   * inherits the wait of the former one.
+   */
   #addFirstAttempt(entry: IndexEntry): void {
     const heap = this.#firstAttemptsOf(entry)
     const head = heap.first
@@ -127,7 +151,10 @@ export class FreeItems {
       entry.waitsSince = Math.min(entry.waitsSince, head.waitsSince)
   }
 
-  /** A plain `requeue` does not make an item a repeat, because it promises that the item keeps its position. */
+  /**
+   * A plain `requeue` does not make an item a repeat, because it promises that the item keeps its
+   * position.
+   */
   #isRepeat(entry: IndexEntry): boolean {
     return entry.retry !== undefined && (entry.repeat !== undefined || this.#hasFailed(entry))
   }

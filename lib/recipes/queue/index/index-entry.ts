@@ -1,15 +1,24 @@
 /**
- * The records that a session's in-memory index (queue-index.ts) keeps for each item. A backlog has many of them, so they omit
- * what can be parsed from the item's name. `Slotted` adds `slot`, a record's position in a heap, or -1 outside of it.
+ * The records that a session's in-memory index (queue-index.ts) keeps for each item. A backlog has
+ * many of them, so they omit what can be parsed from the item's name. `Slotted` adds `slot`, a
+ * record's position in a heap, or -1 outside of it.
  */
 import type { Slotted } from '../../../core/base/slot-heap.js'
 
-/** One item. Its `slot` is in a heap of the free items, which are those that are ready to be taken. */
+/**
+ * One item. Its `slot` is in a heap of the free items, which are those that are ready to be taken.
+ */
 export interface IndexEntry extends Slotted {
   readonly name: string
-  /** The first sort key: twice the priority, plus 1 for a temporary item (`rankOf`). `DELAYED` for an item with a delay. */
+  /**
+   * The first sort key: twice the priority, plus 1 for a temporary item (`rankOf`). `DELAYED` for
+   * an item with a delay.
+   */
   readonly rank: number
-  /** The second sort key: the sequence number; for a temporary item its czxid; for a delayed item its due time. */
+  /**
+   * The second sort key: the sequence number; for a temporary item its czxid; for a delayed item
+   * its due time.
+   */
   readonly order: number
   /** The number of this session's calls that have reserved the item. */
   claims: number
@@ -17,9 +26,15 @@ export interface IndexEntry extends Slotted {
   key: Marker | undefined
   /** Set once the item has failed or was replaced. */
   retry: Retry | undefined
-  /** For fairness: the logical time at which the item arrived, or became free after its last run in this session. 0 in between. */
+  /**
+   * For fairness: the logical time at which the item arrived, or became free after its last run in
+   * this session. 0 in between.
+   */
   waitsSince: number
-  /** Set if this session has run the item, or has counted it as a repeat: a further run of the same item (free-items.ts). */
+  /**
+   * Set if this session has run the item, or has counted it as a repeat: a further run of the same
+   * item (free-items.ts).
+   */
   repeat: Repeat | undefined
 }
 
@@ -30,15 +45,24 @@ export interface Repeat extends Slotted {
 
 export const DELAYED = -1
 
-/** The znode that indexes an item's id or key (markers.ts). A key marker's `slot` is in the wait queue of its key. */
+/**
+ * The znode that indexes an item's id or key (markers.ts). A key marker's `slot` is in the wait
+ * queue of its key.
+ */
 export interface Marker extends Slotted {
   readonly name: string
-  /** `undefined` while the item is known but the marker's znode is not. For an id marker, the value has no meaning. */
+  /**
+   * `undefined` while the item is known but the marker's znode is not. For an id marker, the value
+   * has no meaning.
+   */
   czxid: number | undefined
   entry: IndexEntry | undefined
 }
 
-/** The retry state of a failed item. Its `slot` is in the heap of the items whose retry is not due yet. */
+/**
+ * The retry state of a failed item. Its `slot` is in the heap of the items whose retry is not due
+ * yet.
+ */
 export interface Retry extends Slotted {
   readonly entry: IndexEntry
   /** The version of the item's znode, which each failure raises. */

@@ -1,7 +1,7 @@
 /**
- * The part of a consumer's index that tracks the auxiliary znodes of items: delivery records (which count crashes), error
- * records (the last error) and backoff overrides. These are not children of their item and can outlive it, so this class also
- * deletes the orphans.
+ * The part of a consumer's index that tracks the auxiliary znodes of items: delivery records (which
+ * count crashes), error records (the last error) and backoff overrides. These are not children of
+ * their item and can outlive it, so this class also deletes the orphans.
  */
 import { INTERRUPTED, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
@@ -20,7 +20,10 @@ import {
 export class ItemRecords {
   /** The names of the items that have an error record. */
   readonly errorRecords: Set<string> = new Set()
-  /** This map and the next have the names of the delivery records and of the backoff overrides, by the name of their item. */
+  /**
+   * This map and the next have the names of the delivery records and of the backoff overrides, by
+   * the name of their item.
+   */
   readonly deliveries: Map<string, readonly string[]> = new Map()
   readonly overrides: Map<string, readonly string[]> = new Map()
   readonly #session: Coordinator
@@ -47,7 +50,9 @@ export class ItemRecords {
     if (isThere) this.checkOrphan(item)
   }
 
-  /** True if an error record or a backoff override shows that the item has failed or was replaced. */
+  /**
+   * True if an error record or a backoff override shows that the item has failed or was replaced.
+   */
   showsFailure(item: string): boolean {
     return this.errorRecords.has(item) || this.overrides.has(item)
   }
@@ -73,7 +78,10 @@ export class ItemRecords {
     return (this.deliveries.has(item) || this.showsFailure(item)) && !this.#items.has(item)
   }
 
-  /** Deletes an item's auxiliary znodes. It first checks that the item is gone, because an index can see a record before its item. */
+  /**
+   * Deletes an item's auxiliary znodes. It first checks that the item is gone, because an index can
+   * see a record before its item.
+   */
   async #sweep(name: string): Promise<void> {
     const [session, queue] = [this.#session, this.#queue]
     const item = parseItemName(name)

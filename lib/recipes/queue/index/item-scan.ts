@@ -1,7 +1,8 @@
 /**
- * Determines the states of a queue's items, for `counts`, `list`, `get` and the bulk calls. No state is stored: it follows from
- * an item's name, its lock, its stat, and the names in the folder `retries` (znodes/queue-format.ts). Each stat costs a client a
- * read, so a client reads only the stats that can change the result.
+ * Determines the states of a queue's items, for `counts`, `list`, `get` and the bulk calls. No
+ * state is stored: it follows from an item's name, its lock, its stat, and the names in the folder
+ * `retries` (znodes/queue-format.ts). Each stat costs a client a read, so a client reads only the
+ * stats that can change the result.
  */
 import { joinPath } from '../../../core/protocol/path.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
@@ -32,7 +33,10 @@ import { knownIndex } from './queue-index.js'
 
 /** The number of a queue's items in each state. */
 export interface QueueCounts {
-  /** The items that are due and not running, including those that wait for an earlier item of their key. */
+  /**
+   * The items that are due and not running, including those that wait for an earlier item of their
+   * key.
+   */
   readonly waiting: number
   /** The items that a consumer has locked. */
   readonly running: number
@@ -61,8 +65,8 @@ type Visit = (item: ItemName, state: ItemState, stat?: ItemStat, dueAt?: number)
 
 const FOLDERS = [LOCKS, DEAD_LETTERS, ITEMS, TEMPORARY_ITEMS]
 /**
- * With more items than this, a client assumes that only the items with an error record or a backoff override have failed, unless
- * a consumer registration flags that error records are missing.
+ * With more items than this, a client assumes that only the items with an error record or a backoff
+ * override have failed, unless a consumer registration flags that error records are missing.
  */
 const READS_MAX = 3000
 
@@ -114,8 +118,8 @@ async function visitAll(
 }
 
 /**
- * Lists `RETRIES` and then `FOLDERS`. A client that consumes a long queue has cached the names long before its index has loaded
- * them, and uses that cache.
+ * Lists `RETRIES` and then `FOLDERS`. A client that consumes a long queue has cached the names long
+ * before its index has loaded them, and uses that cache.
  */
 async function fetchNames(session: Coordinator, queue: string): Promise<Listing[]> {
   const cached = (folder: string): Listing => childrenOf(session, joinPath(queue, folder))
@@ -128,7 +132,9 @@ async function fetchNames(session: Coordinator, queue: string): Promise<Listing[
   return (await Promise.all(requests)).flat()
 }
 
-/** True if a client's index is still loading, and the client has cached all folders of a long queue. */
+/**
+ * True if a client's index is still loading, and the client has cached all folders of a long queue.
+ */
 function hasLongCache(session: Coordinator, queue: string): boolean {
   if (knownIndex(session.current, queue)?.isUpToDate !== false) return false
   const stats = [RETRIES, LOCKS, ITEMS, TEMPORARY_ITEMS].map((folder) =>
@@ -137,7 +143,10 @@ function hasLongCache(session: Coordinator, queue: string): boolean {
   return !stats.includes(undefined) && stats.some((stat) => stat && stat.numChildren > READS_MAX)
 }
 
-/** Reads the versions of the locks. A lock that was deleted since the listing counts as that of a running item. */
+/**
+ * Reads the versions of the locks. A lock that was deleted since the listing counts as that of a
+ * running item.
+ */
 async function fetchLocks(
   session: Coordinator,
   queue: string,
@@ -173,7 +182,10 @@ export async function fetchCounts(session: Coordinator, queue: string): Promise<
   return counts
 }
 
-/** Returns the items of one state: delayed ones by due time, dead ones from the oldest, and others by priority and age. */
+/**
+ * Returns the items of one state: delayed ones by due time, dead ones from the oldest, and others
+ * by priority and age.
+ */
 export async function fetchByState(
   session: Coordinator,
   queue: string,
@@ -189,7 +201,9 @@ export async function fetchByState(
   return all.sort(compare)
 }
 
-/** Returns the dead letters, the oldest first; if an id marker is given, only those with that id. */
+/**
+ * Returns the dead letters, the oldest first; if an id marker is given, only those with that id.
+ */
 export async function scanDeadLetters(
   session: Coordinator,
   queue: string,
@@ -214,8 +228,9 @@ export async function scanDeadLetters(
 }
 
 /**
- * Determines the state of one item. An item that is gone counts as waiting. `isRetryUnknown` is true if the item has failed, but
- * has no backoff override, and no consumer has registered a retry delay.
+ * Determines the state of one item. An item that is gone counts as waiting. `isRetryUnknown` is
+ * true if the item has failed, but has no backoff override, and no consumer has registered a retry
+ * delay.
  */
 export async function locate(
   session: Coordinator,
@@ -255,7 +270,8 @@ export async function fetchOldestAgeMs(
   session: Coordinator,
   queue: string,
 ): Promise<number | undefined> {
-  // The number in a name orders by age only among the persistent items, and among the temporary items with the same zxid.
+  // The number in a name orders by age only among the persistent items, and among the temporary
+  // items with the same zxid.
   const oldest = new Map<string, { readonly item: ItemName; readonly number: number }>()
   await forEachItem(session, queue, (item) => {
     const [, zxid = '', count] = item.isTemporary ? /(\d+)\.(\d+)$/.exec(item.name)! : []

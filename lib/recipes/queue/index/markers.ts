@@ -1,10 +1,12 @@
 /**
- * The part of a consumer's index that orders the items of each key. An item with an id or a key has a *marker* for each: a znode
- * that is created and deleted with the item, like an entry of a database index. The key markers of one key form its wait queue,
- * ordered by czxid, and only the first item of a wait queue may be taken.
+ * The part of a consumer's index that orders the items of each key. An item with an id or a key has
+ * a *marker* for each: a znode that is created and deleted with the item, like an entry of a
+ * database index. The key markers of one key form its wait queue, ordered by czxid, and only the
+ * first item of a wait queue may be taken.
  *
- * All markers have the same parent znode, so a process that sees a marker also sees the older ones that still exist. A marker
- * that it sees as the first of its key therefore really is the first, and stays so.
+ * All markers have the same parent znode, so a process that sees a marker also sees the older ones
+ * that still exist. A marker that it sees as the first of its key therefore really is the first,
+ * and stays so.
  *
  * This class also repairs the queue after somebody has deleted an item or a marker by hand.
  */
@@ -28,7 +30,10 @@ import {
 import type { ItemName, Markers } from '../znodes/queue-format.js'
 import { logJob, logQueue } from '../queue-log.js'
 
-/** An index sees a marker and its item in quick succession. If one stays alone for this long, the other was deleted by hand. */
+/**
+ * An index sees a marker and its item in quick succession. If one stays alone for this long, the
+ * other was deleted by hand.
+ */
 const REPAIR_MS = 1000
 
 export class MarkerIndex {
@@ -37,7 +42,9 @@ export class MarkerIndex {
   readonly #queue: string
   readonly #onChange: (entry: IndexEntry) => void
   readonly #closing = new AbortController()
-  /** The wait queues, by key prefix. Most keys have one item, whose marker is stored without a heap. */
+  /**
+   * The wait queues, by key prefix. Most keys have one item, whose marker is stored without a heap.
+   */
   readonly #waitQueues = new Map<string, Marker | SlotHeap<Marker>>()
   /** The markers that lack their item, or that an item names but whose znode is missing. */
   readonly #unmatched = new Set<Marker>()
@@ -83,7 +90,10 @@ export class MarkerIndex {
     if (keyMarker !== undefined) entry.key = this.#assign(this.#markerOf(keyMarker), entry)
   }
 
-  /** While an item is being renamed, the index can have both names. The markers then stay with the entry that was added later. */
+  /**
+   * While an item is being renamed, the index can have both names. The markers then stay with the
+   * entry that was added later.
+   */
   unlink(entry: IndexEntry): void {
     if (entry.id?.entry === entry) this.#assign(entry.id, undefined)
     if (entry.key?.entry === entry) this.#assign(entry.key, undefined)
@@ -127,7 +137,10 @@ export class MarkerIndex {
     }
   }
 
-  /** Inserts, moves or removes a marker in its key's wait queue, and reports a change of the first item. */
+  /**
+   * Inserts, moves or removes a marker in its key's wait queue, and reports a change of the first
+   * item.
+   */
   #move(key: string, marker: Marker, czxid: number | undefined): void {
     const known = this.#waitQueues.get(key)
     const waitQueue = known instanceof SlotHeap ? known : new SlotHeap<Marker>(byAge)
@@ -165,7 +178,10 @@ export class MarkerIndex {
     this.#isRepairing = false
   }
 
-  /** Deletes each marker without an item, which would block its id or key forever, and recreates each marker that an item lacks. */
+  /**
+   * Deletes each marker without an item, which would block its id or key forever, and recreates
+   * each marker that an item lacks.
+   */
   async #repair(
     markers: readonly string[],
     entries: ReadonlyMap<string, IndexEntry>,
@@ -173,7 +189,8 @@ export class MarkerIndex {
     const [session, queue] = [this.#session, this.#queue]
     const paths = markers.map((marker) => pathIn(queue, TEMPORARY_ITEMS, marker))
     const stats = await Promise.all(paths.map((path) => fetchStat(session, path)))
-    // A marker is created with its item. So a later listing has the item of each of these markers, unless that item is gone.
+    // A marker is created with its item. So a later listing has the item of each of these markers,
+    // unless that item is gone.
     const owners = new Map<string, ItemName | undefined>(
       markers.map((marker) => [marker, undefined]),
     )

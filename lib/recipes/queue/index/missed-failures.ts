@@ -1,7 +1,8 @@
 /**
- * Finds out which items have failed in other processes. A failure changes only the version of the item's znode, and a client
- * watches only the names of a queue's znodes. So a client's index reads an item's stat again when related names change. A
- * replica does not need this, because it gets an event for each failure.
+ * Finds out which items have failed in other processes. A failure changes only the version of the
+ * item's znode, and a client watches only the names of a queue's znodes. So a client's index reads
+ * an item's stat again when related names change. A replica does not need this, because it gets an
+ * event for each failure.
  */
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { inSlices } from '../../common/slices.js'
@@ -49,8 +50,9 @@ export class MissedFailures {
   }
 
   /**
-   * Call it after a persistent item was read again. If the item has failed without an error record, as under 0.3.0, there are
-   * probably more such items, and each would cost a refused lock request. So all items are then read once.
+   * Call it after a persistent item was read again. If the item has failed without an error record,
+   * as under 0.3.0, there are probably more such items, and each would cost a refused lock request.
+   * So all items are then read once.
    *
    * @returns `undefined` if nothing needs to be read.
    */
@@ -62,7 +64,10 @@ export class MissedFailures {
     return inSlices(index.session, [...this.#entries.values()], (each) => index.reread(each))
   }
 
-  /** True if one of an item's backoff overrides is for a later version than `version`, so the item has changed since. */
+  /**
+   * True if one of an item's backoff overrides is for a later version than `version`, so the item
+   * has changed since.
+   */
   isOutdated(overrides: readonly string[], version: number): boolean {
     return overrides.some((name) => versionOfOverride(name) > version)
   }

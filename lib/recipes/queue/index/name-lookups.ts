@@ -1,10 +1,11 @@
 /**
- * Finds the znodes that belong to one *owner*, without listing the queue for each call. The owner of an item or a dead letter is
- * its id; the owner of a delivery record, an error record or a backoff override is its item.
+ * Finds the znodes that belong to one *owner*, without listing the queue for each call. The owner
+ * of an item or a dead letter is its id; the owner of a delivery record, an error record or a
+ * backoff override is its item.
  *
- * An id's marker znode cannot store the name of its item, because the sequence number is not known before the txn, and older
- * versions rename items. So a consumer asks its in-memory index. Any other session lists a long folder (a child of the queue's
- * znode) once, and then watches it.
+ * An id's marker znode cannot store the name of its item, because the sequence number is not known
+ * before the txn, and older versions rename items. So a consumer asks its in-memory index. Any
+ * other session lists a long folder (a child of the queue's znode) once, and then watches it.
  */
 import { joinPath } from '../../../core/protocol/path.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
@@ -30,12 +31,17 @@ import type { FolderWatcher } from './folder-watcher.js'
 
 /** A folder with at most this many names is listed for each call, which needs no watch. */
 const LISTED_MAX = 100
-/** The owner of the consumer registrations, which are the names in `RETRIES` that belong to no item. */
+/**
+ * The owner of the consumer registrations, which are the names in `RETRIES` that belong to no item.
+ */
 export const CONSUMERS = ''
 
 type Folder = typeof ITEMS | typeof DEAD_LETTERS | typeof RETRIES | typeof DELIVERIES
 
-/** For each folder, a function that returns the owner of a name: an id marker, or the name of an item. */
+/**
+ * For each folder, a function that returns the owner of a name: an id marker, or the name of an
+ * item.
+ */
 const OWNERS: Record<Folder, (name: string) => string | undefined> = {
   [ITEMS]: (name) => parseItemName(name)?.idMarker,
   [DEAD_LETTERS]: (name) => parseDeadLetter(pathIn('/', DEAD_LETTERS, name))?.item.idMarker,
@@ -49,7 +55,10 @@ export function releaseLookups(session: Coordinator, queue: string): void {
     perPath(session, Lookup, 'namespace').get(queue, folder)?.users.release()
 }
 
-/** Returns the names in `folder` that belong to those owners. The result is at least as new as the responses to earlier requests. */
+/**
+ * Returns the names in `folder` that belong to those owners. The result is at least as new as the
+ * responses to earlier requests.
+ */
 export async function fetchNamesOf(
   session: Coordinator,
   queue: string,
@@ -91,7 +100,8 @@ async function nameOfId(
 ): Promise<string | undefined> {
   const index = knownIndex(session.current, queue)
   if (index?.hasLoaded === true) return index.nameOfId(idMarker)
-  // The index of a long queue takes seconds to load. On a replica, the part that it has is up to date.
+  // The index of a long queue takes seconds to load. On a replica, the part that it has is up to
+  // date.
   const early = index?.isUpToDate === true ? index.markers.byName.get(idMarker)?.entry : undefined
   return (
     early?.name ??
@@ -108,7 +118,10 @@ function lookupOf(session: Coordinator, queue: string, folder: Folder): Lookup {
   )
 }
 
-/** A watched map from owners to their names in one folder. `ITEMS` stands for both the persistent and the temporary items. */
+/**
+ * A watched map from owners to their names in one folder. `ITEMS` stands for both the persistent
+ * and the temporary items.
+ */
 class Lookup {
   readonly users: Users
   /** Most owners have one name, and need no set. */
@@ -134,7 +147,10 @@ class Lookup {
     })
   }
 
-  /** @param isIndexLoading True if an index will soon answer the calls, so that this lookup need not stay for long. */
+  /**
+   * @param isIndexLoading True if an index will soon answer the calls, so that this lookup need not
+   *   stay for long.
+   */
   async namesOf(owners: readonly string[], isIndexLoading: boolean): Promise<string[]> {
     const endUse = this.users.add()
     this.users.lingerMs = idleMsOf(0)

@@ -1,6 +1,7 @@
 /**
- * Pauses a queue, until `resume` or for a duration. Each kind of pause is a znode of its own, so neither ends the other. A timed
- * pause is deleted when it is over by the leader's clock: by the process that has asked for it, and by every consumer.
+ * Pauses a queue, until `resume` or for a duration. Each kind of pause is a znode of its own, so
+ * neither ends the other. A timed pause is deleted when it is over by the leader's clock: by the
+ * process that has asked for it, and by every consumer.
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
@@ -27,7 +28,10 @@ import { logQueue } from '../queue-log.js'
 
 const RETRY_MS = 1000
 
-/** Kept while a session has `setPause` calls in progress: when its last timed pause was sent and its earliest end (monotonic). */
+/**
+ * Kept while a session has `setPause` calls in progress: when its last timed pause was sent and its
+ * earliest end (monotonic).
+ */
 class LastPause {
   readonly calls: Users
   sentAt = -Infinity
@@ -44,8 +48,9 @@ class PauseTimer {
 }
 
 /**
- * Pauses or resumes. The calls of one session are serialized, because a pause may have to resend its write, which must not undo
- * a later `resume`. Many jobs may ask for a timed pause at once, so a call is skipped if another's write covers it.
+ * Pauses or resumes. The calls of one session are serialized, because a pause may have to resend
+ * its write, which must not undo a later `resume`. Many jobs may ask for a timed pause at once, so
+ * a call is skipped if another's write covers it.
  *
  * @param durationMs `Infinity` pauses until `resume`, and `undefined` resumes.
  */
@@ -84,11 +89,11 @@ export async function fetchIsPaused(session: Coordinator, queue: string): Promis
 }
 
 /**
- * Deletes the current timed pause when it is over. Call it for each new timed pause, which may end earlier than the previous
- * one.
+ * Deletes the current timed pause when it is over. Call it for each new timed pause, which may end
+ * earlier than the previous one.
  *
- * @param isShown Tells whether the calling index still sees a timed pause. A client gets no event if one pause has replaced
- * another during an outage.
+ * @param isShown Tells whether the calling index still sees a timed pause. A client gets no event
+ *   if one pause has replaced another during an outage.
  */
 export function awaitPauseEnd(session: Coordinator, queue: string, isShown?: () => boolean): void {
   const kind = isShown ? 'index' : ''

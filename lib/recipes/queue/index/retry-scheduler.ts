@@ -1,13 +1,16 @@
 /**
- * Holds the failed items of a session's index back until their retries are due. No due time is stored: each consumer computes
- * the backoff from the item's version (its failure count) and `mtime`, unless the item has a backoff override.
+ * Holds the failed items of a session's index back until their retries are due. No due time is
+ * stored: each consumer computes the backoff from the item's version (its failure count) and
+ * `mtime`, unless the item has a backoff override.
  *
- * The base delay is the greatest `retryDelay` among the queue's consumers, except that a session uses its own after its own
- * failure. So while the queue has failed items, each consuming session announces its delay in the name of an ephemeral, its
- * *registration*. A registration with a version above 0 also says that some failed items have no error record, so that a listing
- * of names does not reveal them.
+ * The base delay is the greatest `retryDelay` among the queue's consumers, except that a session
+ * uses its own after its own failure. So while the queue has failed items, each consuming session
+ * announces its delay in the name of an ephemeral, its *registration*. A registration with a
+ * version above 0 also says that some failed items have no error record, so that a listing of names
+ * does not reveal them.
  *
- * A session in which an item has failed waits a little longer than the others, so that the attempts rotate among processes.
+ * A session in which an item has failed waits a little longer than the others, so that the attempts
+ * rotate among processes.
  */
 import { assert } from '../../../core/base/assert.js'
 import { SlotHeap } from '../../../core/base/slot-heap.js'
@@ -36,16 +39,27 @@ import {
 } from '../znodes/queue-format.js'
 import type { ItemStat } from '../znodes/queue-format.js'
 
-/** After its own failure, a session gives other consumers a head start of this share of the backoff, within the next two bounds. */
+/**
+ * After its own failure, a session gives other consumers a head start of this share of the backoff,
+ * within the next two bounds.
+ */
 const HEAD_START_SHARE = 0.1
 const HEAD_START_MS_MIN = 10
 const HEAD_START_MS_MAX = 250
-/** A session seems broken after this many different items have failed in it without a success in between. */
+/**
+ * A session seems broken after this many different items have failed in it without a success in
+ * between.
+ */
 const BROKEN_ITEMS = 3
-/** A session that seems broken leaves an item to the others for one more delay, within these bounds. */
+/**
+ * A session that seems broken leaves an item to the others for one more delay, within these bounds.
+ */
 const YIELD_MS_MIN = 250
 const YIELD_MS_MAX = 5000
-/** The interval at which a session checks whether its registration is still needed, and still exists. */
+/**
+ * The interval at which a session checks whether its registration is still needed, and still
+ * exists.
+ */
 const REGISTRATION_CHECK_MS = 5000
 
 export interface RetryListener {
@@ -117,11 +131,15 @@ export class RetryScheduler {
       !this.#hasMissingErrors &&
       entry.retry !== undefined &&
       !this.#listener.showsFailure(entry.name)
-    // The event of an error record or an override can come later in the same txn, so check again in a microtask.
+    // The event of an error record or an override can come later in the same txn, so check again in
+    // a microtask.
     if (isNew()) microtask(() => void (isNew() && this.#flagMissingErrors()))
   }
 
-  /** @param write Adds a write to the batch that stores the failure, so that the failure cannot overtake the registration. */
+  /**
+   * @param write Adds a write to the batch that stores the failure, so that the failure cannot
+   *   overtake the registration.
+   */
   onOwnFailure(entry: IndexEntry, version: number, delayMs: number, write: Write): void {
     this.#makeFolder(write)
     const retry = this.#retryOf(entry, write)
@@ -162,7 +180,10 @@ export class RetryScheduler {
     return waitMs === 0 ? undefined : retry!.failedAt + waitMs
   }
 
-  /** Tells whether a locked item may run. `lockedAt` is the lock's `ctime`, so the leader's clock decides. */
+  /**
+   * Tells whether a locked item may run. `lockedAt` is the lock's `ctime`, so the leader's clock
+   * decides.
+   */
   isDue({ retry }: IndexEntry, { mtime }: ItemStat, lockedAt: number): boolean {
     if (retry === undefined || Math.max(lockedAt - mtime, 0) >= this.#backoffMsOf(retry))
       return true
@@ -183,7 +204,8 @@ export class RetryScheduler {
   #backoffMsOf({ entry, version, ownVersion, ownDelayMs }: Retry): number {
     const { overrides } = this.#listener
     const names = overrides.size === 0 ? undefined : overrides.get(entry.name)
-    // A client has missed a replacement. Its attempt to lock the item will fail, and it will then read the new version.
+    // A client has missed a replacement. Its attempt to lock the item will fail, and it will then
+    // read the new version.
     if (names !== undefined && this.#listener.isOutdated(names, version)) return 0
     const waitMs = names && overrideMsIn(names, version)
     if (waitMs !== undefined) return waitMs
@@ -191,7 +213,10 @@ export class RetryScheduler {
     return backoffMs(isOwn ? ownDelayMs : this.#delayMs, version)
   }
 
-  /** Returns the backoff plus this session's extra wait, which keeps a broken process from using up all attempts of an item. */
+  /**
+   * Returns the backoff plus this session's extra wait, which keeps a broken process from using up
+   * all attempts of an item.
+   */
   #waitMsOf(retry: Retry, now: number): number {
     const { version, failedAt, ownVersion } = retry
     const waitMs = this.#backoffMsOf(retry)
@@ -203,7 +228,8 @@ export class RetryScheduler {
     const seemsBroken = this.#failedInRow.size === BROKEN_ITEMS && this.#ownEndAt <= failedAt
     // A success may still come before the usual time.
     if (!seemsBroken || now < failedAt + usualMs) return usualMs
-    // While only other sessions finish failed items, keep waiting: they may need long to reach this one.
+    // While only other sessions finish failed items, keep waiting: they may need long to reach this
+    // one.
     const othersMs = this.#otherEndAt > failedAt ? this.#otherEndAt + YIELD_MS_MAX - failedAt : 0
     return Math.max(waitMs + clamp(waitMs, YIELD_MS_MIN, YIELD_MS_MAX), othersMs)
   }
@@ -239,7 +265,9 @@ export class RetryScheduler {
     this.#schedule()
   }
 
-  /** Applies a change to `#ownMs`, and renews the registration if the greatest delay has changed. */
+  /**
+   * Applies a change to `#ownMs`, and renews the registration if the greatest delay has changed.
+   */
   #changeOwn(change: () => void): void {
     const beforeMs = Math.max(...this.#ownMs)
     change()
@@ -255,7 +283,10 @@ export class RetryScheduler {
     if (this.#delayMs < beforeMs && this.#waiting.size > 0) this.#listener.onShorter()
   }
 
-  /** Registers this session if that is needed. If an ACL or a quota refuses the znode, the session still applies its own delay. */
+  /**
+   * Registers this session if that is needed. If an ACL or a quota refuses the znode, the session
+   * still applies its own delay.
+   */
   #register(write?: Write): void {
     const session = this.#session
     if (this.#registration !== undefined || this.#failed === 0 || this.#ownMs.length === 0) return
@@ -277,7 +308,10 @@ export class RetryScheduler {
       })
   }
 
-  /** Creates `RETRIES` if it is missing, only once: a second create would fail a client's whole batch, and cost many round trips. */
+  /**
+   * Creates `RETRIES` if it is missing, only once: a second create would fail a client's whole
+   * batch, and cost many round trips.
+   */
   #makeFolder(write: Write): void {
     const folder = joinPath(this.#queue, RETRIES)
     if (this.#isMakingFolder || peekStat(this.#session, folder) !== null) return

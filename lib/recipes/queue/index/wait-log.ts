@@ -1,4 +1,7 @@
-/** Logs why each item of an index waits, whenever the reason changes. It exists only while the log is on. */
+/**
+ * Logs why each item of an index waits, whenever the reason changes. It exists only while the log
+ * is on.
+ */
 import { microtask } from '../../../app/api/microtask.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { dateOf } from '../../common/date.js'
@@ -62,7 +65,9 @@ export class WaitLog {
     logJob({ session, queue, item: parseItemName(entry.name)! }, '%s', reason)
   }
 
-  /** @returns `undefined` if a marker or its item is missing, which `MarkerIndex` logs if it lasts. */
+  /**
+   * @returns `undefined` if a marker or its item is missing, which `MarkerIndex` logs if it lasts.
+   */
   #keyReasonOf(entry: IndexEntry): string | undefined {
     const first = this.#index.markers.firstBefore(entry)
     if (first === undefined) return undefined

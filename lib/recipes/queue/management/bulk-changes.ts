@@ -1,8 +1,8 @@
 /**
  * Changes many items in batches: `retryAll`, `clear`, and the option `keepDead`.
  *
- * `retryAll` can meet a tree that has reached its size limit. It then moves some dead letters into the limit's reserve
- * (common/reserve.ts), and waits for consumers to free space for the rest.
+ * `retryAll` can meet a tree that has reached its size limit. It then moves some dead letters into
+ * the limit's reserve (common/reserve.ts), and waits for consumers to free space for the rest.
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { joinPath } from '../../../core/protocol/path.js'
@@ -29,29 +29,51 @@ import type { ScannedItem, QueueState } from '../index/item-scan.js'
 import { logQueue } from '../queue-log.js'
 
 const BATCH_MAX = 200
-/** If the tree uses more than this share of its size limit, a retried dead letter may be refused. */
+/**
+ * If the tree uses more than this share of its size limit, a retried dead letter may be refused.
+ */
 const TIGHT_SHARE = 0.9
-/** Retried dead letters may use the reserve while `TEMPORARY_ITEMS` has fewer children. That is about a third of the reserve. */
+/**
+ * Retried dead letters may use the reserve while `TEMPORARY_ITEMS` has fewer children. That is
+ * about a third of the reserve.
+ */
 const RESERVED_ZNODES = 900
-/** In a full tree, `retryAll` waits this many times, for `SPACE_WAIT_MS` each, for consumers to free space. */
+/**
+ * In a full tree, `retryAll` waits this many times, for `SPACE_WAIT_MS` each, for consumers to free
+ * space.
+ */
 const SPACE_WAITS = 50
 const SPACE_WAIT_MS = 200
-/** The shortest interval between two checks for `keepDead`. It grows with the number of dead letters. */
+/**
+ * The shortest interval between two checks for `keepDead`. It grows with the number of dead
+ * letters.
+ */
 const TRIM_MS = 1000
 
-/** The options of `retryAll` and `clear`. These calls work in batches of 200 items, and `timeout` applies to each batch. */
+/**
+ * The options of `retryAll` and `clear`. These calls work in batches of 200 items, and `timeout`
+ * applies to each batch.
+ */
 export interface BulkOptions<T = Buffer> extends TimeoutOptions {
   /** Selects the items to change. It may be async. By default all items are changed. */
   readonly filter?: ((item: ListedItem<T>) => boolean | Promise<boolean>) | undefined
-  /** Called after each batch, with the number of items examined so far (including those that `filter` skipped) and the total. */
+  /**
+   * Called after each batch, with the number of items examined so far (including those that
+   * `filter` skipped) and the total.
+   */
   readonly onProgress?: ((done: number, total: number) => void) | undefined
 }
 
 /** The retention of dead letters. A dead letter is deleted as soon as it exceeds either bound. */
 export interface KeepDead {
-  /** The greatest number of dead letters to keep, from 0. The oldest are deleted first. By default there is no limit. */
+  /**
+   * The greatest number of dead letters to keep, from 0. The oldest are deleted first. By default
+   * there is no limit.
+   */
   readonly count?: number | undefined
-  /** The time in ms for which a dead letter is kept, up to 3,650 days. By default there is no limit. */
+  /**
+   * The time in ms for which a dead letter is kept, up to 3,650 days. By default there is no limit.
+   */
   readonly age?: number | undefined
 }
 
@@ -63,8 +85,8 @@ export interface Bulk extends BulkOptions {
 }
 
 /**
- * Runs a step that writes, or that follows a write. An abort or a timeout becomes `OUTCOME_UNKNOWN`, because a `TimeoutError`
- * would promise that the call has written nothing.
+ * Runs a step that writes, or that follows a write. An abort or a timeout becomes
+ * `OUTCOME_UNKNOWN`, because a `TimeoutError` would promise that the call has written nothing.
  */
 async function writingStep<T>(
   { step, signal: callerSignal }: Bulk,
@@ -113,7 +135,10 @@ export function clearItems(bulk: Bulk, state: QueueState): Promise<number> {
   )
 }
 
-/** Removes the items and dead letters that have not changed since they were found. Resolves with their number. */
+/**
+ * Removes the items and dead letters that have not changed since they were found. Resolves with
+ * their number.
+ */
 async function removeScanned(
   session: Coordinator,
   queue: string,
@@ -159,7 +184,10 @@ async function deletionOf(
   return ops && [op.check(path, item.delayMs > 0 ? -1 : version), ...ops]
 }
 
-/** Implements `retryAll`. Each item needs a txn of its own. The txns of a batch are pipelined, and keep their order. */
+/**
+ * Implements `retryAll`. Each item needs a txn of its own. The txns of a batch are pipelined, and
+ * keep their order.
+ */
 export function retryDeadLetters(bulk: Bulk): Promise<number> {
   const { session, queue } = bulk
   let [total, isFull] = [0, false]
@@ -168,7 +196,8 @@ export function retryDeadLetters(bulk: Bulk): Promise<number> {
     for (let waits = 0; batch.length > 0;) {
       const isTight =
         isFull || session.scope.state.bytes > TIGHT_SHARE * session.origin.stateLimitBytes()
-      // The first dead letter goes alone, to create the folders. A refused one must not be overtaken by a later one of its key.
+      // The first dead letter goes alone, to create the folders. A refused one must not be
+      // overtaken by a later one of its key.
       const some = batch.splice(0, total === 0 ? 1 : isTight ? untilRepeatedKey(batch) : BATCH_MAX)
       const results = await writingStep(bulk, async (signal) => {
         const folder = isFull ? await fetchStat(session, joinPath(queue, TEMPORARY_ITEMS)) : null
@@ -223,7 +252,10 @@ function noSpaceError(queue: string, count: number): Error {
   return new ZooKeeperError('QUOTA_EXCEEDED', message, { path: queue })
 }
 
-/** Implements `keepDead`: deletes the excess dead letters until the signal is aborted or the session ends. Always rejects. */
+/**
+ * Implements `keepDead`: deletes the excess dead letters until the signal is aborted or the session
+ * ends. Always rejects.
+ */
 export async function trimDeadLetters(
   session: Coordinator,
   queue: string,

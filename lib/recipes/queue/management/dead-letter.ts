@@ -1,6 +1,7 @@
 /**
- * Reads, retries and deletes dead letters: the items that have failed permanently. A dead letter is a znode with the item's
- * data. Its child `failure` has the error and the job metadata, and is missing if there was no space for it.
+ * Reads, retries and deletes dead letters: the items that have failed permanently. A dead letter is
+ * a znode with the item's data. Its child `failure` has the error and the job metadata, and is
+ * missing if there was no space for it.
  */
 import { assert } from '../../../core/base/assert.js'
 import { codeOf } from '../../../core/base/kind.js'
@@ -29,17 +30,27 @@ import type { ItemName } from '../znodes/queue-format.js'
 import { logJob } from '../queue-log.js'
 
 /**
- * An entry of the dead-letter queue: an item that has failed too often, has crashed too many processes, or was given up with
- * {@link QueueItem.bury}. It stays until it is retried or deleted, or the option `keepDead` removes it.
+ * An entry of the dead-letter queue: an item that has failed too often, has crashed too many
+ * processes, or was given up with {@link QueueItem.bury}. It stays until it is retried or deleted,
+ * or the option `keepDead` removes it.
  */
 export class DeadLetter {
   /** The item's payload. */
   readonly data: Buffer
-  /** The error's message with its `code`, `cause` and `errors`, in at most 10,000 characters. A full state stores less, or nothing. */
+  /**
+   * The error's message with its `code`, `cause` and `errors`, in at most 10,000 characters. A full
+   * state stores less, or nothing.
+   */
   readonly error: string
-  /** Up to 1,000 characters of the stack trace. It is omitted if the shared state was half full, or a quota covers the queue. */
+  /**
+   * Up to 1,000 characters of the stack trace. It is omitted if the shared state was half full, or
+   * a quota covers the queue.
+   */
   readonly stack: string | undefined
-  /** The `id` option of `put`, if there was one. A dead letter does not block a new item with that id. */
+  /**
+   * The `id` option of `put`, if there was one. A dead letter does not block a new item with that
+   * id.
+   */
   readonly id: string | undefined
   /** The `key` option of `put`, if there was one. */
   readonly key: string | undefined
@@ -79,10 +90,11 @@ export class DeadLetter {
   }
 
   /**
-   * Puts the item back into the queue, behind all others of its priority and of its key. Its attempts are counted from
-   * the start again.
+   * Puts the item back into the queue, behind all others of its priority and of its key. Its
+   * attempts are counted from the start again.
    *
-   * @throws ZooKeeperError `NODE_EXISTS` if another item with its id is in the queue. The dead letter then stays.
+   * @throws ZooKeeperError `NODE_EXISTS` if another item with its id is in the queue. The dead
+   *   letter then stays.
    * @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before.
    */
   retry(): Promise<void> {
@@ -103,7 +115,10 @@ export function deadLetterDeletion(path: string, hasChild: boolean): Op[] {
   return hasChild ? [op.delete(failurePath(path)), op.delete(path)] : [op.delete(path)]
 }
 
-/** Implements `DeadLetter.retry`. With `usesReserve`, the write may use the reserve of a tree that has reached its size limit. */
+/**
+ * Implements `DeadLetter.retry`. With `usesReserve`, the write may use the reserve of a tree that
+ * has reached its size limit.
+ */
 export async function retryDeadLetter(
   session: Coordinator,
   queue: string,

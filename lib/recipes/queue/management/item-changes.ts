@@ -1,7 +1,8 @@
 /**
- * Changes one item by its id, without holding its lock: `cancel`, `runNow`, and a `put` with `replace`. Each change reads the
- * item's znodes, writes them in a conditional multi, and starts again if another process was faster. znodes/queue-format.ts
- * describes those znodes: markers, delivery records, backoff overrides and parking locks.
+ * Changes one item by its id, without holding its lock: `cancel`, `runNow`, and a `put` with
+ * `replace`. Each change reads the item's znodes, writes them in a conditional multi, and starts
+ * again if another process was faster. znodes/queue-format.ts describes those znodes: markers,
+ * delivery records, backoff overrides and parking locks.
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { parentOf } from '../../../core/protocol/path.js'
@@ -42,13 +43,16 @@ import type { NewItem } from '../producing/put-pipeline.js'
 import { locate } from '../index/item-scan.js'
 import { log, logJob } from '../queue-log.js'
 
-/** `runNow` may use the reserve of a full tree only while `RETRIES` has fewer children than this. */
+/**
+ * `runNow` may use the reserve of a full tree only while `RETRIES` has fewer children than this.
+ */
 const RESERVED_OVERRIDES = 100
 
 /**
  * Applies a change to the item with that id, and retries it after each lost race.
  *
- * @param isSynced True if the session has just had a response from the leader, so that the first read needs no `sync`.
+ * @param isSynced True if the session has just had a response from the leader, so that the first
+ *   read needs no `sync`.
  * @returns `undefined` if the queue has no such item.
  */
 export async function changeById<T>(
@@ -82,7 +86,10 @@ export async function cancelItem(
   return true
 }
 
-/** Cleans up after removed items: forgets their delays, and deletes their delivery records and retry znodes. Never rejects. */
+/**
+ * Cleans up after removed items: forgets their delays, and deletes their delivery records and retry
+ * znodes. Never rejects.
+ */
 export async function forgetRemoved(
   session: Coordinator,
   queue: string,
@@ -98,7 +105,10 @@ export async function forgetRemoved(
       ignore(result.reason, 'delete the records of a removed job', INTERRUPTED)
 }
 
-/** Returns the operations that remove an item, which fail if a consumer locks it first; `undefined` if the item is running. */
+/**
+ * Returns the operations that remove an item, which fail if a consumer locks it first; `undefined`
+ * if the item is running.
+ */
 export async function removalOf(
   session: Coordinator,
   queue: string,
@@ -113,7 +123,8 @@ export async function removalOf(
   const deletions = paths.map((path) => op.delete(path))
   if (stat) return isParkingLock(stat) ? [...deletions, op.delete(lock, stat.version)] : undefined
   if (item.delayMs > 0) return deletions
-  // Create the folder first: each refused write costs a client a round trip, even if many were sent together.
+  // Create the folder first: each refused write costs a client a round trip, even if many were sent
+  // together.
   if (!folderStat) await Promise.all(createFolder(session, parentOf(lock), item.isTemporary))
   return [...deletions, ...unlockedCheck(queue, item)]
 }
@@ -125,7 +136,8 @@ export async function endDelay(
 ): Promise<boolean> {
   const located = await abortable(locate(session, queue, item), signal)
   const { state, path, czxid, version, dueAt } = located
-  // A failed item counts as waiting while no consumer runs, but the next consumer would wait for its retry.
+  // A failed item counts as waiting while no consumer runs, but the next consumer would wait for
+  // its retry.
   const mayWait = state === 'delayed' || located.isRetryUnknown
   if (state === 'running' || (!mayWait && dueAt === undefined)) return false
   const override = pathIn(queue, RETRIES, overrideName(item.name, version, 0))
@@ -140,7 +152,8 @@ export async function endDelay(
         ]
       : [op.check(path, version), ...(found ? [] : [op.create(override, '')]), ...unlocking]
   if (ops.length === 1) return false
-  // An override remains until its item has run. So only a few overrides may use the reserve of a full tree.
+  // An override remains until its item has run. So only a few overrides may use the reserve of a
+  // full tree.
   const retryZnodes = (await fetchStat(session, parentOf(override)))?.numChildren ?? 0
   const [, made] = await (item.delayMs > 0 || retryZnodes < RESERVED_OVERRIDES
     ? multiInReserve(session, queue, ops, item.isTemporary, signal)
@@ -163,7 +176,8 @@ async function parkingLockDeletion(
 }
 
 /**
- * Gives the new data and job metadata to the existing item whose id has just caused the put to be rejected.
+ * Gives the new data and job metadata to the existing item whose id has just caused the put to be
+ * rejected.
  *
  * @returns The item's path; `undefined` if the item is gone.
  */
@@ -182,7 +196,8 @@ export async function replaceItem(
   }
   const path = await changeById({ session, queue, signal }, idMarker, replace, true)
   if (path !== undefined) return path
-  // The item has just finished. Or it was deleted by hand, and its orphaned id marker would reject the put forever.
+  // The item has just finished. Or it was deleted by hand, and its orphaned id marker would reject
+  // the put forever.
   const marker = pathIn(queue, TEMPORARY_ITEMS, idMarker)
   const stat = await fetchStat(session, marker)
   if (stat && !(await findItem(session, queue, idMarker)))
@@ -191,9 +206,10 @@ export async function replaceItem(
 }
 
 /**
- * Returns the operations of a replacement. A delayed item is deleted and created anew, because a process that is ending the
- * delay would copy the old data that it has read. Any other item is written in place. If it is running, its consumer's result
- * then fails the check of the marker's version, and the item stays.
+ * Returns the operations of a replacement. A delayed item is deleted and created anew, because a
+ * process that is ending the delay would copy the old data that it has read. Any other item is
+ * written in place. If it is running, its consumer's result then fails the check of the marker's
+ * version, and the item stays.
  */
 async function replacementOf(
   { session, queue }: Target,
@@ -227,7 +243,8 @@ async function replacementOf(
     ]
   }
   const override = overrideName(item.name, stat.version + 1, fresh.delayMs)
-  // Reset the crash count. Also, a consumer of 0.3.0 does not check the marker, but its result fails without its delivery record.
+  // Reset the crash count. Also, a consumer of 0.3.0 does not check the marker, but its result
+  // fails without its delivery record.
   const stale = deliveryNames.map((name) => pathIn(queue, DELIVERIES, name))
   const oldOverride = metadata.replaced && pathIn(queue, RETRIES, metadata.replaced)
   if (oldOverride && (await fetchStat(session, oldOverride))) stale.push(oldOverride)

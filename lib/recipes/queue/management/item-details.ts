@@ -1,4 +1,7 @@
-/** Reads an item's data, job metadata, last error and times from its various znodes, for `get` and `list`. */
+/**
+ * Reads an item's data, job metadata, last error and times from its various znodes, for `get` and
+ * `list`.
+ */
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { dateOf } from '../../common/date.js'
 import { fetchStat, fetchZnode } from '../../common/reads.js'
@@ -35,7 +38,10 @@ export interface ListedItem<T = Buffer> {
   readonly state: QueueState
   /** The number of attempts that have failed. */
   readonly attempts: number
-  /** The time of the `put`. For an item without an id and a key, it is reset when a delay ends and by a `requeue` that moves it. */
+  /**
+   * The time of the `put`. For an item without an id and a key, it is reset when a delay ends and
+   * by a `requeue` that moves it.
+   */
   readonly createdAt: Date | undefined
   /** For a delayed item: the end of its delay or of its retry backoff. */
   readonly dueAt: Date | undefined
@@ -44,11 +50,15 @@ export interface ListedItem<T = Buffer> {
   /** The time of the last failure, if there was one. */
   readonly failedAt: Date | undefined
   /**
-   * The text of the last error. If more than 1,000 items have failed, it is truncated to 300 characters. It can be missing if
-   * the shared state is more than three quarters full, or if a quota covers the queue.
+   * The text of the last error. If more than 1,000 items have failed, it is truncated to 300
+   * characters. It can be missing if the shared state is more than three quarters full, or if a
+   * quota covers the queue.
    */
   readonly error: string | undefined
-  /** Up to 1,000 characters of the last error's stack trace. It is omitted if many items have failed or space is short. */
+  /**
+   * Up to 1,000 characters of the last error's stack trace. It is omitted if many items have failed
+   * or space is short.
+   */
   readonly stack: string | undefined
 }
 

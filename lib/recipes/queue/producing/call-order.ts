@@ -1,16 +1,19 @@
 /**
- * Makes one session's calls on a queue take effect in the order in which they were made. Single requests keep their order
- * anyway, but `cancel`, `runNow` and a replacement (a `put` with `replace`) need several requests. So each unsettled call joins
- * up to three linked lists:
+ * Makes one session's calls on a queue take effect in the order in which they were made. Single
+ * requests keep their order anyway, but `cancel`, `runNow` and a replacement (a `put` with
+ * `replace`) need several requests. So each unsettled call joins up to three linked lists:
  *
- * - **By id.** A call waits for the earlier calls with its id. Adjacent waiting replacements are merged.
- * - **By key.** A replacement may have to put its item again, and a later put with the same key must not overtake it. The later
- *   put is sent at once, but its multi checks that the previous put has created its key marker (the znode that gives an item its
- *   position within its key). If that check fails, the later put waits and is sent again.
- * - **Blocked.** In `cancel(a); put(a); put(b)`, `put(b)` waits too. It does not wait if a replacement of `a` comes first,
- *   because a burst of replacements would then hold up all puts.
+ * - **By id.** A call waits for the earlier calls with its id. Adjacent waiting replacements are
+ *   merged.
+ * - **By key.** A replacement may have to put its item again, and a later put with the same key
+ *   must not overtake it. The later put is sent at once, but its multi checks that the previous put
+ *   has created its key marker (the znode that gives an item its position within its key). If that
+ *   check fails, the later put waits and is sent again.
+ * - **Blocked.** In `cancel(a); put(a); put(b)`, `put(b)` waits too. It does not wait if a
+ *   replacement of `a` comes first, because a burst of replacements would then hold up all puts.
  *
- * Unlike with `serialized`, a call can be in several lists, and a put is usually sent before the previous one has been answered.
+ * Unlike with `serialized`, a call can be in several lists, and a put is usually sent before the
+ * previous one has been answered.
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { onAbort } from '../../../app/api/abort.js'
@@ -21,7 +24,10 @@ import { abortable } from '../../common/requests.js'
 import { TOO_EARLY, putItem } from './put-pipeline.js'
 import type { KeyOrder, NewItem } from './put-pipeline.js'
 
-/** Gives the new data to the existing item with the same id. Resolves with its path; `undefined` if there is no such item. */
+/**
+ * Gives the new data to the existing item with the same id. Resolves with its path; `undefined` if
+ * there is no such item.
+ */
 export type Replace = (item: NewItem) => Promise<string | undefined>
 
 export interface Target {
@@ -44,7 +50,9 @@ interface Link {
   next: Link | undefined
 }
 
-/** The name of the list of blocked puts. The other lists are named by an id marker or a key prefix. */
+/**
+ * The name of the list of blocked puts. The other lists are named by an id marker or a key prefix.
+ */
 const BLOCKED = ''
 
 /** The last link of each list, while a queue has unsettled calls. */
@@ -136,8 +144,9 @@ class Put extends Call implements KeyOrder {
   /** Set only for a put that may be sent late or again, and for the later puts with its key. */
   #byKey: Link | undefined
   /**
-   * Shared by the puts in one key's list. After a failed check, none is sent until all in flight are answered. Then they are
-   * resent together, so that no consumer can remove a key marker between two of them.
+   * Shared by the puts in one key's list. After a failed check, none is sent until all in flight
+   * are answered. Then they are resent together, so that no consumer can remove a key marker
+   * between two of them.
    */
   readonly #sent: { unanswered: number; hasFailed: boolean }
   #blocked: Link | undefined
@@ -178,7 +187,10 @@ class Put extends Call implements KeyOrder {
     return this.#byKey?.previous?.call as Put | undefined
   }
 
-  /** True if `item`, a later replacement, can be merged into this waiting one: sending only `item` has the effect of both. */
+  /**
+   * True if `item`, a later replacement, can be merged into this waiting one: sending only `item`
+   * has the effect of both.
+   */
   canMerge(queue: string, item: NewItem): boolean {
     const kindOf = ({ keyPrefix, priority, isTemporary, hasDelay, delayMs }: NewItem): string =>
       String([keyPrefix, priority, isTemporary, hasDelay, delayMs > 0])
@@ -204,10 +216,14 @@ class Put extends Call implements KeyOrder {
     return caller.result.promise
   }
 
-  /** Waits until the put may start, and sends the newest data for all merged callers. If that fails, tries the next older caller. */
+  /**
+   * Waits until the put may start, and sends the newest data for all merged callers. If that fails,
+   * tries the next older caller.
+   */
   async #runLater(): Promise<void> {
     while (this.#callers.size > 0 && !this.#isReady()) await this.nextWake()
-    // After `OUTCOME_UNKNOWN` the newer data may be stored. So the earlier callers resend that data instead of their own.
+    // After `OUTCOME_UNKNOWN` the newer data may be stored. So the earlier callers resend that data
+    // instead of their own.
     let unconfirmed: NewItem | undefined
     for (const [caller, stop] of [...this.#callers].reverse()) {
       if (!this.#callers.delete(caller)) continue
@@ -261,7 +277,8 @@ class Put extends Call implements KeyOrder {
       this.#isSent = path !== TOO_EARLY && (path !== undefined || !this.#replace)
       return path
     } catch (error) {
-      // An earlier merged caller may have to wait before it is sent. The next put must not be resent in a loop meanwhile.
+      // An earlier merged caller may have to wait before it is sent. The next put must not be
+      // resent in a loop meanwhile.
       this.#isSent = false
       throw error
     } finally {
@@ -282,8 +299,9 @@ class Put extends Call implements KeyOrder {
   }
 
   /**
-   * True if this put need not wait for the response to `link`, the earlier call with its id. That call must be an ordinary put
-   * that has been sent. If it may be resent, both must have the same key, whose list then keeps their order.
+   * True if this put need not wait for the response to `link`, the earlier call with its id. That
+   * call must be an ordinary put that has been sent. If it may be resent, both must have the same
+   * key, whose list then keeps their order.
    */
   #mayFollow(link: Link | undefined): boolean {
     const call = link?.call

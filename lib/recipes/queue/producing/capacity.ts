@@ -1,7 +1,8 @@
 /**
- * Refuses a client's puts when the queue has become too long for its consumers: when the items' names no longer fit into one
- * reply of Apache ZooKeeper, or the client's index of them no longer fits into its heap. A replica needs no such rule, because
- * the tree's size limit charges more for each znode than the tree and an index use together.
+ * Refuses a client's puts when the queue has become too long for its consumers: when the items'
+ * names no longer fit into one reply of Apache ZooKeeper, or the client's index of them no longer
+ * fits into its heap. A replica needs no such rule, because the tree's size limit charges more for
+ * each znode than the tree and an index use together.
  */
 import { nameOf, parentOf } from '../../../core/protocol/path.js'
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
@@ -12,14 +13,20 @@ import { parseItemName, markersOf } from '../znodes/queue-format.js'
 import { knownIndex } from '../index/queue-index.js'
 import { logQueue } from '../queue-log.js'
 
-/** A consumer lists all items of a parent znode in one reply of at most 64 MiB. Apache ZooKeeper lets the list grow beyond that. */
+/**
+ * A consumer lists all items of a parent znode in one reply of at most 64 MiB. Apache ZooKeeper
+ * lets the list grow beyond that.
+ */
 const LISTING_BYTES_MAX = 60 * 2 ** 20
 /** The length prefix of each name in that reply. */
 const LENGTH_BYTES = 4
 /** The size of the listing is estimated once per this many puts. */
 const PUTS_PER_CHECK = 64
 const RECHECK_MS = 1000
-/** The share of the heap budget that an index may use. With a lower share, a client would refuse items that 0.3.0 accepts. */
+/**
+ * The share of the heap budget that an index may use. With a lower share, a client would refuse
+ * items that 0.3.0 accepts.
+ */
 const HEAP_SHARE = 0.8
 
 /** A session's estimates of the sizes of listings. */
@@ -69,7 +76,10 @@ async function refuseWhileTooLong(
   tooLong.delete(path)
 }
 
-/** Estimates the size of the listing, assuming that the other items have names like `sample`, the path of one item. */
+/**
+ * Estimates the size of the listing, assuming that the other items have names like `sample`, the
+ * path of one item.
+ */
 async function isTooLong(session: Coordinator, sample: string): Promise<boolean> {
   const item = parseItemName(nameOf(sample))
   const names = [nameOf(sample), ...(item?.isTemporary === true ? markersOf(item) : [])]

@@ -1,14 +1,18 @@
 /**
- * Pipelines the `put` calls of one session for one queue, so that they take effect in the order of the calls.
+ * Pipelines the `put` calls of one session for one queue, so that they take effect in the order of
+ * the calls.
  *
- * A session's requests keep their order, but a put whose parent znode (its *folder*) is missing must be sent again, and later
- * puts could overtake it. So all puts wait here until the folder exists. There are two folders:
+ * A session's requests keep their order, but a put whose parent znode (its *folder*) is missing
+ * must be sent again, and later puts could overtake it. So all puts wait here until the folder
+ * exists. There are two folders:
  *
- * - The leader may delete the folder of temporary items whenever it is empty. An ephemeral child, the *keep-alive node*,
- *   prevents that until the puts are answered. Its czxid also makes the names of the items unique. Markers, the index entries
- *   for ids and keys, are in that folder too, so every item with an id, a key or job metadata needs the keep-alive node.
- * - A client does not know whether the folder of persistent items exists. So after its first persistent put, further puts wait
- *   until that put has succeeded or the client has read the folder's stat.
+ * - The leader may delete the folder of temporary items whenever it is empty. An ephemeral child,
+ *   the *keep-alive node*, prevents that until the puts are answered. Its czxid also makes the
+ *   names of the items unique. Markers, the index entries for ids and keys, are in that folder too,
+ *   so every item with an id, a key or job metadata needs the keep-alive node.
+ * - A client does not know whether the folder of persistent items exists. So after its first
+ *   persistent put, further puts wait until that put has succeeded or the client has read the
+ *   folder's stat.
  */
 import { assert } from '../../../core/base/assert.js'
 import { codeOf } from '../../../core/base/kind.js'
@@ -58,14 +62,20 @@ export interface NewItem {
   readonly signal: AbortSignal | undefined
 }
 
-/** A put's position among the unsettled puts of its key. The put takes effect only if the previous put's key marker exists. */
+/**
+ * A put's position among the unsettled puts of its key. The put takes effect only if the previous
+ * put's key marker exists.
+ */
 export interface KeyOrder {
   readonly previous: KeyOrder | undefined
   /** Set when the put is sent. */
   keyMarker: string | undefined
 }
 
-/** The result of a put that must be resent, because the previous put of its key has not taken effect. No path has this form. */
+/**
+ * The result of a put that must be resent, because the previous put of its key has not taken
+ * effect. No path has this form.
+ */
 export const TOO_EARLY = 'too early'
 
 interface Put {
@@ -76,10 +86,16 @@ interface Put {
   readonly reject: (error: unknown) => void
 }
 
-/** The keep-alive node stays this long after the last put, so that a steady producer creates it only once. */
+/**
+ * The keep-alive node stays this long after the last put, so that a steady producer creates it only
+ * once.
+ */
 const KEEP_ALIVE_MS = 1000
 
-/** For each ensemble, the folders whose sequence numbers have passed `SEQUENCE_MAX`, as paths without a namespace. */
+/**
+ * For each ensemble, the folders whose sequence numbers have passed `SEQUENCE_MAX`, as paths
+ * without a namespace.
+ */
 class ExhaustedFolders {
   readonly paths = new Set<string>()
 }
@@ -102,7 +118,10 @@ function isExhausted(session: Coordinator, folder: string): boolean {
   return paths.size > 0 && paths.has(session.scope.toTreePath(folder))
 }
 
-/** Remembers a folder that is running out of Apache ZooKeeper's sequence numbers. Later puts into it become temporary. */
+/**
+ * Remembers a folder that is running out of Apache ZooKeeper's sequence numbers. Later puts into it
+ * become temporary.
+ */
 function trackSequence(session: Coordinator, folder: string, sequence: number): void {
   if (sequence <= SEQUENCE_MAX || !session.origin.isZooKeeper()) return
   session.origin.context.of(ExhaustedFolders).paths.add(session.scope.toTreePath(folder))
@@ -130,7 +149,9 @@ class PutPipeline {
   #persistentInFlight = 0
   #isFolderKnown = false
   #keepAlive: KeepAliveNode | undefined
-  /** The puts that wait for the folder, each with the function that stops listening to its signal. */
+  /**
+   * The puts that wait for the folder, each with the function that stops listening to its signal.
+   */
   #waiting: Map<Put, (() => void) | undefined> | undefined
 
   constructor(session: Coordinator, queue: string, forget: () => void) {
@@ -184,7 +205,10 @@ class PutPipeline {
     else this.#hold(put)
   }
 
-  /** True if the put can be sent now: its folders are known to exist, or no put is in flight that it could overtake. */
+  /**
+   * True if the put can be sent now: its folders are known to exist, or no put is in flight that it
+   * could overtake.
+   */
   #hasFolders(item: NewItem): boolean {
     if (this.#keepAlive === undefined && needsKeepAlive(item)) return false
     if (this.#isFolderKnown) return true
@@ -255,12 +279,14 @@ class PutPipeline {
     // If the previous put has no key marker yet, the check must fail.
     const previousMarker = order?.previous && (order.previous.keyMarker ?? 'unsent')
     const check = previousMarker && op.check(pathIn(this.#queue, TEMPORARY_ITEMS, previousMarker))
-    // After a session expiry the keep-alive node is gone, and other processes may delete and recreate the folder. Checking that node
-    // makes all puts in flight fail, so that a later put cannot succeed while an earlier one must be resent.
+    // After a session expiry the keep-alive node is gone, and other processes may delete and
+    // recreate the folder. Checking that node makes all puts in flight fail, so that a later put
+    // cannot succeed while an earlier one must be resent.
     const ops = [
       op.check(keepAlive.path),
       ...markerCreations(this.#queue, markers, metadata),
-      // After the markers, so that a duplicate id is reported first. Such a put creates nothing, and need not be resent.
+      // After the markers, so that a duplicate id is reported first. Such a put creates nothing,
+      // and need not be resent.
       ...(check ? [check] : []),
       op.create(isTemporary ? stem + unique : stem, data, { sequential: !isTemporary }),
     ]
@@ -290,7 +316,10 @@ class PutPipeline {
     if (isFirst) void this.#prepareFolders(waiting)
   }
 
-  /** Creates the missing folder and the keep-alive node, and then sends the waiting puts in the order of their calls. */
+  /**
+   * Creates the missing folder and the keep-alive node, and then sends the waiting puts in the
+   * order of their calls.
+   */
   async #prepareFolders(waiting: ReadonlyMap<Put, (() => void) | undefined>): Promise<void> {
     let proceed = (put: Put): void => this.#sendOrHold(put)
     const isWaiting = (test: (item: NewItem) => boolean): boolean =>
@@ -300,7 +329,8 @@ class PutPipeline {
       if (needsFolder && (await this.#isFolderMissing()))
         await Promise.all(createParent(this.#session, this.#folder, { lifetime: 'persistent' }))
       const areTemporary = isExhausted(this.#session, this.#folder)
-      // The puts that are still in flight fail, and join `waiting`, before the new keep-alive node is confirmed.
+      // The puts that are still in flight fail, and join `waiting`, before the new keep-alive node
+      // is confirmed.
       if (this.#keepAlive !== undefined || areTemporary || isWaiting(needsKeepAlive))
         await this.#createKeepAlive()
       this.#isFolderKnown ||= needsFolder
@@ -315,7 +345,10 @@ class PutPipeline {
     this.#endIfIdle()
   }
 
-  /** Returns false after an error: the folder may not be read, or the session has ended. The puts will then report any problem. */
+  /**
+   * Returns false after an error: the folder may not be read, or the session has ended. The puts
+   * will then report any problem.
+   */
   async #isFolderMissing(): Promise<boolean> {
     const stat = await fetchStat(this.#session, this.#folder).catch(
       ignoring('read the folder of jobs', 'NO_AUTH', INTERRUPTED),

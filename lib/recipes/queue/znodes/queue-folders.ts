@@ -1,6 +1,7 @@
 /**
- * Lists and creates the *folders* of a queue: the children of its znode, such as `items` and `locks`. Folders are created on
- * demand. Some are implicit parents, which the leader deletes once they are empty. queue-format.ts describes their contents.
+ * Lists and creates the *folders* of a queue: the children of its znode, such as `items` and
+ * `locks`. Folders are created on demand. Some are implicit parents, which the leader deletes once
+ * they are empty. queue-format.ts describes their contents.
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../../core/protocol/path.js'
@@ -24,7 +25,10 @@ import {
 } from './queue-format.js'
 import type { ItemName, JobMetadata, Markers } from './queue-format.js'
 
-/** A caller is waiting for the scan of all items, so the scan keeps more reads in flight than an index that loads. */
+/**
+ * A caller is waiting for the scan of all items, so the scan keeps more reads in flight than an
+ * index that loads.
+ */
 const SLICES_AHEAD = 7
 
 /** An item's job metadata, and the marker znode that stores it. */
@@ -101,7 +105,10 @@ export function multiInFolders(
   )
 }
 
-/** Like `multiInFolders`, but the multi may use the reserve that remains when the tree has reached its size limit. */
+/**
+ * Like `multiInFolders`, but the multi may use the reserve that remains when the tree has reached
+ * its size limit.
+ */
 export function multiInReserve(
   session: Coordinator,
   queue: string,
@@ -124,8 +131,8 @@ export function createFolder(
 }
 
 /**
- * Creates a persistent folder. If the tree is full, falls back to an implicit parent, which a full tree still accepts. Otherwise
- * consumers that lack a folder could never drain the queue.
+ * Creates a persistent folder. If the tree is full, falls back to an implicit parent, which a full
+ * tree still accepts. Otherwise consumers that lack a folder could never drain the queue.
  */
 function createPersistent(session: Coordinator, path: string): Promise<unknown>[] {
   const inFullState = (error: unknown): Promise<unknown> => {

@@ -1,26 +1,34 @@
 /**
- * The storage format of a queue: the names of its znodes, the writes that change an item's state, and how to tell that state.
- * All versions of Vivarium share this format. docs/internals/queue.md has a diagram.
+ * The storage format of a queue: the names of its znodes, the writes that change an item's state,
+ * and how to tell that state. All versions of Vivarium share this format. docs/internals/queue.md
+ * has a diagram.
  *
- * An *item* is one job: a znode with the job's data. Each failed attempt writes that data again, so the znode's version counts
- * the failures. The children of the queue's znode, called *folders*, hold the items and these other znodes:
+ * An *item* is one job: a znode with the job's data. Each failed attempt writes that data again, so
+ * the znode's version counts the failures. The children of the queue's znode, called *folders*,
+ * hold the items and these other znodes:
  *
- * - A *lock* is an ephemeral that a consumer holds while it runs the item. Parking locks and pause flags share its folder,
- *   and can be persistent.
- * - A *marker* is an entry of the id index or the key index, and is created and deleted with its item. An id marker rejects a
- *   second item with that id (deduplication). Key markers order the items of one key, which run one at a time.
- * - The *job metadata* is the data of an item's first marker: per-item retry options, a long id or key, and a trace context.
- * - A *delivery record* (in `begun`) is created with the lock, and deleted when the attempt ends in an orderly way. So the records that
- *   remain count the crashes and session expiries during the item's attempts (the option `deaths`).
+ * - A *lock* is an ephemeral that a consumer holds while it runs the item. Parking locks and pause
+ *   flags share its folder, and can be persistent.
+ * - A *marker* is an entry of the id index or the key index, and is created and deleted with its
+ *   item. An id marker rejects a second item with that id (deduplication). Key markers order the
+ *   items of one key, which run one at a time.
+ * - The *job metadata* is the data of an item's first marker: per-item retry options, a long id or
+ *   key, and a trace context.
+ * - A *delivery record* (in `begun`) is created with the lock, and deleted when the attempt ends in
+ *   an orderly way. So the records that remain count the crashes and session expiries during the
+ *   item's attempts (the option `deaths`).
  * - An *error record* stores the item's last error.
  * - A *backoff override* replaces the computed retry delay for one version of the item.
- * - A *consumer registration* (`delay-…`) is an ephemeral whose name announces a consumer's `retryDelay` while the queue has failed items.
- * - A *keep-alive node* (`anchor-…`) is a producer's ephemeral that keeps the folder `temporary` from being deleted during its puts.
+ * - A *consumer registration* (`delay-…`) is an ephemeral whose name announces a consumer's
+ *   `retryDelay` while the queue has failed items.
+ * - A *keep-alive node* (`anchor-…`) is a producer's ephemeral that keeps the folder `temporary`
+ *   from being deleted during its puts.
  * - A *dead letter* is an item that has failed permanently.
  *
- * A *temporary* item is an ordinary znode too, not an ephemeral. It differs from a *persistent* item in that its folder is
- * deleted when empty. A *full state* means that the whole tree has reached its size limit; small writes that let a queue drain
- * may then still use a *reserve* (common/reserve.ts).
+ * A *temporary* item is an ordinary znode too, not an ephemeral. It differs from a *persistent*
+ * item in that its folder is deleted when empty. A *full state* means that the whole tree has
+ * reached its size limit; small writes that let a queue drain may then still use a *reserve*
+ * (common/reserve.ts).
  *
  * A write raises a znode's version without needing space, so versions store several facts:
  *
@@ -42,22 +50,34 @@ import { shortName } from '../../../app/api/short-name.js'
 import { ignore } from '../../../app/api/ignored-errors.js'
 import type { Coordinator, Data } from '../../../app/session/coordinator.js'
 
-/** Holds the persistent items. This folder is never deleted, so that its sequence numbers never repeat. */
+/**
+ * Holds the persistent items. This folder is never deleted, so that its sequence numbers never
+ * repeat.
+ */
 export const ITEMS = 'items'
-/** Holds the items that were put with the option `temporary`, and the markers of all items. It is deleted when it is empty. */
+/**
+ * Holds the items that were put with the option `temporary`, and the markers of all items. It is
+ * deleted when it is empty.
+ */
 export const TEMPORARY_ITEMS = 'temporary'
 /** Holds one ephemeral lock per item in use. A lock has the name of its item. */
 export const LOCKS = 'locks'
 /** Holds the delivery records, by which crashes are counted. */
 export const DELIVERIES = 'begun'
-/** Holds the error records, backoff overrides and consumer registrations. It is deleted when it is empty. */
+/**
+ * Holds the error records, backoff overrides and consumer registrations. It is deleted when it is
+ * empty.
+ */
 export const RETRIES = 'retries'
 export const DEAD_LETTERS = 'dead'
 /** The rate limiter of the consumers. */
 export const RATE = 'rate'
 /** While `LOCKS` has a persistent znode of this name, no item is taken. */
 export const PAUSED = 'paused'
-/** Like `PAUSED`, for a pause that ends by itself. The znode's data is the duration in ms, counted from its `mtime`. */
+/**
+ * Like `PAUSED`, for a pause that ends by itself. The znode's data is the duration in ms, counted
+ * from its `mtime`.
+ */
 export const PAUSED_FOR = 'paused-for'
 
 /** The error codes which mean that another process has changed a znode since it was read. */
@@ -67,16 +87,18 @@ export const RACE_CODES: readonly unknown[] = ['NO_NODE', 'NODE_EXISTS', 'BAD_VE
 export const ITEM_PREFIX = 'item-'
 
 /**
- * An item's name is `item-<priority>-<markers><number>`, and `item-<priority>-after-<ms>-<markers><number>` during its delay.
- * The number is a sequence number, or `<zxid>.<count>` for a temporary item. The markers are `id=<id>,` and
- * `key=<key>,<zxid>.<count>,`, if the item has an id or a key (index/markers.ts). An older version of Vivarium ignores the names
- * that have a part which it does not know.
+ * An item's name is `item-<priority>-<markers><number>`, and
+ * `item-<priority>-after-<ms>-<markers><number>` during its delay. The number is a sequence number,
+ * or `<zxid>.<count>` for a temporary item. The markers are `id=<id>,` and
+ * `key=<key>,<zxid>.<count>,`, if the item has an id or a key (index/markers.ts). An older version
+ * of Vivarium ignores the names that have a part which it does not know.
  */
 const ITEM_NAME =
   /^item-(\d{1,4})-(?:after-(\d+)-)?(id=[^,@]+,)?(key=[^,@]+,\d+\.\d+,)?(?:(-?\d{10,})|\d+\.\d+)$/
 /**
- * Apache ZooKeeper's sequence numbers end at 2³¹. A client that gets a number above this limit puts only temporary items from
- * then on, because their names need no sequence number. The remaining numbers are left for the first put of each later process.
+ * Apache ZooKeeper's sequence numbers end at 2³¹. A client that gets a number above this limit puts
+ * only temporary items from then on, because their names need no sequence number. The remaining
+ * numbers are left for the first put of each later process.
  */
 export const SEQUENCE_MAX: number = 2 ** 31 - 2 ** 27
 /** An id or key that is longer than this appears in names as its hash. */
@@ -87,16 +109,25 @@ const DEAD_LETTER_PATH = /^(.*)\/dead\/(item-[^/]+)-(\d+)$/s
 const KEEP_ALIVE_OR_REGISTRATION_PATH =
   /\/(?:temporary\/anchor|retries\/delay-[\d.]+)(?:--?\d+){2,}$/
 
-/** The data of a delivery record if its session ran no other item of the queue at the same time, so a crash is due to this item. */
+/**
+ * The data of a delivery record if its session ran no other item of the queue at the same time, so
+ * a crash is due to this item.
+ */
 export const ALONE = 'alone'
 export const RETRY_DELAY_MS_MAX = 3_600_000
 /** This limit and the next are string lengths, in UTF-16 code units. */
 const BRIEF_ERROR_LENGTH_MAX = 300
 const STACK_LENGTH_MAX = 1000
-/** The prefix of a synthetic id, which an item gets if it has metadata but no id or key. No encoded id of a program starts so. */
+/**
+ * The prefix of a synthetic id, which an item gets if it has metadata but no id or key. No encoded
+ * id of a program starts so.
+ */
 const SYNTHETIC_ID_PREFIX = 'id=%n'
 
-/** The names of an item's markers, which are znodes in `TEMPORARY_ITEMS`. The item's own name contains them too. */
+/**
+ * The names of an item's markers, which are znodes in `TEMPORARY_ITEMS`. The item's own name
+ * contains them too.
+ */
 export interface Markers {
   readonly idMarker?: string | undefined
   readonly keyMarker?: string | undefined
@@ -166,7 +197,10 @@ export function keyPrefixIn(marker: string): string | undefined {
   return isKeyMarker(marker) ? marker.slice(0, marker.indexOf(',') + 1) : undefined
 }
 
-/** Returns the id and the key of an item. One that its name has only as a hash comes from the metadata, or is missing. */
+/**
+ * Returns the id and the key of an item. One that its name has only as a hash comes from the
+ * metadata, or is missing.
+ */
 export function idAndKeyOf(
   markers: Markers,
   metadata: JobMetadata = {},
@@ -205,7 +239,10 @@ export function decodeMarker(marker: string): { readonly text: string; readonly 
   }
 }
 
-/** Escapes the separators: a comma ends the id or key, and `@` ends the item's name within the name of a delivery record. */
+/**
+ * Escapes the separators: a comma ends the id or key, and `@` ends the item's name within the name
+ * of a delivery record.
+ */
 function markerText(text: string): string {
   return shortName(text, MARKER_TEXT_BYTES_MAX).replaceAll(',', '%2C').replaceAll('@', '%40')
 }
@@ -215,7 +252,10 @@ export function folderOf({ isTemporary }: Pick<ItemName, 'isTemporary'>): string
   return isTemporary ? TEMPORARY_ITEMS : ITEMS
 }
 
-/** The first sort key of items; age is the second. Within a priority, persistent items come before temporary ones. */
+/**
+ * The first sort key of items; age is the second. Within a priority, persistent items come before
+ * temporary ones.
+ */
 export function rankOf({ priority, isTemporary }: ItemName): number {
   return 2 * priority + Number(isTemporary)
 }
@@ -241,7 +281,10 @@ export function deliveryPath(
   return pathIn(queue, DELIVERIES, `${item}@${session.id}`)
 }
 
-/** Returns the name of the item to which a delivery record, error record or backoff override belongs. */
+/**
+ * Returns the name of the item to which a delivery record, error record or backoff override
+ * belongs.
+ */
 export function itemOf(name: string): string {
   const end = name.indexOf('@')
   return end < 0 ? name : name.slice(0, end)
@@ -255,7 +298,9 @@ export function newRegistrationName(session: Coordinator, retryDelayMs: number):
   return `delay-${Number(retryDelayMs.toFixed(3))}-${session.uniqueId().join('-')}`
 }
 
-/** @returns The retry delay in ms; `undefined` if the name is not that of a consumer registration. */
+/**
+ * @returns The retry delay in ms; `undefined` if the name is not that of a consumer registration.
+ */
 export function parseRegistration(name: string): number | undefined {
   const match = REGISTRATION_NAME.exec(name)
   return match === null ? undefined : Number(match[1]) || 0
@@ -297,7 +342,8 @@ export function backoffMs(retryDelayMs: number, failures: number): number {
 
 /** Returns the name of a backoff override: `<item>@<version>-<ms>`. */
 export function overrideName(item: string, version: number, waitMs: number): string {
-  // The name has a fixed length, so that even a full state accepts a new override in place of the previous one.
+  // The name has a fixed length, so that even a full state accepts a new override in place of the
+  // previous one.
   return `${item}@${version}-${String(Math.ceil(waitMs)).padStart(12 - String(version).length, '0')}`
 }
 
@@ -305,7 +351,10 @@ export function versionOfOverride(name: string): number {
   return Number.parseInt(name.slice(name.indexOf('@') + 1))
 }
 
-/** Returns the shortest delay in ms among an item's backoff overrides for that version; `undefined` if there is none. */
+/**
+ * Returns the shortest delay in ms among an item's backoff overrides for that version; `undefined`
+ * if there is none.
+ */
 export function overrideMsIn(
   names: readonly string[] | undefined,
   version: number,
@@ -315,7 +364,10 @@ export function overrideMsIn(
   return all.length === 0 ? undefined : Math.min(...all)
 }
 
-/** Computes when failed items are due, from the names of the registrations and backoff overrides in `RETRIES`. */
+/**
+ * Computes when failed items are due, from the names of the registrations and backoff overrides in
+ * `RETRIES`.
+ */
 export class RetryTimes {
   /** The greatest `retryDelay` among the registrations; `undefined` if there are none. */
   #delayMs: number | undefined
@@ -331,13 +383,19 @@ export class RetryTimes {
     else if (item !== name) this.#overrides.set(item, [...(this.#overrides.get(item) ?? []), name])
   }
 
-  /** Returns the item's retry delay; `undefined` if it has no override and no consumer is registered. */
+  /**
+   * Returns the item's retry delay; `undefined` if it has no override and no consumer is
+   * registered.
+   */
   waitMsOf(name: string, version: number): number | undefined {
     const usualMs = this.#delayMs && backoffMs(this.#delayMs, version)
     return overrideMsIn(this.#overrides.get(name), version) ?? usualMs
   }
 
-  /** Returns the end of the item's delay or retry delay, by the leader's clock; `undefined` if it has neither. */
+  /**
+   * Returns the end of the item's delay or retry delay, by the leader's clock; `undefined` if it
+   * has neither.
+   */
   dueAtOf({ name, delayMs }: ItemName, { ctime, mtime, version }: ItemStat): number | undefined {
     if (delayMs > 0) return ctime + delayMs
     if (version === 0) return undefined
@@ -346,7 +404,10 @@ export class RetryTimes {
   }
 }
 
-/** The job metadata, stored as JSON in the item's first marker. The marker's data is empty if no field is set. */
+/**
+ * The job metadata, stored as JSON in the item's first marker. The marker's data is empty if no
+ * field is set.
+ */
 export interface JobMetadata {
   /** The id and the key are stored here only if the item's name has just their hash. */
   readonly id?: string | undefined
@@ -356,7 +417,10 @@ export interface JobMetadata {
   readonly retryDelay?: number | undefined
   /** The trace context that the producer passes on to the consumer. */
   readonly carrier?: Record<string, string> | undefined
-  /** The name of the backoff override that the latest `put` with `replace` has created. Failures count from its version. */
+  /**
+   * The name of the backoff override that the latest `put` with `replace` has created. Failures
+   * count from its version.
+   */
   readonly replaced?: string | undefined
   /** True if the item's latest delay comes from `requeue`. A replacement ends such a delay. */
   readonly requeued?: true | undefined
@@ -368,8 +432,9 @@ export function metadataText(metadata: JobMetadata | undefined): string {
 }
 
 /**
- * True if the item's data has been written since it was put, as each failure and each replacement does. The version of a delayed
- * item has no meaning, because such an item is also written to read the leader's clock.
+ * True if the item's data has been written since it was put, as each failure and each replacement
+ * does. The version of a delayed item has no meaning, because such an item is also written to read
+ * the leader's clock.
  */
 export function mayHaveFailed(
   { delayMs }: ItemName,
@@ -390,7 +455,10 @@ export function failuresOf(
   return isReplaced ? Math.max(version - versionOfOverride(replaced), 0) : version
 }
 
-/** Parses a znode's JSON. Missing or invalid data, for example after a manual edit, counts as an empty object. */
+/**
+ * Parses a znode's JSON. Missing or invalid data, for example after a manual edit, counts as an
+ * empty object.
+ */
 export function parseObject<T>(data: Buffer | undefined): Partial<T> {
   try {
     return data === undefined || data.length === 0 ? {} : { ...(JSON.parse(String(data)) as T) }
@@ -401,21 +469,26 @@ export function parseObject<T>(data: Buffer | undefined): Partial<T> {
 }
 
 /**
- * True for a *parking* lock, which holds an item back although it is not running: a consumer of 0.3.0 keeps one during a retry
- * delay, and an item that is too large to be moved gets one. Any other lock means that the item is running.
+ * True for a *parking* lock, which holds an item back although it is not running: a consumer of
+ * 0.3.0 keeps one during a retry delay, and an item that is too large to be moved gets one. Any
+ * other lock means that the item is running.
  */
 export function isParkingLock(lock: Pick<ItemStat, 'version'>): boolean {
   return lock.version > 0
 }
 
-/** Creates a persistent parking lock. `isParkingLock` tests the znode's version, so the reason is stored by a second write. */
+/**
+ * Creates a persistent parking lock. `isParkingLock` tests the znode's version, so the reason is
+ * stored by a second write.
+ */
 export function parkingLockCreation(lock: string, reason: string): Op[] {
   return [op.create(lock, ''), op.setData(lock, reason)]
 }
 
 /**
- * Notes in a delivery record that its process has outlived its session, and so has not crashed. This writes the same data again
- * and only raises the znode's version, because all versions of Vivarium compare the data with `ALONE`.
+ * Notes in a delivery record that its process has outlived its session, and so has not crashed.
+ * This writes the same data again and only raises the znode's version, because all versions of
+ * Vivarium compare the data with `ALONE`.
  */
 export function recordSurvival(
   session: Coordinator,
@@ -431,8 +504,9 @@ export function hasSurvived(delivery: Pick<ItemStat, 'version'> | undefined): bo
 }
 
 /**
- * Flags in a registration that some failed items have no error record, so that a client must read every item's stat to find
- * them. This only raises the znode's version, which needs no space: error records are omitted exactly when space is short.
+ * Flags in a registration that some failed items have no error record, so that a client must read
+ * every item's stat to find them. This only raises the znode's version, which needs no space: error
+ * records are omitted exactly when space is short.
  */
 export function flagMissingErrors(session: Coordinator, registration: string): Promise<unknown> {
   return session.patient.setData(registration, '')
@@ -459,7 +533,10 @@ export interface Failure {
   readonly stack?: string | undefined
   /** Only a dead letter has this field and the next. */
   readonly createdAt?: number | undefined
-  /** The job metadata, which a retry of the dead letter restores. The field's name is part of the stored format. */
+  /**
+   * The job metadata, which a retry of the dead letter restores. The field's name is part of the
+   * stored format.
+   */
   readonly rider?: JobMetadata | undefined
 }
 
@@ -484,10 +561,12 @@ export function parseFailure(deadLetterPath: string, data: Buffer | undefined): 
 }
 
 /**
- * Returns the operation that creates an existing item anew, behind all others of its priority and with the same markers. Above
- * `SEQUENCE_MAX` the item becomes temporary, so the caller must create that folder if it is missing.
+ * Returns the operation that creates an existing item anew, behind all others of its priority and
+ * with the same markers. Above `SEQUENCE_MAX` the item becomes temporary, so the caller must create
+ * that folder if it is missing.
  *
- * @param unique `<zxid>.<count>`, from a znode that the same transaction deletes, so that no other item gets that name.
+ * @param unique `<zxid>.<count>`, from a znode that the same transaction deletes, so that no other
+ *   item gets that name.
  */
 export function itemCreation(
   session: Coordinator,
@@ -523,14 +602,19 @@ export function lockCreation(lock: string): Op {
   return op.create(lock, '', { ephemeral: true })
 }
 
-/** Returns operations that fail a multi if the item has a lock, and otherwise leave nothing behind. */
+/**
+ * Returns operations that fail a multi if the item has a lock, and otherwise leave nothing behind.
+ */
 export function unlockedCheck(queue: string, { name }: ItemName): Op[] {
   const lock = pathIn(queue, LOCKS, name)
   // With an ephemeral, the multi could grow into the reserve of a full state.
   return [op.create(lock, ''), op.delete(lock)]
 }
 
-/** @param number The suffix of the name: the fencing token of the item's lock or, without `failure`, the number of attempts. */
+/**
+ * @param number The suffix of the name: the fencing token of the item's lock or, without `failure`,
+ *   the number of attempts.
+ */
 export function deadLetterCreation(
   queue: string,
   item: ItemName,

@@ -43,7 +43,8 @@ export const EXPRESS_RATE_LIMIT: Library<Settings, Call> = {
       if (random.chance(0.4)) key = random.pick(KEYS)
       const hits = Array.from({ length: random.pick([1, 1, 1, 3]) }, hitOf)
       const method = random.chance(0.65) ? 'hits' : random.pick(METHODS)
-      // Intended: another worker learns of a reset or a returned hit a moment later. `getKey` waits for that.
+      // Intended: another worker learns of a reset or a returned hit a moment later. `getKey` waits
+      // for that.
       const readers = worker === last ? [] : [last, worker]
       last = worker
       return [

@@ -47,7 +47,8 @@ function optionsOf(limit: Limit): Foreign {
 export const FASTIFY_RATE_LIMIT: Library<Settings, Call> = {
   expected: [/ → .*200/, / → .*429/, / → .*403/, /peek → .*isExceeded: true/],
   scriptOf(random, plan) {
-    // Intended: the library's own store ends a window of exponential backoff early. A wait, a peek or a greater maximum would show that.
+    // Intended: the library's own store ends a window of exponential backoff early. A wait, a peek
+    // or a greater maximum would show that.
     const mayWait = plan.mayWait && random.chance(0.7)
     const limitOf = (timeWindow = lifetimeOf(random, plan), mayBackOff = !mayWait): Limit => {
       const max = random.pick([null, 0, 1, 2, 3])

@@ -1,4 +1,7 @@
-/** Scripts for Keyv 5 and 6. Three namespaces share our path, and each has a `Map` of its own in the library's store. */
+/**
+ * Scripts for Keyv 5 and 6. Three namespaces share our path, and each has a `Map` of its own in the
+ * library's store.
+ */
 import { Keyv } from 'keyv'
 import { Keyv as Keyv6 } from 'keyv-6'
 import { KeyvStore } from '../../../../lib/adapters/keyv.js'
@@ -114,7 +117,8 @@ function libraryOf(Class: Foreign): Library<Settings, Call> {
         return new Class({ ...settings, store, namespace, throwOnErrors: true })
       })
       return async (call) => {
-        // Intended: a Map keeps an expired key until it is read. That shows in `delete` and in the order of keys.
+        // Intended: a Map keeps an expired key until it is read. That shows in `delete` and in the
+        // order of keys.
         if (target === undefined) await entriesOf(caches[call.cache])
         return perform(caches[call.cache], call)
       }

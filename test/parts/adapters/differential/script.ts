@@ -1,4 +1,7 @@
-/** A script is a seeded list of a library's public calls. It runs against the library's own store and against ours. */
+/**
+ * A script is a seeded list of a library's public calls. It runs against the library's own store
+ * and against ours.
+ */
 import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
 import { inspect } from 'node:util'
@@ -6,7 +9,10 @@ import type { Foreign } from '../../../../lib/adapters/peer.js'
 import type { Random } from '../../../../lib/core/base/random.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 
-/** Scripts wait for whole units, and all lifetimes end in the middle of one. So the time that calls take changes no result. */
+/**
+ * Scripts wait for whole units, and all lifetimes end in the middle of one. So the time that calls
+ * take changes no result.
+ */
 export interface Plan {
   readonly unitMs: number
   readonly workers: number
@@ -34,7 +40,10 @@ export interface Library<Settings = Foreign, Call = Foreign> {
   scriptOf(random: Random, plan: Plan): Script<Settings, Call>
   /** Without a target, the worker has the library's own store. */
   open(settings: Settings, unitMs: number, target?: Target): Promise<Worker<Call>>
-  /** Each of these occurs in the results of the first seeds. Otherwise the scripts would prove little. */
+  /**
+   * Each of these occurs in the results of the first seeds. Otherwise the scripts would prove
+   * little.
+   */
   readonly expected: readonly RegExp[]
 }
 
@@ -67,7 +76,10 @@ export function textOf(value: unknown): string {
   return inspect(value, { depth: null, breakLength: Infinity, compact: true })
 }
 
-/** A request and its response for a middleware of Express. They need no socket, so no virtual time passes. */
+/**
+ * A request and its response for a middleware of Express. They need no socket, so no virtual time
+ * passes.
+ */
 export function exchange(): [IncomingMessage, ServerResponse] {
   const request = Object.assign(new IncomingMessage(new Socket()), { method: 'GET', url: '/' })
   return [request, new ServerResponse(request)]

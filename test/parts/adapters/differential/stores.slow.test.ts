@@ -1,6 +1,7 @@
 /**
- * Runs each script against the library's own store, and against ours. The results must be equal. The scripts mark each
- * intended difference, and docs/reference/adapters.md lists them. `VIVARIUM_SEEDS=300` runs more seeds.
+ * Runs each script against the library's own store, and against ours. The results must be equal.
+ * The scripts mark each intended difference, and docs/reference/adapters.md lists them.
+ * `VIVARIUM_SEEDS=300` runs more seeds.
  */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
@@ -76,7 +77,8 @@ async function compare(t: ExecutionContext, library: Library, seed: number): Pro
   await other.sync()
   const start = world.now
   const perform: Perform = (worker, call) => {
-    // Virtual time jumps to the next event while a library waits for a tick. So an event must always be near.
+    // Virtual time jumps to the next event while a library waits for a tick. So an event must
+    // always be near.
     let timer: unknown
     const tick = (): void => void (timer = other.clock.setTimer(1, tick))
     tick()

@@ -1,4 +1,6 @@
-/** Joins the given directory, prints a port, and performs the calls of scripts that it gets there. */
+/**
+ * Joins the given directory, prints a port, and performs the calls of scripts that it gets there.
+ */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'

@@ -1,6 +1,6 @@
 /**
- * Decodes random bytes. The result must be a JuteError, or a record that is the same after encoding and decoding it
- * again. No sockets or gateway are used.
+ * Decodes random bytes. The result must be a JuteError, or a record that is the same after encoding
+ * and decoding it again. No sockets or gateway are used.
  */
 import { Random } from '../../../../lib/core/base/random.js'
 import {

@@ -1,4 +1,7 @@
-/** Random frames that a faulty or hostile client may send, and their expected effects on the connection. */
+/**
+ * Random frames that a faulty or hostile client may send, and their expected effects on the
+ * connection.
+ */
 import type { Random } from '../../../../lib/core/base/random.js'
 import { JuteError } from '../../../../lib/shell/jute/jute-error.js'
 import { XID } from '../../../../lib/shell/jute/opcodes.js'
@@ -11,8 +14,8 @@ import { framed, mutated, randomBytes } from './mutations.js'
  *
  * - `answered`: there is one answer with the frame's xid, in order.
  * - `ends`: the frame is refused, and the connection ends.
- * - `parts`: the frame is answered, and then the connection ends. The client has asked for the end, or for something
- *   that does not exist.
+ * - `parts`: the frame is answered, and then the connection ends. The client has asked for the end,
+ *   or for something that does not exist.
  */
 export type Fate = 'answered' | 'ends' | 'parts'
 
@@ -20,8 +23,8 @@ export type Fate = 'answered' | 'ends' | 'parts'
 export const XIDS_OUT_OF_ORDER: ReadonlySet<number> = new Set([-1, -4])
 
 /**
- * Returns the xids that the answers to these frames must have, in order. As in ZooKeeper, a ping is always answered
- * with the xid of pings.
+ * Returns the xids that the answers to these frames must have, in order. As in ZooKeeper, a ping is
+ * always answered with the xid of pings.
  */
 export function xidsInOrder(frames: readonly Uint8Array[]): number[] {
   return frames
@@ -65,7 +68,10 @@ export function fateOf(frame: Uint8Array): Fate {
   }
 }
 
-/** Returns a frame that is answered: a correct request, a damaged one that is still valid, or an earlier one. */
+/**
+ * Returns a frame that is answered: a correct request, a damaged one that is still valid, or an
+ * earlier one.
+ */
 export function answeredFrame(random: Random, before: readonly Buffer[]): Buffer {
   for (;;) {
     const frame = candidate(random, before)

@@ -1,6 +1,7 @@
 /**
- * Runs a real gateway over a real replica with many hostile connections. One correct client must not be affected. At
- * the end, the memory, the connections and the sessions must be as at the beginning.
+ * Runs a real gateway over a real replica with many hostile connections. One correct client must
+ * not be affected. At the end, the memory, the connections and the sessions must be as at the
+ * beginning.
  */
 import { Random } from '../../../../lib/core/base/random.js'
 import { connect } from '../../jute/one-connection.js'
@@ -29,7 +30,10 @@ export interface GatewayTotals {
   readonly late: Memory
 }
 
-/** In MiB: the heap of this thread, after a garbage collection if possible, and the data and paths of the tree. */
+/**
+ * In MiB: the heap of this thread, after a garbage collection if possible, and the data and paths
+ * of the tree.
+ */
 export interface Memory {
   readonly heap: number
   readonly tree: number
@@ -187,7 +191,9 @@ class Neighbour {
   }
 }
 
-/** Resolves when no connection is left and, after their timeouts, no session of a hostile client. */
+/**
+ * Resolves when no connection is left and, after their timeouts, no session of a hostile client.
+ */
 async function atRest(gateway: Gateway, zk: Session, sessionsBefore: number): Promise<void> {
   const deadline = performance.now() + REST_MS_MAX
   for (;;) {

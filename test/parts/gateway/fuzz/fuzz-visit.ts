@@ -1,6 +1,6 @@
 /**
- * One connection of a hostile client, from its beginning to its end. The seed decides which frames it sends. The
- * answers are compared with the expected ones.
+ * One connection of a hostile client, from its beginning to its end. The seed decides which frames
+ * it sends. The answers are compared with the expected ones.
  */
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -24,8 +24,8 @@ import {
 import { framed, mutated } from './mutations.js'
 
 /**
- * The time in ms in which an invalid frame must have ended its connection. It is shorter than the timeout for silent
- * clients.
+ * The time in ms in which an invalid frame must have ended its connection. It is shorter than the
+ * timeout for silent clients.
  */
 const END_MS_MAX = 8000
 const FRAMES_MAX = 30
@@ -207,8 +207,8 @@ class Visitor {
   }
 
   /**
-   * Waits for the end of the connection. Sends requests meanwhile, so that `checkOrder` can find a wrong answer to
-   * them.
+   * Waits for the end of the connection. Sends requests meanwhile, so that `checkOrder` can find a
+   * wrong answer to them.
    */
   async mustBeClosed(): Promise<void> {
     const timer = setInterval(() => {
@@ -225,7 +225,8 @@ class Visitor {
   }
 
   /**
-   * Checks that the answers are in order and complete from the first on, and that none came after the end.
+   * Checks that the answers are in order and complete from the first on, and that none came after
+   * the end.
    *
    * @param extra The number of answers that the end itself may have caused.
    */

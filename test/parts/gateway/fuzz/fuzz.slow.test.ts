@@ -1,4 +1,6 @@
-/** Invalid bytes are refused without an effect on other clients. fuzz.ts runs the same for longer. */
+/**
+ * Invalid bytes are refused without an effect on other clients. fuzz.ts runs the same for longer.
+ */
 import test from 'ava'
 import { ensemble } from '../../../../lib/testing/index.js'
 import { fuzzDecoders } from './fuzz-decoders.js'

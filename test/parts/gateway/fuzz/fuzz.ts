@@ -3,8 +3,9 @@
  *
  *     npm run long -- fuzz --cases 200000 --seed 1 [--memory]
  *
- * The replica has its own thread and database, so the heap of this thread belongs to the gateway and the View. With
- * `--memory`, everything is in this thread, and the heap is not checked. The exit code is 1 after a violation.
+ * The replica has its own thread and database, so the heap of this thread belongs to the gateway
+ * and the View. With `--memory`, everything is in this thread, and the heap is not checked. The
+ * exit code is 1 after a violation.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -17,8 +18,8 @@ import { fuzzDecoders } from './fuzz-decoders.js'
 import { fuzzGateway } from './fuzz-gateway.js'
 
 /**
- * Hostile clients create znodes, and the heap grows with them. The heap may grow by this factor times their data and
- * paths …
+ * Hostile clients create znodes, and the heap grows with them. The heap may grow by this factor
+ * times their data and paths …
  */
 const HEAP_PER_TREE = 5
 /** … and additionally by this many MiB between a third of the run and its end. */

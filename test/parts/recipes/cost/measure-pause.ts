@@ -1,8 +1,9 @@
 /**
- * Suspends all processes of a service and continues them, as on a machine that was suspended. Prints after how many ms
- * each recipe works again in the slowest process:
+ * Suspends all processes of a service and continues them, as on a machine that was suspended.
+ * Prints after how many ms each recipe works again in the slowest process:
  *
- *   node dist/test/parts/recipes/cost/measure-pause.js [--seconds 15] [--timeout 10000] [--rounds 3]
+ *   node dist/test/parts/recipes/cost/measure-pause.js [--seconds 15] [--timeout 10000] [--rounds
+ *   3]
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'

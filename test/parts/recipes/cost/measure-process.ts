@@ -1,4 +1,6 @@
-/** One process of measure.ts. It is a replica, gets its tasks as messages, and reports the results. */
+/**
+ * One process of measure.ts. It is a replica, gets its tasks as messages, and reports the results.
+ */
 import { join } from 'vivarium'
 import type { Session } from 'vivarium'
 import { Lock } from 'vivarium/recipes'
@@ -9,13 +11,15 @@ export type Task =
   /** Acquire the lock and keep it. */
   | { readonly kind: 'hold'; readonly path: string }
   /**
-   * Let this many sessions wait for the lock. The answer comes when all are in the queue. A message `won` follows for
-   * each that gets the lock.
+   * Let this many sessions wait for the lock. The answer comes when all are in the queue. A message
+   * `won` follows for each that gets the lock.
    */
   | { readonly kind: 'wait'; readonly path: string; readonly sessions: number }
   /** Abort all waiting calls and release the lock. */
   | { readonly kind: 'stop' }
-  /** Acquire and release the lock this many times. A third of the calls are aborted while they wait. */
+  /**
+   * Acquire and release the lock this many times. A third of the calls are aborted while they wait.
+   */
   | { readonly kind: 'cycle'; readonly path: string; readonly times: number }
   /** Block the thread for this time while it holds the lock. */
   | { readonly kind: 'block'; readonly path: string; readonly ms: number }

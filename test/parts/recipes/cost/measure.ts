@@ -1,6 +1,6 @@
 /**
- * Measures locks between real processes on this machine: how fast the next process gets the lock when a holder is
- * killed, what is left behind, and what a blocked thread reads.
+ * Measures locks between real processes on this machine: how fast the next process gets the lock
+ * when a holder is killed, what is left behind, and what a blocked thread reads.
  *
  *   node dist/test/parts/recipes/cost/measure.js [--kills 50] [--waiters 100] [--cycles 10000]
  */
@@ -105,7 +105,8 @@ async function measure(): Promise<void> {
 }
 
 /**
- * Kills one holder after the other. Exactly one of the waiting contenders must win, and not before the holder is dead.
+ * Kills one holder after the other. Exactly one of the waiting contenders must win, and not before
+ * the holder is dead.
  */
 async function killHolders(
   who: string,
@@ -113,7 +114,10 @@ async function killHolders(
   kills: number,
 ): Promise<void> {
   const gapsMs: number[] = []
-  /** The part of this time after the operating system had reported the end of the process to this one, its parent. */
+  /**
+   * The part of this time after the operating system had reported the end of the process to this
+   * one, its parent.
+   */
   const restsMs: number[] = []
   for (let round = 0; gapsMs.length < kills; round += 1) {
     const path = `/kill/${who.split(' ').at(-1)}/${round}`

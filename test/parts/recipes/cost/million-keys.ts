@@ -1,6 +1,7 @@
 /**
- * Passes keys that live for a second through a `Store`, and then through `consume`, with a real replica. Prints memory
- * and znodes after each tenth. The exit code is 1 unless both level off and no znode is left:
+ * Passes keys that live for a second through a `Store`, and then through `consume`, with a real
+ * replica. Prints memory and znodes after each tenth. The exit code is 1 unless both level off and
+ * no znode is left:
  *
  *   npm run long -- million-keys [--keys 1000000] [--rate 20000]
  */

@@ -72,7 +72,10 @@ test('an expression with a year has no time before or after that year', (t) => {
   t.is(cron.after(Date.parse('2041-01-01T00:00Z')), Infinity)
 })
 
-/** Each row has an expression, its stored form, and its first three times in 2030, whose first day is a Tuesday. */
+/**
+ * Each row has an expression, its stored form, and its first three times in 2030, whose first day
+ * is a Tuesday.
+ */
 const COPIED: readonly (readonly [string, string, string])[] = [
   ['0/15 * * * *', '0-59/15 * * * *', '01-01T00:15 01-01T00:30 01-01T00:45'],
   ['5/25,7 * * * *', '5-59/25,7 * * * *', '01-01T00:05 01-01T00:07 01-01T00:30'],

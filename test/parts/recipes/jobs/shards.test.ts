@@ -1,4 +1,5 @@
-// `shards`: each shard has one owner, the shards are spread evenly, and only as many move as necessary.
+// `shards`: each shard has one owner, the shards are spread evenly, and only as many move as
+// necessary.
 import test from 'ava'
 import { shards } from '../../../../lib/recipes/index.js'
 import type { ShardRun } from '../../../../lib/recipes/index.js'

@@ -39,8 +39,8 @@ test('a process that loses its lease ends the job, and runs it again when it is 
     }).catch(() => undefined)
     await world.until(() => log.length === 1)
   }
-  // Without a quorum no session can be ended. So all sessions continue, and the znode of the process that lost ownership
-  // is deleted.
+  // Without a quorum no session can be ended. So all sessions continue, and the znode of the
+  // process that lost ownership is deleted.
   await world.partition([1], [2], [3])
   await world.until(() => log.length === 2)
   await world.heal()

@@ -1,4 +1,6 @@
-/** Uses of the locks and the election by two clients. They run in the simulator and at real servers. */
+/**
+ * Uses of the locks and the election by two clients. They run in the simulator and at real servers.
+ */
 import type { ExecutionContext } from 'ava'
 import { acl, PERMS } from '../../../../lib/client/index.js'
 import type { Client } from '../../../../lib/client/index.js'

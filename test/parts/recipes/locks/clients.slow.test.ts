@@ -72,7 +72,10 @@ for (const number of ['2147483647', '-2147483648']) {
 
 type Acquire = (client: Client) => Promise<Pick<LockHandle, 'release' | 'token'>>
 
-/** Lets a crowd of clients wait. Returns the events and requests of all clients for one hand-over, without heartbeats. */
+/**
+ * Lets a crowd of clients wait. Returns the events and requests of all clients for one hand-over,
+ * without heartbeats.
+ */
 async function costOf(
   t: ExecutionContext,
   acquire: Acquire,

@@ -1,4 +1,5 @@
-// `LeaderElection`: one leader at a time. A leader learns that it has lost before another process leads.
+// `LeaderElection`: one leader at a time. A leader learns that it has lost before another process
+// leads.
 import test from 'ava'
 import { LeaderElection } from '../../../../lib/recipes/index.js'
 import type { Leader } from '../../../../lib/recipes/index.js'
@@ -43,8 +44,8 @@ test('after every kind of failure, the leader’s signal is aborted before anoth
     }
     if (fault === 'block') {
       await world.blockMainThread(1, 9000)
-      // This is the first instruction after the pause. `isLeader` is false already, and the event follows in the next
-      // tick.
+      // This is the first instruction after the pause. `isLeader` is false already, and the event
+      // follows in the next tick.
       t.false(leading.isLeader)
     }
     t.true((await next).isLeader, fault)

@@ -1,5 +1,5 @@
-// `Lock`: one holder at a time, in the order of the calls. A holder learns that it has lost before another process can
-// have the lock.
+// `Lock`: one holder at a time, in the order of the calls. A holder learns that it has lost before
+// another process can have the lock.
 import { setImmediate } from 'node:timers/promises'
 import test from 'ava'
 import { acl } from '../../../../lib/index.js'

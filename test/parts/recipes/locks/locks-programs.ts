@@ -1,4 +1,7 @@
-/** Programs for the Web Locks API, each with the result that the standard demands. They use nothing but that API. */
+/**
+ * Programs for the Web Locks API, each with the result that the standard demands. They use nothing
+ * but that API.
+ */
 import type { Locks } from '../../../../lib/recipes/index.js'
 
 export type Manager = Pick<Locks, 'request' | 'query'>

@@ -1,4 +1,5 @@
-// Locks with a key in their path: the calls of one tick share their writes, and each keeps the guarantees of `Lock`.
+// Locks with a key in their path: the calls of one tick share their writes, and each keeps the
+// guarantees of `Lock`.
 import test from 'ava'
 import { acl, op } from '../../../../lib/index.js'
 import { Lock } from '../../../../lib/recipes/index.js'

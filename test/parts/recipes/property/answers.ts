@@ -1,6 +1,6 @@
 /**
- * Every call gets its own true answer: also if its path is deleted, cleans itself up or is restored, and if an ACL
- * protects that path.
+ * Every call gets its own true answer: also if its path is deleted, cleans itself up or is
+ * restored, and if an ACL protects that path.
  */
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
@@ -204,7 +204,9 @@ function startFresh(trial: Trial): Subject {
   }
 }
 
-/** The additions that a number may contain. A deletion removes all that had ended before it began. */
+/**
+ * The additions that a number may contain. A deletion removes all that had ended before it began.
+ */
 class Additions {
   #begun = 0
   #removed = 0
@@ -237,7 +239,10 @@ class Additions {
   }
 }
 
-/** A late write never brings back what a deletion has removed, and never hits a new znode of the same name. */
+/**
+ * A late write never brings back what a deletion has removed, and never hits a new znode of the
+ * same name.
+ */
 function startMadeAnew(trial: Trial): Subject {
   const additions = new Map(['/counter', '/config'].map((path) => [path, new Additions(trial.now)]))
   const taken = new Set<string>()

@@ -1,4 +1,7 @@
-/** The client processes in a run of a recipe, and their faults. They use the gateways of the run's replicas. */
+/**
+ * The client processes in a run of a recipe, and their faults. They use the gateways of the run's
+ * replicas.
+ */
 import type { Random } from '../../../../lib/core/base/random.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import type { ConnectOptions } from '../../../../lib/client/index.js'
@@ -26,9 +29,14 @@ export const FIRST_CLIENT = 101
 const WAKING_MS = 5
 const FAULT_MS_MAX = 4000
 const BETWEEN_MS = [150, 400, 1000]
-/** In a storm, this share of all chunks breaks its connection. So answers get lost when it hurts. */
+/**
+ * In a storm, this share of all chunks breaks its connection. So answers get lost when it hurts.
+ */
 const STORM_CHANCE = 0.1
-/** The longest delay of a distant client in each direction. A lease needs round trips well below the session timeout. */
+/**
+ * The longest delay of a distant client in each direction. A lease needs round trips well below the
+ * session timeout.
+ */
 const DISTANCE_MS_MAX = 80
 
 /** One life of a client process. */

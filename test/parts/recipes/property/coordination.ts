@@ -1,4 +1,7 @@
-/** Properties of recipes with which processes meet: rendezvous, barriers, counters, persistent ephemerals. */
+/**
+ * Properties of recipes with which processes meet: rendezvous, barriers, counters, persistent
+ * ephemerals.
+ */
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import {
   Barrier,
@@ -88,12 +91,17 @@ const rendezvous: Property<Coordinator> = {
   },
 }
 
-/** A `wait` that begins after the barrier was closed does not resolve before a process requests to open it. */
+/**
+ * A `wait` that begins after the barrier was closed does not resolve before a process requests to
+ * open it.
+ */
 const barrier: Property<Coordinator> = {
   name: 'barrier',
   clients: true,
   start: (trial) => {
-    /** The path of the present barrier. After a write with an unknown outcome there is a new one. */
+    /**
+     * The path of the present barrier. After a write with an unknown outcome there is a new one.
+     */
     let path = '/barrier-0'
     let opening = 0
     /** True if the barrier was closed since the latest request to open it. */
@@ -168,8 +176,8 @@ interface Part {
 }
 
 /**
- * A member has entered only if the round has enough members. A member has left only if all living members of the round
- * have left.
+ * A member has entered only if the round has enough members. A member has left only if all living
+ * members of the round have left.
  */
 const doubleBarrier: Property<Coordinator> = {
   name: 'double-barrier',
@@ -207,7 +215,8 @@ const doubleBarrier: Property<Coordinator> = {
       use: async (user) => {
         const { session, dice } = user
         const it = new DoubleBarrier(session, '/double', size, { temporary: dice.integer(4) > 0 })
-        // A member that waits enters again in the next session. One that is inside has left with its session.
+        // A member that waits enters again in the next session. One that is inside has left with
+        // its session.
         let present: Part | undefined
         session.on('resume', (next) => {
           if (present?.state !== 'entering') return
@@ -238,7 +247,8 @@ const doubleBarrier: Property<Coordinator> = {
             })
           }
           if ((await withTimeout(user, pass, patience)) === undefined) {
-            // If only two sessions are left, three members cannot meet. So an aborted attempt counts as progress.
+            // If only two sessions are left, three members cannot meet. So an aborted attempt
+            // counts as progress.
             if (size > 2) user.achieved += 1
             continue
           }
@@ -316,8 +326,8 @@ const PATIENCE_FOR_FREE_MS = 500
 const BUSY_FACTOR = 10
 
 /**
- * A path has one holder at a time. If no other process wants the path, its znode exists when the process has had a
- * leader for a while.
+ * A path has one holder at a time. If no other process wants the path, its znode exists when the
+ * process has had a leader for a while.
  */
 const persistentEphemeral: Property<Coordinator> = {
   name: 'persistent-ephemeral',
@@ -377,7 +387,8 @@ const persistentEphemeral: Property<Coordinator> = {
             if (user.now > end) return trial.fail(`${own} did not come again`)
           }
         } finally {
-          // In this phase no other user continues with the objects of the process, so they are closed here.
+          // In this phase no other user continues with the objects of the process, so they are
+          // closed here.
           if (user.isStopping || user.isClient) await close(user)
         }
       },
@@ -396,7 +407,8 @@ function missing(trial: Trial, all: Iterable<Watched>): string | undefined {
     const { one, isAlone, user } = watched
     const { session } = user
     const isConnected = session.state === 'connected' && session.alive
-    // A client has no copy of the znode to compare with. Its user checks in the end that the znode is there.
+    // A client has no copy of the znode to compare with. Its user checks in the end that the znode
+    // is there.
     const isWell = isConnected && trial.isCalm() && !user.isClient
     if (!isAlone || !isWell || session !== watched.session || one.token !== undefined) {
       watched.session = session

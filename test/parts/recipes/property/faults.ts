@@ -42,8 +42,8 @@ export interface Victims {
   /** Called before a deletion. Returns the function to call after it. */
   onDelete(path: string): () => void
   /**
-   * Called at a backup. Returns the function to call at its restore, or `undefined` if the property allows only restores
-   * that lose no write.
+   * Called at a backup. Returns the function to call at its restore, or `undefined` if the property
+   * allows only restores that lose no write.
    */
   onBackup(): (() => void) | undefined
   sessions(): readonly Session[]
@@ -61,8 +61,8 @@ export class Faults {
   readonly #kinds: readonly Kind[]
   readonly #meanMs: number
   /**
-   * For each blocked process, the time at which its threads continue; Infinity for a paused one, which the test
-   * continues.
+   * For each blocked process, the time at which its threads continue; Infinity for a paused one,
+   * which the test continues.
    */
   readonly #asleep = new Map<number, number>()
   #isHealed = false
@@ -88,7 +88,10 @@ export class Faults {
     return !this.#isCut && [...this.#asleep.keys()].every((id) => this.isAwake(id))
   }
 
-  /** Causes faults for `ms`. Resolves when all of them have ended, or when the check has returned true. */
+  /**
+   * Causes faults for `ms`. Resolves when all of them have ended, or when the check has returned
+   * true.
+   */
   async run(ms: number, victims: Victims): Promise<void> {
     let end = this.#world.now + ms
     for (;;) {
@@ -252,7 +255,10 @@ export class Faults {
     if (session !== undefined) end(session).catch(() => undefined)
   }
 
-  /** Closes a session. If it is the one that `join` returned, its process ends, and is started again later. */
+  /**
+   * Closes a session. If it is the one that `join` returned, its process ends, and is started again
+   * later.
+   */
   #close(victims: Victims, ms: number): void {
     this.#endOne(victims, async (session) => {
       const { id } = session.replica.status()

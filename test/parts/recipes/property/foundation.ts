@@ -1,6 +1,6 @@
 /**
- * What all recipes rely on, in every kind of session. A session that is `alive` has its ephemerals, and a write with
- * backpressure takes effect once and gets its real outcome.
+ * What all recipes rely on, in every kind of session. A session that is `alive` has its ephemerals,
+ * and a write with backpressure takes effect once and gets its real outcome.
  */
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { codeOf } from '../../../../lib/core/base/kind.js'

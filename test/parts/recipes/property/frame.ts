@@ -1,13 +1,14 @@
 /**
- * Runs a recipe with one seed, in an ensemble under virtual time. A few sessions have users that use the recipe again
- * and again. Meanwhile there are faults: processes are killed or paused, threads are blocked, members lose their links,
- * sessions expire or are closed, answers are slow, paths are deleted, and backups are restored. After each event the
- * recipe's property is checked.
+ * Runs a recipe with one seed, in an ensemble under virtual time. A few sessions have users that
+ * use the recipe again and again. Meanwhile there are faults: processes are killed or paused,
+ * threads are blocked, members lose their links, sessions expire or are closed, answers are slow,
+ * paths are deleted, and backups are restored. After each event the recipe's property is checked.
  *
- * Then all faults end. The recipe must work again. When its users have stopped, it must have left no znode and no
- * watch.
+ * Then all faults end. The recipe must work again. When its users have stopped, it must have left
+ * no znode and no watch.
  *
- * A recipe is described by a `Property`. faults.ts causes the faults. clients.ts adds processes that are no replicas.
+ * A recipe is described by a `Property`. faults.ts causes the faults. clients.ts adds processes
+ * that are no replicas.
  */
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import { Random } from '../../../../lib/core/base/random.js'
@@ -35,7 +36,10 @@ export interface Property<Kind extends Coordinator = Session> {
   readonly bounds?: Partial<ReplicaBounds>
   /** True if the recipe runs on clients. Two seeds of three then mix replicas and clients. */
   readonly clients?: boolean
-  /** An operator deletes these subtrees now and then. There are also lulls, in which they clean themselves up. */
+  /**
+   * An operator deletes these subtrees now and then. There are also lulls, in which they clean
+   * themselves up.
+   */
   readonly paths?: readonly string[]
   /** Replaces the default options for one seed. */
   optionsOf?(seed: number): Partial<Options>
@@ -44,26 +48,41 @@ export interface Property<Kind extends Coordinator = Session> {
 
 /** One run of a recipe, with the state for its checks. */
 export interface Subject<Kind extends Coordinator = Session> {
-  /** Uses the recipe while `user.goesOn()` is true. An error is a violation, unless the session has ended. */
+  /**
+   * Uses the recipe while `user.goesOn()` is true. An error is a violation, unless the session has
+   * ended.
+   */
   use(user: User<Kind>): Promise<void>
   /** Called after every event. Returns a violation in words. Must not change anything. */
   violation(): string | undefined
-  /** Called before one of the `paths` is deleted. Returns the function to call if that has succeeded. */
+  /**
+   * Called before one of the `paths` is deleted. Returns the function to call if that has
+   * succeeded.
+   */
   onDelete?(path: string): () => void
-  /** Called at a backup. Returns the function to call at its restore. Without one, the restore follows at once, and loses no write. */
+  /**
+   * Called at a backup. Returns the function to call at its restore. Without one, the restore
+   * follows at once, and loses no write.
+   */
   onBackup?(): (() => void) | undefined
-  /** Called when all faults are over, and the sessions that they have hit have ended. Needs the option `steadyMs`. */
+  /**
+   * Called when all faults are over, and the sessions that they have hit have ended. Needs the
+   * option `steadyMs`.
+   */
   onCalm?(): void
   /** After the faults, every user must make progress. If this is true, one user is enough. */
   readonly isUnfair?: boolean
   /** Called when the users have stopped, for a recipe that needs requests or time to end. */
   finish?(sessions: readonly Kind[], advance: (ms: number) => Promise<void>): Promise<void>
   /**
-   * Called when no user uses the recipe any more, and every process has applied everything. Returns what the recipe has
-   * left behind, in words. The session is that of a replica.
+   * Called when no user uses the recipe any more, and every process has applied everything. Returns
+   * what the recipe has left behind, in words. The session is that of a replica.
    */
   leftover(session: Session): string | undefined
-  /** Called when the run has ended, also after a violation. Returns a violation in its history, which may be the cause of the other. */
+  /**
+   * Called when the run has ended, also after a violation. Returns a violation in its history,
+   * which may be the cause of the other.
+   */
   explain?(): string | undefined
 }
 
@@ -77,8 +96,8 @@ export interface Trial {
   /** Missing in a run with real servers. */
   readonly ensemble?: Ensemble
   /**
-   * True if the code of that process can react to an event now. A process that is paused or blocked, or has just
-   * continued, cannot. Only `held` can be read there.
+   * True if the code of that process can react to an event now. A process that is paused or
+   * blocked, or has just continued, cannot. Only `held` can be read there.
    */
   isAwake(process: number): boolean
   /** True if there is no fault now, so that every connected session has a leader. */
@@ -118,7 +137,10 @@ export class User<Kind extends Coordinator = Session> {
     return this.process >= FIRST_CLIENT
   }
 
-  /** Resolves with `undefined` if a client's session has expired during the write, so that its outcome is unknown. */
+  /**
+   * Resolves with `undefined` if a client's session has expired during the write, so that its
+   * outcome is unknown.
+   */
   async unlessExpired<T>(write: Promise<T>): Promise<T | undefined> {
     const { id } = this.session
     try {
@@ -169,7 +191,9 @@ export interface Options {
   readonly steadyMs: number
   readonly replicas: number
   readonly networkLatencyMs: number
-  /** The sessions resume. Then a user outlives an expiry, and no call may be refused because of it. */
+  /**
+   * The sessions resume. Then a user outlives an expiry, and no call may be refused because of it.
+   */
   readonly resume: boolean
   /** Clients take the place of the second session of each replica. */
   readonly clients: boolean
@@ -308,7 +332,8 @@ class Run implements Trial {
   }
 
   /**
-   * Lets virtual time pass in short steps, so that conditions are checked also if nothing happens. Ends with the world.
+   * Lets virtual time pass in short steps, so that conditions are checked also if nothing happens.
+   * Ends with the world.
    */
   async #tick(): Promise<void> {
     try {
@@ -318,7 +343,9 @@ class Run implements Trial {
     }
   }
 
-  /** Runs users in one process until it ends. After each session that ends, there is another one. */
+  /**
+   * Runs users in one process until it ends. After each session that ends, there is another one.
+   */
   #live(id: number): void {
     this.#lives += 1
     const dice = this.dice.fork(`life ${this.#lives}`)
@@ -367,7 +394,8 @@ class Run implements Trial {
       try {
         await this.#subject.use(user)
       } catch (error) {
-        // A client cannot learn the outcome of a write that was in flight at an expiry. Its user begins again.
+        // A client cannot learn the outcome of a write that was in flight at an expiry. Its user
+        // begins again.
         isResumed = !user.isOver && isLostWithSession(session, error)
         // When the session ends, an earlier refusal may arrive at the same time.
         if (!user.isOver && !isResumed) this.fail(`a user was refused: ${String(error)}`)
@@ -449,7 +477,8 @@ class Run implements Trial {
     if (this.violation !== undefined) return
     if (this.#acting.size > 0) return this.fail('rest: a user did not stop')
     const sessions = this.#sessions
-    // A request that was aborted in flight is undone only after its answer. So several rounds are needed.
+    // A request that was aborted in flight is undone only after its answer. So several rounds are
+    // needed.
     for (let round = 0; round < 4; round += 1) {
       // A session that a fault has ended may learn of that only now.
       await Promise.allSettled(sessions.map((session) => session.sync()))
@@ -459,7 +488,8 @@ class Run implements Trial {
     const living = sessions.filter(({ alive }) => alive)
     await this.#subject.finish?.(living, (ms) => this.#world.advance(ms))
     if (this.violation !== undefined) return
-    // The last requests of a client, such as the removal of a watch, need time to reach all replicas.
+    // The last requests of a client, such as the removal of a watch, need time to reach all
+    // replicas.
     if (this.hasClients) await this.#world.advance(3 * SESSION_TIMEOUT_MS)
     for (const session of living.filter((each) => each instanceof Session)) {
       if (session.endReason !== undefined) continue

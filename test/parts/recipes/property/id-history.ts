@@ -1,6 +1,7 @@
 /**
- * The calls for one id of a queue. They are right if each can be given one instant between its beginning and its end, so
- * that their results follow from a single place that is empty or holds one item.
+ * The calls for one id of a queue. They are right if each can be given one instant between its
+ * beginning and its end, so that their results follow from a single place that is empty or holds
+ * one item.
  */
 
 /** The data of the item that has the id; `undefined` if there is none. */
@@ -13,7 +14,10 @@ export interface Call {
   text: string
   effect: Effect
   readonly began: number
-  /** `Infinity` while the outcome is unknown. Such a call may take effect at any later time, or never. */
+  /**
+   * `Infinity` while the outcome is unknown. Such a call may take effect at any later time, or
+   * never.
+   */
   ended: number
   /** An earlier call of the same session, which this one must not overtake. */
   readonly after?: Call | undefined

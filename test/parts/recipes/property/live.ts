@@ -49,7 +49,10 @@ function difference(shown: Map<string, string>, there: Map<string, string>): str
   return undefined
 }
 
-/** The cache equals the tree: in each of its own events, in the events of other watches, and between events. */
+/**
+ * The cache equals the tree: in each of its own events, in the events of other watches, and between
+ * events.
+ */
 const cache: Property<Coordinator> = {
   name: 'cache',
   clients: true,
@@ -113,8 +116,8 @@ const cache: Property<Coordinator> = {
         }
       },
       violation: () => {
-        // A check after each event of the world would take too long. The events of the caches themselves are all
-        // checked.
+        // A check after each event of the world would take too long. The events of the caches
+        // themselves are all checked.
         asked += 1
         if (asked % 16 !== 0) return undefined
         for (const { user, cache: shown } of watched) {

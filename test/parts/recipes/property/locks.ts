@@ -1,6 +1,6 @@
 /**
- * Properties of all recipes that are acquired and released: which holders may hold at the same time, the order of
- * tokens, that no user starves, and that nothing is left behind.
+ * Properties of all recipes that are acquired and released: which holders may hold at the same
+ * time, the order of tokens, that no user starves, and that nothing is left behind.
  */
 import {
   LeaderElection,
@@ -26,7 +26,10 @@ interface Holding<Handle = LockHandle> {
 /** A holding that need not have `release`. */
 type Claim = Holding<Pick<LockHandle, 'held' | 'lost' | 'token'>>
 
-/** The longest time in ms for which a user holds the lock. It is sometimes longer than a session timeout. */
+/**
+ * The longest time in ms for which a user holds the lock. It is sometimes longer than a session
+ * timeout.
+ */
 const KEEP_MS_MAX = 2500
 const PATIENCE_MS_MAX = 1500
 
@@ -34,7 +37,10 @@ const PATIENCE_MS_MAX = 1500
 class Holders {
   readonly #trial: Trial
   readonly #together: number
-  /** If true, `held` is read, also in blocked processes. Otherwise only the events that the owners have got count. */
+  /**
+   * If true, `held` is read, also in blocked processes. Otherwise only the events that the owners
+   * have got count.
+   */
   readonly #asks: boolean
   readonly #holdings = new Set<Claim>()
   #newestExclusive = 0
@@ -74,8 +80,8 @@ class Holders {
   }
 
   /**
-   * Checks that a user without a lock and without a waiting call has no watch. The other session of its process may
-   * have some.
+   * Checks that a user without a lock and without a waiting call has no watch. The other session of
+   * its process may have some.
    */
   checkWatches({ session, isOver }: User): void {
     if (this.#trial.hasClients) return
@@ -125,7 +131,10 @@ function lockProperty(
   }
 }
 
-/** Acquires the lock in one of several ways, keeps it for a while and releases it, unless it was lost. */
+/**
+ * Acquires the lock in one of several ways, keeps it for a while and releases it, unless it was
+ * lost.
+ */
 async function useOnce(user: User, lock: Lockable, role: Role, holders: Holders): Promise<void> {
   const { dice } = user
   const kind = dice.integer(5)
@@ -366,7 +375,10 @@ async function runSingleton(user: User, holders: Holders): Promise<void> {
   await user.sleep(dice.integer(100))
 }
 
-/** Each user takes several locks at once. Most are new, and other users ask for some of them at the same time. */
+/**
+ * Each user takes several locks at once. Most are new, and other users ask for some of them at the
+ * same time.
+ */
 const lockPerKey: Property = {
   name: 'lock-per-key',
   clients: true,

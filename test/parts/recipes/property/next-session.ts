@@ -1,6 +1,7 @@
 /**
- * Objects that continue in the next session. Each process creates them once, while several of its sessions expire. The
- * job never has two owners, no process has two memberships, no value goes back, and in the end all objects work.
+ * Objects that continue in the next session. Each process creates them once, while several of its
+ * sessions expire. The job never has two owners, no process has two memberships, no value goes
+ * back, and in the end all objects work.
  */
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import {
@@ -15,7 +16,9 @@ import type { ReplicaHandle, Session } from '../../../../lib/index.js'
 import type { Property, User } from './frame.js'
 
 const [CONFIG, SET, GROUP, JOB] = ['/config', '/set', '/group', 'job']
-/** The number of writes by which a shown value may be older, because others write at the same time. */
+/**
+ * The number of writes by which a shown value may be older, because others write at the same time.
+ */
 const BEHIND_MAX = 20
 
 /** The objects of one process. */

@@ -1,6 +1,6 @@
 /**
- * Plants bugs in the recipes, one at a time in a copy of the compiled code, and runs the recipe's property until a seed
- * fails:
+ * Plants bugs in the recipes, one at a time in a copy of the compiled code, and runs the recipe's
+ * property until a seed fails:
  *
  *   npm run long -- planted-recipes              all bugs, one after the other, and prints a table
  *   npm run long -- planted-recipes NAME         that bug, or all of that recipe

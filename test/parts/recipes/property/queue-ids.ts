@@ -1,6 +1,7 @@
 /**
- * The property of a queue's ids and of `cancel`. The queue's model (../queue-model) checks more, but it needs the committed
- * txns. This property searches for the order of the calls, so it also works at Apache ZooKeeper.
+ * The property of a queue's ids and of `cancel`. The queue's model (../queue-model) checks more,
+ * but it needs the committed txns. This property searches for the order of the calls, so it also
+ * works at Apache ZooKeeper.
  */
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import { Queue } from '../../../../lib/recipes/index.js'
@@ -184,8 +185,9 @@ class Ids {
 }
 
 /**
- * Returns a function that tells whether the item with that id may have been running since this call: it had a lock that
- * awaited no retry, or any lock has come or gone. This call does not sync, because that would hide a stale read of `cancel`.
+ * Returns a function that tells whether the item with that id may have been running since this
+ * call: it had a lock that awaited no retry, or any lock has come or gone. This call does not sync,
+ * because that would hide a stale read of `cancel`.
  */
 async function watchLocks(session: Coordinator, id: string): Promise<() => Promise<boolean>> {
   const before = await fetchStat(session, LOCKS)

@@ -1,7 +1,8 @@
 /**
- * `RateLimiter`: within any interval, callers get at most `limit` permits. With some seeds the wall clocks differ and
- * are set by an hour. Then a limiter that has not seen the latest permits being taken may end one interval too early.
- * Any limiter may do so when the leader's clock is set forward.
+ * `RateLimiter`: within any interval, callers get at most `limit` permits. With some seeds the wall
+ * clocks differ and are set by an hour. Then a limiter that has not seen the latest permits being
+ * taken may end one interval too early. Any limiter may do so when the leader's clock is set
+ * forward.
  */
 import { RateLimiter } from '../../../../lib/recipes/index.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
@@ -16,7 +17,10 @@ const START = 1_700_000_000_000
 /** A limiter that has not looked for this long goes by the wall clocks, like a new one. */
 const AWAY_MS = 5000
 
-/** The users of a replica share a limiter. Those of a client must not: its death closes only the latest session. */
+/**
+ * The users of a replica share a limiter. Those of a client must not: its death closes only the
+ * latest session.
+ */
 function ownerOf(session: Coordinator): object {
   return session instanceof Session ? session.replica : session
 }
@@ -31,7 +35,10 @@ export const rateLimiterProperty: Property<Coordinator> = {
     const permits: number[] = []
     /** The time of each limiter's latest permit. */
     const usedAt = new Map<RateLimiter, number>()
-    /** The latest time at which a limiter began to go by the wall clocks, or the leader's clock was set forward. */
+    /**
+     * The latest time at which a limiter began to go by the wall clocks, or the leader's clock was
+     * set forward.
+     */
     let newAt = -Infinity
     const limiterOf = (session: Coordinator): RateLimiter => {
       const known = limiters.get(ownerOf(session))

@@ -5,8 +5,8 @@
  *   npm run long -- recipes --recipe lock --seeds 500    seeds 1 … 500 of one recipe (`--from`: first seed)
  *   npm run long -- recipes --recipe lock --seed 42      one seed
  *
- * `--resume` uses sessions with the option `resume`. `--fault-ms` is the virtual time with faults in each seed.
- * `--clients` mixes replicas and clients in every seed, and `--replicas` in none.
+ * `--resume` uses sessions with the option `resume`. `--fault-ms` is the virtual time with faults
+ * in each seed. `--clients` mixes replicas and clients in every seed, and `--replicas` in none.
  * `--until-red` ends with the first violation. The exit code is 1 if there was one.
  */
 import { parseArgs } from 'node:util'

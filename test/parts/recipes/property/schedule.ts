@@ -1,6 +1,6 @@
 /**
- * `schedule`: no time has two runs, runs never overlap, and tokens grow. With some seeds, wall clocks are wrong for a
- * while.
+ * `schedule`: no time has two runs, runs never overlap, and tokens grow. With some seeds, wall
+ * clocks are wrong for a while.
  */
 import { schedule } from '../../../../lib/recipes/index.js'
 import type { ScheduledRun } from '../../../../lib/recipes/index.js'

@@ -1,6 +1,6 @@
 /**
- * `shards`: no shard has two owners. In the end each shard has one, and the numbers of shards per session differ by at
- * most one.
+ * `shards`: no shard has two owners. In the end each shard has one, and the numbers of shards per
+ * session differ by at most one.
  */
 import { shards } from '../../../../lib/recipes/index.js'
 import type { ShardRun } from '../../../../lib/recipes/index.js'

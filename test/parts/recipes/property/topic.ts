@@ -1,7 +1,7 @@
 /**
- * `Topic`: all subscribers see one order, which keeps the order of each publisher. No message comes twice, and none is
- * left out without a report. Besides the usual faults, the znode is deleted, snapshots replace local states, restores
- * lose messages, and subscribers come and go.
+ * `Topic`: all subscribers see one order, which keeps the order of each publisher. No message comes
+ * twice, and none is left out without a report. Besides the usual faults, the znode is deleted,
+ * snapshots replace local states, restores lose messages, and subscribers come and go.
  */
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
@@ -15,7 +15,9 @@ type Message = readonly [from: number, count: number]
 /** A replica or a thread that falls behind needs a snapshot. */
 const SHORT_LOG = { logBytesBeforeSnapshot: 4000, logBytesRetained: 500, viewCreditBytes: 4000 }
 
-/** A client reads a message when its copy shows one moment. It may need a new connection for that. */
+/**
+ * A client reads a message when its copy shows one moment. It may need a new connection for that.
+ */
 const CLIENT_LAG_MS = 20_000
 /** After this time, a client that has published has no watch. */
 const REST_MS = 11_000
@@ -101,7 +103,8 @@ async function publishAll(
     try {
       await topic.publish(message)
     } catch (error) {
-      // NO_NODE: a later message has overtaken this one. OUTCOME_UNKNOWN: a snapshot hides the end of the session.
+      // NO_NODE: a later message has overtaken this one. OUTCOME_UNKNOWN: a snapshot hides the end
+      // of the session.
       if (codeOf(error) === 'NO_NODE' || codeOf(error) === 'OUTCOME_UNKNOWN') return
       throw error
     }
@@ -139,7 +142,8 @@ export const topicProperty: Property<Coordinator> = {
       onBackup: () => () => order.onRestore(),
       use: async (user) => {
         const from = (users += 1)
-        // Publishers keep their messages only while a client subscribes. So there must be times without one.
+        // Publishers keep their messages only while a client subscribes. So there must be times
+        // without one.
         if (user.isClient && user.dice.chance(0.3))
           return publishAll(trial, user, from, order, undefined)
         const subscriber = new Subscriber(trial, order)

@@ -1,6 +1,7 @@
 /**
- * Translates the committed txns of a simulated ensemble into changes of a queue's items. It knows only the stored format
- * (docs/internals/queue.md), which all releases share. Whether a change was allowed is for replay.ts to decide.
+ * Translates the committed txns of a simulated ensemble into changes of a queue's items. It knows
+ * only the stored format (docs/internals/queue.md), which all releases share. Whether a change was
+ * allowed is for replay.ts to decide.
  */
 import type { OperationTxn, Txn, TxnBody } from '../../../../lib/core/tree/txn.js'
 import {

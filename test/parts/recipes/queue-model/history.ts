@@ -1,4 +1,7 @@
-/** What a run records for the replay: the calls and jobs of the program, and the committed changes, in one order. */
+/**
+ * What a run records for the replay: the calls and jobs of the program, and the committed changes,
+ * in one order.
+ */
 import type { ListedItem } from '../../../../lib/recipes/index.js'
 import type { Change } from './changes.js'
 import type { PutOptions, State } from './model.js'
@@ -24,7 +27,10 @@ export type Call = Request & {
   readonly caller: number
   readonly beganAt: number
   endedAt: number
-  /** A call with an unknown outcome may take effect at any later time, or never. A withdrawn one must have no effect. */
+  /**
+   * A call with an unknown outcome may take effect at any later time, or never. A withdrawn one
+   * must have no effect.
+   */
   outcome: 'resolved' | 'unknown' | 'withdrawn'
   result?: unknown
 }

@@ -1,10 +1,14 @@
-// Runs a few seeds of the queue against its model. `npm run long -- recipes --recipe queue` runs many.
+// Runs a few seeds of the queue against its model. `npm run long -- recipes --recipe queue` runs
+// many.
 import test from 'ava'
 import { IS_THOROUGH } from '../../../thorough.js'
 import { runProperty } from '../property/frame.js'
 import { queueProperty } from './property.js'
 
-/** Both have clients and busy ids. The first has faults, and the second a long calm time with a failing receiver. */
+/**
+ * Both have clients and busy ids. The first has faults, and the second a long calm time with a
+ * failing receiver.
+ */
 const SHORT_SEEDS = [1, 74]
 const SEEDS = IS_THOROUGH ? Array.from({ length: 30 }, (_, at) => at + 1) : SHORT_SEEDS
 

@@ -1,9 +1,11 @@
 /**
- * The reference model of a queue: what each call of docs/reference/recipes/queue.md does, in one process and with plain
- * arrays. Each method is one atomic step. `now` is always the leader's clock, in ms.
+ * The reference model of a queue: what each call of docs/reference/recipes/queue.md does, in one
+ * process and with plain arrays. Each method is one atomic step. `now` is always the leader's
+ * clock, in ms.
  *
- * Items and arrays are never changed in place, so `copy` is cheap, and an item that is identical in two copies has not
- * changed between them. replay.ts compares the real queue with this model, and progress.ts has the rules of fairness.
+ * Items and arrays are never changed in place, so `copy` is cheap, and an item that is identical in
+ * two copies has not changed between them. replay.ts compares the real queue with this model, and
+ * progress.ts has the rules of fairness.
  */
 
 const DEFAULT_PRIORITY = 100
@@ -46,7 +48,9 @@ export interface Item {
   readonly delayedBy: 'put' | 'requeue' | undefined
   /** The end of its delay, of its retry delay, or of the delay of a replacement. */
   readonly dueAt: number
-  /** True if `dueAt` comes from the consumers' `retryDelay`, which holds only while a consumer runs. */
+  /**
+   * True if `dueAt` comes from the consumers' `retryDelay`, which holds only while a consumer runs.
+   */
   readonly awaitsRetry: boolean
   readonly failures: number
   readonly deaths: number
@@ -138,7 +142,10 @@ export class QueueModel {
     return true
   }
 
-  /** A failed item has a delay to end also while no consumer runs, because the next consumer would wait for it. */
+  /**
+   * A failed item has a delay to end also while no consumer runs, because the next consumer would
+   * wait for it.
+   */
   runNow(now: number, id: string): boolean {
     const item = this.withId(id)
     if (item === undefined || item.holder !== undefined) return false
@@ -147,7 +154,10 @@ export class QueueModel {
     return true
   }
 
-  /** The effect of `runNow`. It also happens by itself to an item with `delayedBy`, when that is due. */
+  /**
+   * The effect of `runNow`. It also happens by itself to an item with `delayedBy`, when that is
+   * due.
+   */
   endDelay(item: Item): Item {
     if (item.delayedBy !== undefined) return this.#moveToEnd(item, 0, 0, undefined)
     return this.#change(item, { dueAt: -Infinity, awaitsRetry: false })
@@ -196,7 +206,10 @@ export class QueueModel {
     else this.isPausedUntilResume = false
   }
 
-  /** `retryAll` does this for each dead letter, the oldest first. Returns `undefined` if the id is in use. */
+  /**
+   * `retryAll` does this for each dead letter, the oldest first. Returns `undefined` if the id is
+   * in use.
+   */
   retry(letter: Item): Item | undefined {
     if (this.withId(letter.id) !== undefined) return undefined
     this.remove(letter)
@@ -231,7 +244,10 @@ export class QueueModel {
     this.#change(item, { holder, isReplaced: false })
   }
 
-  /** A plain `requeue`, an abort, the loss of the lock, and every end of a run during which the item was replaced. */
+  /**
+   * A plain `requeue`, an abort, the loss of the lock, and every end of a run during which the item
+   * was replaced.
+   */
   unlock(item: Item, isDeath = false): void {
     const deaths = item.deaths + Number(isDeath)
     this.#change(item, { holder: undefined, isReplaced: false, deaths })

@@ -1,4 +1,7 @@
-/** The checks that need only what the program has seen. They also hold at Apache ZooKeeper, whose txns a test cannot read. */
+/**
+ * The checks that need only what the program has seen. They also hold at Apache ZooKeeper, whose
+ * txns a test cannot read.
+ */
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import type { Session } from '../../../../lib/index.js'
 import { childrenOf } from '../../../../lib/recipes/common/reads.js'
@@ -100,7 +103,10 @@ export function deadLettersIn(session: Session): string[] {
   )
 }
 
-/** Names a znode that a drained queue must not have: an item, a marker, a lock, or a delivery record of this session. */
+/**
+ * Names a znode that a drained queue must not have: an item, a marker, a lock, or a delivery record
+ * of this session.
+ */
 export function strayIn(session: Session): string | undefined {
   const isStray = (folder: string, name: string): boolean =>
     folder === 'begun' ? name.endsWith(`@${session.id}`) : !name.startsWith('anchor-')

@@ -1,23 +1,28 @@
 /**
- * Checks which job starts next, and that no job waits without a bound. These rules hold once all faults are over.
+ * Checks which job starts next, and that no job waits without a bound. These rules hold once all
+ * faults are over.
  *
- * A job is *ready* if it is due, the first of its key and not running, and the queue is not paused. A *repeat* is a run of
- * an item that has failed before, or that `replace` has made run once more.
+ * A job is *ready* if it is due, the first of its key and not running, and the queue is not paused.
+ * A *repeat* is a run of an item that has failed before, or that `replace` has made run once more.
  *
- * 1. No idling. While a job is ready and a consumer has capacity, some job starts within `IDLE_MS`, plus the interval
- *    of a `rate`.
- * 2. Order. No job starts before a ready one with a more urgent priority, and first attempts start in their order. Repeats
- *    keep their position too, unless a job of that priority has waited for `STARVING_MS` since a repeat began.
- * 3. No starving. A consumer may pass over a ready job with repeats for two periods of `STARVING_MS`, each of which begins
- *    with a repeat. They restart if repeats have had only a third of its runs since. After them:
- *    - while a first attempt waits, the consumer starts at most one repeat for each first attempt that starts anywhere;
- *    - while a repeat waits, the consumer repeats each other item at most once, and starts at most one younger first attempt
- *      for each repeat.
- *    Both counts may be exceeded by the consumer's `concurrency` + 1, for the locks that are in flight.
+ * 1. No idling. While a job is ready and a consumer has capacity, some job starts within `IDLE_MS`,
+ *    plus the interval of a `rate`.
+ * 2. Order. No job starts before a ready one with a more urgent priority, and first attempts start
+ *    in their order. Repeats keep their position too, unless a job of that priority has waited for
+ *    `STARVING_MS` since a repeat began.
+ * 3. No starving. A consumer may pass over a ready job with repeats for two periods of
+ *    `STARVING_MS`, each of which begins with a repeat. They restart if repeats have had only a
+ *    third of its runs since. After them:
+ *    - while a first attempt waits, the consumer starts at most one repeat for each first attempt
+ *      that starts anywhere;
+ *    - while a repeat waits, the consumer repeats each other item at most once, and starts at most
+ *      one younger first attempt for each repeat.
+ *    Both counts may be exceeded by the consumer's `concurrency` + 1, for the locks that are in
+ *    flight.
  *
- * So with T consumers of concurrency c, a first attempt with n others before it starts after about 4 s and at most
- * n + T × (n + c + 1) further starts. A consumer knows only of its own runs, so a replaced item counts as a first attempt
- * once for each consumer.
+ * So with T consumers of concurrency c, a first attempt with n others before it starts after about
+ * 4 s and at most n + T × (n + c + 1) further starts. A consumer knows only of its own runs, so a
+ * replaced item counts as a first attempt once for each consumer.
  */
 import { ensure } from './history.js'
 import type { Event, Run, Consumer } from './history.js'
@@ -27,7 +32,10 @@ import type { Item, QueueModel } from './model.js'
 const STARVING_MS = 2000
 /** It covers the pause of a client that has lost a race. */
 const IDLE_MS = 600
-/** A session that has failed with an item may leave it to the others for so long, also after each end of a failed item. */
+/**
+ * A session that has failed with an item may leave it to the others for so long, also after each
+ * end of a failed item.
+ */
 const YIELD_MS = 5250
 
 export interface Timing {
@@ -62,7 +70,9 @@ interface Job {
   /** When the first repeat began since it has its place, or since its last run. */
   passedAt: number
   isRunning: boolean
-  /** True if it has failed or was replaced. A consumer may take it for a repeat if it has also run. */
+  /**
+   * True if it has failed or was replaced. A consumer may take it for a repeat if it has also run.
+   */
   isWritten: boolean
   readonly ranIn: Set<Consumer>
   readonly passes: Map<Consumer, Passes>
@@ -72,7 +82,9 @@ export class Progress {
   readonly #timing: Timing
   /** By the places of the items. */
   #jobs = new Map<number, Job>()
-  /** For each consumer: since when it has had capacity without a break, and the number of its runs. */
+  /**
+   * For each consumer: since when it has had capacity without a break, and the number of its runs.
+   */
   readonly #consumers = new Map<Consumer, { freeAt: number; asks: boolean; runs: number }>()
   #model: QueueModel | undefined
   #at = 0
@@ -175,7 +187,10 @@ export class Progress {
     return this.#consumers.get(consumer)!
   }
 
-  /** True if the consumer's session may leave the job to other sessions, because it may have failed with it. */
+  /**
+   * True if the consumer's session may leave the job to other sessions, because it may have failed
+   * with it.
+   */
   #mayYield({ item, ranIn }: Job, { caller }: Consumer): boolean {
     const hasRivals = [...this.#consumers.keys()].some((other) => other.caller !== caller)
     return hasRivals && item.isRepeat && [...ranIn].some((consumer) => consumer.caller === caller)

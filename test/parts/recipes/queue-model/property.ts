@@ -1,6 +1,7 @@
 /**
- * The property `queue`: the real queue behaves like its model (model.ts), under a random workload (scenario.ts, workload.ts).
- * A run has a time with faults, a calm time in which progress is checked too, and an end in which one consumer drains the queue.
+ * The property `queue`: the real queue behaves like its model (model.ts), under a random workload
+ * (scenario.ts, workload.ts). A run has a time with faults, a calm time in which progress is
+ * checked too, and an end in which one consumer drains the queue.
  *
  *   npm run long -- recipes --recipe queue --seeds 500
  *   VIVARIUM_HISTORY=1 npm run long -- recipes --recipe queue --seed 7    prints the scenario and the history
@@ -37,7 +38,10 @@ export const queueProperty: Property<Coordinator> = {
   start: (trial) => new QueueSubject(trial, scenarioOf(trial.seed)),
 }
 
-/** A run with real servers has only one seed. These properties give it each way of taking items, and a rate. */
+/**
+ * A run with real servers has only one seed. These properties give it each way of taking items, and
+ * a rate.
+ */
 export const QUEUE_VARIANTS: readonly Property<Coordinator>[] = Object.entries({
   'queue-take': ({ way }: Scenario) => way === 'take',
   'queue-take-locked': ({ way }: Scenario) => way === 'takeLocked',

@@ -1,10 +1,11 @@
 /**
  * Replays the history of a run in the model, and throws at the first difference.
  *
- * No search for a linearization is needed, because the committed txns give the order. For each change, the replay finds the
- * call or the job that has asked for it, takes that step in the model with the program's arguments, and compares the
- * outcome with what was stored. A change that nobody has asked for is a violation. A call that has changed nothing must
- * have its result in one of the states between its beginning and its end (results.ts).
+ * No search for a linearization is needed, because the committed txns give the order. For each
+ * change, the replay finds the call or the job that has asked for it, takes that step in the model
+ * with the program's arguments, and compares the outcome with what was stored. A change that nobody
+ * has asked for is a violation. A call that has changed nothing must have its result in one of the
+ * states between its beginning and its end (results.ts).
  */
 import { UNKNOWN_NUMBER } from '../../../../lib/app/api/names.js'
 import type { Change, Stored } from './changes.js'
@@ -149,8 +150,9 @@ class Replay {
   }
 
   /**
-   * Returns the index of the state in which the call has taken effect. One that has changed nothing gets the earliest state
-   * that explains its result, and that does not come before the session's previous call for its id.
+   * Returns the index of the state in which the call has taken effect. One that has changed nothing
+   * gets the earliest state that explains its result, and that does not come before the session's
+   * previous call for its id.
    */
   #pointOf(call: Call | undefined): number {
     if (call === undefined) return 0
@@ -167,7 +169,10 @@ class Replay {
     return (trace.point = least + at)
   }
 
-  /** Returns the open call of the txn's session that may have made a change. A call with a known outcome is preferred. */
+  /**
+   * Returns the open call of the txn's session that may have made a change. A call with a known
+   * outcome is preferred.
+   */
   #callFor({ session = 0 }: Commit, fits: (call: Call) => boolean): Call | undefined {
     const caller = this.#callers.get(session)
     const calls = [...this.#open].filter((call) => call.caller === (caller ?? call.caller))
@@ -218,7 +223,8 @@ class Replay {
 
   #write({ data, stored }: ChangeOf<'write'>, commit: Commit): void {
     const call = [...this.#open].find((one): one is Put => one.name === 'put' && one.data === data)
-    // If the outcome of a merged replacement is unknown, its data is sent again for the earlier ones.
+    // If the outcome of a merged replacement is unknown, its data is sent again for the earlier
+    // ones.
     const isMerged = (one: Call): boolean =>
       one.caller === call?.caller &&
       isReplacement(one) &&
@@ -231,7 +237,8 @@ class Replay {
         (this.#traceOf(call).point === undefined || mayRepeat),
       () => `${data} was stored twice, or although its put had ended`,
     )
-    // Replacements that wait may be merged. It is not known whether those with an unknown outcome were.
+    // Replacements that wait may be merged. It is not known whether those with an unknown outcome
+    // were.
     let merged: Put[][] = [[call]]
     let { previous } = this.#traceOf(call)
     for (; previous && isReplacement(call); previous = this.#traceOf(previous).previous) {
@@ -272,7 +279,10 @@ class Replay {
     return differenceOf(item, stored, time)
   }
 
-  /** A put may be passed by later puts of its session only if it may have to wait, and never by one with its key. */
+  /**
+   * A put may be passed by later puts of its session only if it may have to wait, and never by one
+   * with its key.
+   */
   #checkOrder(put: Put): void {
     const { id, key } = put.options
     const mayWait =
@@ -296,7 +306,8 @@ class Replay {
     const isDue = commit.time >= item.dueAt
     const isNext = this.#nextCallFor(item, commit)?.name === 'runNow'
     const call = isNext || !isDue ? this.#changeById('runNow', item, commit) : undefined
-    // An item that is due may also have been promoted by itself, and the call may end a later delay.
+    // An item that is due may also have been promoted by itself, and the call may end a later
+    // delay.
     if (call !== undefined) this.#traceOf(call).isGuessed = isDue
     ensure(
       call !== undefined || isDue,

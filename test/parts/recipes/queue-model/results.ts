@@ -1,15 +1,20 @@
 /**
- * Checks the result of a call against the states that the model has had between the beginning of the call and its end.
+ * Checks the result of a call against the states that the model has had between the beginning of
+ * the call and its end.
  *
- * A process reads the time from its own clock, so a result may rest on any clock's time during the call. `counts`, `list`,
- * `clear` and `retryAll` need several reads. They must be exact for each item that has not changed during the call.
+ * A process reads the time from its own clock, so a result may rest on any clock's time during the
+ * call. `counts`, `list`, `clear` and `retryAll` need several reads. They must be exact for each
+ * item that has not changed during the call.
  */
 import type { QueueCounts } from '../../../../lib/recipes/index.js'
 import { describeCall, ensure, show } from './history.js'
 import type { Call, Listed } from './history.js'
 import type { Item, QueueModel, State } from './model.js'
 
-/** The states of the model during a call, and the least and the greatest time that any clock has shown meanwhile. */
+/**
+ * The states of the model during a call, and the least and the greatest time that any clock has
+ * shown meanwhile.
+ */
 export interface Span {
   readonly models: readonly QueueModel[]
   readonly times: readonly [earliest: number, latest: number]
@@ -175,7 +180,8 @@ function listProblem(state: AnyState, all: Listed[], span: Span): string | undef
   const sure = alwaysIn(state, span)
   const missing = sure.find((item) => !all.some(({ data }) => data === item.data))
   if (missing !== undefined) return `it lacks ${missing.data}`
-  // The order of delayed items with one time is not defined, nor is the position of one that has not been promoted yet.
+  // The order of delayed items with one time is not defined, nor is the position of one that has
+  // not been promoted yet.
   const hasPlace = (item: Item): boolean =>
     state === 'delayed'
       ? sure.every((other) => other === item || other.dueAt !== item.dueAt)

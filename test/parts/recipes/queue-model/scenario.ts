@@ -1,4 +1,7 @@
-/** Draws the workload of one seed. Each feature is left out of many seeds, so that the others meet each other more often. */
+/**
+ * Draws the workload of one seed. Each feature is left out of many seeds, so that the others meet
+ * each other more often.
+ */
 import { Random } from '../../../../lib/core/base/random.js'
 import type { RetryOptions } from './model.js'
 

@@ -1,6 +1,7 @@
 /**
- * The program that uses the queue: producers, editors that replace one id all the time, consumers, and an operator. Each
- * is a *role*, which one session after the other takes over. So the load does not depend on the number of sessions.
+ * The program that uses the queue: producers, editors that replace one id all the time, consumers,
+ * and an operator. Each is a *role*, which one session after the other takes over. So the load does
+ * not depend on the number of sessions.
  */
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { codeOf } from '../../../../lib/core/base/kind.js'
@@ -163,7 +164,10 @@ export class Workload {
     if (user.goesOn()) await user.sleep(this.#dice.integer(1500))
   }
 
-  /** Lets `take` ask for items until it resolves, or until `goesOn` is false. Then it resolves with `undefined`. */
+  /**
+   * Lets `take` ask for items until it resolves, or until `goesOn` is false. Then it resolves with
+   * `undefined`.
+   */
   async ask<T>(
     { user }: RecordedQueue,
     consumer: Consumer,

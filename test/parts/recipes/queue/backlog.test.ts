@@ -1,4 +1,5 @@
-// `Queue` while a receiver is down: many failed items, competing and broken consumers, and clocks that step.
+// `Queue` while a receiver is down: many failed items, competing and broken consumers, and clocks
+// that step.
 import test from 'ava'
 import type { Coordinator } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'

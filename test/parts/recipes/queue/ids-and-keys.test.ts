@@ -17,7 +17,10 @@ interface Queues {
   readonly zk: Session
 }
 
-/** Runs the test with two replicas and with two clients. The first puts persistent items, and the second temporary ones. */
+/**
+ * Runs the test with two replicas and with two clients. The first puts persistent items, and the
+ * second temporary ones.
+ */
 function inBoth(title: string, run: (t: ExecutionContext, queues: Queues) => Promise<void>): void {
   for (const kind of ['replicas', 'clients']) {
     test(`${title} (${kind})`, async (t) => {

@@ -1,4 +1,5 @@
-// `Queue.consume` with `attempts`: an item on which processes die becomes a dead letter, and no other item does.
+// `Queue.consume` with `attempts`: an item on which processes die becomes a dead letter, and no
+// other item does.
 import test from 'ava'
 import type { Session } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
@@ -9,8 +10,8 @@ import { namesIn, scene, stepClock } from '../support.js'
 const never = (): Promise<void> => new Promise(() => undefined)
 
 /**
- * Starts process 1 again and again until the queue is empty. The item `killer` kills it, `bad` fails, and each other item
- * takes longer than the killer needs. Returns the attempts that began.
+ * Starts process 1 again and again until the queue is empty. The item `killer` kills it, `bad`
+ * fails, and each other item takes longer than the killer needs. Returns the attempts that began.
  */
 async function work(
   world: Ensemble,

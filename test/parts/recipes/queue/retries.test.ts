@@ -1,4 +1,5 @@
-// `Queue.consume` with `attempts`: delays that grow, dead letters, and members of an earlier release.
+// `Queue.consume` with `attempts`: delays that grow, dead letters, and members of an earlier
+// release.
 import test from 'ava'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { ConsumeOptions, QueueItem } from '../../../../lib/recipes/index.js'

@@ -1,4 +1,5 @@
-// `RateLimiter.consume`: each key gets exactly its limit within any interval, and a flood causes no writes.
+// `RateLimiter.consume`: each key gets exactly its limit within any interval, and a flood causes no
+// writes.
 import test from 'ava'
 import { RateLimiter } from '../../../../lib/recipes/index.js'
 import { codeOf, namesIn, scene, watchesOf } from '../support.js'

@@ -1,4 +1,5 @@
-// The assertions of the key table: each one fires, stored data cannot make one fire, and a broken one only fails calls.
+// The assertions of the key table: each one fires, stored data cannot make one fire, and a broken
+// one only fails calls.
 import test from 'ava'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { InvariantError } from '../../../../lib/core/base/assert.js'
@@ -14,7 +15,10 @@ import { codeOf } from '../support.js'
 const set = (key: string, ttlMs = 0, keyLimit = 0): Command => ['set', key, 1, ttlMs, keyLimit, 0]
 const CLEAR: Command = ['clear', '']
 
-/** Each damages a table in which `a` expires at 10, `b` at 20, and `c` never. The commands then run at the time 15. */
+/**
+ * Each damages a table in which `a` expires at 10, `b` at 20, and `c` never. The commands then run
+ * at the time 15.
+ */
 const DAMAGES: [message: RegExp, damage: (table: KeyTable) => unknown, ...commands: Command[]][] = [
   [/bytes of a table/, (table) => (table.bytes -= 50)],
   [/heap of a table/, (table) => (table.heapBytes -= 300)],

@@ -164,7 +164,8 @@ test('points that are consumed while a checkpoint is written count once', async 
   const [zk, other] = sessions
   const rate = { limit: 1000, interval: 3_600_000 }
   const limiter = new RateLimiter(zk, '/l', rate)
-  // These keys fill several parts, so the last key is written some round trips after the checkpoint's position.
+  // These keys fill several parts, so the last key is written some round trips after the
+  // checkpoint's position.
   const keys = Array.from({ length: 1100 }, (_, index) => String(index).padEnd(1000))
   await Promise.all([...keys, 'last'].map((key) => limiter.consume(key)))
   const hasHead = (): boolean => namesIn(zk, '/l').some((name) => /keys-\d+$/.test(name))

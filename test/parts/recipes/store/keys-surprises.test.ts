@@ -1,4 +1,5 @@
-// Keys stay right after an import, a step of the clocks or a change of access, and if untrusted users choose them.
+// Keys stay right after an import, a step of the clocks or a change of access, and if untrusted
+// users choose them.
 import test from 'ava'
 import { acl, join } from '../../../../lib/index.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'

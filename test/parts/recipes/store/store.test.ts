@@ -1,4 +1,5 @@
-// `Store`: one map for all processes, with exact writes and expiry. Nothing stays of a key that is no longer used.
+// `Store`: one map for all processes, with exact writes and expiry. Nothing stays of a key that is
+// no longer used.
 import test from 'ava'
 import { Store } from '../../../../lib/recipes/index.js'
 import type { StoreChange } from '../../../../lib/recipes/index.js'

@@ -1,4 +1,5 @@
-// Untrusted users choose the keys. No stream of them may fill the heap or the state, or lock the other users out.
+// Untrusted users choose the keys. No stream of them may fill the heap or the state, or lock the
+// other users out.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { RateLimitStore } from '../../../../lib/adapters/express-rate-limit.js'
@@ -410,7 +411,8 @@ for (const kind of ['replica', 'client'] as const) {
       await flood(() => cache.set(`key-${10_000 + count++}`, 1), 8000)
       return cache.size
     }
-    // In 0.3.0 such a key takes 369 bytes, and one store gets two fifths of the heap, and its last batch.
+    // In 0.3.0 such a key takes 369 bytes, and one store gets two fifths of the heap, and its last
+    // batch.
     const fitting = (0.4 * 2 * MIB) / 369
     const isOldSize = (size: number): boolean => size > 0.9 * fitting && size <= fitting + 200
     t.true(isOldSize(await sizeBeside(9)), `${cache.size} keys`)

@@ -1,4 +1,7 @@
-/** A line that sometimes flips a bit. The link ends and is dialled again, and no wrong data is delivered. */
+/**
+ * A line that sometimes flips a bit. The link ends and is dialled again, and no wrong data is
+ * delivered.
+ */
 import { createHash } from 'node:crypto'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { join } from 'node:path'

@@ -1,6 +1,6 @@
 /**
- * Both ends of a link over a line of any speed and length, under virtual time. Frames, lanes and receipts are real, but
- * there are no sockets.
+ * Both ends of a link over a line of any speed and length, under virtual time. Frames, lanes and
+ * receipts are real, but there are no sockets.
  */
 import type { Scheduler } from '../../../../lib/testing/scheduler.js'
 import { SendQueue, type Sink } from '../../../../lib/shell/transport/send-queue.js'
@@ -17,7 +17,10 @@ export interface LineOptions {
 const KERNEL_BYTES = 1 << 20
 const PACKET_BYTES = 4096
 
-/** One direction of the line, as its sender sees it: a socket whose bytes are sent when the line is free. */
+/**
+ * One direction of the line, as its sender sees it: a socket whose bytes are sent when the line is
+ * free.
+ */
 class Way implements Sink {
   readonly destroyed = false
   onBytes: (bytes: Uint8Array) => void = () => undefined

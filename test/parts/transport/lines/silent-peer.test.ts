@@ -29,7 +29,8 @@ function tarpit(t: ExecutionContext): Promise<number> {
   })
 }
 
-// Replaces the resolver, so that nothing leaves this machine. One name fails, and the other never gets an answer.
+// Replaces the resolver, so that nothing leaves this machine. One name fails, and the other never
+// gets an answer.
 const { lookup } = dns
 dns.lookup = ((name: string, ...rest: never[]): void => {
   if (!name.endsWith('.invalid')) return Reflect.apply(lookup, dns, [name, ...rest])

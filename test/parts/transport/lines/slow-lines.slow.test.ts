@@ -1,6 +1,6 @@
 /**
- * Members behind a line of 1 Mbit/s, under virtual time. A slow member does not count as silent, and does not delay the
- * others.
+ * Members behind a line of 1 Mbit/s, under virtual time. A slow member does not count as silent,
+ * and does not delay the others.
  */
 import test from 'ava'
 import { op } from '../../../../lib/app/api/op.js'
@@ -13,7 +13,10 @@ const SLOW = 125_000
 const FAST = 125_000_000
 const MIB = 1024 * 1024
 
-/** Creates one znode after the other. The returned function stops that, and returns how many ms each create took. */
+/**
+ * Creates one znode after the other. The returned function stops that, and returns how many ms each
+ * create took.
+ */
 function writeOn(story: Story, session: Session, name: string): () => number[] {
   const times: number[] = []
   let isOver = false
@@ -124,7 +127,8 @@ test('requests to a leader that left and returned take effect once, in order', a
     await story.run(1)
   }
   await story.run(700)
-  // The first two requests arrive while there is no leader and are ignored. The others arrive when there is one again.
+  // The first two requests arrive while there is no leader and are ignored. The others arrive when
+  // there is one again.
   const role = leader.replica.loaded?.zab.role
   if (role instanceof Leading) role.resign('the test says so')
   const paths = await story.settled(Promise.all(writes), 60_000)

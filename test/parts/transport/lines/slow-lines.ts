@@ -1,6 +1,6 @@
 /**
- * A story of the simulator whose replicas use lines of limited speed. Their messages pass through the real frames,
- * lanes and receipts.
+ * A story of the simulator whose replicas use lines of limited speed. Their messages pass through
+ * the real frames, lanes and receipts.
  */
 import { laneOf } from '../../../../lib/core/replica/lane.js'
 import type { Message } from '../../../../lib/core/replica/message.js'

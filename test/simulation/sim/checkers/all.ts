@@ -51,7 +51,8 @@ export interface SimClock {
 function allCheckers(decided: Decided, znodes: ZnodeHistory, clock: SimClock): Checker[] {
   const model = new Model()
   return [
-    // These run before the model. It finds most of the same violations, but its messages are less specific.
+    // These run before the model. It finds most of the same violations, but its messages are less
+    // specific.
     new Fencing(),
     new Attachment(),
     new Silence(clock.now, clock.drift),

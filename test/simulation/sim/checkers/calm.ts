@@ -1,6 +1,7 @@
 /**
- * No message storm: a healed, idle and caught-up ensemble has no election and loses no session. It sends only a limited
- * number of heartbeats. A write costs a limited number of messages per member. Memory does not grow.
+ * No message storm: a healed, idle and caught-up ensemble has no election and loses no session. It
+ * sends only a limited number of heartbeats. A write costs a limited number of messages per member.
+ * Memory does not grow.
  */
 import type { Calm } from '../inside.js'
 import { demand } from '../observation.js'
@@ -15,7 +16,10 @@ const HEARTBEATS: ReadonlyMap<string, number> = new Map([
   // A View gives up the keys of its former watches with a heartbeat.
   ['watching', 1],
 ])
-/** The maximum number of each kind of message, per write and link. A follower's write is forwarded once. */
+/**
+ * The maximum number of each kind of message, per write and link. A follower's write is forwarded
+ * once.
+ */
 const BROADCAST: ReadonlyMap<string, number> = new Map([
   ['forward', 1],
   ['proposal', 1],

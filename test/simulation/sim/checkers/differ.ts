@@ -1,6 +1,9 @@
 /** Describes the first difference between two plain values. */
 
-/** @returns `undefined` if they are the same. An absent property is the same as one that is `undefined`. */
+/**
+ * @returns `undefined` if they are the same. An absent property is the same as one that is
+ *   `undefined`.
+ */
 export function differ(expected: unknown, found: unknown): string | undefined {
   if (Object.is(expected, found)) return undefined
   if (!isObject(expected) || !isObject(found)) return `${show(found)} instead of ${show(expected)}`

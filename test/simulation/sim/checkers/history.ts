@@ -106,8 +106,8 @@ export interface Made {
 export type Answerable = Exclude<RequestBody, { readonly kind: 'reconfigure' }>
 
 /**
- * A correct leader for one session, whose id and number are 1. It turns requests into the txns 2, 3, 4 … like the
- * model.
+ * A correct leader for one session, whose id and number are 1. It turns requests into the txns 2,
+ * 3, 4 … like the model.
  */
 export class Leader {
   readonly model: Model = new Model()

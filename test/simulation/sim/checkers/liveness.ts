@@ -1,6 +1,7 @@
 /**
- * Liveness: within a time limit after the last fault, a leader is established, every replica has its vote and the same
- * state, and every request is settled. Sessions with an owner are connected, and all others have ended.
+ * Liveness: within a time limit after the last fault, a leader is established, every replica has
+ * its vote and the same state, and every request is settled. Sessions with an owner are connected,
+ * and all others have ended.
  */
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'

@@ -1,6 +1,7 @@
 /**
- * Records the positions that each View has skipped by a snapshot. From them follows the position at which an
- * asynchronous read was evaluated. This is a helper of checkers, and checks nothing itself.
+ * Records the positions that each View has skipped by a snapshot. From them follows the position at
+ * which an asynchronous read was evaluated. This is a helper of checkers, and checks nothing
+ * itself.
  */
 import type { Identity } from '../../../../lib/core/protocol/acl.js'
 import type { Zxid } from '../../../../lib/core/protocol/zxid.js'
@@ -72,8 +73,8 @@ export class Positions {
   }
 
   /**
-   * The position at which the View evaluates the read: at once if all earlier requests were settled, otherwise when the
-   * last of them is. Returns `undefined` until that request is decided.
+   * The position at which the View evaluates the read: at once if all earlier requests were
+   * settled, otherwise when the last of them is. Returns `undefined` until that request is decided.
    */
   evaluatedAt(reading: Reading): Zxid | undefined {
     const { afterCxid, afterSync, position, session, view } = reading

@@ -1,7 +1,7 @@
 /**
- * A remote session ends only by its own close or by its timeout, never by the end of a process. For a timeout, its
- * leader must have had no heartbeat for that long, by the fastest possible clock. The time counts from when that leader
- * was established, or the session was created or attached.
+ * A remote session ends only by its own close or by its timeout, never by the end of a process. For
+ * a timeout, its leader must have had no heartbeat for that long, by the fastest possible clock.
+ * The time counts from when that leader was established, or the session was created or attached.
  */
 import { epochOf, formatZxid } from '../../../../lib/core/protocol/zxid.js'
 import type { SessionId } from '../../../../lib/core/protocol/request.js'

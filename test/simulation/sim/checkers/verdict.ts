@@ -1,4 +1,7 @@
-/** Helpers for the checkers' own tests: a faulty history must fail exactly at the observation that shows the fault. */
+/**
+ * Helpers for the checkers' own tests: a faulty history must fail exactly at the observation that
+ * shows the fault.
+ */
 import type { ExecutionContext } from 'ava'
 import type { Txn } from '../../../../lib/core/tree/txn.js'
 import type { Entry } from '../../../../lib/core/zab/entry.js'

@@ -1,6 +1,7 @@
 /**
- * Finds the request that a txn answers. Each View counts the requests of a session from 1. The txn names the session
- * and the cxid. The View is the one that owns the session when the txn is decided.
+ * Finds the request that a txn answers. Each View counts the requests of a session from 1. The txn
+ * names the session and the cxid. The View is the one that owns the session when the txn is
+ * decided.
  */
 import type { SessionId } from '../../../../lib/core/protocol/request.js'
 import type { Zxid } from '../../../../lib/core/protocol/zxid.js'

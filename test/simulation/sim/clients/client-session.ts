@@ -1,4 +1,6 @@
-/** Types that the parts of the workload share: the application of one View, and one of its sessions. */
+/**
+ * Types that the parts of the workload share: the application of one View, and one of its sessions.
+ */
 import type { Identity } from '../../../../lib/core/protocol/acl.js'
 import type { Random } from '../../../../lib/core/base/random.js'
 import { ZooKeeperError } from '../../../../lib/core/protocol/zookeeper-error.js'
@@ -48,7 +50,10 @@ export function isOver({ state }: Session): boolean {
   return state === 'expired' || state === 'closed' || state === 'failed'
 }
 
-/** The fields of an error. The reason of an abort gets its own code, because it is no error of the library. */
+/**
+ * The fields of an error. The reason of an abort gets its own code, because it is no error of the
+ * library.
+ */
 export function failureOf(
   application: Application,
   error: unknown,

@@ -1,4 +1,6 @@
-/** The watches of the workload, of all kinds, set again when they fire; and what their listeners do. */
+/**
+ * The watches of the workload, of all kinds, set again when they fire; and what their listeners do.
+ */
 import type { WatchEvent } from '../../../../lib/core/protocol/watch-event.js'
 import type { WatchMode } from '../../../../lib/app/session/watches/session-watches.js'
 import { canRead } from './client-reads.js'

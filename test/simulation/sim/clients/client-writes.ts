@@ -127,7 +127,10 @@ export class Writes {
     this.#ask(open, { kind: 'multi', operations }, done, (results) => ({ results }), signal)
   }
 
-  /** Returns the time of the call, and a promise of the answer. Some syncs are txns, like those of earlier releases. */
+  /**
+   * Returns the time of the call, and a promise of the answer. Some syncs are txns, like those of
+   * earlier releases.
+   */
   sync(open: Open): { readonly at: number; readonly done: Promise<unknown> } {
     const { random, experiment, host, number: view } = this.#application
     const { scope } = open.session
@@ -256,8 +259,8 @@ export class Writes {
   }
 
   /**
-   * True if an unknown outcome is allowed: the replica has stopped, the owner has closed the session without waiting,
-   * or the session has expired and its View caught up by a snapshot.
+   * True if an unknown outcome is allowed: the replica has stopped, the owner has closed the
+   * session without waiting, or the session has expired and its View caught up by a snapshot.
    */
   #isExcused({ isClosedByOwner, session }: Open): boolean {
     const { process, snapshots } = this.#application.host

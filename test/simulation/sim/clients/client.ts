@@ -1,6 +1,7 @@
 /**
- * The application of one View: several sessions that come and go, each with pipelined random requests, reads, and
- * watches that are set again when they fire. It reports everything that it does and is told.
+ * The application of one View: several sessions that come and go, each with pipelined random
+ * requests, reads, and watches that are set again when they fire. It reports everything that it
+ * does and is told.
  */
 import type { Random } from '../../../../lib/core/base/random.js'
 import { NO_AUTH } from '../../../../lib/core/protocol/acl.js'
@@ -215,7 +216,10 @@ export class Client implements Application {
     return [person.identity]
   }
 
-  /** Called when a session ends. The rejections of its pending requests reach the workload slightly later. */
+  /**
+   * Called when a session ends. The rejections of its pending requests reach the workload slightly
+   * later.
+   */
   #onOver(open: Open): void {
     const { position } = this.host
     this.experiment.observe({ kind: 'ended', session: open.number, position })

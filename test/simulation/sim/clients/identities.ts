@@ -24,7 +24,10 @@ export function drawPerson(random: Random): Person | undefined {
   return random.pick([undefined, ...PEOPLE])
 }
 
-/** Draws an ACL. Most grant something to everybody, so that the workload can continue. Some are invalid. */
+/**
+ * Draws an ACL. Most grant something to everybody, so that the workload can continue. Some are
+ * invalid.
+ */
 export function drawAcl(random: Random): readonly Acl[] {
   const { identity } = random.pick(PEOPLE)
   const world = (perms: number): Acl => ({ perms, scheme: 'world', id: 'anyone' })

@@ -1,6 +1,7 @@
 /**
- * Syncs of one View at short intervals, like those of a service that reads logins. A session would soon be stuck behind a write
- * at a deposed leader, and so ask it nothing. So this reader has none, and joins the View's rounds directly.
+ * Syncs of one View at short intervals, like those of a service that reads logins. A session would
+ * soon be stuck behind a write at a deposed leader, and so ask it nothing. So this reader has none,
+ * and joins the View's rounds directly.
  */
 import type { Rounds } from '../../../../lib/app/session/requests/request-queue.js'
 import type { ViewSession } from '../../../../lib/app/session/lifecycle/session-host.js'

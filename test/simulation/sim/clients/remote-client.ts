@@ -1,7 +1,7 @@
 /**
- * A remote client, with a session at some View. It moves the session at random or when its connection ends: also with
- * requests in flight, to the same View, or to two at once. Sometimes it falls silent, and its session may expire. Its
- * requests are drawn like those of the Views.
+ * A remote client, with a session at some View. It moves the session at random or when its
+ * connection ends: also with requests in flight, to the same View, or to two at once. Sometimes it
+ * falls silent, and its session may expire. Its requests are drawn like those of the Views.
  */
 import type { Random } from '../../../../lib/core/base/random.js'
 import { PASSWORD_BYTES } from '../../../../lib/core/base/limits.js'
@@ -142,7 +142,10 @@ export class RemoteUser {
     connection.unwatch(random)
   }
 
-  /** Moves the session to a random View, sometimes to two at once. The present connection may stay open. */
+  /**
+   * Moves the session to a random View, sometimes to two at once. The present connection may stay
+   * open.
+   */
   #move(current: RemoteConnection): void {
     const random = this.#random
     if (random.chance(0.3)) this.#at(current, () => current.detach())
@@ -150,7 +153,10 @@ export class RemoteUser {
     if (random.chance(0.3)) this.#attach()
   }
 
-  /** Stays silent for a random time, or until about the session's timeout. In that case it then attaches at once. */
+  /**
+   * Stays silent for a random time, or until about the session's timeout. In that case it then
+   * attaches at once.
+   */
   #fallSilent(current: RemoteConnection): void {
     const random = this.#random
     const timeoutMs = this.#session?.timeoutMs ?? 0

@@ -1,6 +1,6 @@
 /**
- * One attachment of a remote session to a View, like a gateway's connection. It reports the client's requests, reads
- * and watches, and their answers.
+ * One attachment of a remote session to a View, like a gateway's connection. It reports the
+ * client's requests, reads and watches, and their answers.
  */
 import type { Random } from '../../../../lib/core/base/random.js'
 import { NO_AUTH } from '../../../../lib/core/protocol/acl.js'

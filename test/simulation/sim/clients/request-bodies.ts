@@ -30,7 +30,10 @@ export function drawBody(random: Random, experiment: Experiment): RequestBody {
   return operation.kind === 'check' ? { kind: 'sync' } : operation
 }
 
-/** For this time all clients add or remove the same machine, because a new voter needs more than one request. */
+/**
+ * For this time all clients add or remove the same machine, because a new voter needs more than one
+ * request.
+ */
 const SAME_WISH_MS = 300
 
 function drawVoterChange(random: Random, { world }: Experiment): RequestBody {

@@ -1,6 +1,7 @@
 /**
- * Processes adopt the databases of voters whose own processes are gone (lib/shell/thread/adoption.ts). Here any process may do
- * so at any moment. The library's delays only affect how soon writes continue.
+ * Processes adopt the databases of voters whose own processes are gone
+ * (lib/shell/thread/adoption.ts). Here any process may do so at any moment. The library's delays
+ * only affect how soon writes continue.
  */
 import type { Machine } from '../../../../lib/testing/machine.js'
 import type { Process } from '../../../../lib/testing/process.js'
@@ -15,7 +16,8 @@ function hostOf({ process }: Machine): Process | undefined {
 }
 
 /**
- * Kills some voters, possibly a majority. One process hosts them all, until new processes take them back or it dies.
+ * Kills some voters, possibly a majority. One process hosts them all, until new processes take them
+ * back or it dies.
  */
 export const adopt: Inject = (context) => {
   const { random, world } = context
@@ -62,8 +64,8 @@ const HANDOVER_MS = 50
 const DEATHS_MS = 80
 
 /**
- * One process after another dies permanently. The remaining ones host the voters without a process; in the end the last
- * one hosts all.
+ * One process after another dies permanently. The remaining ones host the voters without a process;
+ * in the end the last one hosts all.
  *
  * @returns True ms after which no process ends any more.
  */

@@ -1,6 +1,7 @@
 /**
- * A fault that waits until a certain message reaches a replica. Soon afterwards the receiver or the sender dies or
- * pauses, or their link breaks. So faults often hit discovery and synchronization, which last only milliseconds.
+ * A fault that waits until a certain message reaches a replica. Soon afterwards the receiver or the
+ * sender dies or pauses, or their link breaks. So faults often hit discovery and synchronization,
+ * which last only milliseconds.
  */
 import type { Input } from '../../../../lib/core/replica/input.js'
 import type { Message } from '../../../../lib/core/replica/message.js'

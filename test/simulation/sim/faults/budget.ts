@@ -1,10 +1,11 @@
 /**
- * Limits the faults to those that an ensemble must survive. Crashes, pauses and broken links are unlimited, and
- * observers may lose all data. A majority of the voting databases always keeps its data.
+ * Limits the faults to those that an ensemble must survive. Crashes, pauses and broken links are
+ * unlimited, and observers may lose all data. A majority of the voting databases always keeps its
+ * data.
  *
- * An old copy comes back only if the others can recognize it. So every other voting database must have a decided, newer
- * opening on its disk; otherwise the copy looks like a restart. And the copy must not be opened as often as the
- * original; otherwise its counter proves nothing.
+ * An old copy comes back only if the others can recognize it. So every other voting database must
+ * have a decided, newer opening on its disk; otherwise the copy looks like a restart. And the copy
+ * must not be opened as often as the original; otherwise its counter proves nothing.
  */
 import type { Disk } from '../../../../lib/testing/disk.js'
 import type { Machine } from '../../../../lib/testing/machine.js'
@@ -16,7 +17,10 @@ import { hasPresentList, isMajority, listsIn } from '../electorates.js'
 
 interface OldCopy {
   readonly databaseId: string
-  /** The newest opening of the original that all other voters know; Infinity if they know another database id. */
+  /**
+   * The newest opening of the original that all other voters know; Infinity if they know another
+   * database id.
+   */
   readonly incarnation: number
 }
 
@@ -83,7 +87,10 @@ export class Budget {
     return machine.disk.incarnation < (this.#oldCopies.get(machine)?.incarnation ?? 0)
   }
 
-  /** The newest opening of that database that is decided and on the disk of everybody else who votes; 0 if none. */
+  /**
+   * The newest opening of that database that is decided and on the disk of everybody else who
+   * votes; 0 if none.
+   */
   #knownBy(machine: Machine, copy: Disk): number {
     const { databaseId } = copy.meta
     const others = this.#world.machines.filter((each) => each !== machine && each.isVoting)

@@ -15,7 +15,10 @@ export const divideAtChange: Inject = (context) => {
   experiment.ambushes.add(spring)
 }
 
-/** Kills the only voter when a second one has got the txn that adds it, which the leader's own disk may still lose. */
+/**
+ * Kills the only voter when a second one has got the txn that adds it, which the leader's own disk
+ * may still lose.
+ */
 export const crashAtGrowth: Inject = (context) => {
   const { random, experiment, world } = context
   const downMs = random.integer(300)

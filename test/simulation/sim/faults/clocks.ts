@@ -1,4 +1,7 @@
-/** Wall clocks that jump or stand still. Monotonic clocks only differ in their rates, drawn with the options. */
+/**
+ * Wall clocks that jump or stand still. Monotonic clocks only differ in their rates, drawn with the
+ * options.
+ */
 import type { Inject } from './context.js'
 
 const DAY_MS = 86_400_000

@@ -72,14 +72,16 @@ export class FaultContext {
     return this.random.pick(this.world.machines)
   }
 
-  /** True if the budget allows the end of the machine's process and of all replicas that it hosts. */
+  /**
+   * True if the budget allows the end of the machine's process and of all replicas that it hosts.
+   */
   mayKill(machine: Machine): boolean {
     return [machine, ...this.world.sharing(machine)].every((each) => this.budget.mayRestart(each))
   }
 
   /**
-   * Kills the machine's process, if it has one and the budget allows it. Its hosted replicas get their own processes
-   * after a while.
+   * Kills the machine's process, if it has one and the budget allows it. Its hosted replicas get
+   * their own processes after a while.
    */
   kill(machine: Machine): boolean {
     if (!this.mayKill(machine)) return false

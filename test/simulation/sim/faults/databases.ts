@@ -1,4 +1,7 @@
-/** Loses, damages or rolls back databases, within the budget. The fault shows when the database is next opened. */
+/**
+ * Loses, damages or rolls back databases, within the budget. The fault shows when the database is
+ * next opened.
+ */
 import { Disk } from '../../../../lib/testing/disk.js'
 import type { DiskDamage } from '../../../../lib/testing/disk.js'
 import type { Machine } from '../../../../lib/testing/machine.js'
@@ -21,8 +24,9 @@ function swap(
 }
 
 /**
- * Loses the machine's data, now or at the worst moment. For the worst moment, some members lag first, just enough to
- * form a majority with this machine. All others go away when its data is lost.
+ * Loses the machine's data, now or at the worst moment. For the worst moment, some members lag
+ * first, just enough to form a majority with this machine. All others go away when its data is
+ * lost.
  *
  * @returns False if no data is lost now.
  */
@@ -91,8 +95,8 @@ export const rot: Inject = (context) => {
 }
 
 /**
- * Copies a disk. The original is opened again, and may be lost or damaged. The copy is put back when all others know of
- * a newer opening.
+ * Copies a disk. The original is opened again, and may be lost or damaged. The copy is put back
+ * when all others know of a newer opening.
  */
 export const oldCopy: Inject = (context) => {
   const machine = context.machine()

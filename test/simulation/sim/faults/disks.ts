@@ -1,6 +1,6 @@
 /**
- * Disks that are slow, stall or fail. After a failure the replica loads its disk again, or it stops and its process
- * ends later.
+ * Disks that are slow, stall or fail. After a failure the replica loads its disk again, or it stops
+ * and its process ends later.
  */
 import type { DiskFault } from '../../../../lib/testing/machine.js'
 import { pauseReplicaFor } from './pauses.js'
@@ -13,7 +13,10 @@ export const slowDisk: Inject = (context) => {
   context.tell(`the disk of ${machine.id} is slow for ${ms} ms`)
 }
 
-/** Stalls one fsync. In production that blocks the thread. Here the thread may continue, which must also be safe. */
+/**
+ * Stalls one fsync. In production that blocks the thread. Here the thread may continue, which must
+ * also be safe.
+ */
 export const stallDisk: Inject = (context) => {
   const machine = context.machine()
   const ms = context.random.chance(0.7) ? context.random.integer(500) : context.random.integer(4000)

@@ -1,6 +1,7 @@
 /**
- * Injects faults at random moments, at the rates in the options. Each fault has a number and its own random generator,
- * which depend only on the seed. So one fault can be skipped without changing the others.
+ * Injects faults at random moments, at the rates in the options. Each fault has a number and its
+ * own random generator, which depend only on the seed. So one fault can be skipped without changing
+ * the others.
  */
 import type { Random } from '../../../../lib/core/base/random.js'
 import type { Experiment } from '../experiment.js'
@@ -100,7 +101,10 @@ export class Faults {
     })
   }
 
-  /** Stops the faults and repairs their effects. @returns True ms after which no process ends any more. */
+  /**
+   * Stops the faults and repairs their effects. @returns True ms after which no process ends any
+   * more.
+   */
   heal(): number {
     this.#isOver = true
     const { world } = this.#experiment

@@ -1,4 +1,7 @@
-/** The kinds of faults and their rates. Each run turns each kind on or off independently (swarm testing). */
+/**
+ * The kinds of faults and their rates. Each run turns each kind on or off independently (swarm
+ * testing).
+ */
 import type { Random } from '../../../../lib/core/base/random.js'
 
 /** For each kind, the possible mean intervals between faults, in ms. A run draws one. */
@@ -53,10 +56,14 @@ export const FAULT_KINDS: readonly FaultKind[] = Object.keys(MEANS) as FaultKind
 /** Mean ms between two faults of a kind; `Infinity` if the run has none. */
 export type FaultRates = Readonly<Record<FaultKind, number>>
 
-/** The minimum mean time between any two faults, in ms. With more faults no txn would be decided. */
+/**
+ * The minimum mean time between any two faults, in ms. With more faults no txn would be decided.
+ */
 const MEAN_MS_MIN = 120
 
-/** Kinds that may be the only ones of a run. Otherwise other faults would hide their rare states. */
+/**
+ * Kinds that may be the only ones of a run. Otherwise other faults would hide their rare states.
+ */
 const ALONE: readonly (readonly FaultKind[])[] = [
   ['crash', 'crashInside', 'crashLoop', 'powerCut', 'close'],
   ['ambush', 'crash'],

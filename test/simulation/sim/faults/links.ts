@@ -1,4 +1,7 @@
-/** Faults of single links: broken, half open, stalled, slow, flapping, garbling. Cuts between groups are in partitions.ts. */
+/**
+ * Faults of single links: broken, half open, stalled, slow, flapping, garbling. Cuts between groups
+ * are in partitions.ts.
+ */
 import type { LinkEnds } from '../../../../lib/testing/network.js'
 import { garbled } from '../garbled.js'
 import { formatZxid } from '../../../../lib/core/protocol/zxid.js'
@@ -73,13 +76,19 @@ export const flapLink: Inject = (context) => {
   flap(times)
 }
 
-/** True while a changed txn waits in an inbox. The budget counts that machine as lost only after it has logged the txn. */
+/**
+ * True while a changed txn waits in an inbox. The budget counts that machine as lost only after it
+ * has logged the txn.
+ */
 function isAboutToLogWrongTxn({ disk, process }: Machine): boolean {
   const logged = process?.replica.loaded?.history.lastZxid ?? Infinity
   return disk.wrongTxns.some(({ zxid }) => zxid > logged)
 }
 
-/** Flips a bit of a proposal, unnoticed by checksums. The receiver logs a txn that was never proposed. */
+/**
+ * Flips a bit of a proposal, unnoticed by checksums. The receiver logs a txn that was never
+ * proposed.
+ */
 export const garbleTxn: Inject = (context) => {
   const machine = context.machine()
   if (machine.garble !== undefined) return

@@ -1,6 +1,6 @@
 /**
- * A fault beyond the guarantees: a majority of the voting databases is lost at once. Then there must be no leader and
- * no new cluster, and the status must name the missing members.
+ * A fault beyond the guarantees: a majority of the voting databases is lost at once. Then there
+ * must be no leader and no new cluster, and the status must name the missing members.
  */
 import { Disk } from '../../../../lib/testing/disk.js'
 import type { Machine } from '../../../../lib/testing/machine.js'
@@ -10,7 +10,8 @@ import type { Experiment } from '../experiment.js'
 import type { FaultContext } from './context.js'
 
 /**
- * Selects the machines that lose their disks. Selects none if they would be no majority, or no survivor would notice.
+ * Selects the machines that lose their disks. Selects none if they would be no majority, or no
+ * survivor would notice.
  */
 function victimsOf({ world, random }: FaultContext): readonly Machine[] {
   const { voters, options } = world

@@ -1,4 +1,7 @@
-/** Partitions between members. Messages in flight are held until the partition heals, as in a dead network. */
+/**
+ * Partitions between members. Messages in flight are held until the partition heals, as in a dead
+ * network.
+ */
 import { Leading } from '../../../../lib/core/zab/leading.js'
 import type { Process } from '../../../../lib/testing/process.js'
 import { majorityOf } from '../../../../lib/core/zab/election.js'
@@ -84,7 +87,8 @@ export const isolateLeader: Inject = (context) => {
   )
   apply(context, 'leader alone', cuts)
   if (!context.random.chance(0.3)) return
-  // The others learn at once that their links are dead. They can then elect a leader while the old one still leads.
+  // The others learn at once that their links are dead. They can then elect a leader while the old
+  // one still leads.
   const lateMs = context.silenceMs * 4
   for (const { number, members } of context.world.network.whole) {
     if (!members.includes(leader.id) || !members.every((id) => others.includes(id))) continue

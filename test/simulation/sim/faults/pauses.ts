@@ -6,7 +6,10 @@ import type { Inject, FaultContext } from './context.js'
 
 const ORDERS: readonly TimerOrder[] = ['asDue', 'timersFirst', 'timersLast']
 
-/** After the pause the replica handles all waiting inputs before its deadline, as its contract requires. */
+/**
+ * After the pause the replica handles all waiting inputs before its deadline, as its contract
+ * requires.
+ */
 export function pauseReplicaFor(context: FaultContext, machine: Machine, ms: number): boolean {
   const { process } = machine
   if (process === undefined || process.actor.isPaused) return false

@@ -1,6 +1,6 @@
 /**
- * Ends and restarts processes: single kills, crash loops, power cuts and graceful shutdowns. Also ends threads of a
- * running process.
+ * Ends and restarts processes: single kills, crash loops, power cuts and graceful shutdowns. Also
+ * ends threads of a running process.
  */
 import type { Machine } from '../../../../lib/testing/machine.js'
 import type { Process } from '../../../../lib/testing/process.js'
@@ -60,12 +60,15 @@ export const powerCut: Inject = (context) => {
   for (const [index, machine] of machines.entries()) context.startAfter(machine, waits[index] ?? 0)
 }
 
-/** Processes that wait for their Views to close. Ending a View's thread would stop its timers and hang the process. */
+/**
+ * Processes that wait for their Views to close. Ending a View's thread would stop its timers and
+ * hang the process.
+ */
 const closingProcesses = new WeakSet<Process>()
 
 /**
- * Shuts down like an application: first the sessions, within a time limit, then the replica and those that it hosts. A
- * hosted replica is closed, and a new process opens it.
+ * Shuts down like an application: first the sessions, within a time limit, then the replica and
+ * those that it hosts. A hosted replica is closed, and a new process opens it.
  */
 export const close: Inject = (context) => {
   const machine = context.machine()

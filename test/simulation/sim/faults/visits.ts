@@ -5,7 +5,10 @@ import type { Inject } from './context.js'
 
 const BRINGS = ['its own', 'an empty', 'an old', 'another’s'] as const
 
-/** An observer leaves, and returns with its own database, an empty one, an old copy, or a copy of another member's. */
+/**
+ * An observer leaves, and returns with its own database, an empty one, an old copy, or a copy of
+ * another member's.
+ */
 export const visit: Inject = (context) => {
   const { random, world } = context
   const [guest] = context.shuffled(world.observers)

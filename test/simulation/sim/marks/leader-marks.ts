@@ -1,4 +1,7 @@
-/** Rare states of leaders: the phase in which they lost their followers, and their decided and undecided txns. */
+/**
+ * Rare states of leaders: the phase in which they lost their followers, and their decided and
+ * undecided txns.
+ */
 import type { LoadedReplica } from '../../../../lib/core/replica/loaded-replica.js'
 import type { Write } from '../../../../lib/core/replica/effect.js'
 import type { Message } from '../../../../lib/core/replica/message.js'
@@ -66,7 +69,8 @@ export class LeaderMarks extends Watcher {
   override left({ before, loaded }: Step): void {
     this.#abandoned(before)
     const { role } = before
-    // Uses the final state of the role, because the leader may have become established in this step.
+    // Uses the final state of the role, because the leader may have become established in this
+    // step.
     if (!(role instanceof Leading) || !role.isEstablished) return
     const { world, hit } = this.setting
     if (role.epoch < this.#newestEpoch) {

@@ -80,7 +80,10 @@ export class RequestMarks extends Watcher {
     this.#lives.set(request.session, lives)
   }
 
-  /** Requests have come to a replica; perhaps to the leader that has just proposed their session's end. */
+  /**
+   * Requests have come to a replica; perhaps to the leader that has just proposed their session's
+   * end.
+   */
   #reached({ role }: Step, requests: readonly Request[]): void {
     if (!(role instanceof Leading) || !role.isEstablished) return
     for (const request of requests) {

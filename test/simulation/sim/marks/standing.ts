@@ -1,6 +1,6 @@
 /**
- * The state of a replica before its latest input. The library does not expose it, so it is derived from the role
- * object, the inputs and the effects.
+ * The state of a replica before its latest input. The library does not expose it, so it is derived
+ * from the role object, the inputs and the effects.
  */
 import type { Zxid } from '../../../../lib/core/protocol/zxid.js'
 import type { LoadedReplica } from '../../../../lib/core/replica/loaded-replica.js'
@@ -107,7 +107,10 @@ export class Standing {
     this.deadline = Infinity
   }
 
-  /** The deadline for repeating a vote only moves later. So an earlier deadline belongs to another timer. */
+  /**
+   * The deadline for repeating a vote only moves later. So an earlier deadline belongs to another
+   * timer.
+   */
   #look(deadline: number, input: Input): void {
     if (deadline < this.deadline) this.isFinalizing = this.deadline !== Infinity
     else if (deadline > this.deadline && input.kind !== 'timeout') this.isFinalizing = false

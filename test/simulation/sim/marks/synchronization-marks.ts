@@ -1,4 +1,7 @@
-/** Rare states of synchronization: the method that a learner needed, and the phase in which it was interrupted. */
+/**
+ * Rare states of synchronization: the method that a learner needed, and the phase in which it was
+ * interrupted.
+ */
 import type { Write } from '../../../../lib/core/replica/effect.js'
 import type { LoadedReplica } from '../../../../lib/core/replica/loaded-replica.js'
 import type { Message } from '../../../../lib/core/replica/message.js'

@@ -1,6 +1,6 @@
 /**
- * The marks: rare states that the simulator should reach, each with a description. If many seeds never reach a mark,
- * that state is untested.
+ * The marks: rare states that the simulator should reach, each with a description. If many seeds
+ * never reach a mark, that state is untested.
  */
 
 export const MARKS = {

@@ -1,4 +1,6 @@
-/** Rare states as the application sees them: watches, and requests whose outcome it was never told. */
+/**
+ * Rare states as the application sees them: watches, and requests whose outcome it was never told.
+ */
 import type { Zxid } from '../../../../lib/core/protocol/zxid.js'
 import type { Observation, Read } from '../observation.js'
 import { Watcher } from './watcher.js'

@@ -1,4 +1,7 @@
-/** The base class of a group of marks. Its methods are called when the events happen, and must not change the world. */
+/**
+ * The base class of a group of marks. Its methods are called when the events happen, and must not
+ * change the world.
+ */
 import type { Zxid } from '../../../../lib/core/protocol/zxid.js'
 import type { LoadedReplica } from '../../../../lib/core/replica/loaded-replica.js'
 import type { Effect, Write } from '../../../../lib/core/replica/effect.js'

@@ -29,7 +29,10 @@ export interface Mutant {
     | 'alone'
     | 'keptEpochs'
   )[]
-  /** Edits of another file. They disable a second safeguard, or an assertion that would detect the bug first. */
+  /**
+   * Edits of another file. They disable a second safeguard, or an assertion that would detect the
+   * bug first.
+   */
   readonly also?: Pick<Mutant, 'file' | 'edits'>
 }
 

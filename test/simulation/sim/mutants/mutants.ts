@@ -1,6 +1,6 @@
 /**
- * Planted bugs: each is a small change of the built library, made in a copy, that the simulator must find within three
- * minutes. After a build:
+ * Planted bugs: each is a small change of the built library, made in a copy, that the simulator
+ * must find within three minutes. After a build:
  *
  *   npm run long -- mutants              plants all, one after the other, and prints a table
  *   npm run long -- mutants NAME         plants that one

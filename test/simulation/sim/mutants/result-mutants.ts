@@ -1,4 +1,7 @@
-/** Bugs to plant that show only in the answers to a session: results, stats, child lists and watches. */
+/**
+ * Bugs to plant that show only in the answers to a session: results, stats, child lists and
+ * watches.
+ */
 import type { Mutant } from './mutant-list.js'
 
 export const RESULT_MUTANTS: readonly Mutant[] = [

@@ -1,4 +1,7 @@
-/** Bugs to plant into syncs, which let a read after one miss a committed txn or leave the order of its session. */
+/**
+ * Bugs to plant into syncs, which let a read after one miss a committed txn or leave the order of
+ * its session.
+ */
 import type { Mutant } from './mutant-list.js'
 
 export const SYNC_MUTANTS: readonly Mutant[] = [
@@ -9,7 +12,8 @@ export const SYNC_MUTANTS: readonly Mutant[] = [
     file: 'core/replica/leader/sync-questions.js',
     edits: [
       ['const isConfirmed = leading', 'const isConfirmed = true || leading'],
-      // Its undecided proposals would hold the answer back. Among slots this edit alone is harmless: no follower commits first.
+      // Its undecided proposals would hold the answer back. Among slots this edit alone is
+      // harmless: no follower commits first.
       ['question.zxid = this.#history.lastZxid;', 'question.zxid = this.#history.committed;'],
     ],
   },

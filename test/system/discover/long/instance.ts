@@ -1,4 +1,7 @@
-/** One instance: it writes and takes a lock all the time, and drains on SIGTERM. Its settings come from the variables. */
+/**
+ * One instance: it writes and takes a lock all the time, and drains on SIGTERM. Its settings come
+ * from the variables.
+ */
 import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { ZooKeeperError, open } from 'vivarium'

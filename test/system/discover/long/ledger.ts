@@ -1,4 +1,7 @@
-/** Judges what the instances have told: no acknowledged write is lost or repeated, and the lock never has two holders. */
+/**
+ * Judges what the instances have told: no acknowledged write is lost or repeated, and the lock
+ * never has two holders.
+ */
 import assert from 'node:assert/strict'
 import { COUNTER } from './message.js'
 import type { Hold, Write } from './message.js'

@@ -1,4 +1,7 @@
-/** The messages between an instance and its platform. All times are ms of the machine's monotonic clock. */
+/**
+ * The messages between an instance and its platform. All times are ms of the machine's monotonic
+ * clock.
+ */
 
 export type Order =
   /** The network is ready. */
@@ -8,7 +11,10 @@ export type Order =
   /** Asks for the version of every znode that is written. */
   | 'read'
 
-/** An instance writes its own znode again and again. The write number `count` must give it that version. */
+/**
+ * An instance writes its own znode again and again. The write number `count` must give it that
+ * version.
+ */
 export interface Write {
   readonly kind: 'write'
   readonly path: string
@@ -17,7 +23,9 @@ export interface Write {
   readonly waitedMs: number
 }
 
-/** The lock was held at `from` and at `until`. The holder has raised a shared counter to `count`. */
+/**
+ * The lock was held at `from` and at `until`. The holder has raised a shared counter to `count`.
+ */
 export interface Hold {
   readonly kind: 'hold'
   readonly token: number

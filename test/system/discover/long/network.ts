@@ -1,4 +1,7 @@
-/** A bridge with a DNS server, in namespaces that have no route to the outside. They are gone when their last process ends. */
+/**
+ * A bridge with a DNS server, in namespaces that have no route to the outside. They are gone when
+ * their last process ends.
+ */
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -17,7 +20,10 @@ export const ADDRESSES: readonly string[] = Array.from(
 /** Names the directory that `enterNamespaces` has made, for the process that it starts. */
 const ENTERED = 'VIVARIUM_DISCOVER_GROUND'
 
-/** Runs this program again in namespaces of its own, and ends with its exit code. There it returns a temporary directory. */
+/**
+ * Runs this program again in namespaces of its own, and ends with its exit code. There it returns a
+ * temporary directory.
+ */
 export async function enterNamespaces(): Promise<string> {
   const entered = process.env[ENTERED]
   if (entered !== undefined) return entered

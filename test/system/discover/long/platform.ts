@@ -1,4 +1,7 @@
-/** Starts and ends instances as a container platform does. Each gets a network namespace, an address and an empty directory. */
+/**
+ * Starts and ends instances as a container platform does. Each gets a network namespace, an address
+ * and an empty directory.
+ */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'

@@ -1,7 +1,8 @@
 /**
- * `npm run long -- discover --replacements 50`: identical instances in network namespaces find each other through a real DNS
- * server, while they are scaled, replaced and killed. Prints the longest pause of writes in each phase. Ends with 1 if a call
- * fails, a write is lost, or the lock has two holders.
+ * `npm run long -- discover --replacements 50`: identical instances in network namespaces find each
+ * other through a real DNS server, while they are scaled, replaced and killed. Prints the longest
+ * pause of writes in each phase. Ends with 1 if a call fails, a write is lost, or the lock has two
+ * holders.
  */
 import '../../../guard.js'
 import assert from 'node:assert/strict'
@@ -33,7 +34,10 @@ function isWhole(): boolean {
   })
 }
 
-/** Waits until every instance has written and held the lock again. Then each must have all acknowledged writes. */
+/**
+ * Waits until every instance has written and held the lock again. Then each must have all
+ * acknowledged writes.
+ */
 async function check(): Promise<void> {
   await platform.until('the voters', isWhole)
   for (const { told } of running) told.write = told.hold = told.versions = undefined

@@ -1,4 +1,7 @@
-/** Apache ZooKeeper and the gateway give the same answers, except as listed in docs/internals/gateway.md. */
+/**
+ * Apache ZooKeeper and the gateway give the same answers, except as listed in
+ * docs/internals/gateway.md.
+ */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { IS_THOROUGH } from '../../../thorough.js'

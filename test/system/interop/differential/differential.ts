@@ -1,5 +1,6 @@
 /**
- * The differential run: random scripts, each done to Apache ZooKeeper and to a gateway, compared answer by answer.
+ * The differential run: random scripts, each done to Apache ZooKeeper and to a gateway, compared
+ * answer by answer.
  *
  *   npm run long -- differential --seeds 20 --operations 5000
  *   npm run long -- differential --seed 7 --operations 5000 --shrink
@@ -24,7 +25,10 @@ import { startThree, startVivarium } from '../vivarium.js'
 
 type Start = (lines?: readonly string[]) => Promise<Server>
 
-/** Runs a script against two new servers and compares the answers. @param lines  Extra lines of zoo.cfg. */
+/**
+ * Runs a script against two new servers and compares the answers. @param lines Extra lines of
+ * zoo.cfg.
+ */
 export async function differ(
   steps: readonly Step[],
   starts: readonly [Start, Start] = [startZooKeeper, startVivarium],

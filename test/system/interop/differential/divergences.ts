@@ -1,6 +1,7 @@
 /**
- * Where a gateway may answer otherwise than Apache ZooKeeper 3.8.0 does, and how such lines are made equal before they
- * are compared: one rule per entry of docs/internals/gateway.md, by the same name.
+ * Where a gateway may answer otherwise than Apache ZooKeeper 3.8.0 does, and how such lines are
+ * made equal before they are compared: one rule per entry of docs/internals/gateway.md, by the same
+ * name.
  */
 import type { AclEntry } from '../ask.js'
 import type { Line } from './normalize.js'
@@ -78,7 +79,9 @@ function pathsOnly(line: Line): Line {
   return { ...line, body: { ...line.body, results: cut } }
 }
 
-/** Sorts the digest entries that `auth` expands to, because ZooKeeper returns them in hash order. */
+/**
+ * Sorts the digest entries that `auth` expands to, because ZooKeeper returns them in hash order.
+ */
 function digestsSorted(line: Line): Line {
   const acl: unknown = isReply(line) && line.ask.op === 'getAcl' ? line.body?.['acl'] : undefined
   if (!isReply(line) || !Array.isArray(acl)) return line

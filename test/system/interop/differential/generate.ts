@@ -1,13 +1,16 @@
 /**
- * Generates random scripts from a seed, with valid and invalid arguments. They use few paths, so that clients contend.
- * Cases with known differences are omitted (divergences.ts).
+ * Generates random scripts from a seed, with valid and invalid arguments. They use few paths, so
+ * that clients contend. Cases with known differences are omitted (divergences.ts).
  */
 import { Random } from '../../../../lib/core/base/random.js'
 import type { AclEntry, Ask, CreateAsk, WatchLists } from '../ask.js'
 import type { Client, Step } from '../script.js'
 
 const CLIENTS = 5
-/** Clients from this number on set persistent watches (the last client recursive ones). Earlier clients set one-shot watches. */
+/**
+ * Clients from this number on set persistent watches (the last client recursive ones). Earlier
+ * clients set one-shot watches.
+ */
 const FIRST_PERSISTENT = 3
 
 /** @param operations How many requests the script makes at least. */
@@ -193,7 +196,8 @@ class Generator {
     const length = this.#random.chance(0.05) ? 0 : this.#random.range(1, 5)
     const asks = Array.from({ length }, (): Ask => {
       const die = this.#random.integer(10)
-      // Sequential ones mostly succeed, so that a multi fails at each of its places now and then, or not at all.
+      // Sequential ones mostly succeed, so that a multi fails at each of its places now and then,
+      // or not at all.
       if (die < 3) return this.#likely()
       if (die < 5) return this.#create(false)
       const version = this.#random.chance(0.8) ? -1 : this.#version()

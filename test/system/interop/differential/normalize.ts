@@ -1,7 +1,8 @@
 /**
- * Transcripts of two servers made comparable: zxids become positions among the writes that succeeded, sessions become
- * numbers in the order of their opening, times become "the time of that txn". Nothing that a client could tell apart
- * is dropped here; what may differ all the same is a rule in divergences.ts.
+ * Transcripts of two servers made comparable: zxids become positions among the writes that
+ * succeeded, sessions become numbers in the order of their opening, times become "the time of that
+ * txn". Nothing that a client could tell apart is dropped here; what may differ all the same is a
+ * rule in divergences.ts.
  */
 import type { Body, Event, OperationBody, Reply, WireStat } from '../answer.js'
 import { isWrite } from '../ask.js'

@@ -1,6 +1,6 @@
 /**
- * Fixed scripts for cases that random ones miss: quotas, the order of a session's own events, bursts after failing
- * requests, and invalid requests.
+ * Fixed scripts for cases that random ones miss: quotas, the order of a session's own events,
+ * bursts after failing requests, and invalid requests.
  */
 import type { AclEntry, Ask } from '../ask.js'
 import type { Step } from '../script.js'

@@ -1,4 +1,7 @@
-/** An ensemble of three Apache servers, which a run kills and starts again. They end at the latest with this process. */
+/**
+ * An ensemble of three Apache servers, which a run kills and starts again. They end at the latest
+ * with this process.
+ */
 import '../../../guard.js'
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'

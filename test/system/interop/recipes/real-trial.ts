@@ -1,6 +1,6 @@
 /**
- * One property of a recipe (test/parts/recipes/property) in real time. Its users are clients with their own chroot. Each
- * reaches the servers through its own proxies.
+ * One property of a recipe (test/parts/recipes/property) in real time. Its users are clients with
+ * their own chroot. Each reaches the servers through its own proxies.
  */
 import { setImmediate } from 'node:timers/promises'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
@@ -25,7 +25,10 @@ const LAG_MS_MAX = 200
 const CALM_MS = 60_000
 /** The mean time for which a client keeps a connection. */
 const CUT_MS = 700
-/** On a busy machine it is the time of this many writes. Otherwise the clients would do nothing but connect. */
+/**
+ * On a busy machine it is the time of this many writes. Otherwise the clients would do nothing but
+ * connect.
+ */
 const CUT_WRITES = 12
 /** The users of this property create ephemerals themselves, and leave them. */
 const WITH_EPHEMERALS = 'cache'
@@ -221,7 +224,10 @@ export class RealTrial implements Trial {
   }
 }
 
-/** The properties look for leftovers with a replica's Sync methods. This client has copied its whole tree. */
+/**
+ * The properties look for leftovers with a replica's Sync methods. This client has copied its whole
+ * tree.
+ */
 function withSyncReads(client: Client): Session {
   for (const name of ['existsSync', 'getDataSync', 'getChildrenSync'] as const)
     Object.defineProperty(client, name, { value: client.local[name].bind(client.local) })

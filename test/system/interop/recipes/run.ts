@@ -1,12 +1,12 @@
 /**
- * Runs the properties of all recipes at once, on clients of three Apache servers. Proxies cut the connections of each
- * recipe several times a second, sessions expire, and one server after the other is killed. Afterwards each recipe must
- * make progress, and leave no ephemeral and no watch.
+ * Runs the properties of all recipes at once, on clients of three Apache servers. Proxies cut the
+ * connections of each recipe several times a second, sessions expire, and one server after the
+ * other is killed. Afterwards each recipe must make progress, and leave no ephemeral and no watch.
  *
  *   npm run long -- apache-recipes [--seconds 30] [--recipe lock,store] [--seed 1]
  *
- * `--seconds` is the time with faults. The seed decides only the choices of users and faults, so a run does not repeat.
- * The exit code is 1 after a violation.
+ * `--seconds` is the time with faults. The seed decides only the choices of users and faults, so a
+ * run does not repeat. The exit code is 1 after a violation.
  */
 import { parseArgs } from 'node:util'
 import { connect } from '../../../../lib/client/index.js'

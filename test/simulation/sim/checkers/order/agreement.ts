@@ -1,6 +1,6 @@
 /**
- * Agreement: all replicas deliver the same txns. At rest every state, of replicas and Views, has the position of the
- * newest one.
+ * Agreement: all replicas deliver the same txns. At rest every state, of replicas and Views, has
+ * the position of the newest one.
  */
 import type { Zxid } from '../../../../../lib/core/protocol/zxid.js'
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'

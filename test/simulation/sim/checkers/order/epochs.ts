@@ -1,6 +1,6 @@
 /**
- * Epochs never decrease: in memory, on a disk, or across a crash. No database promises one epoch to two leaders. A new
- * database starts again, which is safe because it has no vote.
+ * Epochs never decrease: in memory, on a disk, or across a crash. No database promises one epoch to
+ * two leaders. A new database starts again, which is safe because it has no vote.
  */
 import { epochOf } from '../../../../../lib/core/protocol/zxid.js'
 import type { Epochs, EpochsSeen, Promised } from '../../inside.js'

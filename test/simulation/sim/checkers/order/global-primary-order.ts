@@ -1,4 +1,7 @@
-/** Global primary order: a replica that delivers txns of two leaders delivers those of the earlier epoch first. */
+/**
+ * Global primary order: a replica that delivers txns of two leaders delivers those of the earlier
+ * epoch first.
+ */
 import type { Epoch, Zxid } from '../../../../../lib/core/protocol/zxid.js'
 import { epochOf, formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import { demand } from '../../observation.js'

@@ -1,7 +1,8 @@
 /**
- * Integrity: every delivered txn equals one that the leader of its epoch has proposed. No zxid is proposed for two
- * different txns, unless a leader that keeps its epoch has lost the first one, and no other replica has ever logged it.
- * No replica delivers a txn twice between two loads from its disk.
+ * Integrity: every delivered txn equals one that the leader of its epoch has proposed. No zxid is
+ * proposed for two different txns, unless a leader that keeps its epoch has lost the first one, and
+ * no other replica has ever logged it. No replica delivers a txn twice between two loads from its
+ * disk.
  */
 import type { Epoch, Zxid } from '../../../../../lib/core/protocol/zxid.js'
 import { epochOf, formatZxid, makeZxid } from '../../../../../lib/core/protocol/zxid.js'

@@ -1,6 +1,6 @@
 /**
- * Leadership: each epoch has at most one established leader. A restarted replica counts as another leader, unless it has
- * kept its own epoch. `Integrity` checks that it was free to do so.
+ * Leadership: each epoch has at most one established leader. A restarted replica counts as another
+ * leader, unless it has kept its own epoch. `Integrity` checks that it was free to do so.
  */
 import { demand } from '../../observation.js'
 import type { Checker, Observation } from '../../observation.js'

@@ -1,6 +1,6 @@
 /**
- * Local primary order: the txns of one leader are delivered in the order in which it proposed them, and none without
- * those before it.
+ * Local primary order: the txns of one leader are delivered in the order in which it proposed them,
+ * and none without those before it.
  */
 import type { Epoch, Zxid } from '../../../../../lib/core/protocol/zxid.js'
 import { counterOf, epochOf, formatZxid } from '../../../../../lib/core/protocol/zxid.js'

@@ -1,6 +1,6 @@
 /**
- * Prefix consistency: of any two histories of decided txns, one is a prefix of the other. Every replica applies all
- * decided txns in order. The decided part of every log has the same order.
+ * Prefix consistency: of any two histories of decided txns, one is a prefix of the other. Every
+ * replica applies all decided txns in order. The decided part of every log has the same order.
  */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import type { Txn } from '../../../../../lib/core/tree/txn.js'

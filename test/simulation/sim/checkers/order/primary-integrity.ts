@@ -1,6 +1,6 @@
 /**
- * Primary integrity: an established leader has delivered every txn of earlier epochs that any replica ever delivers. So
- * no such txn is delivered for the first time afterwards.
+ * Primary integrity: an established leader has delivered every txn of earlier epochs that any
+ * replica ever delivers. So no such txn is delivered for the first time afterwards.
  */
 import type { Epoch } from '../../../../../lib/core/protocol/zxid.js'
 import { epochOf, formatZxid } from '../../../../../lib/core/protocol/zxid.js'

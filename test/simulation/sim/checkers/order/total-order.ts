@@ -1,6 +1,6 @@
 /**
- * Total order: if some replica delivers one txn before another, every replica that delivers the later one has delivered
- * the earlier one before. Orders by who delivered what first, not by zxids.
+ * Total order: if some replica delivers one txn before another, every replica that delivers the
+ * later one has delivered the earlier one before. Orders by who delivered what first, not by zxids.
  */
 import type { Zxid } from '../../../../../lib/core/protocol/zxid.js'
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'

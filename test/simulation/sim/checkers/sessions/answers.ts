@@ -1,6 +1,6 @@
 /**
- * A remote client gets its answers in the order of its reads and requests. It gets each at most once, and none after
- * its connection has ended.
+ * A remote client gets its answers in the order of its reads and requests. It gets each at most
+ * once, and none after its connection has ended.
  */
 import type { SessionId } from '../../../../../lib/core/protocol/request.js'
 import { ownerKey } from '../../clients/attachments.js'

@@ -1,6 +1,7 @@
 /**
- * A remote session is attached from the View that the requester knew as its owner: of several concurrent attempts one
- * succeeds, once. None fails without a reason: the session has ended, or another attempt was faster.
+ * A remote session is attached from the View that the requester knew as its owner: of several
+ * concurrent attempts one succeeds, once. None fails without a reason: the session has ended, or
+ * another attempt was faster.
  */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import type { SessionId } from '../../../../../lib/core/protocol/request.js'

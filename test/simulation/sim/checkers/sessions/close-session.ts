@@ -1,6 +1,7 @@
 /**
- * A session ends once. That txn deletes exactly its ephemerals, and no txn of the session follows. Every inspected
- * state has exactly the sessions that are open at its position, and exactly their ephemerals.
+ * A session ends once. That txn deletes exactly its ephemerals, and no txn of the session follows.
+ * Every inspected state has exactly the sessions that are open at its position, and exactly their
+ * ephemerals.
  */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import type { SessionId } from '../../../../../lib/core/protocol/request.js'

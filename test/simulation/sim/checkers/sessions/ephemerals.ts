@@ -1,4 +1,7 @@
-/** An ephemeral lives exactly as long as its session: none is left by its session's end, none is made after it. */
+/**
+ * An ephemeral lives exactly as long as its session: none is left by its session's end, none is
+ * made after it.
+ */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import type { SessionId } from '../../../../../lib/core/protocol/request.js'
 import type { Decided } from '../../decided.js'

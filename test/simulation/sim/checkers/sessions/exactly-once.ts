@@ -1,6 +1,6 @@
 /**
- * A request is applied at most once. If its owner lives, it is settled exactly once. Every resolved request is in the
- * history. The model checks the results.
+ * A request is applied at most once. If its owner lives, it is settled exactly once. Every resolved
+ * request is in the history. The model checks the results.
  */
 import type { Txn } from '../../../../../lib/core/tree/txn.js'
 import type { Entry } from '../../../../../lib/core/zab/entry.js'

@@ -1,6 +1,6 @@
 /**
- * After a txn attaches a remote session to another View, no request of an earlier View takes effect. Each write is
- * recognized by its unique data.
+ * After a txn attaches a remote session to another View, no request of an earlier View takes
+ * effect. Each write is recognized by its unique data.
  */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import type { RequestBody } from '../../../../../lib/core/protocol/request.js'

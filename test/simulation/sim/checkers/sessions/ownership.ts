@@ -1,6 +1,6 @@
 /**
- * Two sessions never both consider themselves the owner of one ephemeral path. When a session creates it, a former
- * owner whose session has ended knows that.
+ * Two sessions never both consider themselves the owner of one ephemeral path. When a session
+ * creates it, a former owner whose session has ended knows that.
  */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import { demand } from '../../observation.js'

@@ -1,6 +1,7 @@
 /**
- * A read returns exactly the model's state at one position. For a Sync form that is the View's present position. For an
- * asynchronous read it is the position at which the session's earlier requests were settled. A View never goes back.
+ * A read returns exactly the model's state at one position. For a Sync form that is the View's
+ * present position. For an asynchronous read it is the position at which the session's earlier
+ * requests were settled. A View never goes back.
  */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import type { Zxid } from '../../../../../lib/core/protocol/zxid.js'
@@ -13,7 +14,9 @@ import type { Checker, Observation, Read, ReadKind } from '../../observation.js'
 import { differ } from '../differ.js'
 import { Positions } from '../positions.js'
 
-/** Why an asynchronous read may be refused: no leader serves, or the session or the replica is over. */
+/**
+ * Why an asynchronous read may be refused: no leader serves, or the session or the replica is over.
+ */
 const REFUSALS = new Set(['CONNECTION_LOSS', 'SESSION_EXPIRED', 'SESSION_CLOSED', 'REPLICA_FAILED'])
 
 const decoder = new TextDecoder()

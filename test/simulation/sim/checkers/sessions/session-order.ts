@@ -1,6 +1,7 @@
 /**
- * The requests of a session take effect in their order, without gaps, and not after its end. The owner gets the answers
- * in that order. No request is reported as settled before its owner has the answer.
+ * The requests of a session take effect in their order, without gaps, and not after its end. The
+ * owner gets the answers in that order. No request is reported as settled before its owner has the
+ * answer.
  */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import type { SessionId } from '../../../../../lib/core/protocol/request.js'

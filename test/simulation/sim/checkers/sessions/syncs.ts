@@ -1,6 +1,7 @@
 /**
- * A sync is settled at a position with every txn that any replica had applied at its call. That position is after the
- * session's earlier requests. It is before its later ones, unless a snapshot has skipped them. No sync waits for ever.
+ * A sync is settled at a position with every txn that any replica had applied at its call. That
+ * position is after the session's earlier requests. It is before its later ones, unless a snapshot
+ * has skipped them. No sync waits for ever.
  */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import type { Zxid } from '../../../../../lib/core/protocol/zxid.js'

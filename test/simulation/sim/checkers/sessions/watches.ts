@@ -1,7 +1,7 @@
 /**
- * Every watcher gets exactly the model's events: one for each change, with its type and zxid. The event comes while the
- * View is at that txn, and before the session can read the new state. After a snapshot the watcher gets the net
- * changes. A one-shot watch fires once.
+ * Every watcher gets exactly the model's events: one for each change, with its type and zxid. The
+ * event comes while the View is at that txn, and before the session can read the new state. After a
+ * snapshot the watcher gets the net changes. A one-shot watch fires once.
  */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import type { WatchEvent } from '../../../../../lib/core/protocol/watch-event.js'
@@ -58,7 +58,9 @@ export class Watches implements Checker {
   readonly #bySession = new Map<number, Set<Known>>()
   /** Watchers whose reads have set their watch, but were not answered yet. */
   readonly #left = new Set<number>()
-  /** Sessions that have ended: they watch nothing, even if the answer to a read is still in flight. */
+  /**
+   * Sessions that have ended: they watch nothing, even if the answer to a read is still in flight.
+   */
   readonly #over = new Set<number>()
 
   constructor(decided: Decided, model: Model) {

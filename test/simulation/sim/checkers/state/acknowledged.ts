@@ -1,6 +1,6 @@
 /**
- * Durable before acknowledged: when a member sends an ack, a promise or a vote, its disk contains the claimed state.
- * This checker reads the disk itself.
+ * Durable before acknowledged: when a member sends an ack, a promise or a vote, its disk contains
+ * the claimed state. This checker reads the disk itself.
  */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import { demand } from '../../observation.js'

@@ -1,4 +1,6 @@
-/** The digest of every replica, View and snapshot equals that of the decided txn at its position. */
+/**
+ * The digest of every replica, View and snapshot equals that of the decided txn at its position.
+ */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import type { Decided } from '../../decided.js'
 import { demand } from '../../observation.js'

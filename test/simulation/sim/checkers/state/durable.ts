@@ -1,6 +1,6 @@
 /**
- * Decided means durable: from the first time that a txn is applied, every majority of the voters contains a disk with
- * it. This checker reads the disks themselves.
+ * Decided means durable: from the first time that a txn is applied, every majority of the voters
+ * contains a disk with it. This checker reads the disks themselves.
  */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import { demand } from '../../observation.js'

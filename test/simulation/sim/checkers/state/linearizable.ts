@@ -1,4 +1,7 @@
-/** Writes respect real time: a write that starts after the answer to another one comes later in the order. */
+/**
+ * Writes respect real time: a write that starts after the answer to another one comes later in the
+ * order.
+ */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import type { Zxid } from '../../../../../lib/core/protocol/zxid.js'
 import type { Decided } from '../../decided.js'

@@ -1,4 +1,6 @@
-/** The model detects a txn that does not match its request, and an answer that differs from its own. */
+/**
+ * The model detects a txn that does not match its request, and an answer that differs from its own.
+ */
 import test from 'ava'
 import type { TxnBody } from '../../../../../lib/core/tree/txn.js'
 import { Model } from '../../../model/model.js'

@@ -1,6 +1,7 @@
 /**
- * The independent model executes every request when it is decided. The txn must contain the model's changes and the
- * digest of the model's state. The requester must get the model's answer, with all its fields.
+ * The independent model executes every request when it is decided. The txn must contain the model's
+ * changes and the digest of the model's state. The requester must get the model's answer, with all
+ * its fields.
  */
 import { differ } from '../differ.js'
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'

@@ -1,6 +1,6 @@
 /**
- * A multi is atomic: znodes read at one moment, also inside a watch's callback, all show the decided history at the
- * View's position.
+ * A multi is atomic: znodes read at one moment, also inside a watch's callback, all show the
+ * decided history at the View's position.
  */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import { demand } from '../../observation.js'

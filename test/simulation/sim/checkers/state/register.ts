@@ -1,6 +1,6 @@
 /**
- * One znode as a register. It defines the state that each answer requires, and the state after each request. It uses no
- * zxids: a znode is its version, its data and its owner.
+ * One znode as a register. It defines the state that each answer requires, and the state after each
+ * request. It uses no zxids: a znode is its version, its data and its owner.
  */
 import type { Operation, SessionId } from '../../../../../lib/core/protocol/request.js'
 import type { Specification } from './wgl.js'

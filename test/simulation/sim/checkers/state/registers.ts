@@ -1,9 +1,11 @@
 /**
- * Linearizable registers, checked from outside. For each path, the writes and the reads after a sync must have an order
- * in which every answer is right. Each takes effect between its call and its answer.
+ * Linearizable registers, checked from outside. For each path, the writes and the reads after a
+ * sync must have an order in which every answer is right. Each takes effect between its call and
+ * its answer.
  *
- * Only the order of the observations counts. Zxids only suggest an order to try first. For requests without an answer,
- * the decided history gives the outcome and its latest time. A session ends when its closing txn is first applied.
+ * Only the order of the observations counts. Zxids only suggest an order to try first. For requests
+ * without an answer, the decided history gives the outcome and its latest time. A session ends when
+ * its closing txn is first applied.
  */
 import type {
   Operation as Part,
@@ -186,7 +188,10 @@ export class Registers implements Checker {
     this.#put(path, { input, askedAt: sync.askedAt, answeredAt: this.#at, guessedAt })
   }
 
-  /** Guesses when a read took effect: after the previous request, or at its View's position if that is later. */
+  /**
+   * Guesses when a read took effect: after the previous request, or at its View's position if that
+   * is later.
+   */
   #guess({ session, afterCxid, position }: Reading): number {
     const opened = this.#owners.get(session)
     const request = requestKey(opened?.session ?? 0, afterCxid, opened?.attached)
@@ -262,7 +267,10 @@ export class Registers implements Checker {
   }
 }
 
-/** The effect of the request on each path, according to its answer. Paths with unknown effects are omitted. */
+/**
+ * The effect of the request on each path, according to its answer. Paths with unknown effects are
+ * omitted.
+ */
 function actionsOf(asked: Asked, settled: Settled): Map<string, Action> {
   const { code, index, results, stat } = settled
   if (code === 'OK') {

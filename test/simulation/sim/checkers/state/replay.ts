@@ -1,6 +1,6 @@
 /**
- * A fuzzy snapshot and the log after its start give the exact state, at the snapshot's end and at any later point.
- * Replaying twice equals replaying once. This checker has its own replay code.
+ * A fuzzy snapshot and the log after its start give the exact state, at the snapshot's end and at
+ * any later point. Replaying twice equals replaying once. This checker has its own replay code.
  */
 import { formatZxid } from '../../../../../lib/core/protocol/zxid.js'
 import type { Zxid } from '../../../../../lib/core/protocol/zxid.js'

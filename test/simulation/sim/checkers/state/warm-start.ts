@@ -1,6 +1,6 @@
 /**
- * A warm start gives a replica what a load from its disk would: the same registry, the same committed position, and the
- * end of the same log.
+ * A warm start gives a replica what a load from its disk would: the same registry, the same
+ * committed position, and the end of the same log.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { demand } from '../../observation.js'

@@ -4,7 +4,10 @@ import { Random } from '../../../../../lib/core/base/random.js'
 import { linearize } from './wgl.js'
 import type { Finding, Operation, Specification } from './wgl.js'
 
-/** A register that starts at 0. A write returns nothing; a compare-and-set returns whether it succeeded. */
+/**
+ * A register that starts at 0. A write returns nothing; a compare-and-set returns whether it
+ * succeeded.
+ */
 type Input =
   | { readonly kind: 'write'; readonly value: number }
   | { readonly kind: 'read'; readonly value: number }

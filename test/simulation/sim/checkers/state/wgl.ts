@@ -1,10 +1,10 @@
 /**
- * A linearizability checker. It searches for an order of all operations in which every answer is right, and each
- * operation lies between its call and its answer. This is the search of Wing and Gong with Lowe's memoization, as in
- * porcupine.
+ * A linearizability checker. It searches for an order of all operations in which every answer is
+ * right, and each operation lies between its call and its answer. This is the search of Wing and
+ * Gong with Lowe's memoization, as in porcupine.
  *
- * A specification defines the operations, so this file knows nothing of ZooKeeper. The caller checks independent
- * objects one by one (P-compositionality).
+ * A specification defines the operations, so this file knows nothing of ZooKeeper. The caller
+ * checks independent objects one by one (P-compositionality).
  */
 
 /** One operation. Times only order events, and no two events of a history have the same. */
@@ -33,13 +33,19 @@ export type Verdict = 'linearizable' | 'illegal' | 'unknown'
 
 export interface Finding {
   readonly verdict: Verdict
-  /** The length of the longest legal prefix that was found. It shows where an illegal history goes wrong. */
+  /**
+   * The length of the longest legal prefix that was found. It shows where an illegal history goes
+   * wrong.
+   */
   readonly longest: number
   /** True if the guessed order was legal, so that no search was needed. */
   readonly isGuessed: boolean
 }
 
-/** An event in a doubly linked list, of which linearized operations are taken out and put back again. */
+/**
+ * An event in a doubly linked list, of which linearized operations are taken out and put back
+ * again.
+ */
 interface Event<I> {
   /** The index of the operation, in the order of the calls. */
   readonly index: number
@@ -54,7 +60,10 @@ interface Event<I> {
 interface Choice<S, I> {
   readonly event: Event<I>
   readonly before: S
-  /** True if the operation only reads. Then all others may come after it, and no alternative must be tried. */
+  /**
+   * True if the operation only reads. Then all others may come after it, and no alternative must be
+   * tried.
+   */
   readonly isForced: boolean
 }
 
@@ -169,7 +178,9 @@ class Search<S, I> {
     return true
   }
 
-  /** Backtracks to the newest choice with an alternative, if there is one. Dead ends are remembered. */
+  /**
+   * Backtracks to the newest choice with an alternative, if there is one. Dead ends are remembered.
+   */
   #undo(): Event<I> | undefined {
     for (;;) {
       const last = this.#chosen.pop()
@@ -190,7 +201,10 @@ class Search<S, I> {
     if (!isChosen) this.#floor = Math.min(this.#floor, index)
   }
 
-  /** An exact key of the chosen operations and the state. It is short if few operations are concurrent. */
+  /**
+   * An exact key of the chosen operations and the state. It is short if few operations are
+   * concurrent.
+   */
   #keyOf(state: S): string {
     const isChosen = this.#isChosen
     const before = this.#answeredBefore
