@@ -298,7 +298,13 @@ test.before(async () => {
   project = mkdtempSync(join(tmpdir(), 'vivarium-lint-'))
   symlinkSync(join(root, 'node_modules'), join(project, 'node_modules'), 'junction')
   const rules = ['layers', 'errors', 'comments'].map((name) => `.build/${name}.js`)
-  for (const name of ['.oxlintrc.json', ...rules, 'tsconfig.json', 'package.json']) {
+  for (const name of [
+    '.oxlintrc.json',
+    '.oxfmtrc.json',
+    ...rules,
+    'tsconfig.json',
+    'package.json',
+  ]) {
     mkdirSync(dirname(join(project, name)), { recursive: true })
     copyFileSync(join(root, name), join(project, name))
   }

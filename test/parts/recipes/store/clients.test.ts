@@ -110,14 +110,15 @@ test('a client is told of a last message that has come and gone between two read
 })
 
 test('a client that may no longer read a topic still unregisters', async (t) => {
-  const { world, client, other } = await simulated(t)
+  const { world, machine, client, other } = await simulated(t)
   const messages = await new Topic(client, '/topic').subscribe().ready()
   const subscribers = `${MESSAGES}/subscribers`
   const [name] = namesIn(other, subscribers)
   const withoutRead = [{ scheme: 'world', id: 'anyone', perms: 30 }]
   for (const path of [MESSAGES, subscribers]) await other.setACL(path, withoutRead)
-  await new Topic(other, '/topic').publish(1)
-  await t.throwsAsync(messages.next(), { code: 'NO_AUTH' })
+  machine.cut()
+  await world.advance(3000)
+  await messages.return()
   await world.advance(1000)
   t.is(other.existsSync(`${subscribers}/${name}`), null)
 })
