@@ -73,6 +73,7 @@ const ROWS: Record<string, (scene: VirtualScene, path: string) => Promise<unknow
       (one) => one.put('later', { delay: 600_000 }),
       (one) => one.put('now'),
       (one) => one.take(),
+      (one) => one.pause({ duration: 600_000 }),
     ),
   settings: async ({ shared }, name) =>
     used(await shared.settings(name, { initial: 0 }), (one) => one.set(1)),

@@ -59,10 +59,10 @@ function printable(argument: LogArgument): LogArgument {
  * The package is loaded only if `DEBUG` is set, because it would slow down each program's start.
  */
 function loadDebug(): typeof createDebug | undefined {
-  if (!process.env['DEBUG']) return undefined
   try {
+    if (!process.env['DEBUG']) return undefined
     return createRequire(import.meta.url)('debug') as typeof createDebug
-    // oxlint-disable-next-line errors/named-catch -- a bundled client lacks the package, and has no log
+    // oxlint-disable-next-line errors/named-catch -- a bundled client lacks the package
   } catch {
     return undefined
   }

@@ -22,7 +22,9 @@ const UNDELIVERED = Symbol.for('vivarium.undeliveredWarning')
  * The promise resolves when the process's `warning` listeners have received the last warning, and
  * is then removed.
  */
-const thread = globalThis as { [UNDELIVERED]?: Promise<void> }
+const thread = (Object.isExtensible(globalThis) ? globalThis : {}) as {
+  [UNDELIVERED]?: Promise<void>
+}
 
 export function warn(message: string): void {
   process.emitWarning(escaped(message), { type: 'VivariumWarning' })
@@ -31,9 +33,10 @@ export function warn(message: string): void {
     setImmediate(resolve)
     process.nextTick(resolve)
   }).then(() => {
-    if (thread[UNDELIVERED] === delivery) delete thread[UNDELIVERED]
+    if (thread[UNDELIVERED] === delivery) Reflect.deleteProperty(thread, UNDELIVERED)
   })
-  thread[UNDELIVERED] = delivery
+  // A program may have frozen the global object since the import.
+  Reflect.set(thread, UNDELIVERED, delivery)
 }
 
 /**

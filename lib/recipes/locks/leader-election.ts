@@ -299,8 +299,10 @@ function leadership<S extends Coordinator>(
     },
     session,
     get signal() {
-      ownership.keepContext()
-      return ending.signal
+      return ownership.expose(ending.signal)
+    },
+    set signal(value) {
+      Object.defineProperty(this, 'signal', { value, writable: true })
     },
     resign,
     [Symbol.asyncDispose]: resign,

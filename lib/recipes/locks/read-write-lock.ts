@@ -132,6 +132,9 @@ function writeHandle<S extends Coordinator>(
     get lost() {
       return ownership.lost
     },
+    set lost(value) {
+      Object.defineProperty(this, 'lost', { value, writable: true })
+    },
     release: () => ownership.release(),
     [Symbol.asyncDispose]: () => ownership[Symbol.asyncDispose](),
     downgrade: onDowngrade,

@@ -6,6 +6,7 @@
 import { codeOf } from '../../../core/base/kind.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
+import { withoutContext } from '../../../app/api/caller-context.js'
 import { INTERRUPTED, SESSION_ENDED, ignore } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { fetchLeaderTime } from '../../common/leader-time.js'
@@ -129,10 +130,12 @@ export function awaitPauseEnd(session: Coordinator, queue: string, isShown?: () 
       await waitFor(session, hasChanged, { timeoutMs, signal })
     }
   }
-  run().then(forget, (error: unknown) => {
-    ignore(error, 'wait for the end of a pause', SESSION_ENDED, signal)
-    forget()
-  })
+  void withoutContext(() =>
+    run().then(forget, (error: unknown) => {
+      ignore(error, 'wait for the end of a pause', SESSION_ENDED, signal)
+      forget()
+    }),
+  )
 }
 
 /** Creates a timed pause, or extends the current one. Never shortens a pause. */
