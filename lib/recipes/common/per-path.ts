@@ -3,6 +3,7 @@
  * counting for it (`Users`). Services create a new recipe object for each request, so state kept in
  * those objects could not coordinate thousands of concurrent calls.
  */
+import { withoutContext } from '../../app/api/caller-context.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
 import type { ClassOf } from '../../app/session/state/context.js'
@@ -102,7 +103,7 @@ export class Users {
       this.count -= 1
       if (this.count > 0 || this.isOver) return
       if (this.lingerMs === 0) this.end()
-      else this.#timer = this.#clock.setTimer(this.lingerMs, () => this.end())
+      else this.#timer = withoutContext(() => this.#clock.setTimer(this.lingerMs, () => this.end()))
     }
   }
 
