@@ -6,7 +6,8 @@ if (process.env.NODE_EXTRA_CA_CERTS)
   process.env.VIVARIUM_TEST_CA_CERTS = process.env.NODE_EXTRA_CA_CERTS
 delete process.env.NODE_EXTRA_CA_CERTS
 
-const rankOf = (file) => (/(recipes|replica).together|sim.sim\./.test(file) ? 0 : 1)
+const rankOf = (file) =>
+  /(recipes|replica).together|sim.sim\.|releases.(archives|recipes)/.test(file) ? 0 : 1
 
 export default {
   files: ['dist/test/**/*.test.js'],

@@ -1,12 +1,12 @@
 /**
- * Runs built tests: `node .build/test.js [--pure] [PATH …] [flags of AVA]`. A path is a source file
- * or a folder.
+ * Runs built tests: `node .build/test.js [--pure | --rest] [PATH …] [flags of AVA]`. A path is a
+ * source file or a folder.
  *
  * The short set leaves out the files `*.slow.test.ts`. Paths, `--match` and VIVARIUM_THOROUGH=1
- * include them.
+ * include them. `--rest` runs the files that the short set leaves out or runs only in part.
  */
 import { spawnSync } from 'node:child_process'
-import { readdirSync, writeFileSync } from 'node:fs'
+import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
 import { AVA, root, slashed } from './shared.js'
 
@@ -19,12 +19,14 @@ const PURE =
   /^test\/(parts\/(api|base|copy|link|logging|open|protocol|recipes|replica|session|tree|view|wire|zab)|simulation\/(golden|model|sim\/checkers))\//
 const FLAG_WITH_VALUE = /^(--(match|timeout|concurrency|config)|-[mTc])$/
 
-const given = process.argv.slice(2).filter((word) => word !== '--pure')
+const isRest = process.argv.includes('--rest')
+const given = process.argv.slice(2).filter((word) => word !== '--pure' && word !== '--rest')
 const isFlag = (word, at) => word.startsWith('-') || FLAG_WITH_VALUE.test(given[at - 1])
 const flags = given.filter(isFlag)
 const paths = given.filter((word, at) => !isFlag(word, at))
 const isWhole =
   process.env.VIVARIUM_THOROUGH === '1' ||
+  isRest ||
   paths.length > 0 ||
   flags.some((flag) => /^(-m$|--match)/.test(flag))
 
@@ -55,8 +57,13 @@ function together(folder, files) {
   return `dist/${folder}together.js`
 }
 
+function isSelected(file) {
+  if (file.endsWith('.slow.test.ts')) return isWhole
+  return !isRest || /\/sample\.js'|IS_SHORT/.test(readFileSync(file, 'utf8'))
+}
+
 function defaultTests() {
-  const files = ALL.filter((file) => isWhole || !file.endsWith('.slow.test.ts'))
+  const files = ALL.filter(isSelected)
   const folders = new Set(files.flatMap((file) => PURE.exec(file)?.[0] ?? []))
   const others = process.argv.includes('--pure') ? [] : files.filter((file) => !PURE.test(file))
   return [...Array.from(folders, (folder) => together(folder, files)), ...others.map(built)]

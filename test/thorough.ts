@@ -1,7 +1,4 @@
-/**
- * `VIVARIUM_THOROUGH=1 npm test` and CI run more seeds and rounds than `npm test`, and the few
- * tests that take long.
- */
+/** The thorough run has more seeds and rounds than CI, and the few tests that take long. */
 export const IS_THOROUGH: boolean = process.env['VIVARIUM_THOROUGH'] === '1'
 
 /**

@@ -9,29 +9,38 @@ permissions:
   contents: read
 
 jobs:
-  test:
+  linux:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-latest]
         node: [20, 22, 24, 26]
+        stage: [short, rest]
         include:
-          - os: macos-latest
-            node: 24
-    runs-on: ${{ matrix.os }}
-    timeout-minutes: 60
+          - node: 24
+            stage: docs
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
         with:
           # The tests build the earlier releases from the history.
           fetch-depth: 0
-      - uses: actions/setup-node@v5
+      - uses: ./.github/actions/setup
         with:
           node-version: ${{ matrix.node }}
-      - run: .ci/run
-        if: runner.os == 'Linux'
+      - run: .ci/run ${{ matrix.stage }}
+
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
       - run: npm ci --ignore-scripts && npm test
-        if: runner.os != 'Linux'
 
   windows:
     runs-on: windows-latest

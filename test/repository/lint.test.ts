@@ -77,7 +77,7 @@ const IMPURITIES: readonly Fault[] = [
   { name: 'detour', source: "import './../../app/session/sample.js'", rule: IMPORTS },
 ]
 
-const LONG_FUNCTION = `export function long(): void {\n${'  // one more line\n'.repeat(69)}}`
+const LONG_FUNCTION = `export function long(): void {\n${'  long()\n'.repeat(69)}}`
 const LONG_FILE = 'export {}\n'.repeat(401)
 const HALF_SWITCH = `type Role = { readonly kind: 'looking' } | { readonly kind: 'leading' }
 export function name(role: Role): void {
@@ -283,7 +283,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'lib/shell/host/own-class.ts':
     'class Own {}\nexport const isOwn = (value: unknown): boolean => value instanceof Own',
   'lib/cli/print.ts': "console.log('here')\nprocess.exit(1)",
-  'lib/core/zab/waits.ts': `export function waits(): void {\n${'  // one more line\n'.repeat(68)}}`,
+  'lib/core/zab/waits.ts': `export function waits(): void {\n${'  long()\n'.repeat(68)}}`,
   'test/zab/any.ts':
     "import '../../lib/core/zab/sample.js'\nimport '../../lib/app/session/sample.js'\nimport 'node:fs'",
 }

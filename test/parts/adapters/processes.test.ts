@@ -1,9 +1,9 @@
 /** Each adapter with its real library in two processes, of which one is killed at the end. */
 import { fileURLToPath } from 'node:url'
 import test from 'ava'
+import { thorough } from '../../sample.js'
 import { io } from 'socket.io-client'
 import { Child, eventually, temporaryDirectory } from '../../support.js'
-import { IS_THOROUGH } from '../../thorough.js'
 import { flood } from './flood-load.js'
 import { loadShop } from './shop-load.js'
 
@@ -100,8 +100,6 @@ test.serial('chat, logins, limits and keys outlast the death of the leader', asy
   t.is(await textOf(`${survivor.express}/servers`), '1')
   t.is(survivor.child.stderr, stderr)
 })
-
-const thorough = IS_THOROUGH ? test.serial : test.serial.skip
 
 thorough(
   'the shop loses no login and no message, and keeps its limit, while workers are killed',

@@ -26,7 +26,6 @@ import { pathsOf } from '../../../lib/recipes/limits/permit-znodes.js'
 import { linkOf, simulated, TIMEOUT_MS } from '../client/simulated.js'
 import type { Scene } from '../client/simulated.js'
 import { codeOf, namesIn, scene } from './support.js'
-import { IS_SHORT } from '../../thorough.js'
 
 const OWNERS = [...acl.digest('owner', 'password'), ...acl.readOnly]
 
@@ -392,27 +391,22 @@ test('stores and topics divide their writes by `maxRequestBytes`', async (t) => 
   t.false(namesIn(other, '/users').some((name) => name.includes('-batch-')))
 })
 
-const long = IS_SHORT ? test.skip : test
-
-long(
-  'a distant client gets its sums while compactions come faster than its round trips',
-  async (t) => {
-    const { world, machine, client, other } = await simulated(t)
-    const [near, far] = [new Store(other, '/pages'), new Store(client, '/pages')]
-    machine.distanceMs = 150
-    await far.add('visits')
-    const end = world.now + 7000
-    const write = async (): Promise<void> => {
-      for (let n = 0; world.now < end; n++)
-        await Promise.all([near.set(`page${n % 3}`, 'x'.repeat(400_000)), world.advance(50)])
-    }
-    const writing = write()
-    await world.advance(1000)
-    t.deepEqual([await far.add('visits'), await far.add('visits')], [2, 3])
-    t.true(world.now < end)
-    await writing
-  },
-)
+test('a distant client gets its sums while compactions come faster than its round trips', async (t) => {
+  const { world, machine, client, other } = await simulated(t)
+  const [near, far] = [new Store(other, '/pages'), new Store(client, '/pages')]
+  machine.distanceMs = 150
+  await far.add('visits')
+  const end = world.now + 7000
+  const write = async (): Promise<void> => {
+    for (let n = 0; world.now < end; n++)
+      await Promise.all([near.set(`page${n % 3}`, 'x'.repeat(400_000)), world.advance(50)])
+  }
+  const writing = write()
+  await world.advance(1000)
+  t.deepEqual([await far.add('visits'), await far.add('visits')], [2, 3])
+  t.true(world.now < end)
+  await writing
+})
 
 test('a distant client gets permits beside processes that want all of them', async (t) => {
   const { world, machine, client, other } = await simulated(t)

@@ -1,7 +1,7 @@
 /** Explores a few small spaces completely, and checks that a bug would be found there. */
 import test from 'ava'
+import { thorough } from '../../sample.js'
 import { Random } from '../../../lib/core/base/random.js'
-import { IS_THOROUGH } from '../../thorough.js'
 import { NO_LIMITS, explore } from './explore.js'
 import { openLibrary } from './library.js'
 import { hunt } from './planted.js'
@@ -13,7 +13,7 @@ const QUICK = ['ack-newleader-early', 'voteless-counts', 'adopted-epochs-ignored
 const library = await openLibrary()
 
 for (const space of SPACES) {
-  const run = space.isSlow === true && !IS_THOROUGH ? test.serial.skip : test.serial
+  const run: typeof thorough = space.isSlow === true ? thorough : test.serial
   run(`no reachable state violates an invariant: ${space.about}`, (t) => {
     const limits = space.depth === undefined ? NO_LIMITS : { ...NO_LIMITS, depth: 14 }
     const { outcome, path, states } = explore(space, library, space.small, limits)

@@ -3,6 +3,7 @@
  * `npm run long -- sim` runs as many as you like.
  */
 import test from 'ava'
+import { thorough } from '../../sample.js'
 import { IS_THOROUGH } from '../../thorough.js'
 import { keptCases, optionsOf } from './case.js'
 import { ThreadPool } from './thread-pool.js'
@@ -42,8 +43,6 @@ for (let first = 1; first <= SEEDS; first += AT_ONCE) {
     },
   )
 }
-
-const thorough = IS_THOROUGH ? test.serial : test.serial.skip
 
 thorough('the seeds reach every rare state that is expected of this many runs', (t) => {
   t.is(totals.seeds, SEEDS)

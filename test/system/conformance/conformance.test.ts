@@ -3,7 +3,7 @@
 import test from 'ava'
 import { ensemble } from '../../../lib/testing/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
-import { IS_THOROUGH } from '../../thorough.js'
+import { IS_SHORT } from '../../thorough.js'
 import { zooKeeperMissing } from '../interop/apache-zookeeper.js'
 import type { Access, Client } from './client.js'
 import { connectedToApache, connectedToGateway } from './connected.js'
@@ -48,7 +48,7 @@ const WAYS: readonly Way[] = [
     name: 'connected to ZooKeeper',
     open: connectedToApache,
     expected: (row) => ('atApache' in row ? row.atApache : ofLibrary(row)),
-    missing: IS_THOROUGH ? zooKeeperMissing() : 'only the thorough run starts Java for it',
+    missing: zooKeeperMissing(),
     leavesOut: (row) => row.variesAtApache === true,
   },
 ]
@@ -99,6 +99,8 @@ async function runRow(row: Row, access: Access, base: string): Promise<unknown> 
 }
 
 for (const way of WAYS) {
+  // The short set starts no Java.
+  if (IS_SHORT && way.open === connectedToApache) continue
   const run = way.missing === undefined ? test : test.skip
   for (const [index, row] of ROWS.entries()) {
     if (way.leavesOut?.(row) === true) continue

@@ -14,6 +14,7 @@ import {
 import { join as path } from 'node:path'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { thorough } from '../../sample.js'
 import { backup, restore } from '../../../lib/admin/index.js'
 import { join } from '../../../lib/index.js'
 import type { JoinOptions, Session } from '../../../lib/index.js'
@@ -21,11 +22,8 @@ import { Lock } from '../../../lib/recipes/index.js'
 import { inspect } from '../../../lib/app/tools/read-state.js'
 import { recover } from '../../../lib/app/tools/recover.js'
 import { connect } from '../../../lib/shell/storage/sqlite.js'
-import { IS_THOROUGH } from '../../thorough.js'
 import { Remote } from '../remote.js'
 import { eventually, temporaryDirectory } from '../../support.js'
-
-const thorough = IS_THOROUGH ? test : test.skip
 
 const warnings: string[] = []
 process.removeAllListeners('warning')

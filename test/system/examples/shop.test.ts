@@ -3,7 +3,7 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { io } from 'socket.io-client'
-import { serialSample } from '../../sample.js'
+import { serialSample, thorough } from '../../sample.js'
 import { eventually, pause } from '../../support.js'
 import { zooKeeperMissing } from '../interop/apache-zookeeper.js'
 import { Customer } from './shop-customer.js'
@@ -243,12 +243,12 @@ serialSample(
 )
 
 const missing = zooKeeperMissing()
-const withApache = missing === undefined ? test.serial : test.serial.skip
+const withApache: typeof thorough = missing === undefined ? thorough : test.serial.skip
 
 for (const [where, start, run] of [
-  ['in a directory', inDirectory, test.serial],
-  ['on listed members', onListedMembers, test.serial],
-  ['as a client of gateways', atGateways, test.serial],
+  ['in a directory', inDirectory, test.serial as typeof thorough],
+  ['on listed members', onListedMembers, thorough],
+  ['as a client of gateways', atGateways, thorough],
   ['on Apache ZooKeeper', atApache, withApache],
 ] as const) {
   run(`${where}, the shop answers in time without a majority, and loses nothing`, async (t) => {

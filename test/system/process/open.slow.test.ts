@@ -3,11 +3,11 @@
 import { fileURLToPath } from 'node:url'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { thorough } from '../../sample.js'
 import { startWorkers } from '../../../lib/cluster/index.js'
 import { open } from '../../../lib/index.js'
 import { serve } from '../../../lib/gateway/index.js'
 import { Child, eventually, freePorts, pause, rootPath, temporaryDirectory } from '../../support.js'
-import { IS_THOROUGH } from '../../thorough.js'
 import { fourLetterWord } from '../interop/apache-zookeeper.js'
 
 type Variables = Record<string, string>
@@ -47,8 +47,6 @@ for (const [kind, variablesOf] of Object.entries(deployments)) {
     t.like(await child.end(), { code: 0, stdout, stderr: '' })
   })
 }
-
-const thorough = IS_THOROUGH ? test.serial : test.serial.skip
 
 thorough(
   'in a directory, a job that blocks for 20 s keeps its session and runs once',

@@ -10,7 +10,6 @@ import { SQLITE_PACKAGE } from '../install/sqlite-package.js'
 import type { ExecutionContext } from 'ava'
 import { install, isInRegistry } from '../../npm.js'
 import { shownFile, testFor, titles } from '../../parts/testing/guide.js'
-import { IS_THOROUGH } from '../../thorough.js'
 import { Child, rootPath, temporaryDirectory } from '../../support.js'
 
 /** The newest versions that still run on Node 20. */
@@ -21,7 +20,7 @@ const MINUTES = 60_000
 
 /** These tests install packages from the registry. */
 function testWith(runner: string): typeof test.serial.skip {
-  return IS_THOROUGH && isInRegistry(runner) ? test.serial : test.serial.skip
+  return isInRegistry(runner) ? test.serial : test.serial.skip
 }
 
 /** Returns the directory of a project with that runner from the registry. */

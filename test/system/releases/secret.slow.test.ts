@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { JoinOptions } from '../../../lib/index.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
+import { IS_THOROUGH } from '../../thorough.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { compare } from './ledger.js'
@@ -32,7 +33,7 @@ const PLACES: Record<string, (n: number, root: string, port: number) => JoinOpti
   'the workers of a directory': (_, root) => ({ dir: join(root, 'data'), size: 3 }),
 }
 
-for (const [kind, placeOf] of Object.entries(PLACES)) {
+for (const [kind, placeOf] of Object.entries(PLACES).slice(IS_THOROUGH ? 0 : -1)) {
   test(`${kind} change their secret in two rollouts and roll both back, with nothing lost`, async (t) => {
     const root = temporaryDirectory(t)
     const notes = join(root, 'notes')

@@ -2,12 +2,9 @@
 import test from 'ava'
 import { PROCESSES, Service } from './service.js'
 import type { Report } from './service.js'
-import { IS_SHORT } from '../../thorough.js'
 
 // Other tests of this process would keep it from stopping the owner in time.
-const long = IS_SHORT ? test.skip : test.serial
-
-long(
+test.serial(
   'after a long pause, a process has its objects again, and never does a job at the same time as the new owner',
   async (t) => {
     t.timeout(180_000)
