@@ -53,6 +53,14 @@ export interface Clock {
   /** Calls `fire` once, after at least `delayMs`, and never during this call. */
   setTimer(delayMs: number, fire: () => void): TimerHandle
   /**
+   * Sets a timer that need not be cancelled, because it does not keep the process running. Virtual
+   * time has none: it must learn of each timeout at once, so that it does not skip ahead of the
+   * call.
+   *
+   * @internal
+   */
+  setWeakTimer?(delayMs: number, fire: () => void): void
+  /**
    * Calls `run` at the end of this tick of the event loop, after the events that are ready now,
    * like `setImmediate`.
    */
