@@ -6,8 +6,8 @@
  * So releases up to 0.4.0 see such a key in no namespace.
  */
 import { createHash } from 'node:crypto'
-import { isBytes } from '../core/base/kind.js'
 import { KEY_UNITS_MAX } from '../core/base/limits.js'
+import { bytesOf } from '../recipes/common/non-json-values.js'
 import { toJson } from '../recipes/common/requests.js'
 import type { Store } from '../recipes/store/store.js'
 
@@ -28,7 +28,8 @@ export function storedKeyOf(key: string): string {
 /** @throws TypeError (`BAD_ARGUMENTS`) if the value of a long key is neither JSON nor bytes. */
 export function storedValueOf(key: string, value: unknown): unknown {
   if (key.length <= KEY_UNITS_MAX) return value
-  if (isBytes(value)) return { key, base64: Buffer.from(value).toString('base64') }
+  const bytes = bytesOf(value)
+  if (bytes !== undefined) return { key, base64: Buffer.from(bytes).toString('base64') }
   // As a field, `undefined` would be left out without an error.
   toJson(value)
   return { key, value }

@@ -8,7 +8,8 @@ import { isBytes, reasonOf } from '../core/base/kind.js'
 import { badArguments, describe } from '../app/api/arguments.js'
 import { handled } from '../app/api/deferred.js'
 import { refusalError } from '../app/api/refusal.js'
-import { toJson } from '../recipes/common/requests.js'
+import { bytesOf } from '../recipes/common/non-json-values.js'
+import { stringify } from '../recipes/common/requests.js'
 
 /** The number of a schema's issues that an error names. */
 const ISSUES_MAX = 5
@@ -189,7 +190,9 @@ export function checkSecondPass<T>(check: (value: unknown) => T, result: T): voi
 
 /** Returns a copy of the value as a reader would get it. */
 export function asStored(value: unknown): unknown {
-  return isBytes(value) ? value : JSON.parse(toJson(value))
+  if (isBytes(value)) return value
+  const bytes = bytesOf(value)
+  return bytes === undefined ? JSON.parse(stringify(value)) : Buffer.from(bytes)
 }
 
 /** A schema may be a function too. */

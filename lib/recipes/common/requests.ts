@@ -10,6 +10,7 @@ import { onAbort } from '../../app/api/abort.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
 import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
+import { warnOfEmptied } from './non-json-values.js'
 import type { Stat } from './persistent-watch.js'
 
 /**
@@ -111,12 +112,19 @@ export async function checkMayWrite(
 }
 
 /**
- * Encodes a value as JSON for a znode.
+ * Encodes a value as JSON for a znode, and warns if that empties a part of it, such as a `Map`.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if the value has no JSON text, such as `undefined`, a BigInt,
  *   a cycle, or thousands of levels of nesting.
  */
 export function toJson(value: unknown): string {
+  const json = stringify(value)
+  warnOfEmptied(value, json)
+  return json
+}
+
+/** Like `toJson` without the warning, for a text that is not stored. */
+export function stringify(value: unknown): string {
   let json: unknown
   try {
     json = JSON.stringify(value)

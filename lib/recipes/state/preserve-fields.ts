@@ -12,7 +12,8 @@ import { refusalError } from '../../app/api/refusal.js'
 import { ignore } from '../../app/api/ignored-errors.js'
 import { warn } from '../../app/api/warning.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { toJson } from '../common/requests.js'
+import { bytesOf, warnOfEmptied } from '../common/non-json-values.js'
+import { stringify, toJson } from '../common/requests.js'
 
 /** Paths may come from data, so a session emits only this many warnings. */
 const WARNINGS_MAX = 20
@@ -105,6 +106,7 @@ export function preserving(
         warnOfLoss(context, "stored fields that 'validate' leaves out")
       return next
     }
+    warnOfEmptied(next, stringify(plain))
     // A preserved field must not change the value that readers get, which could happen if
     // `validate` renames that field.
     const read = (value: unknown): unknown => tryCopy(validate(tryCopy(value)))
@@ -254,7 +256,7 @@ function isFields(value: unknown): value is Fields {
 /** Returns `undefined` for bytes, and for a value that JSON cannot express. */
 function tryCopy(value: unknown): unknown {
   try {
-    return isBytes(value) ? undefined : JSON.parse(toJson(value))
+    return bytesOf(value) === undefined ? JSON.parse(stringify(value)) : undefined
   } catch (error) {
     return ignore(error, 'copy a value as JSON', 'BAD_ARGUMENTS')
   }

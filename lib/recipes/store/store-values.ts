@@ -3,10 +3,10 @@
  * `add` can add to it. Any other JSON value is stored as its text, and bytes as `b` followed by
  * Base64. So only a process that reads a value has to parse it.
  */
-import { isBytes } from '../../core/base/kind.js'
 import { argumentError, copyData } from '../../app/api/arguments.js'
 import { deepFreeze } from '../../app/api/data.js'
 import type { Stored } from './key-table.js'
+import { bytesOf } from '../common/non-json-values.js'
 import { toJson } from '../common/requests.js'
 
 /**
@@ -31,9 +31,10 @@ export class JsonText {
 
 /** @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) */
 export function encodeValue(value: unknown): number | string {
-  if (isBytes(value)) {
-    checkSize(value.byteLength)
-    return BYTES + Buffer.from(copyData(value)).toString('base64')
+  const bytes = bytesOf(value)
+  if (bytes !== undefined) {
+    checkSize(bytes.byteLength)
+    return BYTES + Buffer.from(copyData(bytes)).toString('base64')
   }
   const text = value instanceof JsonText ? value.text : toJson(value)
   if (3 * text.length > VALUE_BYTES_MAX) checkSize(Buffer.byteLength(text))

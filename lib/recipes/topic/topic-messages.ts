@@ -15,9 +15,9 @@
  * version shows whether a write is missing. The marker is not a valid line, so a subscriber of an
  * earlier release reports missed messages.
  */
-import { isBytes } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
 import { argumentError } from '../../app/api/arguments.js'
+import { bytesOf } from '../common/non-json-values.js'
 import { toJson } from '../common/requests.js'
 
 /** The maximum size of one message: of its bytes, or of its JSON text. */
@@ -70,9 +70,10 @@ const BYTES = 'b'
 
 /** @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value cannot be a message. */
 export function toLine(value: unknown): string {
-  if (isBytes(value)) {
-    checkSize(value.length)
-    return BYTES + Buffer.from(value.buffer, value.byteOffset, value.length).toString('base64')
+  const bytes = bytesOf(value)
+  if (bytes !== undefined) {
+    checkSize(bytes.length)
+    return BYTES + Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
   }
   const json = toJson(value)
   // A UTF-16 code unit takes at most three bytes.
