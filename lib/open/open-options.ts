@@ -3,7 +3,13 @@
  * the process becomes a replica, attaches a thread to one, connects as a client, or uses an
  * existing session. An option takes precedence over its variable.
  */
-import { badArguments, checkFunction, checkOptions, describe } from '../app/api/arguments.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkFunction,
+  checkOptions,
+  describe,
+} from '../app/api/arguments.js'
 import type { OptionSet } from '../core/base/option-set.js'
 import { warnOnce } from '../app/api/warning.js'
 import { JOIN_OPTIONS } from '../app/join/join-options.js'
@@ -99,6 +105,14 @@ export interface OpenOptions
    */
   readonly onError?: ((error: unknown, context: ErrorContext) => unknown) | undefined
   /**
+   * The default for the option `clone` of stores and settings: each read and each `update` gets its
+   * own mutable copy of the value, instead of a frozen one. Use it in CommonJS, where JavaScript
+   * silently ignores an assignment to a frozen value unless the file has `'use strict'`.
+   *
+   * @default false
+   */
+  readonly clone?: boolean | undefined
+  /**
    * Has no effect, because `open` always continues with a new session after an expiry. `false`
    * causes `BAD_ARGUMENTS`.
    */
@@ -120,6 +134,7 @@ export type Deployment =
 const SERVICE_OPTIONS: readonly string[] = [
   'timeout',
   'onError',
+  'clone',
   'resume',
 ] satisfies (keyof OpenOptions)[]
 /**
@@ -140,6 +155,7 @@ const OPEN_OPTIONS: OptionSet<OpenOptions> = {
   ...JOIN_OPTIONS,
   timeout: true,
   onError: true,
+  clone: true,
   port: true,
   connect: true,
   session: true,
@@ -151,13 +167,15 @@ export function checkOpenOptions(options: OpenOptions): void {
   if (isCoordinator(options)) throw badArguments('open takes a session as an option: { session }')
   checkOptions(options, OPEN_OPTIONS)
   checkTimeout(options.timeout)
+  checkBoolean('clone', options.clone)
   if (options.onError !== undefined) checkFunction("option 'onError'", options.onError)
   if (options.resume !== undefined && options.resume !== true)
     throw badArguments(`option 'resume' of open must be true, not ${describe(options.resume)}`)
 }
 
 export function deploymentOf(options: OpenOptions, variables: Variables): Deployment {
-  const { session, connect, maxRequestBytes, timeout: _, onError: __, ...sessionOptions } = options
+  const { timeout: _timeout, onError: _onError, clone: _clone, ...deploymentOptions } = options
+  const { session, connect, maxRequestBytes, ...sessionOptions } = deploymentOptions
   if (session !== undefined) return withSession(session, options)
   const { auth = variables.auth(), ...others } = sessionOptions
   const replicaOption = REPLICA_OPTIONS.find((name) => options[name] !== undefined)

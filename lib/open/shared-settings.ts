@@ -16,7 +16,8 @@ import { abortable, toJson } from '../recipes/common/requests.js'
 import { checkTimeoutOptions, withTimeout } from '../recipes/common/timeouts.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import { Config } from '../recipes/state/config.js'
-import { allowingChanges, checkWriteBack } from '../recipes/state/frozen-values.js'
+import { allowingChanges, checkWriteBack, mutableCopy } from '../recipes/state/frozen-values.js'
+import type { CloneOptions } from '../recipes/state/frozen-values.js'
 import { preserving } from '../recipes/state/preserve-fields.js'
 import type { PreserveOptions } from '../recipes/state/preserve-fields.js'
 import { listening, untilAborted } from './background.js'
@@ -28,7 +29,7 @@ import type { ValidateOptions, Validator } from './validation.js'
 
 /** The options of {@link Shared.settings}: the initial value, and validation. */
 export interface SettingsOptions<T, V = Validator<T>>
-  extends ValidateOptions<T, V>, PreserveOptions {
+  extends ValidateOptions<T, V>, PreserveOptions, CloneOptions {
   /**
    * The JSON value to use while none is stored, and after the znode was deleted. It must pass
    * `validate`, and is not stored itself.
@@ -54,7 +55,7 @@ class Checked<T> {
   }
 }
 
-interface Parts<T> extends PreserveOptions {
+interface Parts<T> extends PreserveOptions, CloneOptions {
   readonly service: OpenService
   readonly context: ErrorContext
   readonly config: Config<Checked<T>, Coordinator>
@@ -109,12 +110,13 @@ export class SharedSettings<T = unknown, Input = T> {
   static #make<T>(
     service: OpenService,
     name: string,
-    { initial: initialValue, preserve }: Partial<SettingsOptions<unknown>>,
+    { initial: initialValue, preserve, clone }: Partial<SettingsOptions<unknown>>,
     check: Check<T>,
   ): Created<SharedSettings<T>> {
     if (initialValue === undefined)
       throw badArguments(`the settings ${describe(name)} need the option 'initial'`)
     checkBoolean('preserve', preserve)
+    checkBoolean('clone', clone)
     const { session } = service
     const context = { kind: 'settings', name } as const
     const path = namedPath('settings', name)
@@ -138,6 +140,7 @@ export class SharedSettings<T = unknown, Input = T> {
       check,
       deleted,
       preserve,
+      clone,
     })
     return { object, close: () => config.close() }
   }
@@ -164,12 +167,13 @@ export class SharedSettings<T = unknown, Input = T> {
   /**
    * The newest valid value that this process knows, or `initial` while none is stored. It comes
    * from memory, also during an outage, so a change by another process shows a moment later. It is
-   * read-only (deeply frozen): use `update` to change it.
+   * read-only (deeply frozen): use `update` to change it. With the option `clone`, each access
+   * returns a new mutable copy.
    */
   get value(): T {
     const { config, initial, deleted } = this.#parts
     const { fault, value } = config
-    return (isDeleted(fault) || deleted.has(value) ? initial : value).value
+    return this.#valueOf(isDeleted(fault) || deleted.has(value) ? initial : value)
   }
 
   /**
@@ -216,9 +220,14 @@ export class SharedSettings<T = unknown, Input = T> {
    * resolves with the new value. `change` runs again if another write comes in between (optimistic
    * concurrency), so it should have no side effects.
    *
-   * @param change Gets the read-only value, and returns the new one. If it modifies its argument,
-   *   it runs again with a copy, which it must return. It may be asynchronous, and its time counts
-   *   towards the timeout. If it throws, the call rejects with that error.
+   * Without the option `clone`, the value is frozen, and `change` runs again with a copy if
+   * modifying the value throws. Outside strict mode, JavaScript ignores such an assignment, so it
+   * can be lost, and a `change` that returns an equal value can run up to three times. So use
+   * `clone` in CommonJS.
+   *
+   * @param change Gets the value, and returns the new one, which may be its modified argument. It
+   *   may be asynchronous, and its time counts towards the timeout. If it throws, the call rejects
+   *   with that error.
    * @throws TypeError (`BAD_ARGUMENTS`) if `validate` would convert its own result again, or refuse
    *   it. Use `set` with such a schema.
    * @throws The errors of {@link SharedSettings.set}. It also rejects if the stored value is
@@ -235,15 +244,16 @@ export class SharedSettings<T = unknown, Input = T> {
    * ```
    */
   update(change: (value: T) => Input | Promise<Input>, options?: TimeoutOptions): Promise<T> {
-    const { service, config, initial, check, preserve } = this.#parts
+    const { service, config, initial, check, preserve, clone } = this.#parts
     const target = { session: service.session, path: this.path, validate: check, preserve }
-    const changeValue = allowingChanges(this.path, change, SharedSettings.prototype, 'update')
+    const changeValue =
+      clone === true ? change : allowingChanges(change, SharedSettings.prototype, 'update')
     return service.call(this.path, options, async (effective) => {
       checkTimeoutOptions(effective)
       checkFunction('the first argument of update', change)
       const [timed, limits] = service.limitChange(changeValue, effective)
       const limited = (old: Checked<T>, signal?: AbortSignal): Checked<T> | Promise<Checked<T>> => {
-        const { value } = old
+        const value = this.#valueOf(old)
         checkSecondPass(check, value)
         const complete = preserving(target, old === initial ? undefined : old.toJSON(), value)
         const toChecked = (next: Input): Checked<T> => {
@@ -257,7 +267,7 @@ export class SharedSettings<T = unknown, Input = T> {
       const updated = await withTimeout(target, limits, (signal) =>
         config.update((old) => limited(old, signal), { signal }),
       )
-      return updated.value
+      return this.#valueOf(updated)
     })
   }
 
@@ -276,13 +286,26 @@ export class SharedSettings<T = unknown, Input = T> {
     const { service, context, config } = this.#parts
     return listening(service, context, listener, (emit, signal) => {
       // The listeners refer to this object, so that it is not collected.
-      const onChange = ({ value }: Checked<T>): void => emit(value)
+      const onChange = (checked: Checked<T>): void => emit(this.#valueOf(checked))
       const onInvalid = (error: unknown): void => {
         if (isDeleted(error)) onChange(this.#parts.initial)
       }
       config.on('change', onChange).on('invalid', onInvalid)
       return untilAborted(signal, () => config.off('change', onChange).off('invalid', onInvalid))
     })
+  }
+
+  #valueOf(checked: Checked<T>): T {
+    const { check, clone } = this.#parts
+    if (clone !== true) return checked.value
+    try {
+      // Only `validate` can make new instances of classes, such as a `Date`.
+      return mutableCopy(check(checked.toJSON()))
+      // oxlint-disable-next-line errors/named-catch -- a program's `validate` can throw anything
+    } catch {
+      // A value that was valid stays in use, even if `validate` refuses it by now.
+      return mutableCopy(checked.value)
+    }
   }
 }
 

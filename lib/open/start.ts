@@ -38,7 +38,7 @@ export async function start(
   SharedKeys.sweepChildren(session, '/stores', 'store')
   SharedKeys.sweepChildren(session, '/adapters', 'store')
   SharedKeys.sweepChildren(session, '/limits', 'limits')
-  const { timeout, onError } = options
+  const { timeout, onError, clone } = options
   const name = nameOf(deployment)
   const service = new OpenService(session, { name, timeout, onError, token: variables.token() })
   log.debug(
@@ -46,7 +46,7 @@ export async function start(
     name || 'the service',
     service.timeoutMs,
   )
-  return new Shared(service)
+  return new Shared(service, { clone })
 }
 
 async function sessionOf(deployment: Deployment): Promise<Coordinator> {

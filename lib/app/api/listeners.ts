@@ -67,7 +67,7 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
    * @returns true if the event had at least one listener.
    */
   emit<Name extends keyof Events & string>(name: Name, ...args: Parameters<Events[Name]>): boolean {
-    return this.#emit(name, args, true)
+    return this.#emit(name, ({ context, listener }) => context.run(listener, ...args))
   }
 
   /**
@@ -78,7 +78,15 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
     name: Name,
     ...args: Parameters<Events[Name]>
   ): boolean {
-    return this.#emit(name, args, false)
+    return this.#emit(name, ({ listener }) => listener(...args))
+  }
+
+  /** Like `emit`, but `call` calls each listener, and so can give each its own arguments. */
+  emitEach<Name extends keyof Events & string>(
+    name: Name,
+    call: (listener: Events[Name]) => void,
+  ): void {
+    this.#emit(name, ({ context, listener }) => context.run(call, listener as Events[Name]))
   }
 
   /** Calls `run` in the context of the event's oldest listener. */
@@ -99,13 +107,12 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
     this.#events.clear()
   }
 
-  #emit(name: keyof Events & string, args: never[], isInOwnContext: boolean): boolean {
+  #emit(name: keyof Events & string, call: (registration: Registration) => void): boolean {
     const registered = [...(this.#of(name)?.inOrder ?? [])]
     for (const registration of registered) {
       if (registration.once) this.#drop(name, registration)
       try {
-        if (isInOwnContext) registration.context.run(registration.listener, ...args)
-        else Reflect.apply(registration.listener, undefined, args)
+        call(registration)
       } catch (error) {
         rethrowLater(error)
       }

@@ -346,7 +346,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
    * @throws ZooKeeperError `NO_NODE` if there is no znode and no `initial`.
    */
   update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
-    const changeValue = allowingChanges(this.path, change, Config.prototype, 'update')
+    const changeValue = allowingChanges(change, Config.prototype, 'update')
     const updating = mirrored(this.#session, this.path, 'znode', () =>
       this.#update(changeValue, options),
     )

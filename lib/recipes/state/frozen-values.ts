@@ -2,12 +2,27 @@
  * Values of stores and settings are frozen, because all readers of a process share them. Outside
  * strict mode, JavaScript ignores an assignment to a frozen object without an error. So an `update`
  * whose function changes its argument is repeated with a copy, and a write that may have lost such
- * an assignment causes a warning.
+ * an assignment causes a warning. The option `clone` needs neither.
  */
 import { warnOnce } from '../../app/api/warning.js'
 import { ignore } from '../../app/api/ignored-errors.js'
 
 type Fields = Record<string, unknown>
+
+/** The option that makes the values of a store or of settings mutable. */
+export interface CloneOptions {
+  /**
+   * If true, each read, each listener and each `update` gets its own mutable copy of the value,
+   * instead of the frozen one that all readers share. The function of an `update` then runs exactly
+   * once for each attempt. Changing a copy stores nothing until you write it.
+   *
+   * Use it in CommonJS, where JavaScript silently ignores an assignment to a frozen value unless
+   * the file has `'use strict'`. The cost is that each read parses and validates the value again.
+   *
+   * @default The option `clone` of `open`, and otherwise false
+   */
+  readonly clone?: boolean | undefined
+}
 
 /** How V8 and JavaScriptCore refuse to change a frozen object. */
 const FROZEN_MESSAGE =
@@ -16,14 +31,13 @@ const FROZEN_MESSAGE =
 /**
  * Wraps the function of an `update`, so that it may modify its argument. The function first gets
  * the frozen value, because programs compare its parts by identity with those of earlier reads. If
- * the function may have tried to modify that value, it runs again with a copy. For a caller in
- * strict mode, the second run happens only after an error, because it could otherwise needlessly
- * repeat a function that is slow or has side effects.
+ * the function may have tried to modify that value, it runs again with a copy: after the error of a
+ * frozen object, and for a caller outside strict mode also after a result that equals the value.
+ * What is stored is always the result of the last run.
  *
  * @param method The name of the method of `prototype` that the program has called.
  */
 export function allowingChanges<T, Result, Name extends string>(
-  path: string,
   change: (value: T) => Result,
   prototype: Record<Name, (...args: never[]) => unknown>,
   method: Name,
@@ -34,29 +48,39 @@ export function allowingChanges<T, Result, Name extends string>(
     if (!isPlain(value)) return change(value)
     // A result of `validate` may be frozen only in parts, so the first run can change the rest.
     const early = Object.isFrozen(value) ? undefined : new Draft(value)
-    const repeat = (first: () => unknown): unknown => {
+    const afterError = (error: unknown): unknown => {
+      if (!isFrozenError(error)) throw error
+      return settle(
+        () => change((early ?? new Draft(value)).value),
+        // A function that has forgotten to return its argument must not delete the key.
+        (result) => (result === undefined ? raise(error) : result),
+        raise,
+      )
+    }
+    const afterResult = (first: unknown): unknown => {
+      if (!isSloppy || !isSameJson(first, value)) return first
       const draft = early ?? new Draft(value)
+      // A function that leaves the copy unchanged, and yet has another outcome, may compare by
+      // identity. Only a run with the original is then right.
       return settle(
         () => change(draft.value),
         (result) => {
-          if (!draft.isChanged) return first()
-          if (result !== undefined) return result
-          // If the first run has thrown, its error is the better report.
-          const kept = first()
-          warnOfMissingResult(path)
-          return kept
+          if (draft.isChanged) return result
+          return isSameJson(result, first) ? first : change(value)
         },
-        (error) => (draft.isChanged ? raise(error) : first()),
+        (error) => (draft.isChanged ? raise(error) : change(value)),
       )
     }
-    const isSuspect = (result: unknown): boolean =>
-      isSloppy && (result === undefined || result === value || isSameJson(result, value))
-    return settle(
-      () => change(value),
-      (result) => (isSuspect(result) ? repeat(() => result) : result),
-      (error) => (isFrozenError(error) ? repeat(() => raise(error)) : raise(error)),
-    ) as Result
+    return settle(() => change(value), afterResult, afterError) as Result
   }
+}
+
+/**
+ * Copies the arrays and plain objects in a result of `validate`, which may share them with other
+ * results, as default values do.
+ */
+export function mutableCopy<T>(value: T): T {
+  return new Draft(value).value
 }
 
 /** Like `then`, but synchronous if `run` is. */
@@ -77,19 +101,12 @@ function settle(
 
 function isSameJson(left: unknown, right: unknown): boolean {
   try {
-    return JSON.stringify(left) === JSON.stringify(right)
+    return left === right || JSON.stringify(left) === JSON.stringify(right)
   } catch (error) {
     // The write refuses such a result, with a better message.
     ignore(error, 'compare the result of an update', 'TypeError', 'RangeError')
     return false
   }
-}
-
-function warnOfMissingResult(path: string): void {
-  warnOnce(
-    `the function of an update of ${path} has returned undefined, although it has changed its argument. To store the change, return the argument`,
-    'an update changes its argument and returns undefined',
-  )
 }
 
 function raise(error: unknown): never {

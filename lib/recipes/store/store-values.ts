@@ -45,11 +45,12 @@ export function isEncodedBytes(stored: Stored): boolean {
   return typeof stored === 'string' && stored.startsWith(BYTES)
 }
 
-/** Returns a new Buffer, or a JSON value that is deeply frozen. */
-export function decodeValue(stored: Stored): unknown {
+/** Returns a new Buffer, or a JSON value that is deeply frozen unless `isMutable` is set. */
+export function decodeValue(stored: Stored, isMutable = false): unknown {
   if (typeof stored !== 'string') return stored
   if (isEncodedBytes(stored)) return Buffer.from(stored.slice(BYTES.length), 'base64')
-  return deepFreeze(JSON.parse(stored))
+  const value: unknown = JSON.parse(stored)
+  return isMutable ? value : deepFreeze(value)
 }
 
 function checkSize(bytes: number): void {

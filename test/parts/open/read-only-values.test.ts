@@ -188,7 +188,7 @@ for (const [mode, call] of [
           ...args,
           (value: User) => (runs++, value === seen ? value : CHANGED),
         )
-        t.deepEqual([runs, await read()], [mode === 'strict' ? 1 : 2, user()])
+        t.deepEqual([runs, await read()], [mode === 'strict' ? 1 : 3, user()])
       }
     },
   )
@@ -206,20 +206,31 @@ inBoth(test, 'an update stores assignments that sloppy mode has ignored', async 
   }
 })
 
-inBoth(
-  test.serial,
-  'an update outside strict mode that forgets its result warns',
-  async (t, { one }) => {
-    forgetWarnings()
-    const warnings = warningsLike(t, /although it has changed its argument/)
-    const store = one.store<User>('s')
-    await Promise.all([store.set('ann', user()), store.set('bob', user())])
-    await callSloppy(store, 'update', 'ann', () => undefined)
-    t.deepEqual(await warnings(), [])
-    await callSloppy(store, 'update', 'bob', runInThisContext('(user) => { user.credits-- }'))
-    t.deepEqual([(await warnings()).length, await store.keys()], [1, []])
-  },
-)
+inBoth(test, 'an update outside strict mode that deletes its key runs once', async (t, { one }) => {
+  const store = one.store<User>('s')
+  await store.set('ann', user())
+  let runs = 0
+  await callSloppy(store, 'update', 'ann', () => void runs++)
+  t.deepEqual([runs, await store.keys()], [1, []])
+})
+
+inBoth(test, 'a repeated update stores the result of its last run', async (t, { one }) => {
+  for (const { object, args, read } of await updaters(one)) {
+    let runs = 0
+    const later = (value: User) => (++runs === 1 ? value : { ...value, credits: runs })
+    await callSloppy(object, 'update', ...args, later)
+    t.is((await read()).credits, runs)
+  }
+  const spend = runInThisContext('(user) => (user.credits = 0, user.credits ? user : undefined)')
+  await callSloppy(one.store('s'), 'update', 'k', spend)
+  t.false(await one.store('s').has('k'))
+})
+
+inBoth(test, 'an update may assign the value that a field already has', async (t, { one }) => {
+  const assign = (value: User) => Object.assign(value, { credits: 10 })
+  for (const { object, args } of await updaters(one))
+    t.deepEqual(await callStrict(object, 'update', ...args, assign), user())
+})
 
 inBoth(test, 'a value that is frozen in parts is changed once', async (t, { one }) => {
   const store = new Store(one.zk, '/store', { validate: (value) => ({ ...same(value) }) })
