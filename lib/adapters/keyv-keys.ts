@@ -7,7 +7,7 @@
  */
 import { createHash } from 'node:crypto'
 import { KEY_UNITS_MAX } from '../core/base/limits.js'
-import { bytesOf } from '../recipes/common/non-json-values.js'
+import { bytesOf } from '../app/api/non-json-values.js'
 import { toJson } from '../recipes/common/requests.js'
 import type { Store } from '../recipes/store/store.js'
 

@@ -8,7 +8,7 @@ import { isBytes, reasonOf } from '../core/base/kind.js'
 import { badArguments, describe } from '../app/api/arguments.js'
 import { handled } from '../app/api/deferred.js'
 import { refusalError } from '../app/api/refusal.js'
-import { bytesOf } from '../recipes/common/non-json-values.js'
+import { bytesOf } from '../app/api/non-json-values.js'
 import { stringify } from '../recipes/common/requests.js'
 
 /** The number of a schema's issues that an error names. */

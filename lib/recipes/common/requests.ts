@@ -10,7 +10,7 @@ import { onAbort } from '../../app/api/abort.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
 import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
-import { warnOfEmptied } from './non-json-values.js'
+import { warnOfEmptied } from '../../app/api/non-json-values.js'
 import type { Stat } from './persistent-watch.js'
 
 /**

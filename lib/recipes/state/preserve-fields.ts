@@ -12,7 +12,7 @@ import { refusalError } from '../../app/api/refusal.js'
 import { ignore } from '../../app/api/ignored-errors.js'
 import { warn } from '../../app/api/warning.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { bytesOf, warnOfEmptied } from '../common/non-json-values.js'
+import { bytesOf, warnOfEmptied } from '../../app/api/non-json-values.js'
 import { stringify, toJson } from '../common/requests.js'
 
 /** Paths may come from data, so a session emits only this many warnings. */

@@ -6,7 +6,7 @@
 import { argumentError, copyData } from '../../app/api/arguments.js'
 import { deepFreeze } from '../../app/api/data.js'
 import type { Stored } from './key-table.js'
-import { bytesOf } from '../common/non-json-values.js'
+import { bytesOf } from '../../app/api/non-json-values.js'
 import { toJson } from '../common/requests.js'
 
 /**

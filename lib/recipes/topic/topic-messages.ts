@@ -17,7 +17,7 @@
  */
 import { joinPath } from '../../core/protocol/path.js'
 import { argumentError } from '../../app/api/arguments.js'
-import { bytesOf } from '../common/non-json-values.js'
+import { bytesOf } from '../../app/api/non-json-values.js'
 import { toJson } from '../common/requests.js'
 
 /** The maximum size of one message: of its bytes, or of its JSON text. */

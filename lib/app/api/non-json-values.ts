@@ -4,8 +4,8 @@
  */
 import { types } from 'node:util'
 import { isBytes } from '../../core/base/kind.js'
-import { ignore } from '../../app/api/ignored-errors.js'
-import { warnOnce } from '../../app/api/warning.js'
+import { ignore } from './ignored-errors.js'
+import { warnOnce } from './warning.js'
 
 /**
  * Returns a view of a `Uint8Array`, an `ArrayBuffer` or a `DataView`. Other typed arrays do not
