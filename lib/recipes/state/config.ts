@@ -335,9 +335,10 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
    * comes in between, `change` runs again with the new value. A session's updates keep their order
    * if their functions are synchronous.
    *
-   * @param change Gets the stored value, or `initial` if there is no znode. If it modifies a frozen
-   *   part, it runs again with a copy. It must not modify `initial`, or an object that `validate`
-   *   has built.
+   * @param change Gets the stored value, or `initial` if there is no znode. If modifying a frozen
+   *   part throws, it runs again with a copy. Outside strict mode, such an assignment can be lost,
+   *   and a `change` that returns an equal value can run up to three times. It must not modify
+   *   `initial`, or an object that `validate` has built.
    * @returns The new value.
    * @throws The error of `change` or `validate`, if one of them throws. `validate` checks the
    *   stored value too, so that an invalid one is not overwritten unnoticed.
