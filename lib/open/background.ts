@@ -5,9 +5,11 @@
 import { codeOf, isError } from '../core/base/kind.js'
 import { onAbort } from '../app/api/abort.js'
 import { checkFunction, describe } from '../app/api/arguments.js'
+import type { Job } from '../app/session/lifecycle/jobs.js'
 import type { ErrorContext } from '../app/session/service.js'
 import { sleep } from '../recipes/common/wait-for.js'
 import type { OpenService } from './open-service.js'
+import { isPromise } from './validation.js'
 import { SESSION_ENDED, ignore, ignoring } from '../app/api/ignored-errors.js'
 import { Log } from '../app/api/log.js'
 
@@ -75,11 +77,18 @@ export async function deliver(
   context: ErrorContext,
   call: () => unknown,
 ): Promise<void> {
-  const { jobs, endReason } = service.session
-  if ((jobs.drained !== undefined && !jobs.needsListeners) || endReason !== undefined) return
-  const end = jobs.begin({ name: `a listener of the ${context.kind} ${describe(context.name)}` })
+  if (!isListening(service)) return
+  const end = service.session.jobs.begin(listenerJob(context))
   await service.guard(context, call)
   end()
+}
+
+function isListening({ session: { jobs, endReason } }: OpenService): boolean {
+  return (jobs.drained === undefined || jobs.needsListeners) && endReason === undefined
+}
+
+function listenerJob({ kind, name }: ErrorContext): Job {
+  return { name: `a listener of the ${kind} ${describe(name)}` }
 }
 
 /**
@@ -95,12 +104,31 @@ export function listening<T>(
   listen: (emit: (event: T) => void, signal: AbortSignal) => Promise<unknown>,
 ): Running {
   checkFunction('a listener', listener)
+  const job = listenerJob(context)
   const calls = new Set<Promise<unknown>>()
+  // One batch of writes can cause millions of calls, so the synchronous calls of a tick share one
+  // job and one promise.
+  let tick: Promise<void> | undefined
+  const track = (call: Promise<void>): void => {
+    const end = service.session.jobs.begin(job)
+    const tracked = call.then(() => {
+      end()
+      calls.delete(tracked)
+    })
+    calls.add(tracked)
+  }
   const emit = (event: T): void => {
-    const call: Promise<unknown> = deliver(service, context, () => listener(event)).then(() =>
-      calls.delete(call),
-    )
-    calls.add(call)
+    if (!isListening(service)) return
+    if (tick === undefined) {
+      tick = Promise.resolve().then(() => (tick = undefined))
+      track(tick)
+    }
+    try {
+      const result = listener(event)
+      if (isPromise(result)) track(service.guard(context, () => result))
+    } catch (error) {
+      service.report(error, context)
+    }
   }
   return inBackground(service, context, async (signal) => {
     await listen(emit, signal)
