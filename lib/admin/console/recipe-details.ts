@@ -8,6 +8,7 @@ import { fetchScheduleState } from '../../recipes/jobs/schedule-state.js'
 import type { ScheduleState } from '../../recipes/jobs/schedule-state.js'
 import { nextNumberOf } from '../../core/protocol/sequence.js'
 import { KeyCopy } from '../../recipes/store/key-copy.js'
+import { ReplicaSource } from '../../recipes/store/replica-source.js'
 import { listKeysZnodes } from '../../recipes/store/key-znodes.js'
 import type { KeysKind } from '../../recipes/store/key-znodes.js'
 import { keptPath } from '../../recipes/topic/topic-messages.js'
@@ -252,7 +253,7 @@ export function keysOf(session: Session, path: string, kind: KeysKind): KeysRepo
       const [, count] = /"keys":(\d+)/.exec(start ?? '') ?? []
       return { count: count === undefined ? undefined : Number(count), isExact: false, ...sizes }
     }
-    const copy = new KeyCopy(place)
+    const copy = new KeyCopy({ ...place, source: new ReplicaSource(place) })
     const table = copy.tryRead()
     const count = table && table.rows.size - copy.countExpired(table)
     copy.close()

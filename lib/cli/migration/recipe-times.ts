@@ -20,7 +20,8 @@ import {
   pauseEndOf,
 } from '../../recipes/queue/znodes/queue-format.js'
 import type { ItemName } from '../../recipes/queue/znodes/queue-format.js'
-import { parseZnodeName, splitRuns } from '../../recipes/store/key-znodes.js'
+import { decodeCommands } from '../../recipes/store/key-commands.js'
+import { parseZnodeName } from '../../recipes/store/key-znodes.js'
 import type { CommandBatch } from '../../recipes/store/key-znodes.js'
 import type { WireStat } from '../../shell/jute/records.js'
 import type { ImportZnode } from './import-scan.js'
@@ -130,8 +131,12 @@ function isOutOfOrder(siblings: readonly ImportZnode[]): boolean {
 function hasExpiry(batch: Uint8Array | undefined): boolean {
   try {
     const { commands } = JSON.parse(new TextDecoder().decode(batch)) as CommandBatch
-    // The fourth field is a time to live, or the limit of an interval.
-    return splitRuns(commands).some((command) => command[0] === 'touch' || (command[3] ?? 0) > 0)
+    return decodeCommands(commands).some(
+      (command) =>
+        command.kind === 'touch' ||
+        command.kind === 'take' ||
+        ('ttlMs' in command && command.ttlMs > 0),
+    )
   } catch {
     return false
   }

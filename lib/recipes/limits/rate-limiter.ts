@@ -24,9 +24,8 @@ import type { CallLimits, TimeoutOptions } from '../common/timeouts.js'
 import { EXTENSION, checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import { checkPoints } from '../store/key-points.js'
 import type { Consumption } from '../store/key-points.js'
-import type { Command } from '../store/key-table.js'
+import type { Command } from '../store/key-commands.js'
 import type { ReaderCount } from '../store/shared-keys.js'
-import { SYNC } from '../store/key-writes.js'
 import { perPath } from '../common/per-path.js'
 import { PermitQueue } from './permit-queue.js'
 import type { LimiterConfig } from './permit-znodes.js'
@@ -182,12 +181,18 @@ export class RateLimiter {
       const { limit, intervalMs } = this.#rate
       const signal = options?.signal
       if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
-      const { writes, copy } = this.#keys()
+      const { reads, writes, copy } = this.#keys()
       if (points === 0 || points > limit) {
         if (copy.isLoaded) return Promise.resolve(this.#judge(key, points))
-        return writes.submit(SYNC, () => this.#judge(key, points), options)
+        return reads.inOrder(() => this.#judge(key, points), options)
       }
-      const command: Command = ['take', key, points, limit, Math.ceil(intervalMs)]
+      const command: Command = {
+        kind: 'take',
+        key,
+        count: points,
+        limit,
+        intervalMs: Math.ceil(intervalMs),
+      }
       const refusal = writes.refusalOf(command)
       if (refusal !== undefined) return Promise.resolve(refusal)
       const { [EXTENSION]: extension }: CallLimits = options ?? {}
@@ -210,7 +215,7 @@ export class RateLimiter {
       checkTimeoutOptions(options)
       const shared = this.#keys()
       if (this.#readerCount === undefined) this.#readerCount = shared.addReader()
-      return shared.writes.submit(SYNC, () => this, options)
+      return shared.reads.inOrder(() => this, options)
     })
   }
 
@@ -231,17 +236,17 @@ export class RateLimiter {
    * @param points An integer of at least 0. Default: 1.
    */
   refund(key: string, points = 1, options?: TimeoutOptions): Promise<void> {
-    return this.#release(['refund', key, points], points, options)
+    return this.#release({ kind: 'refund', key, count: points }, points, options)
   }
 
   /** Clears the consumed points of a key, so that it has its whole limit again. */
   reset(key: string, options?: TimeoutOptions): Promise<void> {
-    return this.#release(['delete', key, 0], 0, options)
+    return this.#release({ kind: 'delete', key, condition: 0 }, 0, options)
   }
 
   #release(command: Command, points: number, options: TimeoutOptions | undefined): Promise<void> {
     return attempt(() => {
-      checkCall(command[1], points, options)
+      checkCall(command.key, points, options)
       return this.#keys().writes.submit(command, () => undefined, {
         ...options,
         isOfCache: this.#evicts,

@@ -22,13 +22,12 @@ import {
   createCheckpointPart,
   listKeysZnodes,
   lockPath,
-  nextPosition,
   numberOf,
   positionAfter,
   syncAhead,
   useReserve,
 } from './key-znodes.js'
-import type { KeySetRef, RowFields } from './key-znodes.js'
+import type { KeySet, RowFields } from './key-znodes.js'
 import { multisOf, payloadBytesOf } from '../common/multis.js'
 import { INTERRUPTED, ignore, ignoring } from '../../app/api/ignored-errors.js'
 import { log } from './key-log.js'
@@ -51,14 +50,14 @@ const MOVED_BATCHES_MAX = 100
  * @throws ZooKeeperError `NODE_EXISTS` if another session is compacting, or the error of a write.
  */
 export async function compact(
-  original: KeySetRef,
+  original: KeySet,
   copy: KeyCopy,
   acked: number | undefined,
 ): Promise<void> {
   const keySet = { ...original, session: original.session.current.patient }
   const { session } = keySet
   const lock = lockPath(keySet)
-  if (keySet.mirror?.isKnown === false) await keySet.mirror.prepare()
+  if (!keySet.source.isPrepared) await keySet.source.prepare()
   const sentAt = session.clock.wall()
   // The empty batch removes the expired keys, and gives the checkpoint a position that no other
   // has.
@@ -70,9 +69,9 @@ export async function compact(
   const { czxid, ctime } = made.stat
   copy.onOwnWrite(ctime, sentAt)
   try {
-    await (keySet.mirror === undefined ? copy.load() : catchUp(keySet, copy))
+    await catchUp(keySet, copy)
     // The table and the list of znodes must be from the same point in time.
-    if (keySet.mirror?.isExact === false) throw notReady(keySet.path)
+    if (!keySet.source.isExact) throw notReady(keySet.path)
     const table = copy.read()
     // Batches are still applied while the checkpoint is written, so their commands must not modify
     // the rows in place.
@@ -92,8 +91,8 @@ export async function compact(
  * Deletes the parts of a checkpoint without a head. They would keep the state full until the next
  * compaction.
  */
-async function deleteParts(keySet: KeySetRef, czxid: number): Promise<void> {
-  if (keySet.mirror?.isExact === false) return
+async function deleteParts(keySet: KeySet, czxid: number): Promise<void> {
+  if (!keySet.source.isExact) return
   const { others } = listKeysZnodes(keySet)
   const base = others.findLast(({ role }) => role === 'head')?.position ?? -1
   const parts = others.filter(({ role, position }) => role === 'part' && position > base)
@@ -106,7 +105,7 @@ async function deleteParts(keySet: KeySetRef, czxid: number): Promise<void> {
  * Deletes the compaction lock if a reading client (key-mirror.ts) has held it for too long, or if
  * the batches take too much of the state. Never rejects.
  */
-export async function breakHold(keySet: KeySetRef, { table, logBytes }: KeyCopy): Promise<void> {
+export async function breakHold(keySet: KeySet, { table, logBytes }: KeyCopy): Promise<void> {
   const { session } = keySet
   const lock = lockPath(keySet)
   try {
@@ -131,7 +130,7 @@ export async function breakHold(keySet: KeySetRef, { table, logBytes }: KeyCopy)
  * @param begin Called right before the first write. If it returns false, the keys are not deleted.
  */
 export async function deleteOverflow(
-  original: KeySetRef,
+  original: KeySet,
   copy: KeyCopy,
   begin: () => boolean,
 ): Promise<void> {
@@ -156,18 +155,18 @@ export async function deleteOverflow(
   }
 }
 
-async function catchUp({ mirror }: KeySetRef, copy: KeyCopy): Promise<void> {
+async function catchUp({ source }: KeySet, copy: KeyCopy): Promise<void> {
   do {
-    await mirror?.prepare()
+    await source.prepare()
     await copy.catchUp()
-  } while (mirror?.isKnown === false && mirror.stat !== undefined)
+  } while (!source.isPrepared && source.stat !== undefined)
 }
 
 /**
  * @param czxid The czxid of the lock. If the path is deleted, another session can create a lock of
  *   the same name.
  */
-async function replaceBatches(keySet: KeySetRef, copy: KeyCopy, czxid: number): Promise<void> {
+async function replaceBatches(keySet: KeySet, copy: KeyCopy, czxid: number): Promise<void> {
   const { path } = keySet
   const { rows, time, shiftMs } = copy.table
   dropReplies(keySet, copy.replies, time)
@@ -178,7 +177,7 @@ async function replaceBatches(keySet: KeySetRef, copy: KeyCopy, czxid: number): 
   // time. So a long log is first compacted at its current position.
   const isMoved =
     copy.isSequenceLow && (batches.length <= MOVED_BATCHES_MAX || copy.position === base)
-  const position = isMoved ? nextPosition(keySet) - 1 : copy.position
+  const position = isMoved ? keySet.source.nextPosition - 1 : copy.position
   const keys = rows.size
   const items = [Array.from(rows.values()), isMoved ? [] : [...copy.replies.values()]]
   const lock = lockPath(keySet)
@@ -243,7 +242,7 @@ async function replaceBatches(keySet: KeySetRef, copy: KeyCopy, czxid: number): 
  * Sends a multi without first flushing the store's waiting calls, which must keep waiting for the
  * compaction.
  */
-function send({ session }: KeySetRef, ops: readonly Op[]): ReturnType<Coordinator['multi']> {
+function send({ session }: KeySet, ops: readonly Op[]): ReturnType<Coordinator['multi']> {
   return session.scope.held.overtake(() => session.multi(ops))
 }
 

@@ -7,8 +7,7 @@
  * writer's session has ended. A process that cannot see that session, such as a client, keeps the
  * reply until its deadline `until`.
  */
-import { storedIdOf } from './key-znodes.js'
-import type { BatchReply, KeySetRef, StoredId } from './key-znodes.js'
+import type { BatchReply, KeySet, StoredId } from './key-znodes.js'
 
 /** The cached replies, by the position of their batch in the log. */
 export type ReplyCache = Map<number, BatchReply>
@@ -30,25 +29,20 @@ export function acknowledgeReplies(replies: ReplyCache, writer: StoredId, done: 
  * Call this for a batch that was just written. If the batch names a session that has ended, the
  * writer has resumed and sent it in a later session. The reply is then kept until its deadline.
  */
-export function checkWriter(keySet: KeySetRef, replies: ReplyCache, position: number): void {
+export function checkWriter(keySet: KeySet, replies: ReplyCache, position: number): void {
   const reply = replies.get(position)
-  if (reply !== undefined && keySet.mirror === undefined && !isWriterAlive(keySet, reply))
+  if (reply !== undefined && keySet.source.hasSession(reply.session) === false)
     replies.set(position, { ...reply, session: UNKNOWN_SESSION })
 }
 
 /** Drops the replies that no writer needs any more. `time` is on the scale of `KeyTable.time`. */
-export function dropReplies(keySet: KeySetRef, replies: ReplyCache, time: number): void {
+export function dropReplies(keySet: KeySet, replies: ReplyCache, time: number): void {
   for (const reply of replies.values())
     if (!isNeeded(keySet, reply, time)) replies.delete(reply.position)
 }
 
-export function isNeeded(keySet: KeySetRef, reply: BatchReply, time: number): boolean {
+export function isNeeded(keySet: KeySet, reply: BatchReply, time: number): boolean {
   const { session: writer, until = 0 } = reply
   if (writer === UNKNOWN_SESSION) return until > time
-  if (keySet.mirror === undefined) return isWriterAlive(keySet, reply)
-  return writer === storedIdOf(keySet.session) || until > time
-}
-
-function isWriterAlive({ session }: KeySetRef, { session: writer }: BatchReply): boolean {
-  return typeof writer === 'number' && session.scope.state.hasSession(writer)
+  return keySet.source.hasSession(writer) ?? until > time
 }

@@ -12,6 +12,7 @@ import { joinPath } from '../../core/protocol/path.js'
 import { StateBudget, heapBudget } from '../common/budgets.js'
 import { fetchChildren, fetchStat } from '../common/reads.js'
 import { sleep } from '../common/wait-for.js'
+import { IDLE_BYTES_PER_MS } from './compaction-policy.js'
 import { parseZnodeName } from './key-znodes.js'
 import type { KeySetRef } from './key-znodes.js'
 import { INTERRUPTED, SESSION_ENDED, ignore } from '../../app/api/ignored-errors.js'
@@ -26,8 +27,6 @@ const SETS_AT_ONCE = 32
  */
 const POLL_MS_MIN = 15_000
 export const PAUSE_MS_MAX = 600_000
-/** The rate limit for background work on one set, in bytes read or written per ms. */
-export const IDLE_BYTES_PER_MS = 20
 /**
  * The parent znode of the sets is listed again after this time, plus some time for each of its
  * children.
@@ -41,7 +40,7 @@ const LIST_MS_PER_NAME = 30
 const HEAP_FACTOR = 10
 
 /** What a process remembers about an idle set. */
-export interface IdleSet<Saved> extends Omit<KeySetRef, 'mirror'> {
+export interface IdleSet<Saved> extends KeySetRef {
   /** The path's `pzxid` at the last poll. It changes with each write to the set. */
   pzxid?: number | undefined
   /**

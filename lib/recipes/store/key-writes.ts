@@ -6,7 +6,7 @@
  * Normally one batch is in flight at a time. The calls that are made meanwhile, and until the end
  * of that tick of the event loop, form the next batch. But when the session is about to send
  * another request, a store first sends all its waiting calls, so that they keep their place in the
- * session's order.
+ * session's order. A read that must follow all earlier calls waits in the same queue.
  */
 // oxlint-disable max-lines -- the steps of a batch share its queue and counters
 import { handled } from '../../app/api/deferred.js'
@@ -19,18 +19,20 @@ import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { rejectCall } from '../common/call-lifecycle.js'
 import { payloadBytesOf } from '../common/multis.js'
-import type { TimeoutOptions } from '../common/timeouts.js'
 import { SharedRequest, BatchedCall } from '../common/timeouts.js'
 import { deleteOverflow } from './key-compaction.js'
 import type { KeyCopy } from './key-copy.js'
 import { checkPoints } from './key-points.js'
 import type { Consumption } from './key-points.js'
-import { encodeKeyLimit, isEvicting, maxKeysOf } from './key-table.js'
-import type { Command, Result } from './key-table.js'
+import { Write } from './key-calls.js'
+import type { CallOptions, Convert, Read } from './key-calls.js'
+import type { Command } from './key-commands.js'
+import type { Result } from './key-table.js'
+import { PendingKeys } from './pending-keys.js'
 import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import { nameOf } from '../../core/protocol/path.js'
 import { batchIdOf, createBatch, numberOf, syncAhead, useReserve } from './key-znodes.js'
-import type { BatchReply, KeySetRef } from './key-znodes.js'
+import type { BatchReply, KeySet } from './key-znodes.js'
 import { createParent } from '../common/parents.js'
 import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
 import { failureText, log, logQuota } from './key-log.js'
@@ -49,37 +51,6 @@ const COMMAND_BYTES = 256
 const NO_KEY = '-'.repeat(KEY_UNITS_MAX + 1)
 
 /**
- * A placeholder command for a call that only wants a sync. It is compared by identity, and never
- * written.
- */
-export const SYNC: Command = ['refund', '', 0]
-
-/** Converts a command's result into the caller's result, or throws the caller's error. */
-export type Convert<T> = (result: Result, key: string) => T
-
-export interface CallOptions extends TimeoutOptions {
-  /**
-   * For a `take`: in a full set, the oldest keys are evicted. Other commands request eviction by a
-   * negative `keyLimit`.
-   */
-  readonly evicts?: boolean | undefined
-  /**
-   * True if the calling object has the option `evict`. Its deletions may then empty a set that
-   * overflows the heap.
-   */
-  readonly isOfCache?: boolean | undefined
-}
-
-interface Call {
-  /** `SYNC` for a call that only waits. */
-  readonly command: Command
-  readonly convert: Convert<unknown>
-  readonly answer: BatchedCall<unknown>
-  readonly evicts: boolean
-  readonly isOfCache: boolean
-}
-
-/**
  * Lets shared-keys.ts delay writes for compactions. Each hook may return a promise to wait for, and
  * must not fail.
  */
@@ -87,17 +58,19 @@ export interface BatchHooks {
   readonly beforeWrite: () => Promise<void> | undefined
   /** Called after a batch was written, and before its calls are settled. */
   readonly afterWrite: () => Promise<void> | undefined
+  /** Gets the reads whose turn has come, and the batch that was just sent, if any. */
+  readonly answerReads: (reads: readonly Read[], sending?: Promise<void>) => Promise<void>
 }
 
 export class KeyWrites {
   /** The last batch whose results this process has received. */
   last: Pick<BatchReply, 'position' | 'zxid'> | undefined
-  readonly #keySet: KeySetRef
+  /** The keys with unfinished writes, not counting a `take`. */
+  readonly pending: PendingKeys = new PendingKeys()
+  readonly #keySet: KeySet
   readonly #copy: KeyCopy
   readonly #hooks: BatchHooks
-  readonly #waiting = new Fifo<Call>()
-  /** For each key of a rate limiter, the number of unsettled calls that give points back. */
-  readonly #refunds = new Map<string, number>()
+  readonly #waiting = new Fifo<Write | Read>()
   #isBusy = false
   /** Resolves when the calls that `#sendAll` has sent ahead of their normal time are settled. */
   #sentEarly: Promise<unknown> | undefined
@@ -117,7 +90,7 @@ export class KeyWrites {
    */
   #retrying = 0
 
-  constructor(keySet: KeySetRef, copy: KeyCopy, hooks: BatchHooks) {
+  constructor(keySet: KeySet, copy: KeyCopy, hooks: BatchHooks) {
     this.#keySet = keySet
     this.#copy = copy
     this.#hooks = hooks
@@ -139,25 +112,28 @@ export class KeyWrites {
 
   /** False while a client must first read the keys or the path's ACL. */
   get #isPrepared(): boolean {
-    const { mirror } = this.#keySet
-    return mirror === undefined || (this.#copy.tryRead() !== undefined && mirror.isKnown)
+    const { source } = this.#keySet
+    return (!source.isRemote || this.#copy.tryRead() !== undefined) && source.isPrepared
   }
 
   submit<T>(command: Command, convert: Convert<T>, options: CallOptions = {}): Promise<T> {
     const { signal } = options
     if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
     if (this.#copy.failure !== undefined) return handled(Promise.reject(this.#copy.failure))
-    // A replica loads its keys without waiting for any other process, so that time does not count
-    // towards the timeout.
-    const loading = this.#keySet.mirror === undefined ? this.#copy.loadInSlices() : undefined
-    const answer = new BatchedCall<unknown>(this.#keySet, options, this.#onDrop, loading)
-    const evicts = options.evicts === true || isEvicting(keyLimitOf(command))
-    const call: Call = { command, convert, answer, evicts, isOfCache: options.isOfCache === true }
+    const answer = new BatchedCall<unknown>(
+      this.#keySet,
+      options,
+      this.onDrop,
+      this.#copy.loadLocally(),
+    )
+    this.enqueue(new Write(command, convert, answer, options, this.pending.add(command)))
+    return answer.promise as Promise<T>
+  }
+
+  enqueue(call: Write | Read): void {
     this.#waiting.push(call)
-    this.#countRefund(command, 1)
     this.flush()
     if (this.#keySet.kind === 'store') this.#keySet.session.scope.held.hold(this.#sendInOrder)
-    return answer.promise as Promise<T>
   }
 
   /**
@@ -165,10 +141,10 @@ export class KeyWrites {
    * Such a call needs no write.
    */
   refusalOf(command: Command): Consumption | undefined {
-    if (command[0] !== 'take' || this.#copy.loadInSlices() !== undefined) return undefined
-    const { 1: key, 2: count, 3: limit, 4: intervalMs } = command
+    if (command.kind !== 'take' || this.#copy.loadInSlices() !== undefined) return undefined
+    const { key, count, limit, intervalMs } = command
     const points = this.#copy.tryRead()?.pointsOf(key)
-    if (points === undefined || points.length === 0 || this.#refunds.has(key)) return undefined
+    if (points === undefined || points.length === 0 || this.pending.has(key)) return undefined
     const consumption = checkPoints(points, this.#copy.now(), count, limit, intervalMs)
     if (consumption.allowed) return undefined
     if (log.isEnabled)
@@ -215,7 +191,7 @@ export class KeyWrites {
       // Wait for the end of the tick, so that its calls, such as those that a sync has just
       // unblocked, share a txn. A sync waits for the end of the tick by itself, so a batch that
       // ends with a sync need not wait here.
-      const isWriting = this.#waiting.length > 0 && this.#waiting.last?.command !== SYNC
+      const isWriting = this.#waiting.last instanceof Write
       if (isWriting) await new Promise<void>((resolve) => clock.afterTurn(resolve))
       const preparing = this.#hooks.beforeWrite()
       if (preparing !== undefined) await preparing
@@ -231,7 +207,7 @@ export class KeyWrites {
    * Removes timed-out and aborted calls from `#waiting`. During an outage no batch is sent, so they
    * would pile up.
    */
-  readonly #onDrop = (): void => {
+  readonly onDrop = (): void => {
     this.#dropped += 1
     if (2 * this.#dropped < this.#waiting.length) return
     const calls = this.#waiting.toArray()
@@ -239,7 +215,7 @@ export class KeyWrites {
     this.#waiting.clear()
     for (const call of calls) {
       if (call.answer.isOpen) this.#waiting.push(call)
-      else this.#countRefund(call.command, -1)
+      else if (call instanceof Write) this.pending.remove(call.group)
     }
   }
 
@@ -250,7 +226,8 @@ export class KeyWrites {
   readonly #sendAll = (): void => {
     while (this.#waiting.length > 0) {
       const calls = this.#takeCalls()
-      const endReservation = this.#copy.capacity.reserve(calls.map(({ command }) => command))
+      const commands = calls.writes.map(({ command }) => command)
+      const endReservation = this.#copy.capacity.reserve(commands)
       const sending = this.#sendNext(calls).then(endReservation)
       this.#sentEarly = this.#sentEarly?.then(() => sending) ?? sending
     }
@@ -262,46 +239,16 @@ export class KeyWrites {
     // Only a write must finish loading the keys at once. Syncs can be sent while the load continues
     // in slices.
     const isReading = this.#copy.loadInSlices() !== undefined
-    if (isReading && this.#waiting.toArray().every(({ command }) => command === SYNC))
-      this.#sendAll()
+    if (isReading && !this.#waiting.toArray().some((call) => call instanceof Write)) this.#sendAll()
     else if (!this.#copy.isSequenceLow && this.#isPrepared) this.#sendAll()
   }
 
-  /** Sends one batch, and one sync for all calls that want one. Never rejects. */
-  async #sendNext(calls = this.#takeCalls()): Promise<void> {
-    const writes = calls.filter(({ command }) => command !== SYNC)
+  /** Sends one batch, and one sync for all reads. Never rejects. */
+  async #sendNext({ writes, reads } = this.#takeCalls()): Promise<void> {
     const sending = writes.length > 0 ? this.#send(writes, false) : undefined
-    if (writes.length === calls.length) return sending
-    const syncs = writes.length === 0 ? calls : calls.filter(({ command }) => command === SYNC)
-    const request = new SharedRequest(
-      syncs.map(({ answer }) => answer),
-      false,
-    )
-    try {
-      const syncing = request.send((signal) => syncAhead(this.#keySet, signal))
-      // The batch may need a retry, so the sync alone does not prove that the batch was written.
-      // Wait for both.
-      await (sending === undefined ? syncing : Promise.all([sending, syncing]))
-      this.#copy.checkAccess()
-      const reading = this.#keySet.mirror === undefined ? this.#copy.load() : this.#catchUp()
-      if (reading !== undefined) await reading
-      if (this.#copy.failure !== undefined) throw this.#copy.failure
-      for (const call of syncs) settle(call, true)
-    } catch (error) {
-      if (!request.isAbandoned) this.#reject(syncs, error)
-    }
+    if (reads.length === 0) return sending
+    await this.#hooks.answerReads(reads, sending)
     if (sending !== undefined) await sending
-  }
-
-  /**
-   * Lets a client's copy catch up. Also fetches the ACL, so that the next write need not wait for
-   * it.
-   */
-  async #catchUp(): Promise<void> {
-    const { session, mirror } = this.#keySet
-    await this.#copy.catchUp()
-    if (mirror?.isExact === false || !this.#copy.isLoaded) session.scope.checkOpen()
-    await mirror?.prepare().catch(ignoring('fetch the ACL of a store', 'NO_AUTH', INTERRUPTED))
   }
 
   /**
@@ -309,15 +256,15 @@ export class KeyWrites {
    * its ACL.
    */
   async #prepareClient(): Promise<void> {
-    const { mirror, path } = this.#keySet
+    const { source, path } = this.#keySet
     log.debug('%s: writes wait until this client has read the keys and the ACL', path)
     this.#retrying += 1
     try {
       while (!this.#isPrepared) {
         await this.#copy.catchUp()
         this.#copy.read()
-        await mirror?.create()
-        await mirror?.prepare()
+        await source.create()
+        await source.prepare()
         // Only now can the client see whether the znodes need a compaction.
         await this.#hooks.beforeWrite()
       }
@@ -330,7 +277,7 @@ export class KeyWrites {
    * Deletes all keys if they do not fit into the heap, so that a `clear` or a write that evicts can
    * still succeed.
    */
-  async #deleteOverflow(calls: readonly Call[]): Promise<void> {
+  async #deleteOverflow(calls: readonly Write[]): Promise<void> {
     const begin = (): boolean => {
       // A cache must not lose its keys because other sets have filled the heap.
       const { hasFilledHeap } = this.#copy.capacity
@@ -349,13 +296,14 @@ export class KeyWrites {
     await deleteOverflow(this.#keySet, this.#copy, begin).finally(() => (this.#retrying -= 1))
   }
 
-  #reject(calls: readonly Call[], error: unknown): void {
+  #reject(calls: readonly Write[], error: unknown): void {
     for (const { answer } of calls) rejectCall(answer, this.#keySet.session, undefined, error)
   }
 
-  #takeCalls(): Call[] {
+  #takeCalls(): { writes: Write[]; reads: Read[] } {
     const { session } = this.#keySet
-    const calls: Call[] = []
+    const writes: Write[] = []
+    const reads: Read[] = []
     const refusals = this.#copy.capacity.refusals()
     const bytesMax = payloadBytesOf(session) - 2 * (COMMAND_BYTES + NO_KEY.length)
     // During an outage a call with a timeout gets a batch of its own, so that the timeout can
@@ -363,28 +311,33 @@ export class KeyWrites {
     const isOutage = session.state !== 'connected'
     let bytes = 0
     for (let call = this.#waiting.first; call !== undefined; call = this.#waiting.first) {
-      const { command, answer, evicts } = call
-      // The previous batch may have used up the key's points.
-      const refusal = this.refusalOf(command)
-      const error = refusal !== undefined || evicts ? undefined : refusals?.(command)
-      if (refusal !== undefined) settle(call, refusal)
-      else if (error !== undefined) answer.reject(error)
+      const { answer } = call
+      if (call instanceof Write) {
+        // The previous batch may have used up the key's points.
+        const refusal = this.refusalOf(call.command)
+        const error = refusal !== undefined || call.evicts ? undefined : refusals?.(call.command)
+        if (refusal !== undefined) call.settle(refusal)
+        else if (error !== undefined) answer.reject(error)
+        if (answer.isOpen) bytes += bytesAtMost(call.command)
+        else this.pending.remove(call.group)
+      }
       if (answer.isOpen) {
-        bytes += bytesAtMost(command)
-        const isApart = isOutage && (answer.isTimed || calls[0]?.answer.isTimed === true)
-        if (calls.length === COMMANDS_MAX || ((bytes > bytesMax || isApart) && calls.length > 0))
-          break
-        calls.push(call)
-      } else this.#countRefund(command, -1)
+        const count = writes.length + reads.length
+        const isApart =
+          isOutage && (answer.isTimed || (writes[0] ?? reads[0])?.answer.isTimed === true)
+        if (count === COMMANDS_MAX || ((bytes > bytesMax || isApart) && count > 0)) break
+        if (call instanceof Write) writes.push(call)
+        else reads.push(call)
+      }
       this.#waiting.shift()
     }
-    return calls
+    return { writes, reads }
   }
 
   /** Writes the calls as one batch, and settles them. Never rejects. */
-  async #send(batch: readonly Call[], usesReserve: boolean): Promise<void> {
+  async #send(batch: readonly Write[], usesReserve: boolean): Promise<void> {
     let calls = batch
-    let retries: readonly Call[] = []
+    let retries: readonly Write[] = []
     try {
       if (this.#copy.tryRead() === undefined && batch.some(mayDeleteAll))
         await this.#deleteOverflow(batch)
@@ -394,7 +347,7 @@ export class KeyWrites {
         calls.length > 0 || batch.length === 0 ? await this.#write(calls, usesReserve) : []
       const throttling = this.#hooks.afterWrite()
       if (throttling !== undefined) await throttling
-      for (const [index, call] of calls.entries()) settle(call, results[index]!)
+      for (const [index, call] of calls.entries()) call.settle(results[index]!)
     } catch (error) {
       if (log.isEnabled)
         log.debug(
@@ -411,8 +364,7 @@ export class KeyWrites {
       else
         this.#reject(retries.length > 0 ? calls.filter((call) => !isDeletion(call)) : calls, error)
     }
-    for (const { command } of retries) this.#countRefund(command, 1)
-    for (const { command } of batch) this.#countRefund(command, -1)
+    for (const call of batch) if (!retries.includes(call)) this.pending.remove(call.group)
     if (retries.length === 0) return
     log.debug('%s: retries the deletions with the reserve of the state', this.#keySet.path)
     await this.#send(retries, true)
@@ -429,7 +381,7 @@ export class KeyWrites {
       )
   }
 
-  async #write(calls: readonly Call[], usesReserve: boolean): Promise<readonly Result[]> {
+  async #write(calls: readonly Write[], usesReserve: boolean): Promise<readonly Result[]> {
     const { session, path } = this.#keySet
     // Nothing may be written after a batch that cannot be read.
     if (session.scope.isReadable) this.#copy.read()
@@ -452,7 +404,7 @@ export class KeyWrites {
     })
     if (created?.kind !== 'create') throw new TypeError('the first result must be a create')
     this.#copy.onOwnWrite(created.stat.ctime, sentAt)
-    if (calls.length > 0 && this.#keySet.mirror !== undefined) await this.#copy.catchUp()
+    if (calls.length > 0 && this.#keySet.source.isRemote) await this.#copy.catchUp()
     this.#copy.tryRead()
     const reply = replyTo(created.stat.czxid)
     if (log.isEnabled)
@@ -480,20 +432,24 @@ export class KeyWrites {
    * earlier release. A `take` has no such field, so its batch first adds a dummy key with that
    * limit, and deletes the key again.
    */
-  #commandsOf(calls: readonly Call[]): Command[] {
+  #commandsOf(calls: readonly Write[]): Command[] {
     const commands = calls.map(({ command }) => command)
     const fitting = calls.some(({ evicts }) => evicts)
       ? this.#copy.capacity.keysThatFit(commands)
       : undefined
     if (fitting === undefined) return commands
-    const keyLimit = encodeKeyLimit(fitting, true)
+    const keyLimit = { maxKeys: fitting, evicts: true }
     if (this.#keySet.kind === 'store')
       return commands.map((command) =>
-        isEvicting(keyLimitOf(command)) && maxKeysOf(keyLimitOf(command)) > fitting
-          ? ((command as readonly unknown[]).with(4, keyLimit) as unknown as Command)
+        'keyLimit' in command && command.keyLimit.evicts && command.keyLimit.maxKeys > fitting
+          ? { ...command, keyLimit }
           : command,
       )
-    return [['add', NO_KEY, 0, 1, keyLimit], ['delete', NO_KEY, 0], ...commands]
+    return [
+      { kind: 'add', key: NO_KEY, amount: 0, ttlMs: 1, keyLimit },
+      { kind: 'delete', key: NO_KEY, condition: 0 },
+      ...commands,
+    ]
   }
 
   /**
@@ -508,7 +464,7 @@ export class KeyWrites {
     opsOf: () => readonly Op[],
     request: SharedRequest,
   ): ReturnType<Coordinator['multi']> {
-    const { session, path, mirror } = this.#keySet
+    const { session, path, source } = this.#keySet
     let ops = first
     const number = ++this.#sent
     let isRetrying = false
@@ -525,8 +481,7 @@ export class KeyWrites {
         try {
           const results = await writing
           const [made] = results
-          const isUnusable = mirror && made?.kind === 'create' && numberOf(nameOf(made.path)) < 0
-          if (isUnusable === true)
+          if (made?.kind === 'create' && numberOf(nameOf(made.path)) < 0)
             throw refusalError({
               code: 'NODE_EXISTS',
               message: `the server has no more sequence numbers for ${path}`,
@@ -534,8 +489,7 @@ export class KeyWrites {
           this.#written = number
           return results
         } catch (error) {
-          if (codeOf(error) === 'NODE_EXISTS' && mirror && mayRename) {
-            mirror.markExhausted()
+          if (codeOf(error) === 'NODE_EXISTS' && mayRename && source.markExhausted()) {
             ops = opsOf()
             mayRename = false
           } else if (codeOf(error) !== 'NO_NODE') throw error
@@ -550,52 +504,33 @@ export class KeyWrites {
       if (isRetrying) this.#retrying -= 1
     }
   }
-
-  #countRefund(command: Command, change: 1 | -1): void {
-    const { 0: kind, 1: key } = command
-    if (kind === 'take' || this.#keySet.kind !== 'limits' || command === SYNC) return
-    const count = (this.#refunds.get(key) ?? 0) + change
-    if (count === 0) this.#refunds.delete(key)
-    else this.#refunds.set(key, count)
-  }
-}
-
-function settle({ command, convert, answer }: Call, result: Result): void {
-  try {
-    answer.resolve(convert(result, command[1]))
-  } catch (error) {
-    answer.reject(error)
-  }
 }
 
 /**
  * True if the call may delete all keys of a set that overflows the heap. A process that cannot load
  * the keys cannot find the oldest.
  */
-function mayDeleteAll(call: Call): boolean {
-  return isClear(call) || call.evicts || (call.isOfCache && call.command !== SYNC)
+function mayDeleteAll(call: Write): boolean {
+  return isClear(call) || call.evicts || call.isOfCache
 }
 
 function isRefusal(result: Result): boolean {
   return result === 'full' || (typeof result === 'object' && !result.allowed)
 }
 
-function isClear({ command: [kind] }: Call): boolean {
+function isClear({ command: { kind } }: Write): boolean {
   return kind === 'clear'
 }
 
-function isDeletion({ command: [kind] }: Call): boolean {
+function isDeletion({ command: { kind } }: Write): boolean {
   return kind === 'delete' || kind === 'clear'
-}
-
-function keyLimitOf(command: Command): number {
-  return command[0] === 'set' || command[0] === 'replace' || command[0] === 'add' ? command[4] : 0
 }
 
 /**
  * JSON needs at most six bytes for a UTF-16 code unit of a key, and three for a unit of a value
  * that is itself JSON text.
  */
-function bytesAtMost([, key, value]: Command): number {
-  return COMMAND_BYTES + 6 * key.length + (typeof value === 'string' ? 3 * value.length : 0)
+function bytesAtMost(command: Command): number {
+  const text = 'value' in command && typeof command.value === 'string' ? command.value : ''
+  return COMMAND_BYTES + 6 * command.key.length + 3 * text.length
 }

@@ -11,8 +11,7 @@
  * - `<kind>-compacting`: the compaction lock, an ephemeral of the session that writes a checkpoint.
  *
  * Each process gets the current keys by loading the newest checkpoint into a table (key-table.ts)
- * and applying all later batches. A command is a tuple `[kind, key, value, ...options]`. In a
- * batch, consecutive commands that differ only in key and value form a `Run`.
+ * and applying all later batches. key-commands.ts has the format of the commands.
  *
  * When Apache ZooKeeper's sequence numbers run out, writers create *unnumbered* batches:
  * `<kind>-batch-<id>`, with a unique id of more than 20 digits instead of a sequence number. From
@@ -23,16 +22,16 @@
  */
 import { InvariantError } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
-import { OPEN_ACL } from '../../core/protocol/acl.js'
-import type { Acl } from '../../core/protocol/acl.js'
 import { joinPath } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Stat } from '../common/persistent-watch.js'
-import type { KeyMirror } from './key-mirror.js'
-import type { Command, Result, Stored } from './key-table.js'
+import { encodeCommands } from './key-commands.js'
+import type { Command, StoredCommands } from './key-commands.js'
+import type { KeySource } from './key-source.js'
+import type { Result, Stored } from './key-table.js'
 
 export type KeysKind = 'store' | 'limits'
 
@@ -41,11 +40,11 @@ export interface KeySetRef {
   readonly session: Coordinator
   readonly path: string
   readonly kind: KeysKind
-  /**
-   * On a client, the cached znodes of the key set. `undefined` on a replica, which reads its own
-   * tree.
-   */
-  readonly mirror?: KeyMirror | undefined
+}
+
+/** A key set whose znodes this process can read. */
+export interface KeySet extends KeySetRef {
+  readonly source: KeySource
 }
 
 /** A session's id in JSON. An id that a number cannot hold is a decimal string. */
@@ -63,7 +62,7 @@ export interface CommandBatch {
   readonly done?: number | undefined
   /** The writer's session timeout. */
   readonly timeoutMs?: number | undefined
-  readonly commands: readonly (Command | Run)[]
+  readonly commands: StoredCommands
 }
 
 /**
@@ -224,15 +223,6 @@ export function positionAfter(keySet: KeySetRef, batch: string, previous: number
 }
 
 /**
- * The position that the next batch gets; `Infinity` if the path is missing. `created` counts all
- * children that the znode has ever had.
- */
-export function nextPosition({ session: { scope }, path, mirror }: KeySetRef): number {
-  if (mirror !== undefined) return mirror.nextPosition
-  return scope.peek(path)?.created ?? Infinity
-}
-
-/**
  * Sends a sync ahead of the writes that the session's stores are still batching
  * (app/session/requests/held-writes.ts).
  */
@@ -260,7 +250,7 @@ export function batchIdOf(session: Coordinator): string {
 }
 
 export function createBatch(
-  keySet: KeySetRef,
+  keySet: KeySet,
   commands: readonly Command[],
   done: number | undefined,
   batchId: string = batchIdOf(keySet.session),
@@ -272,12 +262,12 @@ export function createBatch(
     seen: batchId,
     done,
     timeoutMs,
-    commands: joinRuns(commands),
+    commands: encodeCommands(commands),
   }
-  const sequential = keySet.mirror?.isExhausted !== true
+  const sequential = !keySet.source.isExhausted
   const data = JSON.stringify({ format: sequential ? FORMAT : UNNUMBERED_FORMAT, ...batch })
   const name = `${kind}-batch-${sequential ? '' : uniqueDigits(session)}`
-  return op.create(joinPath(path, name), data, { sequential, acl: aclOf(keySet) })
+  return op.create(joinPath(path, name), data, { sequential, acl: keySet.source.childAcl() })
 }
 
 function uniqueDigits(session: Coordinator): string {
@@ -292,7 +282,7 @@ function uniqueDigits(session: Coordinator): string {
  * @param items The JSON text of each item.
  */
 export function createCheckpointPart(
-  keySet: KeySetRef,
+  keySet: KeySet,
   position: number,
   part: number | Omit<CheckpointHead, 'items'>,
   items: readonly string[],
@@ -301,7 +291,9 @@ export function createCheckpointPart(
   const path = checkpointPath(keySet, position, index)
   const format = position < ZXID_POSITIONS ? FORMAT : UNNUMBERED_FORMAT
   const start = JSON.stringify({ format, ...head }).slice(0, -1)
-  return op.create(path, `${start},"items":[${items.join(',')}]}`, { acl: aclOf(keySet) })
+  return op.create(path, `${start},"items":[${items.join(',')}]}`, {
+    acl: keySet.source.childAcl(),
+  })
 }
 
 /**
@@ -311,15 +303,6 @@ export function createCheckpointPart(
 export function useReserve({ path, kind }: KeySetRef): Op[] {
   const ephemeral = joinPath(path, `${kind}-reserve`)
   return [op.create(ephemeral, '', { ephemeral: true }), op.delete(ephemeral)]
-}
-
-/** Keys and values get the ACL of the path, because they may be secrets. */
-function aclOf({ session: { scope }, path, mirror }: KeySetRef): readonly Acl[] | undefined {
-  const error = mirror?.aclError
-  if (error !== undefined) throw error
-  if (mirror !== undefined) return mirror.acl
-  const acl = scope.peek(path)?.acl
-  return acl === OPEN_ACL ? undefined : acl
 }
 
 /**
@@ -354,53 +337,4 @@ export function asKeysData<R>(path: string, use: () => R): R {
     const message = `${path} does not hold the keys of a store or a rate limiter`
     throw refusalError({ code: 'BAD_DATA', message, cause })
   }
-}
-
-/**
- * Consecutive commands of one kind with the same options, stored column by column. A value is the
- * field after the key. Runs make a batch smaller, and every process parses it faster.
- */
-export type Run = readonly [
-  kind: Command[0],
-  keys: readonly string[],
-  values: readonly unknown[],
-  ...options: unknown[],
-]
-
-/**
- * Merges consecutive similar commands into runs. A command without a similar neighbour stays as it
- * is.
- */
-function joinRuns(commands: readonly Command[]): (Command | Run)[] {
-  const items: (Command | Run)[] = []
-  for (let start = 0, end = 1; start < commands.length; start = end++) {
-    const first = commands[start]!
-    while (end < commands.length && areAlike(first, commands[end]!)) end += 1
-    items.push(end - start === 1 ? first : runOf(commands.slice(start, end)))
-  }
-  return items
-}
-
-export function splitRuns(items: readonly (Command | Run)[]): Command[] {
-  const commands: unknown[] = []
-  for (const item of items) {
-    const [kind, keys, values, first, second, third] = item as Run
-    if (typeof keys === 'string') commands.push(item)
-    else
-      for (let at = 0; at < keys.length; at++)
-        commands.push([kind, keys[at], values[at], first, second, third])
-  }
-  return commands as Command[]
-}
-
-/** True if the commands have the same kind (field 0) and the same options (fields 3 to 5). */
-function areAlike(left: Command, right: Command): boolean {
-  return (
-    left[0] === right[0] && left[3] === right[3] && left[4] === right[4] && left[5] === right[5]
-  )
-}
-
-function runOf(commands: readonly Command[]): Run {
-  const [kind, , , ...options] = commands[0]!
-  return [kind, commands.map((each) => each[1]), commands.map((each) => each[2]), ...options]
 }

@@ -13,7 +13,7 @@ import {
 } from '../../../lib/core/protocol/sequence.js'
 import { op } from '../../../lib/index.js'
 import { replaceData } from '../../../lib/recipes/common/requests.js'
-import { KeyMirror } from '../../../lib/recipes/store/key-mirror.js'
+import { ClientSource } from '../../../lib/recipes/store/client-source.js'
 import { TopicSubscribers } from '../../../lib/recipes/topic/topic-subscribers.js'
 import { Lock, Queue, Semaphore, Store, Topic } from '../../../lib/recipes/index.js'
 import { linkOf } from '../../parts/client/simulated.js'
@@ -174,14 +174,14 @@ function makeUnaware(t: ExecutionContext, prototype: object, method: string): vo
     [method]: {
       value(number?: number) {
         if (number === undefined) told.add(this)
-        original[method]?.value.call(this, number)
+        return original[method]?.value.call(this, number)
       },
     },
   })
 }
 
 run('writers that learn of the end only from the server send their writes again', async (t) => {
-  makeUnaware(t, KeyMirror.prototype, 'markExhausted')
+  makeUnaware(t, ClientSource.prototype, 'markExhausted')
   makeUnaware(t, TopicSubscribers.prototype, 'onKept')
   const [one, two] = [await open(t), await open(t)]
   const store = new Store(one, '/unaware/store')

@@ -7,13 +7,15 @@ import { Random } from '../../../../lib/core/base/random.js'
 import { open } from '../../../../lib/index.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
 import { KeyTable } from '../../../../lib/recipes/store/key-table.js'
-import type { Command } from '../../../../lib/recipes/store/key-table.js'
+import { decodeCommands, encodeCommands } from '../../../../lib/recipes/store/key-commands.js'
+import type { Command } from '../../../../lib/recipes/store/key-commands.js'
 import { SharedKeys } from '../../../../lib/recipes/store/shared-keys.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf } from '../support.js'
 
-const set = (key: string, ttlMs = 0, keyLimit = 0): Command => ['set', key, 1, ttlMs, keyLimit, 0]
-const CLEAR: Command = ['clear', '']
+const set = (key: string, ttlMs = 0, keyLimit = 0): Command =>
+  decodeCommands([['set', key, 1, ttlMs, keyLimit, 0]])[0]!
+const CLEAR: Command = { kind: 'clear', key: '' }
 
 /**
  * Each damages a table in which `a` expires at 10, `b` at 20, and `c` never. The commands then run
@@ -40,7 +42,7 @@ const DAMAGES: [message: RegExp, damage: (table: KeyTable) => unknown, ...comman
     /applied in part/,
     (table) => {
       try {
-        table.apply([['unknown', ''] as never], 0, 'v')
+        table.apply([{ kind: 'unknown' } as never], 0, 'v')
       } catch {}
     },
   ],
@@ -70,14 +72,16 @@ test('no stored command or row breaks an assertion, whatever its fields hold', (
         : structuredClone(pick([...odd, ...objects]))) as never
     const key = (): never => field(`k${random.integer(12)}`)
     const command = (): Command =>
-      [
-        pick(kinds),
-        key(),
-        field(1),
-        field(random.integer(60)),
-        field(pick([0, -4, 6])),
-        field(0),
-      ] as never
+      decodeCommands([
+        [
+          pick(kinds),
+          [key()],
+          [field(1)],
+          field(random.integer(60)),
+          field(pick([0, -4, 6])),
+          field(0),
+        ] as never,
+      ])[0]!
     try {
       for (let row = 0; row < 5; row++)
         table.load(key(), field('v'), field(random.integer(200)), 'v')
@@ -98,7 +102,7 @@ test('batches whose names were written by hand break no assertion of their order
   const { other: session } = await simulated(t)
   await session.create('/s')
   for (const [at, digits] of ['0000000007', '00000000007', '000000000005'].entries()) {
-    const batch = { format: 1, session: 0, seen: 'x', commands: [set(`k${at}`)] }
+    const batch = { format: 1, session: 0, seen: 'x', commands: encodeCommands([set(`k${at}`)]) }
     await session.create(`/s/store-batch-${digits}`, JSON.stringify(batch))
   }
   t.is(new Store(session, '/s').size, 3)

@@ -5,6 +5,7 @@ import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { open } from '../../../../lib/index.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
 import { compact } from '../../../../lib/recipes/store/key-compaction.js'
+import { ReplicaSource } from '../../../../lib/recipes/store/replica-source.js'
 import { SharedKeys } from '../../../../lib/recipes/store/shared-keys.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf, countReads, scene } from '../support.js'
@@ -13,7 +14,11 @@ const KEYS = 12_000
 
 const keysOf = (session: Coordinator): SharedKeys => SharedKeys.of(session, '/s', 'store')
 const compacting = (session: Coordinator, kind: 'store' | 'limits' = 'store'): Promise<void> =>
-  compact({ session, path: '/s', kind }, SharedKeys.of(session, '/s', kind).copy, undefined)
+  compact(
+    { session, path: '/s', kind, source: new ReplicaSource({ session, path: '/s', kind }) },
+    SharedKeys.of(session, '/s', kind).copy,
+    undefined,
+  )
 
 /** Half of the keys are in a checkpoint, and half in batches. */
 async function fill(session: Coordinator): Promise<Store<number>> {

@@ -4,6 +4,7 @@ import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { Random } from '../../../../lib/core/base/random.js'
 import { open } from '../../../../lib/index.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
+import { decodeCommands } from '../../../../lib/recipes/store/key-commands.js'
 import { KeyTable } from '../../../../lib/recipes/store/key-table.js'
 import { insideOf } from '../../../../lib/testing/ensemble.js'
 import { simulated } from '../../client/simulated.js'
@@ -106,11 +107,11 @@ test('a table knows its expired keys and its size after any commands', (t) => {
       ['delete', key, 0],
     ] as const
     table.keepsRows = random.chance(0.3)
-    table.apply([commands[random.integer(4)]!], time, `${time}`)
+    table.apply(decodeCommands([commands[random.integer(4)]!]), time, `${time}`)
     const due = [...table.rows.values()].filter(({ expiresAt }) => expiresAt <= time + 30)
     const found = table.expiredAt(time + 30)
     t.true(found.length === due.length && due.every((row) => found.includes(row)))
   }
-  table.apply([['clear', '']], 2000, '')
+  table.apply([{ kind: 'clear', key: '' }], 2000, '')
   t.deepEqual([table.bytes, table.heapBytes], [0, 0])
 })

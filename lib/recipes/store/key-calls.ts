@@ -1,0 +1,77 @@
+/**
+ * The unsettled calls of a store or rate limiter.
+ *
+ * They must be classes. After one burst of calls, V8 would allocate all objects of a literal in the
+ * old generation (pretenuring), where each keeps its promises alive until a full collection.
+ */
+import type { BatchedCall, TimeoutOptions } from '../common/timeouts.js'
+import type { Command } from './key-commands.js'
+import type { Result } from './key-table.js'
+import type { WriteGroup } from './pending-keys.js'
+
+/** Converts a command's result into the caller's result, or throws the caller's error. */
+export type Convert<T> = (result: Result, key: string) => T
+
+export interface CallOptions extends TimeoutOptions {
+  /**
+   * For a `take`: in a full set, the oldest keys are evicted. Other commands request eviction by
+   * their `keyLimit`.
+   */
+  readonly evicts?: boolean | undefined
+  /**
+   * True if the calling object has the option `evict`. Its deletions may then empty a set that
+   * overflows the heap.
+   */
+  readonly isOfCache?: boolean | undefined
+}
+
+export class Write {
+  readonly command: Command
+  readonly answer: BatchedCall<unknown>
+  readonly evicts: boolean
+  readonly isOfCache: boolean
+  readonly group: WriteGroup | undefined
+  readonly #convert: Convert<unknown>
+
+  constructor(
+    command: Command,
+    convert: Convert<unknown>,
+    answer: BatchedCall<unknown>,
+    options: CallOptions,
+    group: WriteGroup | undefined,
+  ) {
+    this.command = command
+    this.answer = answer
+    this.evicts = 'keyLimit' in command ? command.keyLimit.evicts : options.evicts === true
+    this.isOfCache = options.isOfCache === true
+    this.group = group
+    this.#convert = convert
+  }
+
+  settle(result: Result): void {
+    try {
+      this.answer.resolve(this.#convert(result, this.command.key))
+    } catch (error) {
+      this.answer.reject(error)
+    }
+  }
+}
+
+/** A call that waits until the local copy is up to date. */
+export class Read {
+  readonly answer: BatchedCall<unknown>
+  readonly #result: () => unknown
+
+  constructor(result: () => unknown, answer: BatchedCall<unknown>) {
+    this.answer = answer
+    this.#result = result
+  }
+
+  settle(): void {
+    try {
+      this.answer.resolve(this.#result())
+    } catch (error) {
+      this.answer.reject(error)
+    }
+  }
+}

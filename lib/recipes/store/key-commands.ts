@@ -1,0 +1,174 @@
+/**
+ * The commands of a store or rate limiter, and their stored format. key-table.ts applies them. In
+ * memory a command has named fields. In a batch it is a `Tuple`, or a part of a `Run`.
+ */
+import { unreachable } from '../../core/base/assert.js'
+
+/**
+ * The version that the key must have; `null` if the key must be absent, 0 for an unconditional
+ * write.
+ */
+export type Condition = string | null | 0
+
+export interface KeyLimit {
+  /** `Infinity` for no limit. */
+  readonly maxKeys: number
+  /** True if a new key evicts the oldest at the limit, instead of being refused. */
+  readonly evicts: boolean
+}
+
+export interface SetCommand {
+  /** `replace` keeps the expiry of an existing key. */
+  readonly kind: 'set' | 'replace'
+  readonly key: string
+  readonly value: number | string
+  readonly ttlMs: number
+  readonly keyLimit: KeyLimit
+  readonly condition: Condition
+}
+
+export interface AddCommand {
+  readonly kind: 'add'
+  readonly key: string
+  readonly amount: number
+  readonly ttlMs: number
+  readonly keyLimit: KeyLimit
+}
+
+/** Consumes `count` points of a rate limit. `refund` returns them. */
+export interface TakeCommand {
+  readonly kind: 'take'
+  readonly key: string
+  readonly count: number
+  readonly limit: number
+  readonly intervalMs: number
+}
+
+/** A `ttlMs` of 0 means no expiry. */
+export type Command =
+  | SetCommand
+  | AddCommand
+  | TakeCommand
+  | { readonly kind: 'touch'; readonly key: string; readonly ttlMs: number }
+  | { readonly kind: 'delete'; readonly key: string; readonly condition: Condition }
+  | { readonly kind: 'clear'; readonly key: '' }
+  | { readonly kind: 'refund'; readonly key: string; readonly count: number }
+
+type Tuple = readonly [kind: Command['kind'], key: string, value?: unknown, ...options: unknown[]]
+
+/**
+ * Consecutive commands of one kind with the same options, stored column by column. Runs make a
+ * batch smaller, and every process parses it faster.
+ */
+type Run = readonly [
+  kind: Command['kind'],
+  keys: readonly string[],
+  values: readonly unknown[],
+  ...options: unknown[],
+]
+
+export type StoredCommands = readonly (Tuple | Run)[]
+
+const NO_LIMIT: KeyLimit = { maxKeys: Infinity, evicts: false }
+
+export function encodeCommands(commands: readonly Command[]): StoredCommands {
+  const tuples = commands.map(tupleOf)
+  const items: (Tuple | Run)[] = []
+  for (let start = 0, end = 1; start < tuples.length; start = end++) {
+    const first = tuples[start]!
+    while (end < tuples.length && areAlike(first, tuples[end]!)) end += 1
+    items.push(end - start === 1 ? first : runOf(tuples.slice(start, end)))
+  }
+  return items
+}
+
+/** @throws TypeError if the kind of a command is unknown. */
+export function decodeCommands(items: StoredCommands): Command[] {
+  const commands: Command[] = []
+  for (const item of items) {
+    const { 1: keys, 2: values } = item as Run
+    if (typeof keys === 'string') commands.push(commandOf(item, keys, values as never))
+    else
+      for (let at = 0; at < keys.length; at++)
+        commands.push(commandOf(item, keys[at]!, values[at] as never))
+  }
+  return commands
+}
+
+function tupleOf(command: Command): Tuple {
+  const { kind, key } = command
+  switch (kind) {
+    case 'set':
+    case 'replace': {
+      const { value, ttlMs, keyLimit, condition } = command
+      return [kind, key, value, ttlMs, encodeLimit(keyLimit), condition]
+    }
+    case 'add':
+      return [kind, key, command.amount, command.ttlMs, encodeLimit(command.keyLimit)]
+    case 'touch':
+      return [kind, key, command.ttlMs]
+    case 'delete':
+      return [kind, key, command.condition]
+    case 'clear':
+      return [kind, key]
+    case 'take':
+      return [kind, key, command.count, command.limit, command.intervalMs]
+    case 'refund':
+      return [kind, key, command.count]
+    default:
+      return unreachable(kind)
+  }
+}
+
+/** Checks no field's type, because all releases must apply the same stored commands. */
+function commandOf(item: Tuple | Run, key: string, value: never): Command {
+  const kind = item[0]
+  const first = item[3] as number
+  const second = item[4] as number
+  switch (kind) {
+    case 'set':
+    case 'replace': {
+      const condition = item[5] as Condition
+      return { kind, key, value, ttlMs: first, keyLimit: decodeLimit(second), condition }
+    }
+    case 'add':
+      return { kind, key, amount: value, ttlMs: first, keyLimit: decodeLimit(second) }
+    case 'touch':
+      return { kind, key, ttlMs: value }
+    case 'delete':
+      return { kind, key, condition: value }
+    case 'clear':
+      return { kind, key: '' }
+    case 'take':
+      return { kind, key, count: value, limit: first, intervalMs: second }
+    case 'refund':
+      return { kind, key, count: value }
+    default:
+      throw new TypeError(`no command is named ${JSON.stringify(kind)}`)
+  }
+}
+
+/**
+ * One stored number holds both fields: it is negative for `evicts`. No limit is stored as 0, or
+ * with `evicts` as the largest limit, because 0 has no sign in JSON.
+ */
+function encodeLimit({ maxKeys, evicts }: KeyLimit): number {
+  if (evicts) return -Math.min(maxKeys, Number.MAX_SAFE_INTEGER)
+  return maxKeys === Infinity ? 0 : maxKeys
+}
+
+function decodeLimit(stored: number): KeyLimit {
+  return stored === 0 ? NO_LIMIT : { maxKeys: Math.abs(stored), evicts: stored < 0 }
+}
+
+/** True if the commands have the same kind (field 0) and the same options (fields 3 to 5). */
+function areAlike(left: Tuple, right: Tuple): boolean {
+  return (
+    left[0] === right[0] && left[3] === right[3] && left[4] === right[4] && left[5] === right[5]
+  )
+}
+
+function runOf(commands: readonly Tuple[]): Run {
+  const [kind, , , ...options] = commands[0]!
+  return [kind, commands.map((each) => each[1]), commands.map((each) => each[2]), ...options]
+}

@@ -1,0 +1,81 @@
+/**
+ * The read path of a store or rate limiter. Reads use the local copy (key-copy.ts), so this file
+ * only decides how long a read waits until that copy is new enough.
+ */
+import { handled } from '../../app/api/deferred.js'
+import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
+import { rejectCall } from '../common/call-lifecycle.js'
+import { BatchedCall, SharedRequest } from '../common/timeouts.js'
+import type { CallLimits } from '../common/timeouts.js'
+import { Read } from './key-calls.js'
+import type { KeyCopy } from './key-copy.js'
+import type { KeyWrites } from './key-writes.js'
+import { syncAhead } from './key-znodes.js'
+import type { KeySet } from './key-znodes.js'
+
+export class KeyReads {
+  readonly #keySet: KeySet
+  readonly #copy: KeyCopy
+  readonly #writes: KeyWrites
+
+  constructor(keySet: KeySet, copy: KeyCopy, writes: KeyWrites) {
+    this.#keySet = keySet
+    this.#copy = copy
+    this.#writes = writes
+  }
+
+  /** Resolves with `result()` after the session's earlier calls and a sync. */
+  inOrder<T>(result: () => T, limits: CallLimits = {}): Promise<T> {
+    return this.#start(result, limits, this.#enqueue)
+  }
+
+  /** Answers reads that have reached the front of the queue of writes. Never rejects. */
+  answerInOrder(reads: readonly Read[], sending: Promise<void> | undefined): Promise<void> {
+    return this.#answer(reads, (signal) => syncAhead(this.#keySet, signal), sending)
+  }
+
+  #start<T>(result: () => T, limits: CallLimits, wait: (read: Read) => void): Promise<T> {
+    const copy = this.#copy
+    if (limits.signal?.aborted === true) return handled(Promise.reject(limits.signal.reason))
+    if (copy.failure !== undefined) return handled(Promise.reject(copy.failure))
+    const answer = new BatchedCall<unknown>(
+      this.#keySet,
+      limits,
+      this.#writes.onDrop,
+      copy.loadLocally(),
+    )
+    wait(new Read(result, answer))
+    return answer.promise as Promise<T>
+  }
+
+  readonly #enqueue = (read: Read): void => this.#writes.enqueue(read)
+
+  /** Settles the reads after one shared sync. Never rejects. */
+  async #answer(
+    reads: readonly Read[],
+    sync: (signal: AbortSignal | undefined) => Promise<void>,
+    sending?: Promise<void>,
+  ): Promise<void> {
+    const { session, source } = this.#keySet
+    const copy = this.#copy
+    const answers = reads.map(({ answer }) => answer)
+    const request = new SharedRequest(answers, false)
+    try {
+      const syncing = request.send(sync)
+      // The batch may need a retry, so the sync alone does not prove that the batch was written.
+      await (sending === undefined ? syncing : Promise.all([sending, syncing]))
+      copy.checkAccess()
+      const loading = copy.catchUp()
+      if (loading !== undefined) await loading
+      if (!source.isExact || !copy.isLoaded) session.scope.checkOpen()
+      // The next write then need not wait for the ACL.
+      if (!source.isPrepared)
+        await source.prepare()?.catch(ignoring('fetch the ACL of a store', 'NO_AUTH', INTERRUPTED))
+      if (copy.failure !== undefined) throw copy.failure
+      for (const read of reads) read.settle()
+    } catch (error) {
+      if (request.isAbandoned) return
+      for (const answer of answers) rejectCall(answer, session, undefined, error)
+    }
+  }
+}

@@ -1,0 +1,48 @@
+/** The `KeySource` of a replica. Its tree is always consistent, so there is nothing to wait for. */
+import { OPEN_ACL } from '../../core/protocol/acl.js'
+import type { Acl } from '../../core/protocol/acl.js'
+import type { KeySource } from './key-source.js'
+import type { KeySetRef, StoredId } from './key-znodes.js'
+
+export class ReplicaSource implements KeySource {
+  readonly isRemote = false
+  readonly isExact = true
+  readonly isOutrun = false
+  readonly isPrepared = true
+  readonly isExhausted = false
+  readonly #scope: KeySetRef['session']['scope']
+  readonly #path: string
+
+  constructor({ session, path }: KeySetRef) {
+    this.#scope = session.scope
+    this.#path = path
+  }
+
+  get stat(): KeySource['stat'] {
+    return this.#scope.peek(this.#path)
+  }
+
+  get nextPosition(): number {
+    return this.#scope.peek(this.#path)?.created ?? Infinity
+  }
+
+  childAcl(): readonly Acl[] | undefined {
+    const acl = this.#scope.peek(this.#path)?.acl
+    return acl === OPEN_ACL ? undefined : acl
+  }
+
+  hasSession(id: StoredId): boolean {
+    return typeof id === 'number' && this.#scope.state.hasSession(id)
+  }
+
+  markExhausted(): boolean {
+    return false
+  }
+
+  seekExact(): void {}
+  whenExact(): undefined {}
+  create(): undefined {}
+  prepare(): undefined {}
+  checkPosition(): void {}
+  release(): void {}
+}

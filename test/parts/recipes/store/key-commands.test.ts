@@ -1,0 +1,33 @@
+// The stored format of commands.
+import test from 'ava'
+import { decodeCommands, encodeCommands } from '../../../../lib/recipes/store/key-commands.js'
+import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
+import { namesIn, scene } from '../support.js'
+
+test('each command is stored as in earlier releases', async (t) => {
+  const [zk] = (await scene(t)).sessions
+  const store = new Store(zk, '/s')
+  const limiter = new RateLimiter(zk, '/l', { limit: 5, interval: 900 })
+  await Promise.all([
+    store.set('a', 1),
+    store.set('b', 2),
+    new Store(zk, '/s', { maxKeys: 7 }).set('c', true, { ttl: 50, ifAbsent: true }),
+    new Store(zk, '/s', { maxKeys: 7, evict: true }).add('d', 3, { ttl: 60 }),
+    new Store(zk, '/s', { evict: true }).add('e'),
+    store.touch('a', { ttl: 70 }),
+    store.delete('a', { ifVersion: 'v' }),
+    store.clear(),
+    store.clear(),
+    store.update('f', () => 4),
+  ])
+  await Promise.all([limiter.consume('a', 2), limiter.refund('a'), limiter.reset('a')])
+  const expected = {
+    '/s': '[["set",["a","b"],[1,2],0,0,0],["set","c","true",50,7,null],["add","d",3,60,-7],["add","e",1,0,-9007199254740991],["touch","a",70],["delete","a","v"],["clear",["",""],[null,null]],["replace","f",4,0,0,null]]',
+    '/l': '[["take","a",2,5,900],["refund","a",1],["delete","a",0]]',
+  }
+  for (const [path, text] of Object.entries(expected)) {
+    const { data } = zk.getDataSync(`${path}/${namesIn(zk, path)[0]}`)
+    t.is(data.toString().split('"commands":')[1], `${text}}`)
+    t.is(JSON.stringify(encodeCommands(decodeCommands(JSON.parse(text) as never))), text)
+  }
+})
