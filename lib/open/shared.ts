@@ -157,7 +157,9 @@ export class Shared<S extends Coordinator = Coordinator> {
    *
    * @param name Any string of up to 1,024 characters. The store needs no creation.
    * @param options By default, keys never expire, values are not checked, and a full store refuses
-   *   new keys.
+   *   new keys. Different options give a new object for the same keys, and a call without options
+   *   gets the name's latest ones. So keep both objects if you use one name with two values of
+   *   `consistency`.
    * @throws TypeError (`BAD_ARGUMENTS`) if the name or an option is invalid.
    * @example
    * ```ts

@@ -79,6 +79,7 @@ export type { Consumption } from './store/key-points.js'
 export { Store } from './store/store.js'
 export type {
   StoreChange,
+  StoreConsistency,
   StoreDeleteOptions,
   StoreEntry,
   StoreEvents,

@@ -30,7 +30,9 @@ export class Write {
   readonly answer: BatchedCall<unknown>
   readonly evicts: boolean
   readonly isOfCache: boolean
-  readonly group: WriteGroup | undefined
+  /** The write's number in `ReadOrder`, and its entry in `PendingKeys`. */
+  serial = 0
+  group: WriteGroup | undefined
   readonly #convert: Convert<unknown>
 
   constructor(
@@ -38,13 +40,11 @@ export class Write {
     convert: Convert<unknown>,
     answer: BatchedCall<unknown>,
     options: CallOptions,
-    group: WriteGroup | undefined,
   ) {
     this.command = command
     this.answer = answer
     this.evicts = 'keyLimit' in command ? command.keyLimit.evicts : options.evicts === true
     this.isOfCache = options.isOfCache === true
-    this.group = group
     this.#convert = convert
   }
 

@@ -4,6 +4,8 @@
  */
 import { handled } from '../../app/api/deferred.js'
 import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
+import { microtask } from '../../app/api/microtask.js'
+import { abortable } from '../common/requests.js'
 import { rejectCall } from '../common/call-lifecycle.js'
 import { BatchedCall, SharedRequest } from '../common/timeouts.js'
 import type { CallLimits } from '../common/timeouts.js'
@@ -17,6 +19,13 @@ export class KeyReads {
   readonly #keySet: KeySet
   readonly #copy: KeyCopy
   readonly #writes: KeyWrites
+  /** The linearizable reads that share the next sync. */
+  #collected: Read[] = []
+  /**
+   * The number of reads that wait outside the queue of writes. A drain waits for them as one job.
+   */
+  #waiting = 0
+  #endJob: (() => void) | undefined
 
   constructor(keySet: KeySet, copy: KeyCopy, writes: KeyWrites) {
     this.#keySet = keySet
@@ -24,9 +33,46 @@ export class KeyReads {
     this.#writes = writes
   }
 
+  get isBusy(): boolean {
+    return this.#waiting > 0
+  }
+
+  /** True if the keys can be read without a message, at once or after `loadLocally`. */
+  get hasKeys(): boolean {
+    return this.#copy.isLoaded && this.#keySet.session.scope.isReadable
+  }
+
   /** Resolves with `result()` after the session's earlier calls and a sync. */
   inOrder<T>(result: () => T, limits: CallLimits = {}): Promise<T> {
     return this.#start(result, limits, this.#enqueue)
+  }
+
+  /**
+   * Resolves with `result()` after the session's earlier writes of the key, and a sync that
+   * overtakes its other requests.
+   *
+   * @param key `undefined` for all keys.
+   */
+  linearizable<T>(key: string | undefined, result: () => T, limits: CallLimits): Promise<T> {
+    const { pending } = this.#writes
+    // During an outage, the queue of writes removes the reads that have timed out.
+    const isOutage = this.#collected.length === 0 && this.#keySet.session.state !== 'connected'
+    if ((key === undefined && !pending.isEmpty) || isOutage) return this.inOrder(result, limits)
+    return this.#start(result, limits, (read) => {
+      this.#countWaiting(1)
+      const writing = key === undefined ? undefined : pending.whenWritten(key)
+      if (writing === undefined) this.#collect(read)
+      else void writing.then(() => this.#collect(read))
+    })
+  }
+
+  /** Resolves with `result()` when the keys are in memory. */
+  loaded<T>(result: () => T, limits: CallLimits): Promise<T> {
+    if (!this.hasKeys) return this.inOrder(result, limits)
+    return this.#start(result, limits, (read) => {
+      this.#countWaiting(1)
+      void this.#answer([read], () => Promise.resolve()).then(() => this.#countWaiting(-1))
+    })
   }
 
   /** Answers reads that have reached the front of the queue of writes. Never rejects. */
@@ -49,6 +95,35 @@ export class KeyReads {
   }
 
   readonly #enqueue = (read: Read): void => this.#writes.enqueue(read)
+
+  #countWaiting(change: number): void {
+    const { session, path } = this.#keySet
+    if (this.#waiting === 0)
+      this.#endJob = session.jobs.begin({ name: `a read of ${path}`, isPipeline: true })
+    this.#waiting += change
+    if (this.#waiting === 0) this.#endJob?.()
+  }
+
+  #collect(read: Read): void {
+    if (this.#collected.push(read) > 1) return
+    const { session, source } = this.#keySet
+    const answer = (): void => void this.#answerCollected()
+    // A replica itself combines the syncs of a tick.
+    if (source.isRemote) session.clock.afterTurn(answer)
+    else microtask(answer)
+  }
+
+  async #answerCollected(): Promise<void> {
+    const reads = this.#collected
+    this.#collected = []
+    const open = reads.filter(({ answer }) => answer.isOpen)
+    if (open.length > 0)
+      await this.#answer(open, async (signal) => {
+        const isSynced = await abortable(this.#keySet.session.scope.syncUnordered(), signal)
+        if (!isSynced) await syncAhead(this.#keySet, signal)
+      })
+    this.#countWaiting(-reads.length)
+  }
 
   /** Settles the reads after one shared sync. Never rejects. */
   async #answer(

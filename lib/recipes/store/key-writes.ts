@@ -126,7 +126,10 @@ export class KeyWrites {
       this.onDrop,
       this.#copy.loadLocally(),
     )
-    this.enqueue(new Write(command, convert, answer, options, this.pending.add(command)))
+    const write = new Write(command, convert, answer, options)
+    write.serial = this.#copy.readOrder.addWrite()
+    write.group = this.pending.add(command)
+    this.enqueue(write)
     return answer.promise as Promise<T>
   }
 
@@ -397,9 +400,14 @@ export class KeyWrites {
     const ops = opsOf()
     const sentAt = session.clock.wall()
     const replyTo = this.#copy.expect(batchId)
+    // The commands that `#commandsOf` has put in front belong to the first call.
+    const added = commands.length - calls.length
+    const serials = commands.map((_, index) => calls[Math.max(index - added, 0)]!.serial)
+    this.#copy.readOrder.addBatch(batchId, serials)
     const request = new SharedRequest(calls.map(({ answer }) => answer))
     const [created] = await this.#commit(ops, opsOf, request).catch((error: unknown) => {
       replyTo(undefined)
+      if (codeOf(error) !== 'OUTCOME_UNKNOWN') this.#copy.readOrder.removeBatch(batchId)
       throw error
     })
     if (created?.kind !== 'create') throw new TypeError('the first result must be a create')

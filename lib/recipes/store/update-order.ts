@@ -12,13 +12,15 @@ import { onAbort } from '../../app/api/abort.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { handledElsewhere } from '../../app/api/ignored-errors.js'
 
-/** Stands for the key of a `clear`. */
+/** Stands for the key of a `clear`, or of a read of all keys. */
 export const ALL_KEYS: unique symbol = Symbol('all keys')
 
 /** `undefined` stands for a call without a key, such as `ready`. */
 type Key = string | typeof ALL_KEYS | undefined
 
 interface Waiting {
+  readonly key: Key
+  readonly isRead: boolean
   readonly isBlocked: () => boolean
   readonly start: () => void
 }
@@ -54,12 +56,29 @@ export class UpdateOrder {
     return this.#waiting.size > 0 || this.#isUpdating(key)
   }
 
+  /** True if an update of the key is running, or a call for the key is waiting. */
+  hasCallsOf(key: Key): boolean {
+    if (key === ALL_KEYS) return this.mustWait(key)
+    return this.#isUpdating(key) || this.#waitingKeys.has(key) || this.#waitingKeys.has(ALL_KEYS)
+  }
+
+  /** Queues a read. Later updates of its key wait behind it. */
+  read<T>(
+    key: Key,
+    awaitsUpdates: boolean,
+    signal: AbortSignal | undefined,
+    run: () => Promise<T>,
+  ): Promise<T> {
+    return this.wait(key, signal, run, () => awaitsUpdates && this.#isUpdating(key), true)
+  }
+
   /** Queues a call for which `mustWait` is true, and runs it when it is no longer blocked. */
   wait<T>(
     key: Key,
     signal: AbortSignal | undefined,
     run: () => Promise<T>,
     isBlocked = (): boolean => this.#isUpdating(key),
+    isRead = false,
   ): Promise<T> {
     if (signal?.aborted === true) return run()
     const result = new Deferred<T>()
@@ -74,7 +93,7 @@ export class UpdateOrder {
     }
     // With an aborted signal, `run` only rejects.
     const stopListening = signal && onAbort(signal, start)
-    const waiting = { isBlocked, start }
+    const waiting: Waiting = { key, isRead, isBlocked, start }
     this.#waiting.add(waiting)
     count(this.#waitingKeys, key, 1)
     this.#session.scope.held.hold(this.#startAll)
@@ -128,7 +147,18 @@ export class UpdateOrder {
   }
 
   readonly #startAll = (): void => {
-    for (const { start } of this.#waiting) start()
+    // A request may overtake a read. So a read keeps waiting, unless a write of its key follows it.
+    const calls = [...this.#waiting]
+    const lastWrites = new Map<Key, number>()
+    for (const [at, { key, isRead }] of calls.entries()) if (!isRead) lastWrites.set(key, at)
+    const lastWrite = calls.findLastIndex(({ isRead }) => !isRead)
+    for (const [at, call] of calls.entries()) {
+      const last =
+        call.key === ALL_KEYS
+          ? lastWrite
+          : Math.max(lastWrites.get(call.key) ?? -1, lastWrites.get(ALL_KEYS) ?? -1)
+      if (this.#waiting.has(call) && (at <= last || !call.isBlocked())) call.start()
+    }
     // The writes that were just started are now waiting to be batched, so flush them too.
     this.#session.scope.held.submitAll()
   }

@@ -49,7 +49,7 @@ import { SESSION_EVENTS } from './session-events.js'
 import type { EventsOf, SessionState } from './session-events.js'
 import { abort, Submission } from '../requests/submission.js'
 import type { Requester } from '../requests/submission.js'
-import type { SessionEnd, SessionHost, ViewSession } from './session-host.js'
+import type { OnSynced, SessionEnd, SessionHost, ViewSession } from './session-host.js'
 
 const log = new Log('session')
 
@@ -96,6 +96,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   syncRefusal: Refusal | undefined
   readonly #host: SessionHost
   readonly #hooks: ResumeHooks | undefined
+  readonly #unorderedSyncs = new Set<OnSynced>()
   #queue: RequestQueue
   #id: SessionId = 0
   /**
@@ -343,6 +344,20 @@ export class SessionCore implements ViewSession, WatchOwner {
     return settled(evaluate, trace)
   }
 
+  /** See `Namespace.syncUnordered`. */
+  syncUnordered(): Promise<boolean> {
+    return new Promise((resolve) => {
+      const isUsable = this.#refusal === undefined && this.#isConnected
+      if (!isUsable || this.#host.syncUnordered === undefined) return resolve(false)
+      const end: OnSynced = (isSynced) => {
+        this.#unorderedSyncs.delete(end)
+        resolve(isSynced)
+      }
+      this.#unorderedSyncs.add(end)
+      this.#host.syncUnordered(end)
+    })
+  }
+
   /** True if `read` would call `evaluate` at once, with no refusal, waiting or tracing. */
   get readsAtOnce(): boolean {
     return (
@@ -421,6 +436,7 @@ export class SessionCore implements ViewSession, WatchOwner {
       entry.request.fail(pendingError)
       for (const read of entry.reads) read.fail(refusalError(this.#refusal))
     }
+    for (const end of this.#unorderedSyncs) end(false)
     if (this.#closeTimer !== undefined) this.#host.clock.clearTimer(this.#closeTimer)
     this.#host.forget(this)
     this.watches.end(error)

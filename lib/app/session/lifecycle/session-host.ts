@@ -98,6 +98,9 @@ export interface ViewSession {
   close(timeoutMs: number): Promise<void>
 }
 
+/** Gets false if the sync was not made, so that it needs a request of the session. */
+export type OnSynced = (isSynced: boolean) => void
+
 /** The parts of a View that its sessions use. */
 export interface SessionHost {
   /** The `origin.context` of its sessions. */
@@ -139,6 +142,8 @@ export interface SessionHost {
   request(core: ViewSession, caller: Caller): void
   /** Sends the session's requests in a microtask. */
   flushLater(core: ViewSession): void
+  /** Syncs without waiting for any session's requests. A client's connection cannot do that. */
+  syncUnordered?(end: OnSynced): void
   /** The session has ended: removes it from the View. */
   forget(core: ViewSession): void
 }

@@ -1,0 +1,130 @@
+/**
+ * Keeps a read from seeing the writes that its session has called after it (promise P2).
+ *
+ * Those writes do not wait for the read. Instead, the read's rows are copied right before the table
+ * applies the first of them. That state is new enough, because the write was committed after the
+ * read's call. Any later write counts, because a write of another key can evict the read's key.
+ */
+import { Row } from './key-table.js'
+import type { KeyTable } from './key-table.js'
+
+/** Copies of rows, and the time by which to judge their expiry. */
+export interface SavedRows {
+  readonly rows: ReadonlyMap<string, Row>
+  readonly now: number
+}
+
+/** A read that has not been evaluated yet. */
+export class PendingRead {
+  /** `undefined` for a read of all keys. */
+  readonly key: string | undefined
+  /** If this is set, the read must use it instead of the table. */
+  saved: SavedRows | undefined
+  /** The serial number of the last write before this read. */
+  lastWrite: number = Infinity
+  /** The neighbours in a circular list. A read outside the list points to itself. */
+  previous: PendingRead = this
+  next: PendingRead = this
+
+  constructor(key: string | undefined) {
+    this.key = key
+  }
+
+  /** Call this when the read is evaluated or has failed. Idempotent. */
+  end(): void {
+    this.previous.next = this.next
+    this.next.previous = this.previous
+    this.previous = this
+    this.next = this
+  }
+}
+
+export class ReadOrder {
+  /**
+   * The sentinel of the list of reads without saved rows, which are in the order of their calls.
+   */
+  readonly #list = new PendingRead(undefined)
+  /** For each batch that a read precedes: the serial number of each command. */
+  readonly #batches = new Map<string | number, readonly number[]>()
+  #lastWrite = 0
+
+  /** Returns the serial number for a new write. */
+  addWrite(): number {
+    return (this.#lastWrite += 1)
+  }
+
+  addRead(read: PendingRead): void {
+    read.lastWrite = this.#lastWrite
+    read.previous = this.#list.previous
+    read.next = this.#list
+    read.previous.next = read
+    this.#list.previous = read
+  }
+
+  /**
+   * Announces a batch of this session. It is remembered while a read precedes it, because it can
+   * still be applied after its calls have timed out.
+   */
+  addBatch(batchId: string, serials: readonly number[]): void {
+    this.#batches.set(batchId, serials)
+    for (const [id, each] of this.#batches) {
+      if (this.#list.next.lastWrite < (each.at(-1) ?? 0)) return
+      this.#batches.delete(id)
+    }
+  }
+
+  /** Forgets a batch that will never be applied. */
+  removeBatch(batchId: string): void {
+    this.#batches.delete(batchId)
+  }
+
+  /** Returns the function to call before each command of a batch, if that batch needs one. */
+  beforeCommandsOf(
+    batchId: string | number,
+    copy: { readonly table: KeyTable; now(): number },
+  ): ((index: number) => void) | undefined {
+    const serials = this.#batches.get(batchId)
+    if (serials === undefined) return undefined
+    const list = this.#list
+    return (index) => {
+      if (list.next.lastWrite >= serials[index]!) return
+      const { rows } = copy.table
+      const saved = { rows: new Map<string, Row>(), now: copy.now() }
+      let all: SavedRows | undefined
+      for (let read = list.next; read.lastWrite < serials[index]!; read = list.next) {
+        if (read.key === undefined) {
+          all ??= { ...saved, rows: new Map(Array.from(rows, ([key, row]) => [key, copyOf(row)])) }
+          read.saved = all
+        } else {
+          const row = rows.get(read.key)
+          if (row !== undefined) saved.rows.set(row.key, copyOf(row))
+          read.saved = saved
+        }
+        read.end()
+      }
+    }
+  }
+}
+
+/**
+ * Returns a saved row, or the table's own if that is equal, because it caches the decoded value.
+ */
+export function savedRowOf(saved: SavedRows, table: KeyTable, key: string): Row | undefined {
+  const copy = saved.rows.get(key)
+  const row = table.rows.get(key)
+  if (copy === undefined || row === undefined) return copy
+  const isEqual =
+    row.version === copy.version && row.value === copy.value && row.expiresAt === copy.expiresAt
+  return isEqual ? row : copy
+}
+
+function copyOf({ key, value, version, expiresAt, decoded }: Row): Row {
+  const copy = new Row(
+    key,
+    typeof value === 'object' ? structuredClone(value) : value,
+    version,
+    expiresAt,
+  )
+  copy.decoded = decoded
+  return copy
+}

@@ -1,0 +1,125 @@
+// What the reads of a store see and wait for, with each value of the option `consistency`.
+import test from 'ava'
+import { open } from '../../../lib/index.js'
+import { ensemble } from '../../../lib/testing/index.js'
+import { inBoth, services } from './support.js'
+
+const LINEARIZABLE = { consistency: 'linearizable' } as const
+const LOCAL = { consistency: 'local' } as const
+
+for (const consistency of [undefined, 'linearizable', 'local'] as const) {
+  const name = consistency ?? 'default'
+
+  inBoth(test, `a ${name} read sees no write that is called after it`, async (t, { one }) => {
+    const store = one.store<number>('s', { consistency, maxKeys: 1, evict: true })
+    const writes = [
+      () => store.set('a', 2),
+      () => store.delete('a'),
+      () => store.clear(),
+      () => store.set('evicts', 2),
+      () => store.update('a', () => 2),
+    ]
+    for (const write of writes) {
+      for (const isFlushed of [false, true]) {
+        await store.set('a', 1)
+        const calls = [store.get('a'), store.entries(), write()]
+        if (isFlushed) await one.zk.sync()
+        t.deepEqual((await Promise.all(calls)).slice(0, 2), [1, [['a', 1]]])
+      }
+    }
+  })
+
+  inBoth(test, `an update's function can make a ${name} read of its key`, async (t, both) => {
+    const stores = [both.one, both.two].map((each) => each.store<number>('s', { consistency }))
+    const sums = await Promise.all(
+      stores.map((store) => store.update('a', (sum = 0) => store.get('a').then(() => sum + 1))),
+    )
+    t.is(Math.max(...sums), 2)
+  })
+
+  inBoth(test, `a ${name} read obeys its signal, and ends with its session`, async (t, { one }) => {
+    const store = one.store('s', { consistency })
+    await store.set('a', 1)
+    await t.throwsAsync(store.get('a', { signal: AbortSignal.abort(new Error('no')) }), {
+      message: 'no',
+    })
+    await t.throwsAsync(store.get('a', { timeout: -1 }), { code: 'BAD_ARGUMENTS' })
+    const reading = store.get('a')
+    await one.zk.drain()
+    t.is(await reading, 1)
+    void store.get('a')
+    await t.throwsAsync(store.get('a'), { code: 'SESSION_CLOSED' })
+  })
+}
+
+inBoth(test, 'a linearizable read sees the earlier calls of its key', async (t, { one, two }) => {
+  const store = one.store<number>('s', LINEARIZABLE)
+  await two.store('s').set('a', 1)
+  const reads = [store.get('a')]
+  for (const write of [() => store.add('a'), () => store.clear(), () => store.add('a', 3)]) {
+    void write()
+    reads.push(store.get('a'))
+  }
+  void store.update('a', () => 4)
+  reads.push(store.get('a'))
+  t.deepEqual(await Promise.all(reads), [1, 2, undefined, 3, 4])
+  const [, value] = await Promise.all([store.update('a', () => 5), store.get('a'), one.zk.sync()])
+  t.is(value, 5)
+})
+
+inBoth(test, 'a linearizable read overtakes the writes of other keys', async (t, { one }) => {
+  const store = one.store('s', LINEARIZABLE)
+  await store.set('a', 1)
+  const writing = Promise.all(Array.from({ length: 6 }, () => store.set('b', 'x'.repeat(200_000))))
+  t.is(await Promise.race([writing, store.get('a')]), 1)
+  await writing
+})
+
+inBoth(test, 'a loop of local reads lets a write arrive', async (t, { one, two }) => {
+  const store = one.store('s', LOCAL)
+  await store.get('a')
+  void two.store('s').set('a', 1)
+  let reads = 0
+  while (reads < 100_000 && !(await store.has('a'))) reads += 1
+  t.true(reads < 100_000)
+})
+
+inBoth(test, 'only local reads are answered during an outage', async (t, { world, one }) => {
+  const [local, linearizable] = [one.store('s', LOCAL), one.store('s', LINEARIZABLE)]
+  await local.set('a', 1)
+  await world.partition([1], [2], [3])
+  await t.throwsAsync(linearizable.get('a'), { any: true, name: 'TimeoutError' })
+  await world.advance(40_000)
+  t.is(await local.get('a'), 1)
+  const waiting = linearizable.get('a', { timeout: Infinity })
+  await world.heal()
+  t.is(await waiting, 1)
+})
+
+test('a linearizable read without an answer ends when its session is closed', async (t) => {
+  const { world, one } = await services(t, 'replicas')
+  await world.partition([1], [2], [3])
+  const reading = one.store('s', LINEARIZABLE).get('a', { timeout: Infinity })
+  await world.advance(10)
+  await one.zk.close()
+  await t.throwsAsync(reading, { code: 'SESSION_CLOSED' })
+})
+
+test('a clock that steps back brings no expired key back to local reads', async (t) => {
+  await using world = await ensemble({ seed: 1 })
+  const session = await world.join(1, { resume: true })
+  const store = (await open({ session })).store('s', LOCAL)
+  await store.set('a', 1, { ttl: 100 })
+  await world.advance(200)
+  t.false(await store.has('a'))
+  const wall = session.clock.wall.bind(session.clock)
+  session.clock.wall = () => wall() - 60_000
+  t.false(await store.has('a'))
+  await store.set('a', 2, { ttl: 100 })
+  t.is(await store.get('a'), 2)
+})
+
+test('an unknown consistency is refused', async (t) => {
+  const { one } = await services(t, 'replicas')
+  t.throws(() => one.store('s', { consistency: 'strong' as never }), { code: 'BAD_ARGUMENTS' })
+})
