@@ -39,9 +39,11 @@ test('the timer of a call fires on time, unless it was cancelled', (t) => {
 
 test('a blocked thread does not restart the timer of a call', (t) => {
   const clock = new MachineClock()
-  setCallTimer({ clock, context: new Context() }, 1000, () => t.pass())
+  let hasFired = false
+  setCallTimer({ clock, context: new Context() }, 1000, () => (hasFired = true))
   clock.block(2000)
   clock.advance(0)
+  t.true(hasFired)
 })
 
 test("a finished call neither keeps the process running nor lends its context to another's timer", async (t) => {
