@@ -82,9 +82,7 @@ export class SharedLimit {
    * are for a request of one point.
    */
   peek(key: string, options?: TimeoutOptions): Promise<Consumption> {
-    return this.#call(options, async (effective) =>
-      (await this.#limiter.ready(effective)).peek(key),
-    )
+    return this.#call(options, (effective) => this.#limiter.read(key, effective))
   }
 
   /**

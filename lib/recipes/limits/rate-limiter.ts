@@ -25,6 +25,8 @@ import { EXTENSION, checkTimeoutOptions, withTimeout } from '../common/timeouts.
 import { checkPoints } from '../store/key-points.js'
 import type { Consumption } from '../store/key-points.js'
 import type { Command } from '../store/key-commands.js'
+import { pointsIn } from '../store/key-table.js'
+import { PendingRead } from '../store/read-order.js'
 import type { ReaderCount } from '../store/shared-keys.js'
 import { perPath } from '../common/per-path.js'
 import { PermitQueue } from './permit-queue.js'
@@ -224,9 +226,23 @@ export class RateLimiter {
    * whether one more point would fit. On a client, await `ready()` first.
    */
   peek(key: string): Consumption {
-    checkKey(key)
-    const { allowed, retryAfter } = this.#judge(key, 1)
-    return { ...this.#judge(key, 0), allowed, retryAfter }
+    return this.#peek(key)
+  }
+
+  /**
+   * Like `peek` after `ready`, but sees no write that this session has called later.
+   *
+   * @internal
+   */
+  async read(key: string, options?: TimeoutOptions): Promise<Consumption> {
+    const read = new PendingRead(key)
+    this.#keys().copy.readOrder.addRead(read)
+    try {
+      await this.ready(options)
+      return this.#peek(key, read)
+    } finally {
+      read.end()
+    }
   }
 
   /**
@@ -254,16 +270,19 @@ export class RateLimiter {
     })
   }
 
-  #judge(key: string, points: number): Consumption {
+  #peek(key: string, read?: PendingRead): Consumption {
+    checkKey(key)
+    const { allowed, retryAfter } = this.#judge(key, 1, read)
+    return { ...this.#judge(key, 0, read), allowed, retryAfter }
+  }
+
+  #judge(key: string, points: number, read?: PendingRead): Consumption {
     const { copy } = this.#keys()
     const { limit, intervalMs } = this.#rate
-    return checkPoints(
-      readKeys(copy, this.#evicts).pointsOf(key),
-      copy.now(),
-      points,
-      limit,
-      intervalMs,
-    )
+    const table = readKeys(copy, this.#evicts)
+    const saved = read?.saved
+    const taken = saved === undefined ? table.pointsOf(key) : pointsIn(saved.rows.get(key))
+    return checkPoints(taken, saved?.now ?? copy.now(), points, limit, intervalMs)
   }
 
   #keys(): SharedKeys {
