@@ -7,7 +7,8 @@ import { codeOf, isError, reasonOf } from '../core/base/kind.js'
 import { TTL_MS_MAX } from '../core/protocol/retention.js'
 import { EXTENSION } from '../recipes/common/timeouts.js'
 import type { CallLimits } from '../recipes/common/timeouts.js'
-import { Store } from '../recipes/store/store.js'
+import { Store, checkConsistency } from '../recipes/store/store.js'
+import type { StoreConsistency } from '../recipes/store/store.js'
 import { checkDuration, checkInteger } from '../app/api/arguments.js'
 import { attempt, handled } from '../app/api/deferred.js'
 import type { Coordinator } from '../app/session/coordinator.js'
@@ -34,9 +35,26 @@ export interface BackendOptions {
   readonly timeout?: number | undefined
 }
 
+/** The option of the adapters that have reads. */
+export interface ConsistencyOptions {
+  /**
+   * Makes reads faster by letting them wait for less: see {@link StoreConsistency}. Choose
+   * `'linearizable'` for logins, and `'local'` for a cache. With `'local'`, a read can miss another
+   * process's write, such as a logout, for as long as this process is cut off. Writes, and the
+   * counting of a rate limiter's hits, are the same with each value.
+   *
+   * @default A read sees all resolved writes, and waits for this process's pending writes of all
+   *   keys.
+   */
+  readonly consistency?: StoreConsistency | undefined
+}
+
 export interface Opened<T> {
   readonly session: Coordinator
+  /** Its `ready` always syncs, as a write needs that depends on a read. */
   readonly store: Store<T>
+  /** The same keys, with the option `consistency`. */
+  readonly reader: Store<T>
   /** Throws during a long outage, if the adapter was given the result of `open`. */
   readonly checkEnsemble: () => void
   /** Lets `open` learn of an outage from a call that times out. */
@@ -68,10 +86,11 @@ export class Backend<T> {
   constructor(
     source: SessionSource,
     pathOrName: string,
-    { maxKeys, timeout: timeoutMs }: BackendOptions = {},
+    { maxKeys, timeout: timeoutMs, consistency }: BackendOptions & ConsistencyOptions = {},
     evict: boolean | 'inServices' = false,
   ) {
     checkTarget(source, pathOrName)
+    checkConsistency(consistency)
     if (timeoutMs !== undefined) checkDuration('timeout', timeoutMs, 1, TIMER_MS_MAX)
     if (maxKeys !== undefined) checkInteger('maxKeys', maxKeys, Number.MAX_SAFE_INTEGER)
     const open = (settled: Source): Opened<T> => {
@@ -81,10 +100,15 @@ export class Backend<T> {
       const extension =
         timeoutMs === undefined ? (service as Extending | undefined)?.extension : undefined
       const limits: CallLimits = { timeout, [EXTENSION]: extension }
-      const store = new Store<T>(session, path, { maxKeys, evict: evicts, ...limits })
+      const options = { maxKeys, evict: evicts, ...limits }
+      const store = new Store<T>(session, path, options)
       return {
         session,
         store,
+        reader:
+          consistency === undefined
+            ? store
+            : new Store<T>(session, path, { consistency, ...options }),
         checkEnsemble: () => service?.checkEnsemble(path, timeout),
         watch: (result) => service?.watch(timeout, Promise.resolve(result)) ?? result,
       }
@@ -116,6 +140,14 @@ export class Backend<T> {
   /** Like `run`, but `work` sees all that any process has written before this call. */
   runFresh<R>(work: (opened: Opened<T>) => R | Promise<R>): Promise<R> {
     return this.run((opened) => opened.store.ready().then(() => work(opened)))
+  }
+
+  /** Like `run`, for `Store.read` or `ready` with the option `consistency`. */
+  runRead<R>(work: (reader: Store<T>) => Promise<R>): Promise<R> {
+    return this.run(({ reader, checkEnsemble }) => {
+      if (!reader.readsLocally) checkEnsemble()
+      return work(reader)
+    }, true)
   }
 
   #whenLoaded<R>(opened: Opened<T>, work: (opened: Opened<T>) => R | Promise<R>): Promise<R> {

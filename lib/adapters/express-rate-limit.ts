@@ -3,13 +3,14 @@
  * The entry point of `vivarium/adapters/express-rate-limit`: one count of hits for all processes.
  */
 import { dateOf } from '../recipes/common/date.js'
+import type { ConsistencyOptions } from './backend.js'
 import { Hits } from './hits.js'
 import type { HitsOptions, Window } from './hits.js'
 import { libraryNow } from './peer.js'
 import type { SessionSource } from './target.js'
 
-/** The options of {@link RateLimitStore}: `maxKeys`, `evict` and `timeout`. */
-export type RateLimitStoreOptions = HitsOptions
+/** The options of {@link RateLimitStore}: `maxKeys`, `evict`, `timeout` and `consistency`. */
+export type RateLimitStoreOptions = HitsOptions & ConsistencyOptions
 
 /** The state of one client's current window, as express-rate-limit expects it. */
 export interface ClientHits {

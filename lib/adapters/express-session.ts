@@ -12,7 +12,7 @@ import { dateOf } from '../recipes/common/date.js'
 import { checkDuration, checkOptions } from '../app/api/arguments.js'
 import { attempt } from '../app/api/deferred.js'
 import { Backend, callBack, isLostInOutage, storeTtlOf } from './backend.js'
-import type { BackendOptions } from './backend.js'
+import type { BackendOptions, ConsistencyOptions } from './backend.js'
 import { libraryNow, loadPeer } from './peer.js'
 import type { Foreign } from './peer.js'
 import type { SessionSource } from './target.js'
@@ -21,7 +21,7 @@ import type { SessionSource } from './target.js'
  * The options of {@link SessionStore}. A full store refuses new logins, and never evicts existing
  * ones.
  */
-export interface SessionStoreOptions extends BackendOptions {
+export interface SessionStoreOptions extends BackendOptions, ConsistencyOptions {
   /**
    * The time in ms for which a login is kept after its last request, if its cookie has no `maxAge`
    * or no valid date.
@@ -107,7 +107,7 @@ const PENDING_LOGOUTS_MAX = 10_000
  * import { SessionStore } from 'vivarium/adapters/express-session'
  *
  * const shared = await open()
- * const store = new SessionStore(shared, 'logins')
+ * const store = new SessionStore(shared, 'logins', { consistency: 'linearizable' })
  * express().use(session({ store, secret: 'use your own secret', resave: false, saveUninitialized: false }))
  * await shared.close()
  * ```
@@ -115,6 +115,7 @@ const PENDING_LOGOUTS_MAX = 10_000
 export class SessionStore extends Base {
   readonly #backend: Backend<Login>
   readonly #ttlMs: number
+  readonly #isLocal: boolean
   /** The id of each object that was read from this store, or that a request has saved in it. */
   readonly #storedIds = new WeakMap<Login, string>()
   readonly #saves = new Map<string, Save>()
@@ -132,22 +133,27 @@ export class SessionStore extends Base {
    */
   constructor(session: SessionSource, path: string, options?: SessionStoreOptions) {
     super()
-    checkOptions(options, { maxKeys: true, timeout: true, ttl: true })
+    checkOptions(options, { maxKeys: true, timeout: true, ttl: true, consistency: true })
     this.#ttlMs = options?.ttl ?? DAY_MS
     checkDuration('ttl', this.#ttlMs, 1, TTL_MS_MAX)
+    this.#isLocal = options?.consistency === 'local'
     this.#backend = new Backend(session, path, options)
   }
 
   /**
    * Calls back with a copy of the login, or with `null` if the id is unknown or has expired. It
-   * sees all earlier writes of all processes.
+   * sees all earlier writes of all processes, unless the option `consistency` is `'local'`.
    */
   get(id: string, callback: Callback<Foreign>): void {
-    const reading = this.#backend.runFresh(({ store }) => {
-      const read = (): Login | null => this.#read(store, id)
-      // An earlier save may need a second write.
-      return this.#saves.get(id)?.done?.then(read, read) ?? read()
-    })
+    const read = (store: Store<Login>): Login | null => this.#read(store, id)
+    // An earlier save may need a second write, which `Store.read` would not show.
+    const saving = this.#isLocal ? undefined : this.#saves.get(id)?.done
+    const reading =
+      saving === undefined
+        ? this.#backend.runRead((reader) => reader.read(id, read))
+        : this.#backend.runFresh(({ store }) =>
+            Promise.allSettled([saving]).then(() => read(store)),
+          )
     callBack(reading, callback)
   }
 
@@ -210,16 +216,14 @@ export class SessionStore extends Base {
 
   /** Calls back with an object that has all logins by their ids. */
   all(callback: Callback<Record<string, Foreign>>): void {
-    const reading = this.#backend.runFresh(({ store }) => {
-      const entries = Array.from(store.keys(), (id) => [id, loginOf(store.entry(id))] as const)
-      return Object.fromEntries(entries.filter(([, login]) => login !== null))
-    })
+    const reading = this.#backend.runRead((reader) => reader.read(undefined, allLoginsOf))
     callBack(reading, callback)
   }
 
   /** Calls back with the number of logins that have not expired. */
   length(callback: Callback<number>): void {
-    const counting = this.#backend.runFresh(({ store }) => store.size)
+    // With `Store.read`, a concurrent write would cost a copy of all rows.
+    const counting = this.#backend.runRead(async (reader) => (await reader.ready()).size)
     callBack(counting, callback)
   }
 
@@ -310,6 +314,11 @@ async function replace(store: Store<Login>, id: string, save: Save): Promise<voi
   if (!store.has(id)) await store.ready()
   else if (await tryOnce()) return
   await tryOnce()
+}
+
+function allLoginsOf(store: Store<Login>): Record<string, Foreign> {
+  const entries = Array.from(store.keys(), (id) => [id, loginOf(store.entry(id))] as const)
+  return Object.fromEntries(entries.filter(([, login]) => login !== null))
 }
 
 /** Returns a copy that the request may change. */

@@ -3,12 +3,13 @@
  * The entry point of `vivarium/adapters/fastify-rate-limit`: one count of hits for all processes.
  */
 import { callBack, storeTtlOf } from './backend.js'
+import type { ConsistencyOptions } from './backend.js'
 import { Hits } from './hits.js'
 import type { HitsOptions, Window } from './hits.js'
 import type { SessionSource } from './target.js'
 
-/** The options of {@link createStore}: `maxKeys`, `evict` and `timeout`. */
-export type FastifyStoreOptions = HitsOptions
+/** The options of {@link createStore}: `maxKeys`, `evict`, `timeout` and `consistency`. */
+export type FastifyStoreOptions = HitsOptions & ConsistencyOptions
 
 /** The state of one key's current window, as `@fastify/rate-limit` expects it. */
 export interface Count {

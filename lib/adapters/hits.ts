@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto'
 import type { Store } from '../recipes/store/store.js'
 import { checkBoolean, checkOptions } from '../app/api/arguments.js'
 import { Backend, storeTtlOf } from './backend.js'
-import type { BackendOptions, Opened } from './backend.js'
+import type { BackendOptions, ConsistencyOptions, Opened } from './backend.js'
 import type { SessionSource } from './target.js'
 import { SharedKeys } from '../recipes/store/shared-keys.js'
 
@@ -63,8 +63,12 @@ export class Hits {
    */
   readonly #barriers = new Map<string | undefined, Promise<unknown>>()
 
-  constructor(session: SessionSource, path: string, options: HitsOptions | undefined) {
-    checkOptions(options, { maxKeys: true, timeout: true, evict: true })
+  constructor(
+    session: SessionSource,
+    path: string,
+    options: (HitsOptions & ConsistencyOptions) | undefined,
+  ) {
+    checkOptions(options, { maxKeys: true, timeout: true, evict: true, consistency: true })
     checkBoolean('evict', options?.evict)
     this.#backend = new Backend(session, path, options, options?.evict ?? 'inServices')
   }
@@ -136,7 +140,10 @@ export class Hits {
   }
 
   read(key: string): Promise<Window | undefined> {
-    return this.#backend.runFresh(({ store }) => windowOf(store, storedKeyOf(key)))
+    return this.#backend.runRead((reader) => {
+      const storedKey = storedKeyOf(key)
+      return reader.read(storedKey, (store) => windowOf(store, storedKey))
+    })
   }
 
   /** Sets the remaining time of the key's window. */

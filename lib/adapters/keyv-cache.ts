@@ -10,7 +10,7 @@ import { sleep } from '../recipes/common/wait-for.js'
 import type { Store } from '../recipes/store/store.js'
 import { warn } from '../app/api/warning.js'
 import { Backend, isLostInOutage } from './backend.js'
-import type { BackendOptions, Opened } from './backend.js'
+import type { BackendOptions, ConsistencyOptions } from './backend.js'
 import { originalKeyOf, originalValueOf, storedKeyOf, storedValueOf } from './keyv-keys.js'
 import { libraryNow } from './peer.js'
 import type { SessionSource } from './target.js'
@@ -26,7 +26,7 @@ const WARNING_PAUSE_MS = 60_000
 export class KeyvCache {
   readonly #path: string
   readonly #backend: Backend<unknown>
-  readonly #isFresh: boolean
+  readonly #syncs: boolean
   /**
    * The latest pending write of each key. Like `#stale`, it uses the stored form of the keys
    * (keyv-keys.ts).
@@ -34,6 +34,8 @@ export class KeyvCache {
   readonly #writing = new Map<string, Promise<boolean>>()
   /** Keys whose old value must still be deleted. They count as absent for this object. */
   readonly #stale = new Set<string>()
+  /** Counts the writes that have replaced or deleted the old value of a stale key. */
+  #repairs = 0
   /** `undefined` until the promise of the session has resolved. */
   #store: Store<unknown> | undefined
   #isDeleting = false
@@ -42,25 +44,24 @@ export class KeyvCache {
   constructor(
     source: SessionSource,
     path: string,
-    options: BackendOptions & { readonly evict: boolean; readonly sync: boolean },
+    options: BackendOptions &
+      ConsistencyOptions & { readonly evict: boolean; readonly sync: boolean },
   ) {
     this.#backend = new Backend(source, path, options, options.evict)
     void handled(this.#backend.opening.then(({ store }) => (this.#store = store)))
     this.#path = path
-    this.#isFresh = options.sync
+    this.#syncs = options.sync
   }
 
   get(keys: readonly string[]): Promise<unknown[]> {
-    return this.#read((store) =>
-      keys
-        .map(storedKeyOf)
-        .map((key) => (this.#stale.has(key) ? undefined : originalValueOf(key, store.get(key)))),
+    return this.#read(keys.map(storedKeyOf), (store, key) =>
+      this.#stale.has(key) ? undefined : originalValueOf(key, store.get(key)),
     )
   }
 
   async entries(): Promise<[string, unknown][]> {
     try {
-      return await this.#read((store) =>
+      const [entries] = await this.#read([undefined], (store) =>
         [...store.entries()]
           .filter(([key]) => !this.#stale.has(key))
           .map(([key, value]): [string, unknown] => [
@@ -68,6 +69,7 @@ export class KeyvCache {
             originalValueOf(key, value),
           ]),
       )
+      return entries!
     } catch (error) {
       // Keyv 6 clears a namespace by this call, and hides the error.
       this.#warn(error, 'a listing or a clear of')
@@ -116,9 +118,20 @@ export class KeyvCache {
     }
   }
 
-  #read<R>(work: (store: Store<unknown>) => R): Promise<R> {
-    const run = ({ store }: Opened<unknown>): R => work(store)
-    return this.#isFresh ? this.#backend.runFresh(run) : this.#backend.run(run, true)
+  /** Calls `evaluate` for each key. `undefined` stands for all keys. */
+  async #read<Key extends string | undefined, R>(
+    keys: readonly Key[],
+    evaluate: (store: Store<unknown>, key: Key) => R,
+  ): Promise<R[]> {
+    if (!this.#syncs)
+      return this.#backend.run(({ store }) => keys.map((key) => evaluate(store, key)), true)
+    const repairs = this.#repairs
+    const results = await this.#backend.runRead((reader) =>
+      Promise.all(keys.map((key) => reader.read(key, (store) => evaluate(store, key)))),
+    )
+    // A read does not see a later repair, so it may have found an old value that is no longer
+    // marked.
+    return repairs === this.#repairs ? results : this.#read(keys, evaluate)
   }
 
   /** Reads the local copy without waiting. A client may have none. */
@@ -135,7 +148,7 @@ export class KeyvCache {
     this.#writing.set(key, writing)
     try {
       const result = await writing
-      this.#stale.delete(key)
+      if (this.#stale.delete(key)) this.#repairs += 1
       return result
     } catch (error) {
       if (isLostInOutage(error)) this.#markStale(key)

@@ -5,17 +5,20 @@ import { badArguments, checkBoolean, checkOptions } from '../app/api/arguments.j
 import { microtask } from '../app/api/microtask.js'
 import { warn } from '../app/api/warning.js'
 import { storeTtlOf } from './backend.js'
-import type { BackendOptions } from './backend.js'
+import type { BackendOptions, ConsistencyOptions } from './backend.js'
 import { KeyvCache } from './keyv-cache.js'
 import type { Foreign } from './peer.js'
 import type { SessionSource } from './target.js'
 
 /** The options of {@link KeyvStore}. */
-export interface KeyvStoreOptions extends BackendOptions {
+export interface KeyvStoreOptions extends BackendOptions, ConsistencyOptions {
   /**
    * Whether each read first waits for a `sync`, so that it sees all earlier writes of all
    * processes. With `false`, reads come from memory at once. They may then lack the newest writes
    * of other processes: usually those of a few ms, and all while this process is cut off.
+   *
+   * Prefer `consistency: 'local'`, which also lets the event loop run during a loop of reads. The
+   * two options cannot be combined.
    *
    * @default true
    */
@@ -59,7 +62,8 @@ interface KeyvEntry {
  * import { KeyvStore } from 'vivarium/adapters/keyv'
  *
  * const shared = await open()
- * const cache = new Keyv({ store: new KeyvStore(shared, 'cache', { maxKeys: 10_000 }), ttl: 60_000 })
+ * const store = new KeyvStore(shared, 'cache', { maxKeys: 10_000, consistency: 'local' })
+ * const cache = new Keyv({ store, ttl: 60_000 })
  * await cache.set('user 17', { name: 'Ada' })
  * console.log(await cache.get('user 17')) // prints: { name: 'Ada' }
  * await shared.close()
@@ -103,12 +107,26 @@ export class KeyvStore extends EventEmitter {
    */
   constructor(session: SessionSource, path: string, options?: KeyvStoreOptions) {
     super()
-    checkOptions(options, { maxKeys: true, timeout: true, sync: true, evict: true })
-    const { maxKeys, timeout, sync = true, evict = maxKeys !== undefined } = options ?? {}
+    checkOptions(options, {
+      maxKeys: true,
+      timeout: true,
+      sync: true,
+      evict: true,
+      consistency: true,
+    })
+    const {
+      maxKeys,
+      timeout,
+      consistency,
+      sync = true,
+      evict = maxKeys !== undefined,
+    } = options ?? {}
     checkBoolean('sync', sync)
     checkBoolean('evict', evict)
+    if (consistency !== undefined && options?.sync !== undefined)
+      throw badArguments("the options 'consistency' and 'sync' cannot be combined")
     this.#path = path
-    this.#cache = new KeyvCache(session, path, { maxKeys, timeout, sync, evict })
+    this.#cache = new KeyvCache(session, path, { maxKeys, timeout, consistency, sync, evict })
     // Each Keyv adds a listener for `error`, and sets its namespace in the same tick.
     this.on('newListener', (name: unknown) => {
       const prefix = this.#prefix

@@ -1,5 +1,6 @@
 /// <reference types="node" preserve="true" />
 /** The entry point of `vivarium/adapters/nestjs-throttler`: one count of hits for all processes. */
+import { checkOptions } from '../app/api/arguments.js'
 import { Hits } from './hits.js'
 import type { HitsOptions } from './hits.js'
 import type { SessionSource } from './target.js'
@@ -62,6 +63,8 @@ export class ThrottlerStore {
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
    */
   constructor(session: SessionSource, path: string, options?: ThrottlerStoreOptions) {
+    // The throttler has no reads, and so no option `consistency`.
+    checkOptions(options, { maxKeys: true, timeout: true, evict: true })
     this.#hits = new Hits(session, path, options)
   }
 
