@@ -42,7 +42,7 @@ shared.zk.on('state', (state, error) => {
 })
 
 const logins = session({
-  store: new SessionStore(shared, 'logins'),
+  store: new SessionStore(shared, 'logins', { consistency: 'linearizable' }),
   secret,
   resave: false,
   saveUninitialized: false,
@@ -55,12 +55,15 @@ const limit = rateLimit({
   keyGenerator: (request) => request.session.name ?? '',
 })
 const prices = new Keyv<number>({
-  store: new KeyvStore(shared, 'prices', { maxKeys: 1000 }),
+  store: new KeyvStore(shared, 'prices', { maxKeys: 1000, consistency: 'local' }),
   ttl: 10_000,
 })
 
 const orders = shared.queue<Order>('orders')
-const bought = shared.store<readonly string[]>('bought', { ttl: 3_600_000 })
+const bought = shared.store<readonly string[]>('bought', {
+  ttl: 3_600_000,
+  consistency: 'linearizable',
+})
 
 // An order may come twice after a crash. So this job is safe to repeat.
 orders.work(
