@@ -114,6 +114,8 @@ export interface CheckedEnsemble {
   readonly diskLatencyMs: number
   /** Only the tests of this library override these limits. */
   readonly bounds?: Partial<ReplicaBounds> | undefined
+  /** Only the tests of this library let a single voter publish its zxid (world.ts). */
+  readonly publishes?: boolean | undefined
   readonly trace: ((line: string) => void) | undefined
 }
 

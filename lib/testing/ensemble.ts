@@ -543,7 +543,7 @@ function makeWorld(options: CheckedEnsemble, listener: WorldListener): World {
       diskLatencyMs,
       viewLatencyMs: VIEW_LATENCY_MS,
       sameMachine,
-      publishes: false,
+      publishes: options.publishes ?? false,
       throughWire: true,
       drift: 0,
       viewsPerProcess: 1,

@@ -1,5 +1,6 @@
 /** The properties of all recipes by name. */
 import { queueProperty } from '../queue-model/property.js'
+import { storeModelProperty } from '../store-model/property.js'
 import { ANSWER_PROPERTIES } from './answers.js'
 import type { Property } from './frame.js'
 import { COORDINATION_PROPERTIES } from './coordination.js'
@@ -27,5 +28,6 @@ export const PROPERTIES: readonly Property[] = [
   rateLimiterProperty,
   scheduleProperty,
   shardsProperty,
+  storeModelProperty,
   topicProperty,
 ]

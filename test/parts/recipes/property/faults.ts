@@ -137,6 +137,8 @@ export class Faults {
     const isRare = kind === 'lull' || kind === 'restore'
     if (id === undefined || (isRare && this.#dice.integer(RARITY) > 0)) return
     if ((kind === 'delete' || kind === 'lull') && victims.paths.length === 0) return
+    // `restore` gives every machine the disk of a voter.
+    if (kind === 'restore' && world.observers > 0) return
     this.counts[kind] = (this.counts[kind] ?? 0) + 1
     switch (kind) {
       case 'kill':

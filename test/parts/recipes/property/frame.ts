@@ -84,6 +84,8 @@ export interface Subject<Kind extends Coordinator = Session> {
    * which may be the cause of the other.
    */
   explain?(): string | undefined
+  /** How often the run has reached the situations that the property is about. */
+  readonly counts?: Readonly<Record<string, number>>
 }
 
 /** The part of the run that a recipe's users need. */
@@ -189,7 +191,11 @@ export interface Options {
   readonly calmMs: number
   /** The virtual time in ms for which the users go on without any fault. */
   readonly steadyMs: number
+  /** The number of voters. */
   readonly replicas: number
+  readonly observers?: number
+  /** A single voter publishes its zxid, as in a shared directory. */
+  readonly publishes?: boolean
   readonly networkLatencyMs: number
   /**
    * The sessions resume. Then a user outlives an expiry, and no call may be refused because of it.
@@ -207,7 +213,8 @@ export interface Report {
   readonly seed: number
   readonly violation: string | undefined
   readonly achieved: number
-  readonly faults: Readonly<Record<string, number>>
+  /** The number of faults of each kind, and the subject's own counts. */
+  readonly counts: Readonly<Record<string, number>>
 }
 
 /** Never rejects. */
@@ -223,11 +230,16 @@ export async function runProperty(
   const checked = checkEnsembleOptions({
     seed,
     size: all.replicas,
+    observers: all.observers,
     sessionTimeout: SESSION_TIMEOUT_MS,
     sameMachine: dice.integer(2) === 0,
     networkLatency: all.networkLatencyMs,
   })
-  const world = await startEnsemble({ ...checked, bounds: property.bounds })
+  const world = await startEnsemble({
+    ...checked,
+    bounds: property.bounds,
+    publishes: all.publishes,
+  })
   const run = new Run(property, world, dice, all)
   let violation: string | undefined
   try {
@@ -240,7 +252,7 @@ export async function runProperty(
   await world.close().catch((error: unknown) => {
     violation ??= String(error)
   })
-  return { seed, violation, achieved: run.achieved, faults: run.faults.counts }
+  return { seed, violation, achieved: run.achieved, counts: run.counts }
 }
 
 class Run implements Trial {
@@ -283,6 +295,10 @@ class Run implements Trial {
     return achieved
   }
 
+  get counts(): Record<string, number> {
+    return { ...this.faults.counts, ...this.#subject.counts }
+  }
+
   /** The sessions that have not ended. */
   get #sessions(): Coordinator[] {
     return [...this.#users].filter((user) => !user.isOver).map(({ session }) => session)
@@ -312,7 +328,7 @@ class Run implements Trial {
 
   async all(): Promise<string | undefined> {
     void this.#tick()
-    for (let id = 1; id <= this.#world.size; id += 1) this.#live(id)
+    for (let id = 1; id <= this.#world.size + this.#world.observers; id += 1) this.#live(id)
     for (const id of this.#clients.ids) this.#live(id)
     let areClientsHealed = false
     const onHealed = (): boolean => (areClientsHealed = true)
@@ -462,7 +478,7 @@ class Run implements Trial {
   #areAllConnected(): boolean {
     const users = [...this.#users]
     return (
-      users.length >= this.#world.size + this.#clients.ids.length &&
+      users.length >= this.#world.size + this.#world.observers + this.#clients.ids.length &&
       users.every(({ session }) => session.alive)
     )
   }

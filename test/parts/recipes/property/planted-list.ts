@@ -2,6 +2,7 @@
 import { DATA_PLANTED } from './planted-data.js'
 import { MESSAGES_PLANTED } from './planted-messages.js'
 import { QUEUE_PLANTED } from './planted-queue.js'
+import { STORE_PLANTED } from './planted-store.js'
 
 export interface PlantedBug {
   readonly name: string
@@ -224,4 +225,5 @@ export const PLANTED: readonly PlantedBug[] = [
   ...DATA_PLANTED,
   ...MESSAGES_PLANTED,
   ...QUEUE_PLANTED,
+  ...STORE_PLANTED,
 ]

@@ -45,7 +45,7 @@ async function runAll(property: Property): Promise<void> {
   const first = Number(values.seed ?? values.from)
   const count = values.seed === undefined ? Number(values.seeds) : 1
   const start = performance.now()
-  const faults: Record<string, number> = {}
+  const counts: Record<string, number> = {}
   let achieved = 0
   let red = 0
   let seed = first
@@ -57,8 +57,8 @@ async function runAll(property: Property): Promise<void> {
     })
     const violation = report.violation ?? outsideError()
     achieved += report.achieved
-    for (const [kind, times] of Object.entries(report.faults)) {
-      faults[kind] = (faults[kind] ?? 0) + times
+    for (const [kind, times] of Object.entries(report.counts)) {
+      counts[kind] = (counts[kind] ?? 0) + times
     }
     if (violation === undefined) continue
     red += 1
@@ -68,7 +68,7 @@ async function runAll(property: Property): Promise<void> {
   }
   const seconds = ((performance.now() - start) / 1000).toFixed(1)
   const seeds = Math.min(seed, first + count - 1) - first + 1
-  const told = Object.entries(faults).map(([kind, times]) => `${kind} ${times}`)
+  const told = Object.entries(counts).map(([kind, times]) => `${kind} ${times}`)
   console.log(
     `${property.name}: ${seeds} seeds, ${red} red, ${achieved} times achieved, ${seconds} s; ${told.join(', ')}`,
   )

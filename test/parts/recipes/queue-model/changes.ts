@@ -155,7 +155,7 @@ export class ChangeReader {
   }
 }
 
-function operationsOf(body: TxnBody): readonly OperationTxn[] {
+export function operationsOf(body: TxnBody): readonly OperationTxn[] {
   switch (body.kind) {
     case 'multi':
       return body.operations

@@ -38,7 +38,10 @@ const { values } = parseArgs({
 const [faultMs, seed] = [1000 * Number(values.seconds), Number(values.seed)]
 if (!(faultMs > 0) || !Number.isSafeInteger(seed))
   throw new Error('expected a positive number for --seconds, and an integer for --seed')
-const available = [...PROPERTIES, ...QUEUE_VARIANTS].filter(({ clients }) => clients === true)
+// The store's model needs the txns of a simulated ensemble.
+const available = [...PROPERTIES, ...QUEUE_VARIANTS].filter(
+  ({ clients, name }) => clients === true && name !== 'store-model',
+)
 const wanted = (values.recipe?.split(',') ?? available.map(({ name }) => name)).map((name) => {
   const property = available.find((each) => each.name === name)
   if (property === undefined) throw new Error(`no recipe for clients is named ${name}`)

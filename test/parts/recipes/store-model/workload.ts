@@ -1,0 +1,111 @@
+/** The random calls of one session, which are recorded in the history. */
+import { codeOf } from '../../../../lib/core/base/kind.js'
+import type { Random } from '../../../../lib/core/base/random.js'
+import type { Shared, SharedStore } from '../../../../lib/index.js'
+import type { StoreEntry } from '../../../../lib/recipes/index.js'
+import type { Call, History } from './history.js'
+import { ALL_KEYS } from './model.js'
+import type { Consistency, Read, Write } from './model.js'
+
+const KEYS = ['a', 'b', 'c']
+const READS = ['get', 'get', 'entry', 'entries'] as const
+const WRITES = ['set', 'set', 'set', 'add', 'add', 'update', 'touch', 'delete', 'clear'] as const
+/** Random values up to this one, and their sums, practically never repeat. */
+const VALUE_MAX = 2 ** 32
+
+export class Workload {
+  readonly #caller: string
+  readonly #history: History
+  readonly #dice: Random
+  readonly #stores: Record<Consistency, SharedStore<number>>
+  /** The latest result of `entry` for each key. */
+  readonly #entries = new Map<string, StoreEntry<number> | undefined>()
+
+  constructor(shared: Shared, caller: string, history: History, dice: Random) {
+    this.#caller = caller
+    this.#history = history
+    this.#dice = dice
+    this.#stores = {
+      default: shared.store<number>('model'),
+      linearizable: shared.store<number>('model', { consistency: 'linearizable' }),
+      local: shared.store<number>('model', { consistency: 'local' }),
+    }
+  }
+
+  read(consistency: Consistency): Promise<void> {
+    const store = this.#stores[consistency]
+    const [kind, key] = [this.#dice.pick(READS), this.#dice.pick(KEYS)]
+    if (kind === 'entries')
+      return this.#record({ kind, key: ALL_KEYS, consistency }, () => store.entries())
+    if (kind === 'get') return this.#record({ kind, key, consistency }, () => store.get(key))
+    return this.#record({ kind: 'get', key, consistency }, async () => {
+      const entry = await store.entry(key)
+      this.#entries.set(key, entry)
+      return entry?.value
+    })
+  }
+
+  write(consistency: Consistency): Promise<void> {
+    const [store, dice] = [this.#stores[consistency], this.#dice]
+    const [kind, key, value] = [dice.pick(WRITES), dice.pick(KEYS), dice.integer(VALUE_MAX)]
+    const ttl = dice.chance(0.2) ? 1 + dice.integer(dice.pick([30, 1000])) : undefined
+    const entry = dice.chance(0.3) ? this.#entries.get(key) : undefined
+    const [ifValue, ifVersion] = [entry?.value, entry?.version]
+    if (this.#history.isAmbiguous(this.#caller, { kind, key: kind === 'clear' ? ALL_KEYS : key }))
+      return this.read(consistency)
+    switch (kind) {
+      case 'set':
+        return dice.chance(0.2)
+          ? this.#record({ kind, key, value, ttl, ifValue: null }, () =>
+              store.set(key, value, { ttl, ifAbsent: true }),
+            )
+          : this.#record({ kind, key, value, ttl, ifValue }, () =>
+              store.set(key, value, { ttl, ifVersion }),
+            )
+      case 'add':
+        return this.#record({ kind, key, value, ttl }, () => store.add(key, value, { ttl }))
+      case 'update':
+        return this.#update(consistency, key, ttl)
+      case 'touch':
+        return this.#record({ kind, key, ttl }, () => store.touch(key, { ttl }))
+      case 'delete':
+        return this.#record({ kind, key, ifValue }, () => store.delete(key, { ifVersion }))
+      case 'clear':
+        return this.#record({ kind, key: ALL_KEYS }, () => store.clear())
+    }
+  }
+
+  /**
+   * Each run of the function is a read and a conditional write. Only the last write may succeed.
+   */
+  async #update(consistency: Consistency, key: string, ttl: number | undefined): Promise<void> {
+    const [history, caller, start] = [this.#history, this.#caller, this.#history.now()]
+    let attempt: Call | undefined
+    let value = 0
+    const change = (found: number | undefined): number => {
+      if (attempt !== undefined) history.resolve(attempt, false)
+      history.resolve(history.begin(caller, { kind: 'change', key, consistency }, start), found)
+      value = this.#dice.integer(VALUE_MAX)
+      const write = { kind: 'update', key, value, ttl, ifValue: found ?? null } as const
+      attempt = history.begin(caller, write, start)
+      return value
+    }
+    const stored = await this.#stores[consistency].update(key, change, { ttl })
+    if (stored !== value) throw new Error(`update gave ${stored} instead of ${value}`)
+    history.resolve(attempt!, true)
+  }
+
+  async #record(operation: Read | Write, run: () => Promise<unknown>): Promise<void> {
+    const call = this.#history.begin(this.#caller, operation)
+    try {
+      this.#history.resolve(call, await run())
+    } catch (error) {
+      call.error = nameOf(error)
+      throw error
+    }
+  }
+}
+
+export function nameOf(error: unknown): string {
+  return error instanceof DOMException ? error.name : (codeOf(error) ?? String(error))
+}

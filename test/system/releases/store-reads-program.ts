@@ -1,0 +1,34 @@
+/** Opens a store with one build, and makes the calls that store-reads.slow.test.ts sends. */
+import type * as Library from '../../../lib/index.js'
+import type { Consistency } from '../../parts/recipes/store-model/model.js'
+
+export interface Task {
+  readonly library: string
+  readonly options: Library.OpenOptions & { readonly dir: string }
+}
+
+export type Request =
+  | { readonly kind: 'leads' }
+  | { readonly kind: 'add' | 'get'; readonly key: string; readonly consistency: Consistency }
+
+const { library, options } = JSON.parse(process.argv[2]!) as Task
+const { open } = (await import(`${library}index.js`)) as typeof Library
+const shared = await open({ ...options, timeout: Infinity, sessionTimeout: 60_000 })
+const plain = shared.store<number>('counters')
+
+async function answer(request: Request): Promise<unknown> {
+  if (request.kind === 'leads') {
+    const { id, adopted, leader = 0 } = shared.zk.replica.status()
+    return [id, ...adopted].includes(leader)
+  }
+  const { kind, key, consistency } = request
+  const store =
+    consistency === 'default' ? plain : shared.store<number>('counters', { consistency })
+  return kind === 'add' ? store.add(key) : ((await store.get(key)) ?? 0)
+}
+
+process.on('disconnect', () => process.exit())
+process.on('message', ([id, request]: [number, Request]) => {
+  void answer(request).then((result) => process.send!([id, result]))
+})
+process.send!([0])
