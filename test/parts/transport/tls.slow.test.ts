@@ -17,7 +17,8 @@ import { IS_LINUX } from '../../systems.js'
 
 // Only on Linux, every address of 127.0.0.0/8 belongs to this machine.
 const canRun = HAS_OPENSSL && IS_LINUX
-const test = (canRun ? anyTest : anyTest.skip) as TestFn
+// Issuing a certificate blocks this process, so the links of a concurrent test would time out.
+const test: TestFn['skip'] = canRun ? anyTest.serial : anyTest.skip
 
 const authority = canRun ? new Authority() : (undefined as unknown as Authority)
 anyTest.after.always(() => authority?.remove())
