@@ -40,8 +40,9 @@ function checkWrite(call: Call, { calls, compactions }: History): string | undef
   const isCompacted = compactions.some(
     ({ committed, step }) => committed >= position && step < before.end!.step,
   )
-  const kind = isCompacted ? 'wrong order across a compaction' : 'wrong order'
-  return `${kind}: ${describe(call)} has overtaken ${describe(before)}`
+  // The manual's one exception: the reader has had to load a checkpoint that includes the write.
+  if (isCompacted && isRead(before.operation)) return undefined
+  return `wrong order: ${describe(call)} has overtaken ${describe(before)}`
 }
 
 /** Gives the read the earliest state that fits, which leaves the most freedom to later calls. */
