@@ -59,7 +59,7 @@ function together(folder, files) {
 
 function isSelected(file) {
   if (file.endsWith('.slow.test.ts')) return isWhole
-  return !isRest || /\/sample\.js'|IS_SHORT/.test(readFileSync(file, 'utf8'))
+  return !isRest || /\/sample\.js'|\.sample\(|IS_SHORT/.test(readFileSync(file, 'utf8'))
 }
 
 function defaultTests() {
