@@ -33,7 +33,11 @@ const FROZEN_MESSAGE =
  * the frozen value, because programs compare its parts by identity with those of earlier reads. If
  * the function may have tried to modify that value, it runs again with a copy: after the error of a
  * frozen object, and for a caller outside strict mode also after a result that equals the value.
- * What is stored is always the result of the last run.
+ * What is stored is always the last result.
+ *
+ * The result `undefined` may come from an ignored assignment too, so it also causes a repeat,
+ * unless it comes from a promise. Such a function typically does work that must happen once, and
+ * then deletes its key.
  *
  * @param method The name of the method of `prototype` that the program has called.
  */
@@ -57,18 +61,19 @@ export function allowingChanges<T, Result, Name extends string>(
         raise,
       )
     }
-    const afterResult = (first: unknown): unknown => {
-      if (!isSloppy || !isSameJson(first, value)) return first
+    const afterResult = (first: unknown, isSync = false): unknown => {
+      if (!isSloppy || !(first === undefined ? isSync : isSameJson(first, value))) return first
       const draft = early ?? new Draft(value)
-      // A function that leaves the copy unchanged, and yet has another outcome, may compare by
+      // A function that leaves the copy unchanged, and yet has another result, may compare by
       // identity. Only a run with the original is then right.
       return settle(
         () => change(draft.value),
         (result) => {
+          if (draft.isChanged && first === undefined && result === undefined) warnOfMissingResult()
           if (draft.isChanged) return result
           return isSameJson(result, first) ? first : change(value)
         },
-        (error) => (draft.isChanged ? raise(error) : change(value)),
+        (error) => (draft.isChanged ? raise(error) : first),
       )
     }
     return settle(() => change(value), afterResult, afterError) as Result
@@ -86,7 +91,7 @@ export function mutableCopy<T>(value: T): T {
 /** Like `then`, but synchronous if `run` is. */
 function settle(
   run: () => unknown,
-  onResult: (result: unknown) => unknown,
+  onResult: (result: unknown, isSync?: boolean) => unknown,
   onError: (error: unknown) => unknown,
 ): unknown {
   let result: unknown
@@ -96,7 +101,7 @@ function settle(
     return onError(error)
   }
   const isThenable = typeof (result as Partial<PromiseLike<unknown>> | null)?.then === 'function'
-  return isThenable ? Promise.resolve(result).then(onResult, onError) : onResult(result)
+  return isThenable ? Promise.resolve(result).then(onResult, onError) : onResult(result, true)
 }
 
 function isSameJson(left: unknown, right: unknown): boolean {
@@ -107,6 +112,12 @@ function isSameJson(left: unknown, right: unknown): boolean {
     ignore(error, 'compare the result of an update', 'TypeError', 'RangeError')
     return false
   }
+}
+
+function warnOfMissingResult(): void {
+  warnOnce(
+    'the function of an update has returned undefined, although it has changed its argument. To store the change, return the argument',
+  )
 }
 
 function raise(error: unknown): never {

@@ -206,12 +206,33 @@ inBoth(test, 'an update stores assignments that sloppy mode has ignored', async 
   }
 })
 
-inBoth(test, 'an update outside strict mode that deletes its key runs once', async (t, { one }) => {
+inBoth(test, 'an asynchronous update that deletes its key runs once', async (t, { one }) => {
   const store = one.store<User>('s')
   await store.set('ann', user())
   let runs = 0
-  await callSloppy(store, 'update', 'ann', () => void runs++)
+  await callSloppy(store, 'update', 'ann', async () => void runs++)
   t.deepEqual([runs, await store.keys()], [1, []])
+})
+
+inBoth(
+  test.serial,
+  'an ignored assignment deletes no key, and a forgotten result warns',
+  async (t, { one }) => {
+    forgetWarnings()
+    const warnings = warningsLike(t, /although it has changed its argument/)
+    const store = one.store('s')
+    await store.set('k', { n: 0 })
+    await callSloppy(store, 'update', 'k', runInThisContext('(v) => (v.n++, v.n ? v : undefined)'))
+    t.deepEqual([await store.get('k'), await warnings()], [{ n: 1 }, []])
+    await callSloppy(store, 'update', 'k', runInThisContext('(v) => { v.n-- }'))
+    t.deepEqual([(await warnings()).length, await store.keys()], [1, []])
+  },
+)
+
+inBoth(test, 'a function that can run only once may return an equal value', async (t, { one }) => {
+  await one.store('s').set('k', [1])
+  const bodies = ['[1]']
+  t.deepEqual(await callSloppy(one.store('s'), 'update', 'k', () => JSON.parse(bodies.pop()!)), [1])
 })
 
 inBoth(test, 'a repeated update stores the result of its last run', async (t, { one }) => {
