@@ -7,6 +7,7 @@
 import { withoutContext } from '../../app/api/caller-context.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
+import { ListNode } from './list-node.js'
 
 /** The longest time that a timer spends in the list. */
 const START_AFTER_MS = 250
@@ -24,24 +25,6 @@ export function setCallTimer(
   if (clock.setWeakTimer === undefined || delayMs <= START_AFTER_MS) timer.start(delayMs)
   else context.of(UnstartedTimers, clock).add(timer)
   return timer
-}
-
-/** A node of a circular list. Outside a list, it is its own neighbour. */
-class ListNode {
-  previous: ListNode = this
-  next: ListNode = this
-
-  insertBefore(next: ListNode): void {
-    this.previous = next.previous
-    this.next = next
-    this.previous.next = next.previous = this
-  }
-
-  unlink(): void {
-    this.previous.next = this.next
-    this.next.previous = this.previous
-    this.previous = this.next = this
-  }
 }
 
 export class CallTimer extends ListNode {

@@ -5,6 +5,7 @@
  * applies the first of them. That state is new enough, because the write was committed after the
  * read's call. Any later write counts, because a write of another key can evict the read's key.
  */
+import { ListNode } from '../common/list-node.js'
 import { Row } from './key-table.js'
 import type { KeyTable } from './key-table.js'
 
@@ -15,27 +16,22 @@ export interface SavedRows {
 }
 
 /** A read that has not been evaluated yet. */
-export class PendingRead {
+export class PendingRead extends ListNode {
   /** `undefined` for a read of all keys. */
   readonly key: string | undefined
   /** If this is set, the read must use it instead of the table. */
   saved: SavedRows | undefined
   /** The serial number of the last write before this read. */
   lastWrite: number = Infinity
-  /** The neighbours in a circular list. A read outside the list points to itself. */
-  previous: PendingRead = this
-  next: PendingRead = this
 
   constructor(key: string | undefined) {
+    super()
     this.key = key
   }
 
   /** Call this when the read is evaluated or has failed. Idempotent. */
   end(): void {
-    this.previous.next = this.next
-    this.next.previous = this.previous
-    this.previous = this
-    this.next = this
+    this.unlink()
   }
 }
 
@@ -55,10 +51,7 @@ export class ReadOrder {
 
   addRead(read: PendingRead): void {
     read.lastWrite = this.#lastWrite
-    read.previous = this.#list.previous
-    read.next = this.#list
-    read.previous.next = read
-    this.#list.previous = read
+    read.insertBefore(this.#list)
   }
 
   /**
