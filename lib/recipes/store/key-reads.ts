@@ -76,8 +76,15 @@ export class KeyReads {
   }
 
   /** Answers reads that have reached the front of the queue of writes. Never rejects. */
-  answerInOrder(reads: readonly Read[], sending: Promise<void> | undefined): Promise<void> {
-    return this.#answer(reads, (signal) => syncAhead(this.#keySet, signal), sending)
+  answerInOrder(reads: readonly Read[], sending: Promise<boolean> | undefined): Promise<void> {
+    const keySet = this.#keySet
+    // A client's sync also refreshes its other caches.
+    if (sending === undefined || keySet.source.isRemote)
+      return this.#answer(reads, (signal) => syncAhead(keySet, signal), sending)
+    // The batch is committed after the reads were called, so it does the work of a sync.
+    return this.#answer(reads, async (signal) => {
+      if (!(await abortable(sending, signal))) await syncAhead(keySet, signal)
+    })
   }
 
   #start<T>(result: () => T, limits: CallLimits, wait: (read: Read) => void): Promise<T> {
@@ -129,7 +136,7 @@ export class KeyReads {
   async #answer(
     reads: readonly Read[],
     sync: (signal: AbortSignal | undefined) => Promise<void>,
-    sending?: Promise<void>,
+    sending?: Promise<unknown>,
   ): Promise<void> {
     const { session, source } = this.#keySet
     const copy = this.#copy

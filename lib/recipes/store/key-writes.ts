@@ -59,7 +59,7 @@ export interface BatchHooks {
   /** Called after a batch was written, and before its calls are settled. */
   readonly afterWrite: () => Promise<void> | undefined
   /** Gets the reads whose turn has come, and the batch that was just sent, if any. */
-  readonly answerReads: (reads: readonly Read[], sending?: Promise<void>) => Promise<void>
+  readonly answerReads: (reads: readonly Read[], sending?: Promise<boolean>) => Promise<void>
 }
 
 export class KeyWrites {
@@ -246,11 +246,10 @@ export class KeyWrites {
     else if (!this.#copy.isSequenceLow && this.#isPrepared) this.#sendAll()
   }
 
-  /** Sends one batch, and one sync for all reads. Never rejects. */
+  /** Sends one batch, and has its reads answered. Never rejects. */
   async #sendNext({ writes, reads } = this.#takeCalls()): Promise<void> {
     const sending = writes.length > 0 ? this.#send(writes, false) : undefined
-    if (reads.length === 0) return sending
-    await this.#hooks.answerReads(reads, sending)
+    if (reads.length > 0) await this.#hooks.answerReads(reads, sending)
     if (sending !== undefined) await sending
   }
 
@@ -337,8 +336,12 @@ export class KeyWrites {
     return { writes, reads }
   }
 
-  /** Writes the calls as one batch, and settles them. Never rejects. */
-  async #send(batch: readonly Write[], usesReserve: boolean): Promise<void> {
+  /**
+   * Writes the calls as one batch, and settles them. Resolves with true if the batch is known to be
+   * applied. Never rejects.
+   */
+  async #send(batch: readonly Write[], usesReserve: boolean): Promise<boolean> {
+    let isApplied = false
     let calls = batch
     let retries: readonly Write[] = []
     try {
@@ -348,6 +351,7 @@ export class KeyWrites {
       calls = batch.filter(({ answer }) => answer.isOpen)
       const results =
         calls.length > 0 || batch.length === 0 ? await this.#write(calls, usesReserve) : []
+      isApplied = results.length > 0
       const throttling = this.#hooks.afterWrite()
       if (throttling !== undefined) await throttling
       for (const [index, call] of calls.entries()) call.settle(results[index]!)
@@ -368,9 +372,9 @@ export class KeyWrites {
         this.#reject(retries.length > 0 ? calls.filter((call) => !isDeletion(call)) : calls, error)
     }
     for (const call of batch) if (!retries.includes(call)) this.pending.remove(call.group)
-    if (retries.length === 0) return
+    if (retries.length === 0) return isApplied
     log.debug('%s: retries the deletions with the reserve of the state', this.#keySet.path)
-    await this.#send(retries, true)
+    return this.#send(retries, true)
   }
 
   /**

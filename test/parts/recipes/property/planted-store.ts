@@ -7,9 +7,7 @@ export const STORE_PLANTED: readonly PlantedBug[] = [
     recipe: 'store-model',
     bug: 'a default read does not sync',
     file: 'store/key-reads.js',
-    edits: [
-      ['(signal) => syncAhead(this.#keySet, signal), sending', '() => Promise.resolve(), sending'],
-    ],
+    edits: [['(signal) => syncAhead(keySet, signal), sending', '() => Promise.resolve(), sending']],
   },
   {
     name: 'linearizable-read-without-sync',
