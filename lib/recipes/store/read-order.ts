@@ -11,7 +11,7 @@ import type { KeyTable } from './key-table.js'
 
 /** Copies of rows, and the time by which to judge their expiry. */
 export interface SavedRows {
-  readonly rows: ReadonlyMap<string, Row>
+  readonly rows: { get(key: string): Row | undefined; values(): Iterable<Row> }
   readonly now: number
 }
 
@@ -32,6 +32,7 @@ export class PendingRead extends ListNode {
   /** Call this when the read is evaluated or has failed. Idempotent. */
   end(): void {
     this.unlink()
+    this.saved = undefined
   }
 }
 
@@ -79,6 +80,7 @@ export class ReadOrder {
     const serials = this.#batches.get(batchId)
     if (serials === undefined) return undefined
     const list = this.#list
+    const copies = new Map<string, Row>()
     return (index) => {
       if (list.next.lastWrite >= serials[index]!) return
       const { rows } = copy.table
@@ -86,14 +88,14 @@ export class ReadOrder {
       let all: SavedRows | undefined
       for (let read = list.next; read.lastWrite < serials[index]!; read = list.next) {
         if (read.key === undefined) {
-          all ??= { ...saved, rows: new Map(Array.from(rows, ([key, row]) => [key, copyOf(row)])) }
+          all ??= { rows: new SavedTable(copy.table, copies), now: saved.now }
           read.saved = all
         } else {
           const row = rows.get(read.key)
           if (row !== undefined) saved.rows.set(row.key, copyOf(row))
           read.saved = saved
         }
-        read.end()
+        read.unlink()
       }
     }
   }
@@ -106,9 +108,39 @@ export function savedRowOf(saved: SavedRows, table: KeyTable, key: string): Row 
   const copy = saved.rows.get(key)
   const row = table.rows.get(key)
   if (copy === undefined || row === undefined) return copy
-  const isEqual =
+  return isEqual(row, copy) ? row : copy
+}
+
+/**
+ * All rows of a table. A batch can have hundreds of these at once, so they share the copies of
+ * unchanged rows, and each gets its `Map` only when a key is looked up.
+ */
+class SavedTable {
+  readonly #list: Row[] = []
+  #rows: Map<string, Row> | undefined
+
+  /** @param copies The latest copy of each row. */
+  constructor(table: KeyTable, copies: Map<string, Row>) {
+    for (const row of table.rows.values()) {
+      let copy = copies.get(row.key)
+      if (copy === undefined || !isEqual(row, copy)) copies.set(row.key, (copy = copyOf(row)))
+      this.#list.push(copy)
+    }
+  }
+
+  get(key: string): Row | undefined {
+    return (this.#rows ??= new Map(this.#list.map((row) => [row.key, row]))).get(key)
+  }
+
+  values(): Iterable<Row> {
+    return this.#list
+  }
+}
+
+function isEqual(row: Row, copy: Row): boolean {
+  return (
     row.version === copy.version && row.value === copy.value && row.expiresAt === copy.expiresAt
-  return isEqual ? row : copy
+  )
 }
 
 function copyOf({ key, value, version, expiresAt, decoded }: Row): Row {

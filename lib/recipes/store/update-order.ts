@@ -4,8 +4,9 @@
  * the store wait behind that write.
  *
  * The session's other requests cannot wait, and must not overtake a write. So such a request starts
- * all waiting calls at once. That is the difference from `serialized`, in which a call always waits
- * until the previous one has settled.
+ * the waiting calls at once, except for linearizable reads and the updates behind them, which no
+ * write follows. That is the difference from `serialized`, in which a call always waits until the
+ * previous one has settled.
  */
 import { Deferred, attempt } from '../../app/api/deferred.js'
 import { onAbort } from '../../app/api/abort.js'
@@ -19,8 +20,6 @@ export const ALL_KEYS: unique symbol = Symbol('all keys')
 type Key = string | typeof ALL_KEYS | undefined
 
 interface Waiting {
-  readonly key: Key
-  readonly isRead: boolean
   readonly isBlocked: () => boolean
   readonly start: () => void
 }
@@ -37,6 +36,10 @@ export class UpdateOrder {
    */
   readonly #paused = new Map<Key, number>()
   readonly #waiting = new Set<Waiting>()
+  /** The waiting calls that another request starts. */
+  readonly #held = new Set<Waiting>()
+  /** The other waiting calls. */
+  readonly #overtakable = new Map<Key, Set<Waiting>>()
   readonly #waitingKeys = new Map<Key, number>()
 
   constructor(session: Coordinator, path: string, forget: () => void) {
@@ -69,22 +72,40 @@ export class UpdateOrder {
     signal: AbortSignal | undefined,
     run: () => Promise<T>,
   ): Promise<T> {
-    return this.wait(key, signal, run, () => awaitsUpdates && this.#isUpdating(key), true)
+    return this.#wait(
+      key,
+      signal,
+      run,
+      () => awaitsUpdates && this.#isUpdating(key),
+      !awaitsUpdates,
+    )
   }
 
-  /** Queues a call for which `mustWait` is true, and runs it when it is no longer blocked. */
-  wait<T>(
+  /** Queues a write for which `mustWait` is true, and runs it when it is no longer blocked. */
+  write<T>(key: Key, signal: AbortSignal | undefined, run: () => Promise<T>): Promise<T> {
+    const keys: Iterable<Key> = key === ALL_KEYS ? this.#overtakable.keys() : [key, ALL_KEYS]
+    for (const each of keys) {
+      for (const earlier of this.#overtakable.get(each) ?? []) this.#held.add(earlier)
+      this.#overtakable.delete(each)
+    }
+    return this.#wait(key, signal, run, () => this.#isUpdating(key), true)
+  }
+
+  #wait<T>(
     key: Key,
     signal: AbortSignal | undefined,
     run: () => Promise<T>,
-    isBlocked = (): boolean => this.#isUpdating(key),
-    isRead = false,
+    isBlocked: () => boolean,
+    isHeld: boolean,
   ): Promise<T> {
     if (signal?.aborted === true) return run()
     const result = new Deferred<T>()
     const start = (): void => {
       stopListening?.()
       this.#waiting.delete(waiting)
+      this.#held.delete(waiting)
+      const others = this.#overtakable.get(key)
+      if (others?.delete(waiting) === true && others.size === 0) this.#overtakable.delete(key)
       count(this.#waitingKeys, key, -1)
       attempt(run).then(
         (value) => result.resolve(value),
@@ -93,8 +114,10 @@ export class UpdateOrder {
     }
     // With an aborted signal, `run` only rejects.
     const stopListening = signal && onAbort(signal, start)
-    const waiting: Waiting = { key, isRead, isBlocked, start }
+    const waiting: Waiting = { isBlocked, start }
     this.#waiting.add(waiting)
+    if (isHeld) this.#held.add(waiting)
+    else this.#overtakable.set(key, (this.#overtakable.get(key) ?? new Set()).add(waiting))
     count(this.#waitingKeys, key, 1)
     this.#session.scope.held.hold(this.#startAll)
     return result.promise
@@ -107,7 +130,8 @@ export class UpdateOrder {
   update<T>(key: string, signal: AbortSignal | undefined, run: () => Promise<T>): Promise<T> {
     const counted = (): Promise<T> => this.#during(this.#updates, key, run)
     const isBehind = this.#waitingKeys.has(key) || this.#waitingKeys.has(ALL_KEYS)
-    return isBehind ? this.wait(key, signal, counted, () => false) : counted()
+    const isHeld = !this.#overtakable.has(key) && !this.#overtakable.has(ALL_KEYS)
+    return isBehind ? this.#wait(key, signal, counted, () => false, isHeld) : counted()
   }
 
   /**
@@ -147,18 +171,7 @@ export class UpdateOrder {
   }
 
   readonly #startAll = (): void => {
-    // A request may overtake a read. So a read keeps waiting, unless a write of its key follows it.
-    const calls = [...this.#waiting]
-    const lastWrites = new Map<Key, number>()
-    for (const [at, { key, isRead }] of calls.entries()) if (!isRead) lastWrites.set(key, at)
-    const lastWrite = calls.findLastIndex(({ isRead }) => !isRead)
-    for (const [at, call] of calls.entries()) {
-      const last =
-        call.key === ALL_KEYS
-          ? lastWrite
-          : Math.max(lastWrites.get(call.key) ?? -1, lastWrites.get(ALL_KEYS) ?? -1)
-      if (this.#waiting.has(call) && (at <= last || !call.isBlocked())) call.start()
-    }
+    for (const { start } of this.#held) start()
     // The writes that were just started are now waiting to be batched, so flush them too.
     this.#session.scope.held.submitAll()
   }

@@ -123,3 +123,35 @@ test('an unknown consistency is refused', async (t) => {
   const { one } = await services(t, 'replicas')
   t.throws(() => one.store('s', { consistency: 'strong' as never }), { code: 'BAD_ARGUMENTS' })
 })
+
+inBoth(
+  test,
+  'a linearizable read stays between two updates, through a request and a drain',
+  async (t, { one }) => {
+    const store = one.store<number>('s', LINEARIZABLE)
+    await store.set('k', 0)
+    const add = () => store.update('k', (n = 0) => n + 1)
+    const calls = Promise.all([add(), store.get('k'), add(), store.get('k')])
+    await Promise.all([one.topic('t').publish(1), one.zk.drain()])
+    t.deepEqual(await calls, [1, 1, 2, 2])
+  },
+)
+
+inBoth(test, 'listings between writes share their unchanged values', async (t, { one }) => {
+  const store = one.store<number[]>('s')
+  await Promise.all([store.set('same', [0]), store.set('k', [0])])
+  const [first, , second] = await Promise.all([
+    store.entries(),
+    store.set('k', [1]),
+    store.entries(),
+    store.clear(),
+  ])
+  t.deepEqual(
+    [first[1], second[1]],
+    [
+      ['k', [0]],
+      ['k', [1]],
+    ],
+  )
+  t.is(first[0]![1], second[0]![1])
+})
