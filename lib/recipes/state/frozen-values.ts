@@ -33,7 +33,7 @@ const FROZEN_MESSAGE =
  * the frozen value, because programs compare its parts by identity with those of earlier reads. If
  * the function may have tried to modify that value, it runs again with a copy: after the error of a
  * frozen object, and for a caller outside strict mode also after a result that equals the value.
- * What is stored is always the last result.
+ * What is stored is the last result, but a deletion stands unless the repeat changes its copy.
  *
  * The result `undefined` may come from an ignored assignment too, so it also causes a repeat,
  * unless it comes from a promise. Such a function typically does work that must happen once, and
@@ -71,7 +71,7 @@ export function allowingChanges<T, Result, Name extends string>(
         (result) => {
           if (draft.isChanged && first === undefined && result === undefined) warnOfMissingResult()
           if (draft.isChanged) return result
-          return isSameJson(result, first) ? first : change(value)
+          return first === undefined || isSameJson(result, first) ? first : change(value)
         },
         (error) => (draft.isChanged ? raise(error) : first),
       )

@@ -235,6 +235,13 @@ inBoth(test, 'a function that can run only once may return an equal value', asyn
   t.deepEqual(await callSloppy(one.store('s'), 'update', 'k', () => JSON.parse(bodies.pop()!)), [1])
 })
 
+inBoth(test, 'a repeat that changes nothing does not undo a deletion', async (t, { one }) => {
+  await one.store('s').set('k', [1])
+  let runs = 0
+  await callSloppy(one.store('s'), 'update', 'k', (value: unknown) => (runs++ ? value : undefined))
+  t.false(await one.store('s').has('k'))
+})
+
 inBoth(test, 'a repeated update stores the result of its last run', async (t, { one }) => {
   for (const { object, args, read } of await updaters(one)) {
     let runs = 0
