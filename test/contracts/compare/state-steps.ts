@@ -11,9 +11,20 @@ const show = JSON.stringify
 async function rounds(step: Step, call: () => Call, ...looks: Call[]) {
   for (const calls of step.times(2, 4, () => step.times(1, 6, call))) {
     for (const group of step.stage.isVirtual ? [calls] : splitAfterUpdates(calls))
-      await step.together(...group)
+      await step.together(...group.map(markEarlyRead))
     for (const look of looks) await step.together(look)
   }
+}
+
+/** Says in the text of a store's read whether a write of its key follows without `await`. */
+function markEarlyRead([text, make]: Call, at: number, calls: Call[]): Call {
+  const key = /^store\.(?:get|has)(\(".*")/.exec(text)?.[1]
+  const writes = ['set', 'add', 'delete', 'update'].map((name) => `store.${name}${key}`)
+  const isWrite = ([later]: Call) => [...writes, 'store.clear'].some((one) => later.startsWith(one))
+  return [
+    key !== undefined && calls.slice(at).some(isWrite) ? `${text} before a write` : text,
+    make,
+  ]
 }
 
 /**
