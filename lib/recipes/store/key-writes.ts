@@ -8,7 +8,6 @@
  * another request, a store first sends all its waiting calls, so that they keep their place in the
  * session's order. A read that must follow all earlier calls waits in the same queue.
  */
-// oxlint-disable max-lines -- the steps of a batch share its queue and counters
 import { handled } from '../../app/api/deferred.js'
 import { Fifo } from '../../core/base/fifo.js'
 import { codeOf } from '../../core/base/kind.js'
