@@ -34,7 +34,7 @@ export function znodeText(name: string, owner: Coordinator['id'] | string | unde
   return owner === 0 ? `${name} (a persistent znode)` : `${name} (session ${owner})`
 }
 
-/** Logs whom the calls of one session wait for. */
+/** Logs the holders that the calls of one session wait for. */
 export class WaitLog {
   readonly #session: Coordinator
   readonly #path: string
