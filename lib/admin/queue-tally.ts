@@ -10,7 +10,6 @@ import {
   ITEM_PREFIX,
   LOCKS,
   RETRIES,
-  RetryTimes,
   folderOf,
   parseDeadLetter,
   parseItemName,
@@ -21,6 +20,7 @@ import type { ItemName, ItemState } from '../recipes/queue/znodes/queue-format.j
 import type { QueueCounts } from '../recipes/queue/index/item-scan.js'
 import { joinPath } from '../core/protocol/path.js'
 import { inSlices } from './slices.js'
+import { RetryTimes } from '../recipes/queue/znodes/backoff.js'
 
 export interface QueueFigures {
   readonly path: string

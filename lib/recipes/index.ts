@@ -64,10 +64,13 @@ export type {
   PutOptions,
   QueueOptions,
 } from './queue/queue-options.js'
-export type { BulkOptions, KeepDead } from './queue/management/bulk-changes.js'
+export type { BulkOptions } from './queue/management/bulk-changes.js'
+export type { KeepCompleted, KeepDead } from './queue/outcomes/retention.js'
+export type { CompletedItem } from './queue/outcomes/completed-jobs.js'
+export type { RetryDelay } from './queue/consuming/retries.js'
 export type { ListedItem } from './queue/management/item-details.js'
 export type { JobRate } from './queue/consuming/job-throttle.js'
-export type { ListOptions, PauseOptions } from './queue/queue-options.js'
+export type { CancelOptions, ListOptions, PauseOptions } from './queue/queue-options.js'
 export type { QueueCounts, QueueState } from './queue/index/item-scan.js'
 export type { Consumer } from './queue/consuming/job-call.js'
 export type { DeadLetter } from './queue/management/dead-letter.js'

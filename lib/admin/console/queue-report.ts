@@ -7,7 +7,8 @@ import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { childrenOf } from '../../recipes/common/reads.js'
-import { fetchById, fetchDetails } from '../../recipes/queue/management/item-details.js'
+import { fetchDetails } from '../../recipes/queue/management/item-details.js'
+import { fetchById } from '../../recipes/queue/outcomes/job-lookup.js'
 import type { ListedItem } from '../../recipes/queue/management/item-details.js'
 import {
   DEAD_LETTERS,
@@ -144,7 +145,7 @@ async function fetchByShownId(
   if (HASH.test(id)) indexNames.push(`id=${id},`)
   for (const indexName of indexNames) {
     const item = await fetchById(session, queue, indexName)
-    if (item !== undefined) return item
+    if (item !== undefined && item.state !== 'completed') return item
   }
   return undefined
 }

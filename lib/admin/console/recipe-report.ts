@@ -5,7 +5,7 @@
  * into holders and waiters, and recipe-details.ts reads the rest.
  */
 import { codeOf } from '../../core/base/kind.js'
-import { RetryTimes, itemPath, parseItemName } from '../../recipes/queue/znodes/queue-format.js'
+import { itemPath, parseItemName } from '../../recipes/queue/znodes/queue-format.js'
 import type { QueueCounts } from '../../recipes/queue/index/item-scan.js'
 import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
@@ -42,6 +42,7 @@ import { recipeZnodeOf, kazooLockZnodes } from './recipe-znodes.js'
 import type { Contender, RecipeKind, RecipeZnode } from './recipe-znodes.js'
 import { pathMatcher } from './text-match.js'
 import { compareText } from './znode-report.js'
+import { RetryTimes } from '../../recipes/queue/znodes/backoff.js'
 
 export const RECIPE_PARAMETERS: readonly string[] = [
   'path',

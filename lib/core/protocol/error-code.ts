@@ -157,6 +157,12 @@ export const ERRNO = {
   WORKER_FAILED: -917,
   /** A subscriber of a topic has missed messages, or may have. */
   MESSAGES_MISSED: -930,
+  /** From a queue's `result`: the job is a dead letter. The message has its error. */
+  JOB_FAILED: -931,
+  /** The reason of `item.signal` after `cancel` with the option `running`. */
+  JOB_CANCELLED: -932,
+  /** A job has no stored result: it is unknown, cancelled or cleared, or its result is not kept. */
+  NO_RESULT: -933,
 } as const
 
 /**

@@ -19,7 +19,6 @@ import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { checkTimeoutOptions } from '../common/timeouts.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
 import { checkRate } from '../limits/rate-limiter.js'
-import type { KeepDead } from './management/bulk-changes.js'
 import type { Consumer } from './consuming/job-call.js'
 import type { JobRate } from './consuming/job-throttle.js'
 import type { ConsumePlan } from './consuming/consume-loop.js'
@@ -28,7 +27,9 @@ import { RETRY_DELAY_MS_MAX, idMarkerOf, isHashed, keyPrefixOf } from './znodes/
 import type { QueueItem } from './dequeuing/queue-item.js'
 import type { NewItem } from './producing/put-pipeline.js'
 import { checkCount, retryRules } from './consuming/retries.js'
-import type { RetryOptions } from './consuming/retries.js'
+import type { RetryDelay, RetryOptions } from './consuming/retries.js'
+import { COMPLETED_MAX } from './outcomes/retention.js'
+import type { KeepCompleted, KeepDead } from './outcomes/retention.js'
 
 const PRIORITY_DEFAULT = 100
 const PRIORITY_MAX = 9999
@@ -119,8 +120,12 @@ export const PUT_OPTIONS: OptionSet<PutOnceOptions> = {
   timeout: true,
 }
 
-/** The options of {@link Queue.consume}. */
-export interface ConsumeOptions extends RequestOptions, RetryOptions {
+/**
+ * The options of {@link Queue.consume}.
+ *
+ * @typeParam Delay The type of `retryDelay`: `number` or {@link RetryDelay}.
+ */
+export interface ConsumeOptions<Delay = number> extends RequestOptions, RetryOptions<Delay> {
   /**
    * The number of items that this call processes at the same time: a positive integer.
    *
@@ -146,8 +151,15 @@ export interface ConsumeOptions extends RequestOptions, RetryOptions {
    */
   readonly keepDead?: KeepDead | undefined
   /**
+   * Keeps completed jobs, with the JSON value that their function has returned, for `result`, `get`
+   * and `list`. While this consumer runs, it deletes the oldest ones beyond `count` and those older
+   * than `age`. By default a completed job leaves nothing behind.
+   */
+  readonly keepCompleted?: KeepCompleted | undefined
+  /**
    * Called for each failed attempt, and when crashes (the option `deaths`) have made an item a dead
-   * letter.
+   * letter. It also gets `NO_RESULT` if a result cannot be kept, and the errors of a `retryDelay`
+   * function.
    */
   readonly onError?: ((error: unknown, item: QueueItem<Coordinator>) => void) | undefined
 }
@@ -161,7 +173,19 @@ export const CONSUME_OPTIONS: OptionSet<ConsumeOptions> = {
   timeout: true,
   rate: true,
   keepDead: true,
+  keepCompleted: true,
   onError: true,
+}
+
+/** The options of `cancel`. */
+export interface CancelOptions extends TimeoutOptions {
+  /**
+   * If true, a running job is removed too, and its `item.signal` is aborted with `JOB_CANCELLED` in
+   * the process that runs it. The job is never retried, and gets no result.
+   *
+   * @default false
+   */
+  readonly running?: boolean | undefined
 }
 
 /** The options of `pause`. */
@@ -253,10 +277,17 @@ export function checkState(state: unknown, states: readonly string[]): void {
 /** @throws TypeError (`BAD_ARGUMENTS`) if an argument of `consume` is invalid. */
 export function checkConsume(
   consumer: unknown,
-  options: ConsumeOptions | undefined,
+  options: ConsumeOptions<number | RetryDelay> | undefined,
 ): Pick<
   ConsumePlan,
-  'consumer' | 'concurrency' | 'timeoutMs' | 'rules' | 'rate' | 'keepDead' | 'onError'
+  | 'consumer'
+  | 'concurrency'
+  | 'timeoutMs'
+  | 'rules'
+  | 'rate'
+  | 'keepDead'
+  | 'keepCompleted'
+  | 'onError'
 > {
   checkOptions(options, CONSUME_OPTIONS)
   checkFunction('a consumer', consumer)
@@ -277,6 +308,7 @@ export function checkConsume(
   return {
     rate: rate && { ...rate },
     keepDead: keepDead && { ...keepDead },
+    keepCompleted: checkKeepCompleted(options?.keepCompleted),
     consumer: consumer as Consumer<Coordinator>,
     concurrency,
     timeoutMs,
@@ -289,6 +321,17 @@ export function checkConsume(
       }
     },
   }
+}
+
+function checkKeepCompleted(keep: KeepCompleted | undefined): KeepCompleted | undefined {
+  if (keep === undefined) return undefined
+  checkObject('keepCompleted', keep, { count: true, age: true })
+  const { count = COMPLETED_MAX, age } = keep
+  if (keep.count === undefined && age === undefined)
+    throw badArguments("option 'keepCompleted' needs a 'count' or an 'age', but has neither")
+  checkInteger('keepCompleted.count', count, COMPLETED_MAX, 1)
+  if (age !== undefined) checkDuration('keepCompleted.age', age, 0, DELAY_MS_MAX)
+  return { count, age }
 }
 
 function checkObject<Value>(name: string, value: Value, fields: NoInfer<OptionSet<Value>>): void {

@@ -38,7 +38,6 @@ import type { Bulk, BulkOptions } from './management/bulk-changes.js'
 import { deadLettersOf } from './management/dead-letter.js'
 import type { DeadLetter } from './management/dead-letter.js'
 import { cancelItem, changeById, endDelay, replaceItem } from './management/item-changes.js'
-import { fetchById, fetchDetails } from './management/item-details.js'
 import type { ListedItem } from './management/item-details.js'
 import { releaseLookups } from './index/name-lookups.js'
 import { fetchIsPaused, setPause } from './index/pauses.js'
@@ -53,6 +52,7 @@ import type { Claim } from './index/claim.js'
 import type { QueueItem } from './dequeuing/queue-item.js'
 import { PUT_OPTIONS, checkConsume, checkPause, checkPut, checkState } from './queue-options.js'
 import type {
+  CancelOptions,
   ConsumeOptions,
   ListOptions,
   PauseOptions,
@@ -65,6 +65,14 @@ import type { Replace } from './producing/call-order.js'
 import { fetchCounts, fetchByState } from './index/item-scan.js'
 import type { QueueCounts, QueueState } from './index/item-scan.js'
 import { deleteItem, lockItem } from './dequeuing/dequeue.js'
+import type { RetryDelay } from './consuming/retries.js'
+import { cancelEvenIfRunning } from './outcomes/cancellation.js'
+import { scanCompleted } from './outcomes/completed-jobs.js'
+import type { CompletedItem, FoundItem, JobReturn, ResultOf } from './outcomes/completed-jobs.js'
+import { fetchById, fetchScanned } from './outcomes/job-lookup.js'
+import type { ScannedJob } from './outcomes/job-lookup.js'
+import { awaitResult } from './outcomes/results.js'
+import { clearCompleted } from './outcomes/retention.js'
 
 /** `list` reads this many items at once. */
 const PAGE_SIZE = 50
@@ -96,6 +104,7 @@ const PAGE_SIZE = 50
  * Every replica has all items in memory: use the queue for a hundred thousand items, not for
  * millions. A client that takes items watches their names, and keeps the data only of those that it
  * takes.
+ * @typeParam Result What jobs return, for consumers with `keepCompleted`.
  *
  * @example
  * ```ts
@@ -113,7 +122,7 @@ const PAGE_SIZE = 50
  * await zk.close()
  * ```
  */
-export class Queue<S extends AnySession<S> = DefaultSession> {
+export class Queue<S extends AnySession<S> = DefaultSession, Result = never> {
   /** The path of the queue's znode. */
   readonly path: string
   readonly #session: Coordinator
@@ -216,13 +225,17 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
 
   /**
    * Removes the item with that id if it is waiting, delayed or awaiting a retry. A running item is
-   * not removed; an item counts as running from the moment a consumer locks it. A session's `put`
-   * and `cancel` calls for one id keep their order without `await`.
+   * removed only with the option `running`; an item counts as running from the moment a consumer
+   * locks it. A session's `put` and `cancel` calls for one id keep their order without `await`.
    *
    * @returns true if this call has removed the item.
    */
-  cancel(id: string, options?: TimeoutOptions): Promise<boolean> {
-    return this.#change(id, options, cancelItem)
+  cancel(id: string, options?: CancelOptions): Promise<boolean> {
+    return attempt(() => {
+      checkTimeoutOptions(options, { running: true, signal: true, timeout: true })
+      checkBoolean('running', options?.running)
+      return this.#change(id, options, options?.running ? cancelEvenIfRunning : cancelItem)
+    })
   }
 
   /**
@@ -233,7 +246,10 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
    *   already.
    */
   runNow(id: string, options?: TimeoutOptions): Promise<boolean> {
-    return this.#change(id, options, endDelay)
+    return attempt(() => {
+      checkTimeoutOptions(options)
+      return this.#change(id, options, endDelay)
+    })
   }
 
   #change(
@@ -241,19 +257,15 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     options: TimeoutOptions | undefined,
     change: typeof cancelItem,
   ): Promise<boolean> {
-    return attempt(() => {
-      checkText('the id of an item', id)
-      checkTimeoutOptions(options)
-      return this.#write(options, async (signal) => {
-        const [target, idMarker] = [
-          { session: this.#session, queue: this.path, signal },
-          idMarkerOf(id),
-        ]
-        return (
-          (await changeInOrder(target, idMarker, () => changeById(target, idMarker, change))) ===
-          true
-        )
-      })
+    checkText('the id of an item', id)
+    return this.#write(options, async (signal) => {
+      const [target, idMarker] = [
+        { session: this.#session, queue: this.path, signal },
+        idMarkerOf(id),
+      ]
+      return (
+        (await changeInOrder(target, idMarker, () => changeById(target, idMarker, change))) === true
+      )
     })
   }
 
@@ -267,37 +279,68 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Resolves with the item that has this id, or else with the newest dead letter that has it, or
-   * else with `undefined`. It locks nothing. A process that takes no items has to list the queue's
-   * names at its first call for an id. Apart from that, a call for one id costs the same in a queue
-   * of any length.
+   * Resolves with the item that has this id, or else with the newest dead letter or completed job
+   * that has it, or else with `undefined`. It locks nothing. A process that takes no items has to
+   * list the queue's names at its first call for an id. Apart from that, a call for one id costs
+   * the same in a queue of any length.
    */
-  get(id: string, options?: TimeoutOptions): Promise<ListedItem | undefined> {
+  get(id: string, options?: TimeoutOptions): Promise<FoundItem<Buffer, Result> | undefined> {
     return attempt(() => {
       checkText('the id of an item', id)
       return this.#read(options, () => fetchById(this.#session, this.path, idMarkerOf(id)))
+    }) as Promise<FoundItem<Buffer, Result> | undefined>
+  }
+
+  /**
+   * Resolves with what the job with this id has returned, in any process, before or after its
+   * completion. Its worker needs the option `keepCompleted`. The id means the job that is in the
+   * queue, or else the newest completed job or dead letter.
+   *
+   * The call waits through retries and outages, and has no default timeout. An abort or a timeout
+   * does not cancel the job.
+   *
+   * @throws ZooKeeperError `JOB_FAILED` if the job is a dead letter.
+   * @throws ZooKeeperError `NO_RESULT` if the job is unknown, cancelled or cleared, or if its
+   *   result is not kept.
+   */
+  result(id: string, options?: TimeoutOptions): Promise<ResultOf<Result>> {
+    return attempt(() => {
+      checkText('the id of an item', id)
+      checkTimeoutOptions(options)
+      const [session, queue] = [this.#session, this.path]
+      return this.#step(options, (signal) =>
+        awaitResult({ session, queue, signal }, id),
+      ) as Promise<ResultOf<Result>>
     })
   }
 
+  /** Iterates over the jobs that `keepCompleted` has kept, the oldest first. */
+  list(
+    state: 'completed',
+    options?: ListOptions,
+  ): AsyncGenerator<CompletedItem<Buffer, ResultOf<Result>>, void, undefined>
   /**
    * Yields the items that are in `state` at the time of the call. It reads them in batches, and
    * skips those that are gone by then. Delayed items are ordered by their due time, dead letters
    * from the oldest, and others by priority and age. The timeout applies to each batch.
    */
+  list(state: QueueState, options?: ListOptions): AsyncGenerator<ListedItem, void, undefined>
   async *list(
-    state: QueueState,
+    state: QueueState | 'completed',
     options?: ListOptions,
-  ): AsyncGenerator<ListedItem, void, undefined> {
-    checkState(state, ['waiting', 'running', 'delayed', 'dead'])
+  ): AsyncGenerator<ListedItem | CompletedItem, void, undefined> {
+    checkState(state, ['waiting', 'running', 'delayed', 'dead', 'completed'])
     checkTimeoutOptions(options, { offset: true, signal: true, timeout: true })
     const { offset = 0, ...limits } = options ?? {}
     checkInteger('offset', offset, Number.MAX_SAFE_INTEGER, 0)
     const [session, queue] = [this.#session, this.path]
-    const all = await this.#read(limits, () => fetchByState(session, queue, state))
+    const all = await this.#read<ScannedJob[]>(limits, () =>
+      state === 'completed' ? scanCompleted(session, queue) : fetchByState(session, queue, state),
+    )
     for (let at = offset; at < all.length; at += PAGE_SIZE) {
       const page = all.slice(at, at + PAGE_SIZE)
       const items = await this.#step(limits, () =>
-        Promise.all(page.map((found) => fetchDetails(session, queue, found))),
+        Promise.all(page.map((found) => fetchScanned(session, queue, found))),
       )
       yield* items.filter((item) => item !== undefined)
       await new Promise<void>((resolve) => session.clock.afterTurn(resolve))
@@ -347,6 +390,11 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     return this.#bulk(options, retryDeadLetters)
   }
 
+  /** Deletes the completed jobs, or those that `filter` accepts, and resolves with their number. */
+  clear(
+    state: 'completed',
+    options?: BulkOptions<Buffer, CompletedItem<Buffer, ResultOf<Result>>>,
+  ): Promise<number>
   /**
    * Removes (purges) the items that are in `state` at the time of the call, and resolves with their
    * number. The call works in batches of 200, and the timeout applies to each batch. If it rejects,
@@ -357,14 +405,21 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
    * @throws ZooKeeperError `OUTCOME_UNKNOWN` if it is aborted or times out while it writes. One
    *   more batch may still take effect.
    */
-  clear(state: Exclude<QueueState, 'running'> = 'waiting', options?: BulkOptions): Promise<number> {
-    return this.#bulk(options, (bulk) => {
-      checkState(state, ['waiting', 'delayed', 'dead'])
-      return clearItems(bulk, state)
+  clear(state?: Exclude<QueueState, 'running'>, options?: BulkOptions): Promise<number>
+  clear(
+    state: QueueState | 'completed' = 'waiting',
+    options?: BulkOptions<Buffer, never>,
+  ): Promise<number> {
+    return this.#bulk(options as BulkOptions<Buffer, unknown>, (bulk) => {
+      checkState(state, ['waiting', 'delayed', 'dead', 'completed'])
+      return state === 'completed' ? clearCompleted(bulk) : clearItems(bulk, state)
     })
   }
 
-  #bulk(options: BulkOptions | undefined, run: (bulk: Bulk) => Promise<number>): Promise<number> {
+  #bulk<Item>(
+    options: BulkOptions<Buffer, Item> | undefined,
+    run: (bulk: Bulk<Item>) => Promise<number>,
+  ): Promise<number> {
     return attempt(() => {
       checkTimeoutOptions(options, { filter: true, onProgress: true, signal: true, timeout: true })
       for (const name of ['filter', 'onProgress'] as const)
@@ -456,6 +511,14 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
+   * Runs a worker whose function returns a result, which `keepCompleted` stores as JSON. The other
+   * overload describes the worker.
+   */
+  consume(
+    consumer: (data: Buffer, item: QueueItem<S>) => JobReturn<Result>,
+    options: ConsumeOptions<number | RetryDelay> & Required<Pick<ConsumeOptions, 'keepCompleted'>>,
+  ): Promise<never>
+  /**
    * Runs a worker that calls `consumer` for each item, up to `concurrency` at a time. An item is
    * locked while it runs, and removed when `consumer` has resolved. Delivery is at least once, so
    * make the work idempotent.
@@ -480,7 +543,8 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
    * @throws The error that ended the session, when it ends.
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
    */
-  consume(consumer: Consumer<S>, options?: ConsumeOptions): Promise<never> {
+  consume(consumer: Consumer<S>, options?: ConsumeOptions<number | RetryDelay>): Promise<never>
+  consume(consumer: unknown, options?: ConsumeOptions<number | RetryDelay>): Promise<never> {
     const name = `the consumer of ${this.path}`
     return longRunning(this.#session, name, options?.signal, async (stop) => {
       const checked = checkConsume(consumer, options)

@@ -8,12 +8,13 @@
  * that succeed. So a consumer does not lose a round trip when another process is faster. retries.ts
  * has the rules for failures and crashes.
  */
+// oxlint-disable max-lines -- one state machine
 import { codeOf } from '../../../core/base/kind.js'
 import { onAbort } from '../../../app/api/abort.js'
 import type { CallerContext } from '../../../app/api/caller-context.js'
 import { microtask } from '../../../app/api/microtask.js'
 import type { Op } from '../../../app/api/op.js'
-import { SESSION_ENDED, ignoring } from '../../../app/api/ignored-errors.js'
+import { INTERRUPTED, SESSION_ENDED, ignoring } from '../../../app/api/ignored-errors.js'
 import { errorName } from '../../../app/api/log.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { sendBatch, withoutChecks } from '../../common/batches.js'
@@ -22,8 +23,6 @@ import { abortable } from '../../common/requests.js'
 import { sleep } from '../../common/wait-for.js'
 import { callJob } from './job-call.js'
 import type { Job } from './job-call.js'
-import { trimDeadLetters } from '../management/bulk-changes.js'
-import type { KeepDead } from '../management/bulk-changes.js'
 import { JobThrottle } from './job-throttle.js'
 import type { JobRate } from './job-throttle.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
@@ -40,6 +39,10 @@ import { lockItems } from '../dequeuing/dequeue.js'
 import { fetchDeadLetterReason, isFinalAttempt, mustRunAlone, storeFailure } from './retries.js'
 import type { RetryRules } from './retries.js'
 import { log, logJob, logQueue } from '../queue-log.js'
+import { ResultWriter, withoutRecord } from '../outcomes/result-writer.js'
+import type { Complete } from '../outcomes/result-writer.js'
+import { RETAINED_COMPLETED, RETAINED_DEAD, evictCompleted, trim } from '../outcomes/retention.js'
+import type { KeepCompleted, KeepDead } from '../outcomes/retention.js'
 
 /**
  * The most locks that one batch asks for. With more, one process would take all items of a short
@@ -67,6 +70,7 @@ export interface ConsumePlan extends Job {
   readonly rules: RetryRules | undefined
   readonly rate: JobRate | undefined
   readonly keepDead: KeepDead | undefined
+  readonly keepCompleted: KeepCompleted | undefined
   /** Must not throw. */
   readonly onError: (error: unknown, item: QueueItem<Coordinator>) => void
   /**
@@ -82,6 +86,8 @@ export interface ConsumePlan extends Job {
 }
 
 type Item = QueueItem<Coordinator>
+/** How an attempt has ended. A job can throw `undefined`, so the error is wrapped. */
+type Outcome = Complete | { readonly error: unknown }
 
 export class ConsumeLoop {
   readonly #session: Coordinator
@@ -94,6 +100,7 @@ export class ConsumeLoop {
   readonly #running: RunningItems
   readonly #admission: Admission
   readonly #throttle: JobThrottle | undefined
+  readonly #results: ResultWriter | undefined
   /** The batches and items that the end of this loop waits for. */
   readonly #tasks = new RunningItems()
   readonly #ending = new AbortController()
@@ -132,6 +139,7 @@ export class ConsumeLoop {
     this.#session = session
     this.#plan = plan
     this.#running = running
+    this.#results = plan.keepCompleted && new ResultWriter(plan.onError)
     this.#index = indexOf(session, plan.queue)
     this.#admission = Admission.of(session, plan.queue)
     this.#throttle =
@@ -143,7 +151,7 @@ export class ConsumeLoop {
    * continues in a new session.
    */
   async run(): Promise<never> {
-    const { queue, signals, rules, resumes, keepDead } = this.#plan
+    const { queue, signals, rules, resumes, keepDead, keepCompleted } = this.#plan
     const [session, index, ending] = [this.#session, this.#index, this.#ending]
     // After `close`, the parts of a failed batch could not be resent, so each is sent alone now. A
     // duplicate just fails.
@@ -167,7 +175,10 @@ export class ConsumeLoop {
         this.#plan.concurrency,
       )
     if (rules) void index.lookUpQuota()
-    if (keepDead) trimDeadLetters(session, queue, keepDead, ending.signal).catch(this.#waiter.onEnd)
+    const { onEnd } = this.#waiter
+    if (keepDead) trim(session, queue, RETAINED_DEAD, keepDead, ending.signal).catch(onEnd)
+    if (keepCompleted)
+      trim(session, queue, RETAINED_COMPLETED, keepCompleted, ending.signal).catch(onEnd)
     const counters = [this.#running, this.#admission]
     for (const { listeners } of counters) listeners.add(this.#waitForItems)
     await new Promise<void>((resolve) => {
@@ -369,7 +380,7 @@ export class ConsumeLoop {
 
   /**
    * Backs off after `QUOTA_EXCEEDED`, because running items will free space. If no item runs for a
-   * second, the call fails.
+   * second, completed jobs are deleted, or else the call fails.
    */
   async #awaitSpace(refusal: unknown, wasBusy: boolean): Promise<void> {
     const now = this.#session.clock.mono()
@@ -383,7 +394,11 @@ export class ConsumeLoop {
     const full = (this.#full ??= { since: now, lastAt: now, busyAt: now })
     full.lastAt = now
     if (wasBusy || this.#index.hasLocks) full.busyAt = now
-    if (now - full.busyAt > 2 * FULL_MS_MAX) return this.#fail(refusal)
+    if (now - full.busyAt > 2 * FULL_MS_MAX) {
+      const evicting = this.#results && evictCompleted(this.#session, this.#plan.queue)
+      if (await evicting?.catch(ignoring('delete completed jobs', INTERRUPTED))) return
+      return this.#fail(refusal)
+    }
     const pauseMs = Math.min(Math.max(now - full.since, FULL_MS_MIN), FULL_MS_MAX)
     await sleep(this.#session, pauseMs, this.#ending.signal).catch(
       ignoring('wait for space for a lock', SESSION_ENDED, this.#ending.signal),
@@ -415,12 +430,14 @@ export class ConsumeLoop {
     let storing: Promise<unknown> | undefined
     try {
       const { rules, late } = this.#plan
-      const isDone = late.popSuccess(item.place)
+      const success = late.popSuccess(item.place)
+      const isDone = success !== undefined
       if (!isDone && rules && isFinalAttempt(rules, item.place.claim.crashRecords))
         await this.#handleFinalAttempt(item, rules, isAlone)
       if (!isDone && this.#throttle && item.held) await this.#awaitPermit(item, this.#throttle)
-      const failure = isDone || !item.held ? undefined : await this.#process(item)
-      if (item.held) storing = this.#store(item, failure).catch(this.#unlessHarmless)
+      const mayRun = !isDone && item.held && !item.wasCancelled()
+      const outcome = mayRun ? await this.#process(item) : (success ?? withoutRecord)
+      if (item.held) storing = this.#store(item, outcome).catch(this.#unlessHarmless)
     } finally {
       this.#ended += 1
       this.#sendSoon()
@@ -457,21 +474,24 @@ export class ConsumeLoop {
    * Stores the result of an attempt: removes the item, unlocks it, counts the failure, or makes the
    * item a dead letter.
    */
-  #store(item: Item, failure: { readonly error: unknown } | undefined): Promise<unknown> {
-    if (failure === undefined) {
+  #store(item: Item, outcome: Outcome): Promise<unknown> {
+    if (item.wasCancelled()) return item.done()
+    if (typeof outcome === 'function') {
       this.#leaving.push(item.place.claim.entry)
       // A later put of the same id must come after this write.
       const hasId = item.place.claim.item.idMarker !== undefined
-      return item.settle(() => this.#write(completionOf(item.place), hasId))
+      return item.settle(() =>
+        outcome((record) => this.#write(completionOf(item.place).concat(record), hasId)),
+      )
     }
     const { rules } = this.#plan
     const attempts = item.place.metadata.attempts ?? rules?.attempts
     if (attempts === undefined) return item.requeue()
     if (log.isEnabled)
       logJob(item.place.claim, 'has used %d of %d attempts', item.attempt, attempts)
-    if (item.attempt < attempts) return storeFailure(item, failure.error, rules, this.#write)
+    if (item.attempt < attempts) return storeFailure(item, outcome.error, this.#plan, this.#write)
     this.#leaving.push(item.place.claim.entry)
-    return item.bury(failure.error)
+    return item.bury(outcome.error)
   }
 
   /**
@@ -490,23 +510,25 @@ export class ConsumeLoop {
       )
   }
 
-  /** Calls the job function. Resolves with its error, or with `undefined` after a success. */
-  async #process(item: Item): Promise<{ readonly error: unknown } | undefined> {
+  /** Calls the job function. Never rejects. */
+  async #process(item: Item): Promise<Outcome> {
     const { late, rules, resumes } = this.#plan
     this.#index.free.onRun(item.place.claim.entry)
     if (log.isEnabled) logJob(item.place.claim, 'starts attempt %d', item.attempt)
     try {
-      await callJob(this.#plan, item)
+      const result = await callJob(this.#plan, item)
+      const complete = this.#results?.prepare(item, result) ?? withoutRecord
       if (log.isEnabled) logJob(item.place.claim, 'has finished attempt %d', item.attempt)
       this.#index.retries.onOwnSuccess()
       const lapse = item.lapse()
-      if (lapse === 'unnoticed') await this.#unlessEnding(late.onSuccess(item.place))
+      if (lapse === 'unnoticed') await this.#unlessEnding(late.onSuccess(item.place, complete))
       // The job may have noticed the lost lock and returned early, so this is no success.
       if (lapse === 'noticeable') await this.#unlessEnding(late.onFailure(item.place))
-      return undefined
+      return complete
     } catch (error) {
       if (log.isEnabled)
         logJob(item.place.claim, 'has failed in attempt %d: %s', item.attempt, errorName(error))
+      if (item.wasCancelled()) return { error }
       const hasLapsed = item.lapse() !== undefined
       this.#plan.onError(error, item)
       if (hasLapsed) await this.#unlessEnding(late.onFailure(item.place))

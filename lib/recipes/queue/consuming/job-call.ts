@@ -20,11 +20,11 @@ export type Consumer<S extends Coordinator = DefaultSession> = (
 ) => Promise<void> | void
 
 export interface Job {
-  readonly consumer: Consumer<Coordinator>
+  readonly consumer: (data: Buffer, item: QueueItem<Coordinator>) => unknown
   readonly timeoutMs: number | undefined
 }
 
-export function callJob(job: Job, item: QueueItem<Coordinator>): Promise<void> | void {
+export function callJob(job: Job, item: QueueItem<Coordinator>): unknown {
   if (!isTraced('job')) return callInTime(job, item)
   const { attempt, place } = item
   const { id, key } = idAndKeyOf(place.claim.item, place.metadata)
@@ -34,10 +34,7 @@ export function callJob(job: Job, item: QueueItem<Coordinator>): Promise<void> |
 }
 
 /** Rejects at the timeout without waiting for the job function, which may never return. */
-function callInTime(
-  { consumer, timeoutMs }: Job,
-  item: QueueItem<Coordinator>,
-): Promise<void> | void {
+function callInTime({ consumer, timeoutMs }: Job, item: QueueItem<Coordinator>): unknown {
   if (timeoutMs === undefined) return consumer(item.data, item)
   const { clock } = item.place.claim.session
   return new Promise((resolve, reject) => {
@@ -50,7 +47,7 @@ function callInTime(
     item.onLost((reason) => {
       if (codeOf(reason) === 'SESSION_CLOSED') clock.clearTimer(timer)
     })
-    const call = async (): Promise<void> => consumer(item.data, item)
+    const call = async (): Promise<unknown> => consumer(item.data, item)
     void call()
       .then(resolve, reject)
       .finally(() => clock.clearTimer(timer))

@@ -15,6 +15,7 @@ import { fetchZnode, unlessGone } from '../../common/reads.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import { recordSurvival, markerDeletions, unlockedCheck } from '../znodes/queue-format.js'
 import type { LockedItem } from '../dequeuing/queue-item.js'
+import type { Complete } from '../outcomes/result-writer.js'
 
 /**
  * Limits `#successes`. Other processes finish most of the remembered items, and this process does
@@ -25,22 +26,26 @@ const SUCCESSES_MAX = 1000
 export class LateResults {
   readonly #queueSession: Coordinator
   /** The items whose job has succeeded here, but which another process had taken by then. */
-  readonly #successes = new Set<string>()
+  readonly #successes = new Map<string, Complete>()
 
   /** @param queueSession The session of the `Queue`, which may resume after an expiry. */
   constructor(queueSession: Coordinator) {
     this.#queueSession = queueSession
   }
 
-  /** Returns true if the job has already succeeded with this item, and forgets that success. */
-  popSuccess(locked: LockedItem): boolean {
-    return this.#successes.size > 0 && this.#successes.delete(identityOf(locked))
+  /** Returns and forgets the success, if the job has already had one with this item. */
+  popSuccess(locked: LockedItem): Complete | undefined {
+    if (this.#successes.size === 0) return undefined
+    const complete = this.#successes.get(identityOf(locked))
+    this.#successes.delete(identityOf(locked))
+    return complete
   }
 
   /** Removes the item, or else remembers its success. Never rejects. */
-  onSuccess(locked: LockedItem): Promise<void> {
+  onSuccess(locked: LockedItem, complete: Complete): Promise<void> {
     return this.#write(locked, async (session) => {
-      if (!(await removeUnlessTaken(session, locked))) this.#remember(identityOf(locked))
+      if (!(await removeUnlessTaken(session, locked, complete)))
+        this.#remember(identityOf(locked), complete)
       if (locked.delivery !== undefined) await deleteOwn(session, locked.delivery)
     })
   }
@@ -58,10 +63,10 @@ export class LateResults {
     })
   }
 
-  #remember(identity: string): void {
-    this.#successes.add(identity)
+  #remember(identity: string, complete: Complete): void {
+    this.#successes.set(identity, complete)
     if (this.#successes.size > SUCCESSES_MAX)
-      this.#successes.delete(this.#successes.values().next().value!)
+      this.#successes.delete(this.#successes.keys().next().value!)
   }
 
   /**
@@ -119,6 +124,7 @@ async function inOwnSession(
 async function removeUnlessTaken(
   session: Coordinator,
   { claim: { queue, item, path }, stat }: LockedItem,
+  complete: Complete,
 ): Promise<boolean> {
   const ops = [
     checkSameZnode(path, stat.czxid),
@@ -127,7 +133,7 @@ async function removeUnlessTaken(
     ...markerDeletions(queue, item),
   ]
   try {
-    await multiInFolders(session, ops, item.isTemporary)
+    await complete((record) => multiInFolders(session, [...ops, ...record], item.isTemporary))
   } catch (error) {
     if (codeOf(error) === 'NODE_EXISTS' || codeOf(error) === 'BAD_VERSION') return false
     if (codeOf(error) !== 'NO_NODE') throw error

@@ -20,7 +20,6 @@ import {
   ALONE,
   RETRIES,
   RETRY_DELAY_MS_MAX,
-  backoffMs,
   truncated,
   failureOf,
   hasSurvived,
@@ -29,6 +28,7 @@ import {
 } from '../znodes/queue-format.js'
 import { unlockingOf, unreplacedCheck } from '../dequeuing/queue-item.js'
 import type { LockedItem, QueueItem } from '../dequeuing/queue-item.js'
+import { backoffMs } from '../znodes/backoff.js'
 
 const DELAY_MS = 1000
 const DEATHS = 5
@@ -43,8 +43,19 @@ const FULL_ERRORS_MAX = 1000
  */
 const ERRORS_STATE_SHARE = 0.75
 
+/**
+ * Computes a custom backoff, such as a fixed one or one with jitter.
+ *
+ * @param attempt The number of the attempt that has just failed, from 1.
+ * @param error What that attempt has thrown.
+ * @returns The ms until the next attempt. A negative time counts as 0, and more than an hour as an
+ *   hour. If the function throws or returns no number, `onError` gets that error, and the default
+ *   backoff applies.
+ */
+export type RetryDelay = (attempt: number, error: unknown) => number
+
 /** The options that control retries, backoff and dead-lettering. */
-export interface RetryOptions {
+export interface RetryOptions<Delay = number> {
   /**
    * The number of failed attempts after which an item becomes a dead letter: a positive integer. A
    * crash or a session expiry uses up no attempt. Without this option, the first failure unlocks
@@ -53,11 +64,12 @@ export interface RetryOptions {
   readonly attempts?: number | undefined
   /**
    * The backoff in ms before the second attempt, from 0 to 3,600,000. It doubles with each failure,
-   * up to an hour. Other items run meanwhile. Requires `attempts`.
+   * up to an hour. Or pass a {@link RetryDelay} function. Other items run meanwhile. Requires
+   * `attempts`.
    *
    * @default 1000
    */
-  readonly retryDelay?: number | undefined
+  readonly retryDelay?: Delay | undefined
   /**
    * The number of crashes or session expiries during an item's attempts after which it becomes a
    * dead letter: a positive integer, or `Infinity`. This stops a poison message. The item gets its
@@ -73,11 +85,14 @@ export interface RetryOptions {
 export interface RetryRules {
   readonly attempts: number
   readonly delayMs: number
+  readonly customDelay?: RetryDelay
   readonly deaths: number
 }
 
 /** @returns `undefined` without the option `attempts`. */
-export function retryRules(options: RetryOptions | undefined): RetryRules | undefined {
+export function retryRules(
+  options: RetryOptions<number | RetryDelay> | undefined,
+): RetryRules | undefined {
   const { attempts, retryDelay, deaths } = options ?? {}
   if (attempts === undefined) {
     if (retryDelay === undefined && deaths === undefined) return undefined
@@ -86,6 +101,8 @@ export function retryRules(options: RetryOptions | undefined): RetryRules | unde
   }
   checkCount('attempts', attempts)
   if (deaths !== undefined && deaths !== Infinity) checkCount('deaths', deaths)
+  if (typeof retryDelay === 'function')
+    return { attempts, delayMs: DELAY_MS, customDelay: retryDelay, deaths: deaths ?? DEATHS }
   if (retryDelay !== undefined) checkDuration('retryDelay', retryDelay, 0, RETRY_DELAY_MS_MAX)
   return { attempts, delayMs: retryDelay ?? DELAY_MS, deaths: deaths ?? DEATHS }
 }
@@ -95,15 +112,50 @@ export function checkCount(name: string, value: number): void {
   throw badArguments(`option '${name}' must be a positive integer, not ${describe(value)}`)
 }
 
+interface RetryPlan {
+  readonly rules: RetryRules | undefined
+  readonly onError: (error: unknown, item: QueueItem<Coordinator>) => void
+}
+
+/**
+ * Returns the backoff after this failure; `undefined` if other consumers can compute it from the
+ * item's version and the registrations, so that it needs no override.
+ */
+function overrideMsOf(
+  item: QueueItem<Coordinator>,
+  error: unknown,
+  { rules, onError }: RetryPlan,
+): number | undefined {
+  const { metadata, stat, failures } = item.place
+  const customDelay = rules?.customDelay
+  if (metadata.retryDelay === undefined && customDelay !== undefined) {
+    try {
+      return checkCustomDelay(customDelay(item.attempt, error))
+    } catch (thrown) {
+      onError(thrown, item)
+    }
+  }
+  if (metadata.retryDelay === undefined && rules && failures === stat.version) return undefined
+  return backoffMs(metadata.retryDelay ?? rules?.delayMs ?? DELAY_MS, item.attempt)
+}
+
+function checkCustomDelay(ms: unknown): number {
+  if (typeof ms === 'number' && !Number.isNaN(ms))
+    return Math.min(Math.max(ms, 0), RETRY_DELAY_MS_MAX)
+  // The rejection of an async function must not end the process.
+  Promise.resolve(ms).catch(ignoring('call the function of retryDelay'))
+  throw badArguments(`the function 'retryDelay' must return a number of ms, not ${describe(ms)}`)
+}
+
 /** Counts a failure, and unlocks the item. The item must be held. */
 export function storeFailure(
   item: QueueItem<Coordinator>,
   error: unknown,
-  rules: RetryRules | undefined,
+  plan: RetryPlan,
   write: Write,
 ): Promise<void> {
   const { place } = item
-  const { claim, lock, lockZxid, metadata, stat, failures } = place
+  const { claim, lock, lockZxid, stat } = place
   const { queue, index, entry } = claim
   const checks = [checkSameZnode(lock, lockZxid), ...unreplacedCheck(place)]
   // For optional writes. A full tree refuses them, and the failure is counted without them.
@@ -118,14 +170,12 @@ export function storeFailure(
       ),
     )
   return item.settle(async () => {
+    const waitMs = overrideMsOf(item, error, plan)
     if (index.has(entry))
-      index.retries.onOwnFailure(entry, stat.version + 1, rules?.delayMs ?? 0, write)
+      index.retries.onOwnFailure(entry, stat.version + 1, plan.rules?.delayMs ?? 0, write)
     const errorRecord = errorRecordWrite(place, error)
     if (errorRecord !== undefined) tryTo(...checks, errorRecord)
-    // Other consumers could not compute this item's backoff from its version and the registrations,
-    // so store an override.
-    if (metadata.retryDelay !== undefined || rules === undefined || failures !== stat.version) {
-      const waitMs = backoffMs(metadata.retryDelay ?? rules?.delayMs ?? DELAY_MS, item.attempt)
+    if (waitMs !== undefined) {
       const override = pathIn(queue, RETRIES, overrideName(entry.name, stat.version + 1, waitMs))
       tryTo(
         ...checks,

@@ -11,6 +11,7 @@
 import { codeOf, reasonOf } from '../../../core/base/kind.js'
 import { joinPath, nameOf } from '../../../core/protocol/path.js'
 import { implicitParentOptions } from '../../../core/protocol/retention.js'
+import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import { onAbort } from '../../../app/api/abort.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
@@ -33,6 +34,7 @@ import {
   parseItemName,
   metadataText,
   markerDeletions,
+  markerPathsOf,
   idAndKeyOf,
 } from '../znodes/queue-format.js'
 import type { FoundMetadata } from '../znodes/queue-folders.js'
@@ -42,6 +44,8 @@ import { namesOf } from '../../../core/base/option-set.js'
 import type { OptionSet } from '../../../core/base/option-set.js'
 import { warn } from '../../../app/api/warning.js'
 import { log, logJob } from '../queue-log.js'
+import { fetchIsCancelled } from '../znodes/outcome-format.js'
+import { ProgressWriter, encodeProgress } from './progress.js'
 
 /**
  * A longer error is truncated before it may use the reserve, the space that remains when the tree
@@ -60,6 +64,8 @@ export interface LockedItem extends FoundMetadata {
   readonly lock: string
   /** The czxid of the lock. */
   readonly lockZxid: number
+  /** The ctime of the lock. */
+  readonly lockedAt: number
   /** The fencing token: a zxid that no other lock has as its token. */
   readonly token: number
   /** The item's index among those that its batch has offered. */
@@ -95,6 +101,9 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   #mayKnow = false
   #hasSignal = false
   #isSettling = false
+  #isCancelled = false
+  #hasEnded = false
+  #progress: ProgressWriter | undefined
   readonly #endJob: () => void
 
   /** @internal Called only by `Queue`. */
@@ -106,6 +115,9 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     const onClose = (): void => (this.#isSettling ? undefined : removeDeliveryRecord(place))
     this.#endJob = claim.session.jobs.begin({ name: `the item ${this.path}`, onClose })
     this.#ownership = new Ownership(claim.session, { path: lock, czxid: lockZxid }, () => {
+      this.#hasEnded = true
+      this.#progress?.close()
+      claim.index.onRemoval.delete(claim.entry)
       if (!claim.session.alive) this.#lapse = claim.session.scope.wasBlocked ? 'block' : 'outage'
       if (this.#isSettling) return
       if (this.#lapse === undefined) logJob(claim, 'is unlocked without a result')
@@ -122,7 +134,26 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
       this.#endJob()
     })
     this.#ownership.keepContext()
+    if (claim.index.has(claim.entry)) claim.index.onRemoval.set(claim.entry, this.#onRemoval)
+    else this.#onRemoval()
     this.#ownership.check()
+  }
+
+  readonly #onRemoval = (): void => {
+    const { claim, lock } = this.place
+    const onRead = (isCancelled: boolean): void => {
+      if (!isCancelled || this.#hasEnded) return
+      this.#isCancelled = true
+      logJob(claim, 'is told to stop, because it was cancelled')
+      const error = new ZooKeeperError('JOB_CANCELLED', 'the job was cancelled', {
+        path: this.path,
+      })
+      this.#ownership.inContext(() => this.interrupt(error))
+    }
+    fetchIsCancelled(claim.session, lock).then(
+      onRead,
+      ignoring('read the lock of a job', INTERRUPTED),
+    )
   }
 
   /** The path of the item's znode. */
@@ -200,11 +231,37 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   }
 
   /**
-   * Aborted when the work on the item should stop: the item is lost, or the `timeout` of `consume`
-   * is over.
+   * Aborted when the work on the item should stop: the item is lost or cancelled, or the `timeout`
+   * of `consume` is over.
    */
   get signal(): AbortSignal {
     return this.#controller().signal
+  }
+
+  /**
+   * Reports the progress of this attempt, which the queue's `get` shows in every process. The call
+   * does not wait for its write, and frequent calls are merged into about ten writes a second. It
+   * has no effect after the attempt has ended.
+   *
+   * @param value A JSON value of up to 4 KiB, such as a percentage.
+   * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value is invalid.
+   */
+  progress(value: unknown): void {
+    const text = encodeProgress(value)
+    if (this.#hasEnded || this.#isCancelled) return
+    const { claim, lock, lockZxid } = this.place
+    this.#progress ??= new ProgressWriter(claim, lock, lockZxid)
+    this.#progress.set(text)
+  }
+
+  /** Used only by `Queue`. @internal */
+  progressFields(): ProgressWriter['fields'] | undefined {
+    return this.#progress?.fields
+  }
+
+  /** True if `cancel` is known to have removed the item. Used only by `Queue`. @internal */
+  wasCancelled(): boolean {
+    return this.#isCancelled
   }
 
   /**
@@ -254,6 +311,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     this.#isSettling = true
     this.#ownership.surrender()
     try {
+      if (this.#isCancelled) return await releaseCancelled(this.place)
       return await write().catch((error: unknown) => parkIfTooLarge(this.place, error))
     } catch (error) {
       if (codeOf(error) === 'DATA_TOO_LARGE') throw error
@@ -293,6 +351,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   async requeue(options?: RequeueOptions): Promise<void> {
     const delayMs = requeueDelayMs(options)
     this.#mayKnow = true
+    if (this.#isCancelled && this.held) return this.done()
     if (options?.atEnd !== true && delayMs === 0) return this.#ownership.release()
     if (!this.held) return
     const { place } = this
@@ -385,6 +444,15 @@ export function unlock(locked: HeldLock): Promise<void> {
 async function learnVersion({ session, index, entry, path }: Claim): Promise<void> {
   const stat = await fetchStat(session, path).catch(ignoring('read the stat of a job', INTERRUPTED))
   if (stat) index.learn(entry, stat)
+}
+
+/** Lets the next item of the key run, and unlocks. Never rejects. */
+async function releaseCancelled(locked: HeldLock): Promise<undefined> {
+  const { session, queue, item } = locked.claim
+  const deletions = markerPathsOf(queue, { keyMarker: item.keyMarker }).map((path) =>
+    deleteOwn(session, path).catch(ignoring('free the key of a job', INTERRUPTED)),
+  )
+  await Promise.all([...deletions, unlock(locked)])
 }
 
 export function unlockingOf({ lock, delivery }: HeldLock): Op[] {

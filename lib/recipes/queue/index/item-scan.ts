@@ -17,7 +17,6 @@ import {
   LOCKS,
   RETRIES,
   TEMPORARY_ITEMS,
-  RetryTimes,
   hasMissingErrors,
   itemOf,
   itemPath,
@@ -30,6 +29,7 @@ import {
 import type { ItemStat, ItemName, ItemState } from '../znodes/queue-format.js'
 import { CONSUMERS, fetchNamesOf } from './name-lookups.js'
 import { knownIndex } from './queue-index.js'
+import { RetryTimes } from '../znodes/backoff.js'
 
 /** The number of a queue's items in each state. */
 export interface QueueCounts {

@@ -21,7 +21,9 @@ import { sleep } from '../../common/wait-for.js'
 import type { IndexEntry, Marker } from './index-entry.js'
 import { forEachItem, multiInFolders } from '../znodes/queue-folders.js'
 import {
+  LOCKS,
   TEMPORARY_ITEMS,
+  parseItemName,
   itemPath,
   keyPrefixIn,
   pathIn,
@@ -29,6 +31,7 @@ import {
 } from '../znodes/queue-format.js'
 import type { ItemName, Markers } from '../znodes/queue-format.js'
 import { logJob, logQueue } from '../queue-log.js'
+import { fetchIsCancelled } from '../znodes/outcome-format.js'
 
 /**
  * An index sees a marker and its item in quick succession. If one stays alone for this long, the
@@ -41,6 +44,7 @@ export class MarkerIndex {
   readonly #session: Coordinator
   readonly #queue: string
   readonly #onChange: (entry: IndexEntry) => void
+  readonly #locked: ReadonlySet<string>
   readonly #closing = new AbortController()
   /**
    * The wait queues, by key prefix. Most keys have one item, whose marker is stored without a heap.
@@ -50,8 +54,17 @@ export class MarkerIndex {
   readonly #unmatched = new Set<Marker>()
   #isRepairing = false
 
-  /** @param onChange Called when the result of `admits` may have changed for an item. */
-  constructor(session: Coordinator, queue: string, onChange: (entry: IndexEntry) => void) {
+  /**
+   * @param onChange Called when the result of `admits` may have changed for an item.
+   * @param locked The names of the locks.
+   */
+  constructor(
+    session: Coordinator,
+    queue: string,
+    onChange: (entry: IndexEntry) => void,
+    locked: ReadonlySet<string>,
+  ) {
+    this.#locked = locked
     this.#session = session
     this.#queue = queue
     this.#onChange = onChange
@@ -178,15 +191,30 @@ export class MarkerIndex {
     this.#isRepairing = false
   }
 
+  /** Returns the key markers of the cancelled items that are still running. */
+  async #fetchCancelledKeys(entries: ReadonlyMap<string, IndexEntry>): Promise<Set<unknown>> {
+    const reads = [...this.#locked]
+      .filter((name) => !entries.has(name))
+      .map(async (name) => {
+        const marker = parseItemName(name)?.keyMarker
+        const lock = pathIn(this.#queue, LOCKS, name)
+        return marker && (await fetchIsCancelled(this.#session, lock)) ? marker : undefined
+      })
+    return new Set(await Promise.all(reads))
+  }
+
   /**
    * Deletes each marker without an item, which would block its id or key forever, and recreates
    * each marker that an item lacks.
    */
   async #repair(
-    markers: readonly string[],
+    suspects: readonly string[],
     entries: ReadonlyMap<string, IndexEntry>,
   ): Promise<void> {
     const [session, queue] = [this.#session, this.#queue]
+    const held = await this.#fetchCancelledKeys(entries)
+    const markers = suspects.filter((marker) => !held.has(marker))
+    if (markers.length === 0) return
     const paths = markers.map((marker) => pathIn(queue, TEMPORARY_ITEMS, marker))
     const stats = await Promise.all(paths.map((path) => fetchStat(session, path)))
     // A marker is created with its item. So a later listing has the item of each of these markers,

@@ -1,7 +1,7 @@
 /**
  * Finds the znodes that belong to one *owner*, without listing the queue for each call. The owner
- * of an item or a dead letter is its id; the owner of a delivery record, an error record or a
- * backoff override is its item.
+ * of an item, a dead letter or a completed job is its id; the owner of a delivery record, an error
+ * record or a backoff override is its item.
  *
  * An id's marker znode cannot store the name of its item, because the sequence number is not known
  * before the txn, and older versions rename items. So a consumer asks its in-memory index. Any
@@ -28,6 +28,7 @@ import type { ItemName } from '../znodes/queue-format.js'
 import { knownIndex } from './queue-index.js'
 import { watchFolders, idleMsOf } from './folder-watcher.js'
 import type { FolderWatcher } from './folder-watcher.js'
+import { COMPLETED, parseCompletedName } from '../znodes/outcome-format.js'
 
 /** A folder with at most this many names is listed for each call, which needs no watch. */
 const LISTED_MAX = 100
@@ -36,7 +37,12 @@ const LISTED_MAX = 100
  */
 export const CONSUMERS = ''
 
-type Folder = typeof ITEMS | typeof DEAD_LETTERS | typeof RETRIES | typeof DELIVERIES
+type Folder =
+  | typeof ITEMS
+  | typeof DEAD_LETTERS
+  | typeof RETRIES
+  | typeof DELIVERIES
+  | typeof COMPLETED
 
 /**
  * For each folder, a function that returns the owner of a name: an id marker, or the name of an
@@ -47,6 +53,7 @@ const OWNERS: Record<Folder, (name: string) => string | undefined> = {
   [DEAD_LETTERS]: (name) => parseDeadLetter(pathIn('/', DEAD_LETTERS, name))?.item.idMarker,
   [RETRIES]: (name) => (name.startsWith(ITEM_PREFIX) ? itemOf(name) : CONSUMERS),
   [DELIVERIES]: itemOf,
+  [COMPLETED]: (name) => parseCompletedName(name)?.idMarker,
 }
 
 /** Closes the lookups as soon as no call uses them, unless a new call comes before. */
@@ -68,7 +75,8 @@ export async function fetchNamesOf(
   const path = joinPath(queue, folder)
   const size = (await fetchStat(session, path))?.numChildren ?? 0
   if (size === 0) return []
-  const index = folder === DEAD_LETTERS ? undefined : knownIndex(session.current, queue)
+  const isIndexed = folder === RETRIES || folder === DELIVERIES
+  const index = isIndexed ? knownIndex(session.current, queue) : undefined
   if (index?.hasLoaded === true) return owners.flatMap((owner) => index.namesOf(folder, owner))
   if (size > LISTED_MAX)
     return lookupOf(session, queue, folder).namesOf(owners, index !== undefined)

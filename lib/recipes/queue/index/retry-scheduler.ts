@@ -30,14 +30,13 @@ import type { IndexEntry, Retry } from './index-entry.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import {
   RETRIES,
-  backoffMs,
   newRegistrationName,
   parseRegistration,
   pathIn,
   flagMissingErrors,
-  overrideMsIn,
 } from '../znodes/queue-format.js'
 import type { ItemStat } from '../znodes/queue-format.js'
+import { backoffMs } from '../znodes/backoff.js'
 
 /**
  * After its own failure, a session gives other consumers a head start of this share of the backoff,
@@ -207,10 +206,8 @@ export class RetryScheduler {
     // A client has missed a replacement. Its attempt to lock the item will fail, and it will then
     // read the new version.
     if (names !== undefined && this.#listener.isOutdated(names, version)) return 0
-    const waitMs = names && overrideMsIn(names, version)
-    if (waitMs !== undefined) return waitMs
     const isOwn = ownVersion === version && this.#ownMs.includes(ownDelayMs)
-    return backoffMs(isOwn ? ownDelayMs : this.#delayMs, version)
+    return backoffMs(isOwn ? ownDelayMs : this.#delayMs, version, names)
   }
 
   /**

@@ -1,5 +1,5 @@
 /**
- * Changes many items in batches: `retryAll`, `clear`, and the option `keepDead`.
+ * Changes many items in batches: `retryAll` and `clear`.
  *
  * `retryAll` can meet a tree that has reached its size limit. It then moves some dead letters into
  * the limit's reserve (common/reserve.ts), and waits for consumers to free space for the rest.
@@ -23,12 +23,12 @@ import { forgetRemoved, removalOf } from './item-changes.js'
 import { fetchDetails } from './item-details.js'
 import type { ListedItem } from './item-details.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
-import { DEAD_LETTERS, RACE_CODES, TEMPORARY_ITEMS, keyPrefixIn } from '../znodes/queue-format.js'
-import { fetchByState, scanDeadLetters } from '../index/item-scan.js'
+import { RACE_CODES, TEMPORARY_ITEMS, keyPrefixIn } from '../znodes/queue-format.js'
+import { fetchByState } from '../index/item-scan.js'
 import type { ScannedItem, QueueState } from '../index/item-scan.js'
 import { logQueue } from '../queue-log.js'
 
-const BATCH_MAX = 200
+export const BATCH_MAX = 200
 /**
  * If the tree uses more than this share of its size limit, a retried dead letter may be refused.
  */
@@ -44,19 +44,14 @@ const RESERVED_ZNODES = 900
  */
 const SPACE_WAITS = 50
 const SPACE_WAIT_MS = 200
-/**
- * The shortest interval between two checks for `keepDead`. It grows with the number of dead
- * letters.
- */
-const TRIM_MS = 1000
 
 /**
  * The options of `retryAll` and `clear`. These calls work in batches of 200 items, and `timeout`
  * applies to each batch.
  */
-export interface BulkOptions<T = Buffer> extends TimeoutOptions {
+export interface BulkOptions<T = Buffer, Item = ListedItem<T>> extends TimeoutOptions {
   /** Selects the items to change. It may be async. By default all items are changed. */
-  readonly filter?: ((item: ListedItem<T>) => boolean | Promise<boolean>) | undefined
+  readonly filter?: ((item: Item) => boolean | Promise<boolean>) | undefined
   /**
    * Called after each batch, with the number of items examined so far (including those that
    * `filter` skipped) and the total.
@@ -64,20 +59,7 @@ export interface BulkOptions<T = Buffer> extends TimeoutOptions {
   readonly onProgress?: ((done: number, total: number) => void) | undefined
 }
 
-/** The retention of dead letters. A dead letter is deleted as soon as it exceeds either bound. */
-export interface KeepDead {
-  /**
-   * The greatest number of dead letters to keep, from 0. The oldest are deleted first. By default
-   * there is no limit.
-   */
-  readonly count?: number | undefined
-  /**
-   * The time in ms for which a dead letter is kept, up to 3,650 days. By default there is no limit.
-   */
-  readonly age?: number | undefined
-}
-
-export interface Bulk extends BulkOptions {
+export interface Bulk<Item = ListedItem> extends BulkOptions<Buffer, Item> {
   readonly session: Coordinator
   readonly queue: string
   /** Runs one step of the call with the caller's timeout and signal. */
@@ -88,8 +70,8 @@ export interface Bulk extends BulkOptions {
  * Runs a step that writes, or that follows a write. An abort or a timeout becomes
  * `OUTCOME_UNKNOWN`, because a `TimeoutError` would promise that the call has written nothing.
  */
-async function writingStep<T>(
-  { step, signal: callerSignal }: Bulk,
+export async function writingStep<T>(
+  { step, signal: callerSignal }: Pick<Bulk, 'step' | 'signal'>,
   run: (signal?: AbortSignal) => Promise<T>,
 ): Promise<T> {
   let signal = callerSignal
@@ -101,21 +83,33 @@ async function writingStep<T>(
   }
 }
 
+/** The jobs of one state. */
+interface Source<Scanned, Item> {
+  readonly scan: () => Promise<Scanned[]>
+  readonly fetch: (scanned: Scanned) => Promise<Item | undefined>
+}
+
+function sourceOf({ session, queue }: Bulk, state: QueueState): Source<ScannedItem, ListedItem> {
+  return {
+    scan: () => fetchByState(session, queue, state),
+    fetch: (scanned) => fetchDetails(session, queue, scanned),
+  }
+}
+
 /** @param change Resolves with the number of changed items. */
-async function inBatches(
-  bulk: Bulk,
-  state: QueueState,
-  change: (batch: ScannedItem[]) => Promise<number>,
+export async function inBatches<Scanned, Item>(
+  bulk: Bulk<Item>,
+  source: Source<Scanned, Item>,
+  change: (batch: Scanned[]) => Promise<number>,
 ): Promise<number> {
   const { session, queue, step, filter, onProgress } = bulk
   await step(() => session.patient.sync(queue))
-  const all = await step(() => fetchByState(session, queue, state))
+  const all = await step(source.scan)
   let count = 0
   for (let at = 0; at < all.length; at += BATCH_MAX) {
     let batch = all.slice(at, at + BATCH_MAX)
     if (filter !== undefined) {
-      const read = (): Promise<(ListedItem | undefined)[]> =>
-        Promise.all(batch.map((one) => fetchDetails(session, queue, one)))
+      const read = (): Promise<(Item | undefined)[]> => Promise.all(batch.map(source.fetch))
       const items = await (count === 0 ? step(read) : writingStep(bulk, read))
       const verdicts = await Promise.all(
         items.map(async (item) => item !== undefined && filter(item)),
@@ -130,7 +124,7 @@ async function inBatches(
 }
 
 export function clearItems(bulk: Bulk, state: QueueState): Promise<number> {
-  return inBatches(bulk, state, (batch) =>
+  return inBatches(bulk, sourceOf(bulk, state), (batch) =>
     writingStep(bulk, (signal) => removeScanned(bulk.session.current, bulk.queue, batch, signal)),
   )
 }
@@ -139,7 +133,7 @@ export function clearItems(bulk: Bulk, state: QueueState): Promise<number> {
  * Removes the items and dead letters that have not changed since they were found. Resolves with
  * their number.
  */
-async function removeScanned(
+export async function removeScanned(
   session: Coordinator,
   queue: string,
   batch: readonly ScannedItem[],
@@ -191,7 +185,7 @@ async function deletionOf(
 export function retryDeadLetters(bulk: Bulk): Promise<number> {
   const { session, queue } = bulk
   let [total, isFull] = [0, false]
-  return inBatches(bulk, 'dead', async (batch) => {
+  return inBatches(bulk, sourceOf(bulk, 'dead'), async (batch) => {
     const before = total
     for (let waits = 0; batch.length > 0;) {
       const isTight =
@@ -250,38 +244,4 @@ async function tryRetryDeadLetter(
 function noSpaceError(queue: string, count: number): Error {
   const message = `${count} dead letters of ${queue} are back in the queue, and there is no room for the others. Retry those when consumers have made room, which they do not while the queue is paused`
   return new ZooKeeperError('QUOTA_EXCEEDED', message, { path: queue })
-}
-
-/**
- * Implements `keepDead`: deletes the excess dead letters until the signal is aborted or the session
- * ends. Always rejects.
- */
-export async function trimDeadLetters(
-  session: Coordinator,
-  queue: string,
-  { count = Infinity, age = Infinity }: KeepDead,
-  signal: AbortSignal,
-): Promise<never> {
-  let oldestAt = -Infinity
-  for (;;) {
-    let letters: ScannedItem[] = []
-    try {
-      const size = (await fetchStat(session, joinPath(queue, DEAD_LETTERS)))?.numChildren ?? 0
-      const now = session.clock.wall()
-      if (size > count || (size > 0 && oldestAt < now - age)) {
-        letters = await scanDeadLetters(session, queue)
-        const isOver = ({ order }: ScannedItem, at: number): boolean =>
-          at < letters.length - count || order < now - age
-        const over = letters.filter(isOver)
-        if (over.length > 0)
-          logQueue(session, queue, '%d dead letters exceed keepDead', over.length)
-        while (over.length > 0 && !signal.aborted)
-          await removeScanned(session, queue, over.splice(0, BATCH_MAX))
-        oldestAt = letters.find((letter, at) => !isOver(letter, at))?.order ?? now
-      }
-    } catch (error) {
-      if (codeOf(error) !== 'CONNECTION_LOSS') throw error
-    }
-    await sleep(session, Math.max(TRIM_MS, Math.ceil(Math.min(letters.length, count) / 2)), signal)
-  }
 }

@@ -6,7 +6,6 @@ import type { Coordinator } from '../../../app/session/coordinator.js'
 import { dateOf } from '../../common/date.js'
 import { fetchStat, fetchZnode } from '../../common/reads.js'
 import { fetchDeadLetter } from './dead-letter.js'
-import { findItem } from '../index/name-lookups.js'
 import { fetchMetadata } from '../znodes/queue-folders.js'
 import {
   LOCKS,
@@ -17,8 +16,9 @@ import {
   idAndKeyOf,
 } from '../znodes/queue-format.js'
 import type { Failure } from '../znodes/queue-format.js'
-import { scanDeadLetters, locate } from '../index/item-scan.js'
 import type { ScannedItem, QueueState } from '../index/item-scan.js'
+import { fetchProgress } from '../dequeuing/progress.js'
+import { progressPath } from '../znodes/outcome-format.js'
 
 /** A read-only snapshot of a queue item or a dead letter, as `get` and `list` return it. */
 export interface ListedItem<T = Buffer> {
@@ -60,6 +60,8 @@ export interface ListedItem<T = Buffer> {
    * or space is short.
    */
   readonly stack: string | undefined
+  /** The newest value that the running or successful attempt has passed to `item.progress`. */
+  readonly progress?: unknown
 }
 
 /** @returns `undefined` if the item is gone. */
@@ -93,25 +95,9 @@ export async function fetchDetails(
     startedAt: dateIf(true, lock?.ctime),
     failedAt: dateIf(attempts > 0, stat.mtime),
   }
-  return { value: data, data, id, key, ...common, attempts, ...times, error, stack }
-}
-
-/** Returns the item with that id, or else its newest dead letter. */
-export async function fetchById(
-  session: Coordinator,
-  queue: string,
-  idMarker: string,
-): Promise<ListedItem | undefined> {
-  for (;;) {
-    const item = await findItem(session, queue, idMarker)
-    const found = item
-      ? await locate(session, queue, item)
-      : (await scanDeadLetters(session, queue, idMarker)).at(-1)
-    if (found === undefined) return undefined
-    const details = await fetchDetails(session, queue, found)
-    if (details !== undefined) return details
-    await session.patient.sync(queue)
-  }
+  const progress =
+    lock && (await fetchProgress(session, progressPath(queue, item.name, lock.czxid)))
+  return { value: data, data, id, key, ...common, attempts, ...times, error, stack, ...progress }
 }
 
 function dateIf(applies: boolean, time: number | undefined): Date | undefined {

@@ -24,6 +24,8 @@ import {
   pathIn,
 } from './queue-format.js'
 import type { ItemName, JobMetadata, Markers } from './queue-format.js'
+import { COMPLETED } from './outcome-format.js'
+import type { JobIdentity } from './outcome-format.js'
 
 /**
  * A caller is waiting for the scan of all items, so the scan keeps more reads in flight than an
@@ -35,9 +37,7 @@ const SLICES_AHEAD = 7
 export interface FoundMetadata {
   readonly metadata: JobMetadata
   /** The item's first marker (id, or else key); `undefined` if the item has none. */
-  readonly marker?:
-    | { readonly path: string; readonly version: number; readonly ctime: number }
-    | undefined
+  readonly marker?: (JobIdentity & { readonly path: string; readonly version: number }) | undefined
 }
 
 const NO_METADATA: FoundMetadata = { metadata: {} }
@@ -54,8 +54,8 @@ export async function fetchMetadata(
   const found =
     known?.dataLength === 0 ? { stat: known, data: undefined } : await fetchZnode(session, path)
   if (found === undefined) return NO_METADATA
-  const { version, ctime } = found.stat
-  return { metadata: parseObject<JobMetadata>(found.data), marker: { path, version, ctime } }
+  const { version, ctime, czxid } = found.stat
+  return { metadata: parseObject<JobMetadata>(found.data), marker: { path, version, ctime, czxid } }
 }
 
 /** Lists folders of the queue at one moment. */
@@ -126,7 +126,7 @@ export function createFolder(
   path: string,
   isTemporary: boolean,
 ): Promise<unknown>[] {
-  const isImplicit = isTemporary || [TEMPORARY_ITEMS, RETRIES].includes(nameOf(path))
+  const isImplicit = isTemporary || [TEMPORARY_ITEMS, RETRIES, COMPLETED].includes(nameOf(path))
   return (isImplicit ? createParent : createPersistent)(session, path)
 }
 

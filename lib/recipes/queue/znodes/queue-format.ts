@@ -334,12 +334,6 @@ export function pauseEndOf(data: Uint8Array, mtime: number): number {
   return mtime + (Number(new TextDecoder().decode(data)) || 0)
 }
 
-/** Exponential backoff: returns the time from an item's latest failure to its next attempt. */
-export function backoffMs(retryDelayMs: number, failures: number): number {
-  if (failures <= 0 || retryDelayMs === 0) return 0
-  return Math.min(retryDelayMs * 2 ** (failures - 1), RETRY_DELAY_MS_MAX)
-}
-
 /** Returns the name of a backoff override: `<item>@<version>-<ms>`. */
 export function overrideName(item: string, version: number, waitMs: number): string {
   // The name has a fixed length, so that even a full state accepts a new override in place of the
@@ -349,59 +343,6 @@ export function overrideName(item: string, version: number, waitMs: number): str
 
 export function versionOfOverride(name: string): number {
   return Number.parseInt(name.slice(name.indexOf('@') + 1))
-}
-
-/**
- * Returns the shortest delay in ms among an item's backoff overrides for that version; `undefined`
- * if there is none.
- */
-export function overrideMsIn(
-  names: readonly string[] | undefined,
-  version: number,
-): number | undefined {
-  const fitting = names?.filter((name) => versionOfOverride(name) === version) ?? []
-  const all = fitting.map((name) => Number(name.slice(name.lastIndexOf('-') + 1)) || 0)
-  return all.length === 0 ? undefined : Math.min(...all)
-}
-
-/**
- * Computes when failed items are due, from the names of the registrations and backoff overrides in
- * `RETRIES`.
- */
-export class RetryTimes {
-  /** The greatest `retryDelay` among the registrations; `undefined` if there are none. */
-  #delayMs: number | undefined
-  readonly #overrides = new Map<string, string[]>()
-
-  get isEmpty(): boolean {
-    return !this.#delayMs && this.#overrides.size === 0
-  }
-
-  add(name: string): void {
-    const [item, delayMs] = [itemOf(name), parseRegistration(name)]
-    if (delayMs !== undefined) this.#delayMs = Math.max(this.#delayMs ?? 0, delayMs)
-    else if (item !== name) this.#overrides.set(item, [...(this.#overrides.get(item) ?? []), name])
-  }
-
-  /**
-   * Returns the item's retry delay; `undefined` if it has no override and no consumer is
-   * registered.
-   */
-  waitMsOf(name: string, version: number): number | undefined {
-    const usualMs = this.#delayMs && backoffMs(this.#delayMs, version)
-    return overrideMsIn(this.#overrides.get(name), version) ?? usualMs
-  }
-
-  /**
-   * Returns the end of the item's delay or retry delay, by the leader's clock; `undefined` if it
-   * has neither.
-   */
-  dueAtOf({ name, delayMs }: ItemName, { ctime, mtime, version }: ItemStat): number | undefined {
-    if (delayMs > 0) return ctime + delayMs
-    if (version === 0) return undefined
-    const waitMs = this.waitMsOf(name, version)
-    return waitMs ? mtime + waitMs : undefined
-  }
 }
 
 /**

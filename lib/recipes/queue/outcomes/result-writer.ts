@@ -1,0 +1,129 @@
+/**
+ * Adds the record of a completed job to the multi that removes the job. If the record makes that
+ * multi fail, it is sent with a smaller record, and then without one, so the job never runs again.
+ */
+import { codeOf, reasonOf } from '../../../core/base/kind.js'
+import { joinPath } from '../../../core/protocol/path.js'
+import { implicitParentOptions } from '../../../core/protocol/retention.js'
+import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
+import { INTERRUPTED, ignoring } from '../../../app/api/ignored-errors.js'
+import { op } from '../../../app/api/op.js'
+import type { Op } from '../../../app/api/op.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { payloadBytesOf } from '../../common/multis.js'
+import { toJson } from '../../common/requests.js'
+import type { Claim } from '../index/claim.js'
+import type { QueueItem } from '../dequeuing/queue-item.js'
+import { logJob } from '../queue-log.js'
+import { COMPLETED, completedPath, completionLine } from '../znodes/outcome-format.js'
+import { idAndKeyOf } from '../znodes/queue-format.js'
+
+/** Above this share of the tree's size limit, the remaining space is left for other writes. */
+const STATE_SHARE = 0.75
+const REASON_LENGTH_MAX = 200
+/** A client assumes for this long that the folder exists, because its last record stays longer. */
+const FOLDER_KNOWN_MS = 500
+/** The errors that a record can cause in a multi which would succeed without it. */
+const REFUSALS: readonly unknown[] = ['QUOTA_EXCEEDED', 'DATA_TOO_LARGE', 'NO_AUTH']
+
+/** Sends the multi that removes a job, with `record` as its last operations. */
+export type Removal = (record: readonly Op[]) => Promise<unknown>
+/** Completes one job through `remove`, which it may call several times. */
+export type Complete = (remove: Removal) => Promise<unknown>
+
+/** For a consumer without `keepCompleted`. */
+export const withoutRecord: Complete = (remove) => remove([])
+
+type Item = QueueItem<Coordinator>
+
+interface JobRecord {
+  readonly ops: readonly Op[]
+  /** Why the record lacks the result. */
+  readonly reason?: string
+}
+
+export class ResultWriter {
+  readonly #onError: (error: unknown, item: Item) => void
+  #folderKnownUntil = -Infinity
+
+  constructor(onError: (error: unknown, item: Item) => void) {
+    this.#onError = onError
+  }
+
+  /** Serializes the result at once, because the program may change it. */
+  prepare(item: Item, result: unknown): Complete {
+    const record = recordOf(item, result)
+    return async (remove) => {
+      this.#createFolder(item.place.claim)
+      const refusal = await refusalOf(remove(record.ops))
+      if (refusal !== undefined && (await refusalOf(remove(smallRecordOf(item, refusal).ops))))
+        await remove([])
+      const reason = record.reason ?? refusal
+      if (reason === undefined) return
+      logJob(item.place.claim, 'is completed without its result')
+      const message = `the job is completed, but its result was not stored: ${reason}`
+      this.#onError(new ZooKeeperError('NO_RESULT', message, { path: item.path }), item)
+    }
+  }
+
+  /** A completion that had to be resent could be overtaken by a put of its id, or by `close`. */
+  #createFolder({ session, queue }: Claim): void {
+    const [folder, now] = [joinPath(queue, COMPLETED), session.clock.mono()]
+    if (session.access.has(folder) === true || now < this.#folderKnownUntil) return
+    this.#folderKnownUntil = now + FOLDER_KNOWN_MS
+    session.patient
+      .create(folder, '', implicitParentOptions())
+      .catch(ignoring('create the folder of completed jobs', 'NODE_EXISTS', 'NO_NODE', INTERRUPTED))
+  }
+}
+
+function recordOf(item: Item, result: unknown): JobRecord {
+  const {
+    claim: { session },
+    stored,
+  } = item.place
+  if ((session.access.stateBytes ?? 0) > STATE_SHARE * session.origin.stateLimitBytes())
+    return smallRecordOf(item, 'the state is more than three quarters full')
+  const fields = { ...fieldsOf(item), ...item.progressFields() }
+  const bytesMax = payloadBytesOf(session)
+  const withData = (line: Buffer): Op[] =>
+    creationOf(item, line.length + stored.length > bytesMax ? line : Buffer.concat([line, stored]))
+  let reason: string
+  try {
+    const line = completionLine(fields, result === undefined ? undefined : toJson(result))
+    if (line.length <= bytesMax) return { ops: withData(line) }
+    reason = `its record must have at most ${bytesMax} bytes, not ${line.length}`
+  } catch (error) {
+    reason = reasonOf(error).slice(0, REASON_LENGTH_MAX)
+  }
+  return { ops: withData(completionLine({ ...fields, error: reason })), reason }
+}
+
+function smallRecordOf(item: Item, reason: string): JobRecord {
+  return { ops: creationOf(item, completionLine({ ...fieldsOf(item), error: reason })), reason }
+}
+
+function fieldsOf({ place, attempt }: Item): Parameters<typeof completionLine>[0] {
+  const { claim, metadata, marker, stat, lockedAt } = place
+  return {
+    ...idAndKeyOf(claim.item, metadata),
+    priority: claim.item.priority,
+    attempts: attempt,
+    createdAt: (marker ?? stat).ctime,
+    startedAt: lockedAt,
+  }
+}
+
+function creationOf({ place: { claim, marker, stat } }: Item, data: Buffer): Op[] {
+  return [op.create(completedPath(claim.queue, claim.item.idMarker, marker ?? stat), data)]
+}
+
+/** Resolves with the reason if the record may have failed the write, and otherwise like it. */
+async function refusalOf(writing: Promise<unknown>): Promise<string | undefined> {
+  try {
+    return void (await writing)
+  } catch (error) {
+    if (!REFUSALS.includes(codeOf(error))) throw error
+    return `the write was refused with ${codeOf(error)}`
+  }
+}

@@ -1,0 +1,247 @@
+// Kept results, progress, the cancellation of running jobs, and custom backoff.
+import { once } from 'node:events'
+import test from 'ava'
+import { inBoth, services } from './support.js'
+
+const KEEP = { keepCompleted: { count: 100 } }
+const NO_RESULT = { code: 'NO_RESULT' }
+const forever = () => new Promise<never>(() => undefined)
+
+async function idsOf(items: AsyncIterable<{ id: string | undefined }>) {
+  const ids = []
+  for await (const { id } of items) ids.push(id)
+  return ids
+}
+
+inBoth(
+  test,
+  'a result reaches another process, before and after completion',
+  async (t, { one, two }) => {
+    const [queue, worker] = [one.queue<number, number>('q'), two.queue<number, number>('q')]
+    worker.work((n, item) => {
+      if (item.attempt === 1) throw new Error('busy')
+      item.progress(100)
+      return 2 * n
+    }, KEEP)
+    const id = 'a, long/id@'.repeat(20)
+    void queue.put(21, { id, key: 'k', delay: 10_000 })
+    t.deepEqual([await queue.result(id), await queue.result(id)], [42, 42])
+    const job = await queue.get(id)
+    t.like(job, {
+      state: 'completed',
+      id,
+      key: 'k',
+      value: 21,
+      result: 42,
+      attempts: 2,
+      progress: 100,
+    })
+    t.true(
+      job?.state === 'completed' &&
+        +job.completedAt >= +job.startedAt &&
+        +job.startedAt >= +job.createdAt! + 11_000,
+    )
+    t.deepEqual(await queue.counts(), { waiting: 0, running: 0, delayed: 0, dead: 0 })
+  },
+)
+
+inBoth(
+  test,
+  'a waiting call rejects if its job ends without a result',
+  async (t, { one, two, world }) => {
+    const [queue, other] = [one.queue('q'), two.queue('q')]
+    await t.throwsAsync(queue.result('a'), NO_RESULT)
+    const run = async (...args: Parameters<typeof other.work>) => {
+      const worker = other.work(...args)
+      await world.advance(500)
+      await worker.stop()
+    }
+    await queue.put(0, { id: 'a' })
+    await run(() => 'of an earlier job', KEEP)
+    for (const [end, error] of [
+      [
+        () => run(() => Promise.reject(new Error('boom')), { attempts: 1 }),
+        { code: 'JOB_FAILED', message: /boom/ },
+      ],
+      [() => other.cancel('a'), NO_RESULT],
+      [() => other.clear(), NO_RESULT],
+      [() => run(() => 1), NO_RESULT],
+      [() => one.zk.close(), { code: 'SESSION_CLOSED' }],
+    ] as const) {
+      await queue.put(0, { id: 'a' })
+      await Promise.all([
+        t.throwsAsync(queue.result('a'), error),
+        world.advance(100).then<unknown>(end),
+      ])
+    }
+  },
+)
+
+inBoth(
+  test,
+  'a waiting call follows a replacement, and outlives its session',
+  async (t, { one, two, world, expire }) => {
+    const [queue, other] = [one.queue('q'), two.queue('q')]
+    await queue.put('old', { id: 'a' })
+    const result = queue.result('a')
+    await t.throwsAsync(queue.result('a', { timeout: 100 }), { any: true, name: 'TimeoutError' })
+    await expire(one)
+    other.work(async (value) => {
+      if (value === 'old') await other.put('new', { id: 'a', replace: true })
+      return value
+    }, KEEP)
+    t.is(await result, 'new')
+    await world.advance(100)
+    t.deepEqual(await idsOf(queue.list('completed')), ['a'])
+  },
+)
+
+inBoth(
+  test,
+  'a result that cannot be stored does not repeat its job',
+  async (t, { one, zk, world, errors }) => {
+    const queue = one.queue<number>('q')
+    const results = [1n, 'x'.repeat(2 ** 20), 'x'.repeat(20_000), 'denied']
+    const runs: number[] = []
+    queue.work((n) => (runs.push(n), results[n]), KEEP)
+    for (const n of results.keys()) {
+      if (n === 2) await zk.setQuota('/queues', { hardBytes: 10_000 })
+      if (n === 3)
+        await zk.setACL('/queues/q/completed', [{ scheme: 'world', id: 'anyone', perms: 1 }])
+      await queue.put(n, { id: `${n}` })
+      await t.throwsAsync(queue.result(`${n}`), NO_RESULT)
+    }
+    await world.advance(5000)
+    t.deepEqual(runs, [0, 1, 2, 3])
+    t.deepEqual(errors, Array(4).fill('queue q: NO_RESULT'))
+    t.deepEqual(await idsOf(queue.list('completed')), ['0', '1', '2'])
+  },
+)
+
+inBoth(
+  test,
+  'completed jobs are deleted by count, by age and by clear',
+  async (t, { one, two, zk, world }) => {
+    const queue = one.queue<string>('q')
+    const ids = ['a', 'b', 'c', 'd', 'e', 'f']
+    for (const id of ids) await queue.put(id, { id })
+    const results = Promise.all(ids.map((id) => queue.result(id)))
+    two
+      .queue('q')
+      .work((id, item) => (item.progress(1), id), { keepCompleted: { count: 3, age: 10_000 } })
+    t.deepEqual(await results, ids)
+    await world.advance(3000)
+    t.is(await queue.clear('completed', { filter: ({ result }) => result === 'e' }), 1)
+    t.deepEqual(await idsOf(queue.list('completed')), ['d', 'f'])
+    await world.advance(30_000)
+    t.is(zk.existsSync('/queues/q'), null)
+  },
+)
+
+inBoth(
+  test,
+  'progress is merged, and ends with its attempt',
+  async (t, { one, two, zk, world }) => {
+    const [queue, other] = [one.queue('q'), two.queue('q')]
+    await queue.put(0, { id: 'a' })
+    const reports: ((value: unknown) => void)[] = []
+    other.work((_, item) => (reports.push((value) => item.progress(value)), forever()), {
+      timeout: 2000,
+      retryDelay: 0,
+    })
+    await world.until(() => reports.length === 1)
+    for (let n = 1; n <= 1000; n++) reports[0]!(n)
+    t.is((await other.get('a'))?.progress, 1000)
+    await world.advance(500)
+    t.is((await queue.get('a'))?.progress, 1000)
+    const [name] = zk.getChildrenSync('/queues/q/progress').children
+    t.is(zk.existsSync(`/queues/q/progress/${name}`)?.version, 1)
+    await world.until(() => reports.length === 2)
+    reports[0]!('late')
+    await world.advance(500)
+    t.false('progress' in (await queue.get('a'))!)
+    t.throws(() => reports[1]!(undefined), { code: 'BAD_ARGUMENTS' })
+    t.throws(() => reports[1]!('x'.repeat(5000)), { code: 'DATA_TOO_LARGE' })
+  },
+)
+
+for (const ending of ['throws', 'returns', 'crashes'])
+  inBoth(
+    test,
+    `a cancelled job holds its key until it ${ending}, and is not retried`,
+    async (t, { one, two, world, errors, expire }) => {
+      const queue = one.queue('q')
+      const events: unknown[] = []
+      const ended = new AbortController()
+      for (const id of ['a', 'b']) await queue.put(id, { id, key: 'k' })
+      two.queue('q').work(
+        async (id, { signal }) => {
+          events.push(id)
+          if (id === 'b') return
+          await once(signal, 'abort')
+          events.push(signal.reason.code)
+          await once(ended.signal, 'abort')
+          if (ending === 'throws') signal.throwIfAborted()
+        },
+        { ...KEEP, concurrency: 2 },
+      )
+      await world.advance(500)
+      t.deepEqual(
+        [await queue.cancel('a'), await queue.cancel('a', { running: true })],
+        [false, true],
+      )
+      await world.advance(5000)
+      t.deepEqual(events, ['a', 'JOB_CANCELLED'])
+      if (ending === 'crashes') await expire(two)
+      ended.abort()
+      await world.advance(ending === 'crashes' ? 3000 : 200)
+      t.deepEqual(events, ['a', 'JOB_CANCELLED', 'b'])
+      await t.throwsAsync(queue.result('a'), NO_RESULT)
+      t.deepEqual(
+        errors.filter((error) => error.startsWith('queue')),
+        [],
+      )
+    },
+  )
+
+inBoth(
+  test,
+  'a function computes the backoff, and attempts still count',
+  async (t, { one, world, errors }) => {
+    const queue = one.queue('q')
+    const times: number[] = []
+    const delays = [0, 7000, -1, NaN]
+    queue.work(() => Promise.reject(new Error(`${times.push(world.now)}`)), {
+      attempts: 4,
+      retryDelay: (attempt, error) => (
+        t.is((error as Error).message, `${attempt}`),
+        delays[attempt]!
+      ),
+    })
+    await queue.put(0, { id: 'a' })
+    await t.throwsAsync(queue.result('a'), { code: 'JOB_FAILED' })
+    t.deepEqual(
+      times.slice(1).map((time, at) => Math.round((time - times[at]!) / 1000)),
+      [7, 0, 4],
+    )
+    t.true(errors.includes('queue q: BAD_ARGUMENTS'))
+  },
+)
+
+test('unbounded retention and other invalid arguments are refused', async (t) => {
+  const queue = (await services(t, 'replicas')).one.queue('q')
+  const refusal = { code: 'BAD_ARGUMENTS' }
+  for (const keep of [
+    true,
+    null,
+    {},
+    { count: 0 },
+    { count: Infinity },
+    { age: Infinity },
+    { max: 1 },
+  ])
+    t.throws(() => queue.work(forever, { keepCompleted: keep as never }), refusal)
+  await t.throwsAsync(queue.result(1 as never), refusal)
+  await t.throwsAsync(queue.cancel('a', { running: 1 as never }), refusal)
+  await t.throwsAsync(queue.put(0, { retryDelay: (() => 1) as never }), refusal)
+})
