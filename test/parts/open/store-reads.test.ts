@@ -84,6 +84,18 @@ inBoth(test, 'a loop of local reads lets a write arrive', async (t, { one, two }
   t.true(reads < 100_000)
 })
 
+test('a loop of local reads ends when its replica is killed', async (t) => {
+  const { world, one } = await services(t, 'replicas')
+  const store = one.store('s', LOCAL)
+  const loop = async (): Promise<void> => {
+    for (;;) await store.get('a')
+  }
+  const ended = t.throwsAsync(loop, { code: 'REPLICA_FAILED' })
+  await world.advance(10)
+  await world.kill(2)
+  await ended
+})
+
 inBoth(test, 'only local reads are answered during an outage', async (t, { world, one }) => {
   const [local, linearizable] = [one.store('s', LOCAL), one.store('s', LINEARIZABLE)]
   await local.set('a', 1)
