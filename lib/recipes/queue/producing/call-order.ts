@@ -9,8 +9,9 @@
  *   must not overtake it. The later put is sent at once, but its multi checks that the previous put
  *   has created its key marker (the znode that gives an item its position within its key). If that
  *   check fails, the later put waits and is sent again.
- * - **Blocked.** In `cancel(a); put(a); put(b)`, `put(b)` waits too. It does not wait if a
- *   replacement of `a` comes first, because a burst of replacements would then hold up all puts.
+ * - **Blocked.** In `cancel(a); put(a); put(b)`, `put(b)` waits too. A burst of replacements must
+ *   not hold up all puts, so behind a replacement of `a`, only an ordinary put that follows a
+ *   `cancel` or `runNow` blocks others.
  *
  * Unlike with `serialized`, a call can be in several lists, and a put is usually sent before the
  * previous one has been answered.
@@ -171,7 +172,8 @@ class Put extends Call implements KeyOrder {
       before?.call.followsReplacement === true,
     ]
     this.followsReplacement = isBehindReplacement || replace !== undefined
-    this.#blocksOthers = mustWait && !isBehindReplacement
+    const mayFollowCancel = !(before?.call instanceof Put)
+    this.#blocksOthers = mustWait && (!isBehindReplacement || (mayFollowCancel && !replace))
     if (this.#blocksOthers || last?.has(BLOCKED)) this.#blocked = this.join(BLOCKED)
     if (
       keyPrefix !== undefined &&
