@@ -51,6 +51,12 @@ const RETRY_MS = 100
  */
 const PAUSE_MS = 100
 const PAUSES_MAX = 100
+/**
+ * A free item waits for at most this many consecutive groups with more urgent names. Such names may
+ * keep arriving although this client can take none of their items. Two groups cover all names that
+ * were known when the wait began.
+ */
+const STALLED_GROUPS_MAX = 2
 
 export interface FolderListener {
   /**
@@ -137,7 +143,7 @@ export abstract class FolderWatcher {
 
   /**
    * True if no unreported item can come before the reported items of that rank, so that the first
-   * of those may be taken.
+   * of those may be taken. Also true once a client has waited for `STALLED_GROUPS_MAX` groups.
    */
   isCompleteUpTo(_rank: number): boolean {
     return !this.isLoading
@@ -292,6 +298,8 @@ class ClientWatcher extends FolderWatcher {
   }
   #reading: NameGroup | undefined
   #next: NameGroup | undefined
+  /** Set while unread names come before a free item: its rank, and the groups read since then. */
+  #stall: { readonly rank: number; groups: number } | undefined
   /**
    * During the first load: the names that were deleted since the listing, by folder. The load skips
    * them.
@@ -310,7 +318,10 @@ class ClientWatcher extends FolderWatcher {
 
   override isCompleteUpTo(rank: number): boolean {
     const unknown = Math.min(this.#reading?.rank ?? Infinity, this.#next?.rank ?? Infinity)
-    return !this.isLoading && rank <= unknown
+    if (this.isLoading) return false
+    if (rank <= unknown) return true
+    this.#stall ??= { rank, groups: 0 }
+    return this.#stall.groups >= STALLED_GROUPS_MAX
   }
 
   protected onChange(folder: string, name: string, { type }: WatchEvent): void {
@@ -389,7 +400,13 @@ class ClientWatcher extends FolderWatcher {
     )
     this.isLoading = false
     this.#reading = undefined
+    this.#countOrEndStall()
     this.update()
+  }
+
+  #countOrEndStall(): void {
+    if (this.#stall && this.#next && this.#next.rank < this.#stall.rank) this.#stall.groups += 1
+    else this.#stall = undefined
   }
 
   /**
