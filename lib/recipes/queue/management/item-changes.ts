@@ -16,6 +16,7 @@ import { fetchStat, fetchZnode } from '../../common/reads.js'
 import { abortable } from '../../common/requests.js'
 import { fetchNamesOf, findItem } from '../index/name-lookups.js'
 import { forgetDelay } from '../index/delay-scheduler.js'
+import { estimateLeaderTime } from '../index/leader-clock.js'
 import {
   createFolder,
   fetchMetadata,
@@ -235,7 +236,7 @@ async function replacementOf(
     const restMs =
       fresh.hasDelay || metadata.requeued
         ? fresh.delayMs
-        : Math.max(stat.ctime + item.delayMs - Math.floor(session.clock.wall()), 0)
+        : Math.max(stat.ctime + item.delayMs - (await estimateLeaderTime(session, queue)), 0)
     return [
       op.delete(path),
       metadataWrite(),
