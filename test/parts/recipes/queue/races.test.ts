@@ -83,3 +83,18 @@ test('cancel removes the delivery record of a process that has died on the item'
   await world.advance(100)
   t.deepEqual((await other.getChildren('/jobs/begun')).children, [])
 })
+
+test('a distant client takes a job beside urgent puts that cannot run', async (t) => {
+  const { world, machine, client, other } = await simulated(t)
+  machine.distanceMs = 50
+  const queue = new Queue(other, '/jobs', { temporary: true })
+  await queue.put('head', { key: 'k', delay: 3_600_000 })
+  const runs: string[] = []
+  void new Queue(client, '/jobs').consume((data) => void runs.push(String(data)))
+  for (let round = 0; round < 140; round++) {
+    await queue.put('urgent', { key: 'k', priority: 1 })
+    if (round === 40) await queue.put('ordinary')
+    await world.advance(30)
+  }
+  t.deepEqual(runs, ['ordinary'])
+})

@@ -3,7 +3,7 @@ import test from 'ava'
 import type { Coordinator } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { simulated } from '../../client/simulated.js'
-import { codeOf } from '../support.js'
+import { codeOf, stepClock } from '../support.js'
 import { HOUR_MS, inBoth, valuesIn } from './support.js'
 
 const REPLACE = { id: 'a', replace: true }
@@ -31,6 +31,40 @@ inBoth('puts keep their order behind cancels', async (t, { queue }) => {
   t.deepEqual(await valuesIn(queue, 'waiting'), ['first', 'second'])
   await Promise.all([...times(20, (at) => renew(String(at))), queue.put('third')])
   t.deepEqual(await valuesIn(queue, 'waiting'), ['second', '19', 'third'])
+})
+
+inBoth('puts keep their order behind the cancel of a replacement', async (t, { queue }) => {
+  await Promise.all([
+    queue.put('draft', { ...REPLACE, delay: HOUR_MS }),
+    queue.cancel('a'),
+    queue.put('first', { id: 'a' }),
+    queue.put('second'),
+  ])
+  t.deepEqual(await valuesIn(queue, 'waiting'), ['first', 'second'])
+})
+
+inBoth('a put passes replacements between cancels and duplicates', async (t, { queue }) => {
+  const burst = times(10, () => [
+    queue.put('new', REPLACE),
+    queue.put('duplicate', { id: 'a' }),
+    queue.cancel('a'),
+  ])
+  await Promise.all([...burst.flat(), queue.put('last', REPLACE), queue.put('other')])
+  t.deepEqual(await valuesIn(queue, 'waiting'), ['other', 'last'])
+})
+
+test('replacements keep a due time although their clock is wrong', async (t) => {
+  const { client, other } = await simulated(t)
+  const [queue, observer] = [new Queue(client, '/jobs'), new Queue(other, '/jobs')]
+  const fetchDueAt = async () => Number((await observer.get('a'))?.dueAt)
+  await queue.put('old', { id: 'a', delay: HOUR_MS })
+  const dueAt = await fetchDueAt()
+  for (const stepMs of [-60_000, 0, 2 * HOUR_MS, 0]) {
+    stepClock(client, stepMs)
+    await queue.put('new', REPLACE)
+    const shiftMs = (await fetchDueAt()) - dueAt
+    t.true(Math.abs(shiftMs) < 500, `${shiftMs} ms`)
+  }
 })
 
 inBoth('the newest merged replacement that can be stored counts', async (t, { queue }) => {
