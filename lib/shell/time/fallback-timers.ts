@@ -43,6 +43,11 @@ class TickQueue {
       this.#due.shift()?.()
     })
     this.#receiver.unref()
+    // A port handles up to 1,000 messages in one tick, including those that its listener has sent.
+    // So each message first goes to the other port, which returns it.
+    const { port2 } = this.#channel
+    port2.on('message', () => port2.postMessage(0))
+    port2.unref()
   }
 
   get #receiver(): MessagePort {
@@ -53,7 +58,7 @@ class TickQueue {
     this.hold(1)
     // Like Node's timers, these keep the `AsyncLocalStorage` context of their caller.
     this.#due.push(AsyncResource.bind(fire))
-    this.#channel.port2.postMessage(0)
+    this.#receiver.postMessage(0)
   }
 
   hold(change: 1 | -1): void {

@@ -32,3 +32,12 @@ test('fallback timers fire after their delay, repeat, and stay silent once clear
   t.true(performance.now() - begun >= 29)
   t.deepEqual(fired, ['immediate', 'interval', 'interval', 'interval'])
 })
+
+test('a chain of fallback immediates lets the event loop run', async (t) => {
+  const next = () => new Promise<void>((resolve) => FALLBACK_TIMERS.setImmediate(resolve))
+  await next()
+  let hasRun = false
+  setImmediate(() => (hasRun = true))
+  for (let count = 0; count < 5; count++) await next()
+  t.true(hasRun)
+})
