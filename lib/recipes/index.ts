@@ -67,6 +67,11 @@ export type {
 export type { BulkOptions } from './queue/management/bulk-changes.js'
 export type { KeepCompleted, KeepDead } from './queue/outcomes/retention.js'
 export type { CompletedItem } from './queue/outcomes/completed-jobs.js'
+export type {
+  QueueSchedule,
+  QueueScheduleOptions,
+  ScheduleTimes,
+} from './queue/schedules/schedule-options.js'
 export type { RetryDelay } from './queue/consuming/retries.js'
 export type { ListedItem } from './queue/management/item-details.js'
 export type { JobRate } from './queue/consuming/job-throttle.js'

@@ -16,10 +16,24 @@ import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
 import { translate, warningFor } from './cron-dialects.js'
+import { memoize } from './memoize.js'
 import { DAY_MS, TimeZone } from './time-zone.js'
 import { dateOf } from '../common/date.js'
 
 const SECOND_MS = 1000
+
+let croner: typeof Croner | undefined
+
+/**
+ * A parsed expression takes about 80 KiB, so no `Cron` keeps one. `local` matches local times,
+ * which are written as if they were UTC.
+ */
+const parse = memoize(64, (expression) => {
+  const { Cron: Parsed, CronPattern } = loadCroner()
+  const local = new Parsed(expression, { utcOffset: 0 })
+  const isDate = local.getOnce() !== null
+  return { local, isDate, isEveryHour: !isDate && new CronPattern(expression).hour.every(Boolean) }
+})
 
 export class Cron {
   /** The expression in a form that every release can read. */
@@ -31,8 +45,6 @@ export class Cron {
    */
   readonly warnings: readonly string[]
   readonly #zone: TimeZone
-  /** Matches local times, which are written as if they were UTC. */
-  readonly #local: Croner.Cron
   /** The only time of an expression that is a date. */
   readonly #date: number | undefined
   readonly #isEveryHour: boolean
@@ -50,14 +62,14 @@ export class Cron {
     }
     this.#zone = new TimeZone(timeZone)
     this.timeZone = this.#zone.name
-    const { Cron: Parsed, CronPattern } = loadCroner()
+    const { Cron: Parsed } = loadCroner()
     const problem = `cron expression ${describe(expression)}`
     try {
       this.expression = translate(expression.trim())
-      this.#local = new Parsed(this.expression, { utcOffset: 0 })
-      this.#date = new Parsed(this.expression, { timezone: this.timeZone }).getOnce()?.getTime()
-      this.#isEveryHour =
-        this.#date === undefined && new CronPattern(this.expression).hour.every(Boolean)
+      const { isDate, isEveryHour } = parse(this.expression)
+      if (isDate)
+        this.#date = new Parsed(this.expression, { timezone: this.timeZone }).getOnce()?.getTime()
+      this.#isEveryHour = isEveryHour
     } catch (error) {
       throw badArguments(`${problem}: ${reasonOf(error)}`)
     }
@@ -115,14 +127,14 @@ export class Cron {
   }
 
   #localAfter(local: number): number {
-    return this.#local.nextRun(dateOf(local))?.getTime() ?? Infinity
+    return parse(this.expression).local.nextRun(dateOf(local))?.getTime() ?? Infinity
   }
 }
 
 /** `require` is used because a dynamic import does not work in a CommonJS file under Jest. */
 function loadCroner(): typeof Croner {
   try {
-    return createRequire(import.meta.url)('croner') as typeof Croner
+    return (croner ??= createRequire(import.meta.url)('croner') as typeof Croner)
   } catch (cause) {
     const message =
       'a schedule needs the package croner, which cannot be loaded. A bundler must leave vivarium out (mark it as external)'

@@ -39,7 +39,7 @@ const log = new Log('schedule')
  * With the option `missed: 'skip'`, a run may begin this long after its scheduled time. If the
  * process that runs the schedule dies, another process may need that long to take over.
  */
-const LATE_MS_MAX = 60_000
+export const LATE_MS_MAX = 60_000
 /**
  * The longest sleep. It is short because the wall clock may be changed meanwhile, and because a
  * timer cannot wait for longer than 24 days.
@@ -202,14 +202,17 @@ export function checkSchedule<S extends Coordinator>(
   checkOptions(options, SCHEDULE_OPTIONS)
   const { signal, timeZone = 'UTC', missed = 'once', onError = warnOfFailure } = options ?? {}
   checkJob("a schedule's name", name, job)
-  if (missed !== 'once' && missed !== 'skip') {
-    throw badArguments(`option 'missed' must be 'once' or 'skip', not ${describe(missed)}`)
-  }
+  checkMissed(missed)
   checkFunction("option 'onError'", onError)
   checkTimeout(options?.timeout)
   const timeoutMs = options?.timeout ?? Infinity
   const cron = new Cron(expression, timeZone, session.clock.wall())
   return { cron, job, missed, timeoutMs, onError, signal } as Omit<Plan, 'path'>
+}
+
+export function checkMissed(missed: unknown): void {
+  if (missed === 'once' || missed === 'skip') return
+  throw badArguments(`option 'missed' must be 'once' or 'skip', not ${describe(missed)}`)
 }
 
 /**

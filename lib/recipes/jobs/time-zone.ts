@@ -4,6 +4,7 @@
  */
 import { badArguments, describe } from '../../app/api/arguments.js'
 import { ignore } from '../../app/api/ignored-errors.js'
+import { memoize } from './memoize.js'
 
 export const DAY_MS = 86_400_000
 
@@ -22,6 +23,12 @@ export interface ClockChange {
  */
 const ABBREVIATION = /^(?!GMT|UCT|WET|CET|MET|EET|HST)[a-z]{2}T$/i
 
+/** A format is slow to create, and large. There are about 600 names of time zones. */
+const zoneOf = memoize(1000, (timeZone) => {
+  const format = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' })
+  return { format, name: format.resolvedOptions().timeZone }
+})
+
 export class TimeZone {
   readonly name: string
   /** Says how the name was understood, if the caller may have meant another zone. */
@@ -33,12 +40,12 @@ export class TimeZone {
     const expected = "option 'timeZone' must be a name such as 'Europe/Berlin'"
     if (typeof timeZone !== 'string') throw badArguments(`${expected}, not ${describe(timeZone)}`)
     try {
-      this.#format = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' })
+      this.#format = zoneOf(timeZone).format
     } catch (error) {
       ignore(error, 'look up a time zone', 'RangeError')
       throw badArguments(`${expected}, not ${describe(timeZone)}`)
     }
-    this.name = this.#format.resolvedOptions().timeZone
+    this.name = zoneOf(timeZone).name
     this.warning = ABBREVIATION.test(timeZone)
       ? `option 'timeZone' is the abbreviation ${describe(timeZone)}, which is taken for ${this.name}. Write '${this.name}' if you mean that zone. Otherwise write the name of your zone, such as 'Europe/London' or 'America/New_York'`
       : undefined

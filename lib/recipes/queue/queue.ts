@@ -4,6 +4,7 @@
  *
  * @see org.apache.curator.framework.recipes.queue
  */
+// oxlint-disable max-lines -- one public class
 import { nameOf } from '../../core/protocol/path.js'
 import {
   checkBoolean,
@@ -73,6 +74,18 @@ import { fetchById, fetchScanned } from './outcomes/job-lookup.js'
 import type { ScannedJob } from './outcomes/job-lookup.js'
 import { awaitResult } from './outcomes/results.js'
 import { clearCompleted } from './outcomes/retention.js'
+import { fetchSchedules, removeSchedule, storeSchedule } from './schedules/schedule-calls.js'
+import {
+  QUEUE_SCHEDULE_OPTIONS,
+  checkDefinition,
+  checkScheduleId,
+} from './schedules/schedule-options.js'
+import type {
+  QueueSchedule,
+  QueueScheduleOptions,
+  ScheduleTimes,
+} from './schedules/schedule-options.js'
+import { runSchedules } from './schedules/schedule-runner.js'
 
 /** `list` reads this many items at once. */
 const PAGE_SIZE = 50
@@ -267,6 +280,59 @@ export class Queue<S extends AnySession<S> = DefaultSession, Result = never> {
         (await changeInOrder(target, idMarker, () => changeById(target, idMarker, change))) === true
       )
     })
+  }
+
+  /**
+   * Stores a schedule (a repeatable job), or changes the one with this id. Each of its times puts
+   * exactly one job, with the id `<id>@<time in ISO format>`. The schedule stays until
+   * `unschedule`, also through restarts. The processes that call `consume` put the jobs.
+   *
+   * A time gets its job even if the previous job is unfinished; the option `key` prevents an
+   * overlap. Only a change of `when` or `timeZone` changes the next time.
+   *
+   * @param id Up to 999 characters.
+   * @param when A cron expression, or `{ every: ms }`.
+   * @param data Text or bytes of up to 256 KiB, which each job gets.
+   * @returns `false` if the same schedule is stored already. The call then writes nothing.
+   * @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if an argument is invalid, or the cron
+   *   expression matches no time in the future.
+   * @throws ZooKeeperError `QUOTA_EXCEEDED` if the replicated state is full.
+   */
+  schedule(
+    id: string,
+    when: ScheduleTimes,
+    data: Data,
+    options?: QueueScheduleOptions,
+  ): Promise<boolean> {
+    return attempt(() => {
+      checkTimeoutOptions(options, QUEUE_SCHEDULE_OPTIONS)
+      const definition = checkDefinition(id, when, options ?? {})
+      const [session, queue] = [this.#session, this.path]
+      return this.#write(options, (signal) =>
+        storeSchedule({ session, queue, signal }, definition, data, this.#isTemporary),
+      )
+    })
+  }
+
+  /**
+   * Removes the schedule with this id. It puts no job after the call has resolved, but the jobs
+   * that it has put stay. Calls of `schedule` and `unschedule` for one id keep their order without
+   * `await`.
+   *
+   * @returns `false` if there is no such schedule.
+   */
+  unschedule(id: string, options?: TimeoutOptions): Promise<boolean> {
+    return attempt(() => {
+      checkScheduleId(id)
+      checkTimeoutOptions(options)
+      const [session, queue] = [this.#session, this.path]
+      return this.#write(options, (signal) => removeSchedule({ session, queue, signal }, id))
+    })
+  }
+
+  /** Resolves with all stored schedules of the queue, sorted by id. */
+  schedules(options?: TimeoutOptions): Promise<QueueSchedule[]> {
+    return this.#read(options, () => fetchSchedules(this.#session, this.path))
   }
 
   /**
@@ -555,6 +621,7 @@ export class Queue<S extends AnySession<S> = DefaultSession, Result = never> {
         ...checked,
         context: new CallerContext(),
         late: new LateResults(this.#session),
+        runSchedules,
         resumes,
         signals,
       }

@@ -79,6 +79,8 @@ export interface ConsumePlan extends Job {
    */
   readonly context: CallerContext
   readonly late: LateResults
+  /** Puts the jobs of the queue's schedules until the returned function is called. */
+  readonly runSchedules: (index: QueueIndex) => () => void
   /** True if the call continues in a new session after an expiry. */
   readonly resumes: boolean
   /** When one of these is aborted, no further item starts. */
@@ -179,6 +181,7 @@ export class ConsumeLoop {
     if (keepDead) trim(session, queue, RETAINED_DEAD, keepDead, ending.signal).catch(onEnd)
     if (keepCompleted)
       trim(session, queue, RETAINED_COMPLETED, keepCompleted, ending.signal).catch(onEnd)
+    const stopSchedules = this.#plan.runSchedules(index)
     const counters = [this.#running, this.#admission]
     for (const { listeners } of counters) listeners.add(this.#waitForItems)
     await new Promise<void>((resolve) => {
@@ -196,6 +199,7 @@ export class ConsumeLoop {
       )
     }
     index.stopWaiting(this.#waiter)
+    stopSchedules()
     this.#throttle?.close()
     for (const { listeners } of counters) listeners.delete(this.#waitForItems)
     if (!resumes || session.state !== 'expired') await this.#tasks.none()

@@ -1,0 +1,169 @@
+/** The calls `schedule`, `unschedule` and `schedules` of a queue. */
+import { codeOf } from '../../../core/base/kind.js'
+import { joinPath } from '../../../core/protocol/path.js'
+import { argumentError, copyData, describe } from '../../../app/api/arguments.js'
+import { checkUnchanged, op } from '../../../app/api/op.js'
+import type { Op } from '../../../app/api/op.js'
+import { warnOnce } from '../../../app/api/warning.js'
+import type { Coordinator, Data } from '../../../app/session/coordinator.js'
+import { failedOp, payloadBytesOf } from '../../common/multis.js'
+import { fetchChildren, fetchStat, fetchZnode } from '../../common/reads.js'
+import { abortable } from '../../common/requests.js'
+import { serialized } from '../../common/serialize.js'
+import { inSlices } from '../../common/slices.js'
+import { Cron } from '../../jobs/cron.js'
+import { logQueue } from '../queue-log.js'
+import { multiInFolders } from '../znodes/queue-folders.js'
+import { RACE_CODES, pathIn } from '../znodes/queue-format.js'
+import {
+  SCHEDULES,
+  listedSchedule,
+  parseSchedule,
+  recordPath,
+  scheduleWrites,
+  timerPath,
+} from './schedule-format.js'
+import type { StoredSchedule } from './schedule-format.js'
+import type { Definition, QueueSchedule } from './schedule-options.js'
+import { fetchNow, firstTime } from './schedule-times.js'
+
+/** A worker's multi has the data twice, and must fit into one request of any kind of session. */
+const DATA_BYTES_MAX = 256 * 1024
+
+interface Target {
+  readonly session: Coordinator
+  readonly queue: string
+  readonly signal: AbortSignal | undefined
+}
+
+/** A record that exists. A manual edit may have made it invalid, or have deleted its timer. */
+interface Found {
+  readonly schedule: StoredSchedule | undefined
+  readonly hasTimer: boolean
+  /** Deletes the timer, and fails if the record has changed. */
+  readonly guard: readonly Op[]
+}
+
+/** Resolves with false if the same schedule is stored already. */
+export async function storeSchedule(
+  target: Target,
+  definition: Definition,
+  given: Data,
+  isTemporary: boolean,
+): Promise<boolean> {
+  const { session, queue, signal } = target
+  const { id, when, timeZone } = definition
+  const data = checkData(session, given)
+  if (typeof when === 'string')
+    for (const warning of new Cron(when, timeZone, session.clock.wall()).warnings)
+      warnOnce(`the schedule ${describe(id)} of ${queue}: ${warning}`, warning)
+  const isChanged = await change(target, id, async (found) => {
+    const old = found?.schedule
+    if (old && found.hasTimer && isSame(old.definition, definition) && old.data.equals(data))
+      return undefined
+    const lastAt = old?.lastAt
+    const keepsTimes =
+      old && isSame(old.definition.when, when) && old.definition.timeZone === timeZone
+    const nextAt = keepsTimes
+      ? old.nextAt
+      : firstTime(
+          definition,
+          Math.max(await abortable(fetchNow(session, queue), signal), lastAt ?? 0),
+        )
+    const revision = session.uniqueId().join('-')
+    const schedule = { definition, data, isTemporary, revision, nextAt, lastAt }
+    return scheduleWrites(queue, schedule, found ? 'setData' : 'create')
+  })
+  logQueue(session, queue, "schedule '%s' %s", id, isChanged ? 'was stored' : 'is unchanged')
+  return isChanged
+}
+
+/** Resolves with false if there is no such schedule. */
+export async function removeSchedule(target: Target, id: string): Promise<boolean> {
+  const { session, queue } = target
+  const isRemoved = await change(
+    target,
+    id,
+    async (found) => found && [op.delete(recordPath(queue, id))],
+  )
+  if (isRemoved) logQueue(session, queue, "schedule '%s' was removed", id)
+  return isRemoved
+}
+
+/** Leaves out invalid records, with a warning. */
+export async function fetchSchedules(
+  session: Coordinator,
+  queue: string,
+): Promise<QueueSchedule[]> {
+  const all: QueueSchedule[] = []
+  await inSlices(
+    session,
+    await fetchChildren(session, joinPath(queue, SCHEDULES)),
+    async (name) => {
+      const path = pathIn(queue, SCHEDULES, name)
+      const found = await fetchZnode(session, path)
+      const schedule = found && parseSchedule(found.data)
+      if (schedule) all.push(listedSchedule(schedule))
+      else if (found) warnOnce(`${path} is not a valid schedule: store it again, or remove it`)
+    },
+  )
+  return all.sort((left, right) => (left.id < right.id ? -1 : 1))
+}
+
+/**
+ * Compare-and-set, after the session's earlier calls for that id.
+ *
+ * @param writesFor Resolves with `undefined` if there is nothing to change.
+ */
+function change(
+  { session, queue, signal }: Target,
+  id: string,
+  writesFor: (found: Found | undefined) => Promise<Op[] | undefined>,
+): Promise<boolean> {
+  const path = recordPath(queue, id)
+  return serialized(session, path, signal, async () => {
+    for (;;) {
+      await session.patient.sync(queue, { signal })
+      const found = await abortable(fetchRecord(session, queue, path), signal)
+      const writes = await writesFor(found)
+      if (writes === undefined) return false
+      const ops = [...(found?.guard ?? []), ...writes]
+      try {
+        await multiInFolders(session, ops, true, signal)
+        return true
+      } catch (error) {
+        // Only an operation of the multi can lose a race. Other errors are those of a folder.
+        if (!RACE_CODES.includes(codeOf(error)) || !failedOp(ops, error)) throw error
+      }
+    }
+  })
+}
+
+async function fetchRecord(
+  session: Coordinator,
+  queue: string,
+  path: string,
+): Promise<Found | undefined> {
+  for (;;) {
+    const found = await fetchZnode(session, path)
+    if (found === undefined) return undefined
+    const [schedule, check] = [parseSchedule(found.data), checkUnchanged(path, found.stat)]
+    const timer = schedule && timerPath(queue, schedule)
+    if (timer !== undefined && (await fetchStat(session, timer)) !== null)
+      return { schedule, hasTimer: true, guard: [check, op.delete(timer)] }
+    if ((await fetchStat(session, path))?.mzxid === found.stat.mzxid)
+      return { schedule, hasTimer: false, guard: [check] }
+  }
+}
+
+function checkData(session: Coordinator, given: Data): Buffer {
+  const data = Buffer.from(copyData(given))
+  const bytesMax = Math.min(DATA_BYTES_MAX, Math.floor(payloadBytesOf(session) / 3))
+  if (data.length <= bytesMax) return data
+  const message = `the value of a schedule has ${data.length} bytes; the limit is ${bytesMax}`
+  throw argumentError('DATA_TOO_LARGE', message)
+}
+
+function isSame<T>(left: T, right: T): boolean {
+  return JSON.stringify(left) === JSON.stringify(right)
+}

@@ -1,0 +1,199 @@
+/**
+ * Watches the timers of a queue's schedules while a session has workers, and puts the jobs that are
+ * due. All such sessions do that, so the death of one delays nothing. Each goes through the due
+ * timers in an order of its own, and leaves out those that the others have replaced meanwhile.
+ */
+import { explain } from '../../../core/base/explanation.js'
+import { codeOf } from '../../../core/base/kind.js'
+import { Random } from '../../../core/base/random.js'
+import { SlotHeap } from '../../../core/base/slot-heap.js'
+import type { Slotted } from '../../../core/base/slot-heap.js'
+import { withoutContext } from '../../../app/api/caller-context.js'
+import { INTERRUPTED } from '../../../app/api/ignored-errors.js'
+import { errorName } from '../../../app/api/log.js'
+import { warnOnce } from '../../../app/api/warning.js'
+import { Users, perPath } from '../../common/per-path.js'
+import { DueTimer } from '../index/due-timer.js'
+import { watchFolders } from '../index/folder-watcher.js'
+import type { FolderWatcher } from '../index/folder-watcher.js'
+import type { QueueIndex } from '../index/queue-index.js'
+import { logQueue } from '../queue-log.js'
+import { RACE_CODES } from '../znodes/queue-format.js'
+import { TIMERS, parseTimer } from './schedule-format.js'
+import { fetchNow } from './schedule-times.js'
+import { putScheduled } from './scheduled-put.js'
+
+/** The number of puts in flight. */
+const BATCH_MAX = 64
+/** A reading of the leader's clock is used for this long. */
+const ROUND_MS = 2000
+const RETRY_MS = 5000
+/** The interval between two looks at a queue that is paused or loading. They need no request. */
+const PAUSED_MS = 200
+/** The estimate of the leader's clock lags by at most this, however slow the response was. */
+const LAG_MS_MAX = 100
+
+interface Timer extends Slotted {
+  readonly name: string
+  /** The time in the name, or that of the next attempt. */
+  dueAt: number
+  /** Random. */
+  readonly order: number
+}
+
+/**
+ * Runs the queue's schedules until the returned function is called. Keep the index open so long.
+ */
+export function runSchedules(index: QueueIndex): () => void {
+  return perPath(index.session, ScheduleRunner, 'namespace')
+    .ensure(index.queue, (forget) => withoutContext(() => new ScheduleRunner(index, forget)))
+    .users.add()
+}
+
+class ScheduleRunner {
+  readonly users: Users
+  readonly #index: QueueIndex
+  readonly #byName = new Map<string, Timer>()
+  readonly #inOrder = new SlotHeap<Timer>((left, right) => left.dueAt - right.dueAt)
+  readonly #alarm: DueTimer
+  readonly #random: Random
+  /** `undefined` after the watch has failed. */
+  #watcher: FolderWatcher | undefined
+  #knowsClock = false
+  #isBusy = false
+  /** Nothing is tried before this time, by the clock of `#alarm`. */
+  #restsUntil = -Infinity
+
+  constructor(index: QueueIndex, forget: () => void) {
+    const { session } = index
+    this.#index = index
+    this.#alarm = new DueTimer(session.clock, () => void this.#wake())
+    this.#random = new Random(Number(BigInt.asUintN(48, BigInt(session.id))))
+    this.users = new Users(session, () => {
+      forget()
+      this.#watcher?.stop()
+      this.#alarm.cancel()
+    })
+    this.#watch()
+  }
+
+  #watch(): void {
+    const onEnd = (error: unknown): void => {
+      this.#watcher?.stop()
+      this.#watcher = undefined
+      for (const name of this.#byName.keys()) this.#onName(name, false)
+      this.#report(error, 'watch the schedules')
+      this.#rest(RETRY_MS)
+      this.#setAlarm()
+    }
+    try {
+      this.#watcher = watchFolders(this.#index.session, this.#index.queue, {
+        folders: [TIMERS],
+        onItem: () => undefined,
+        onName: (_, name, isThere) => this.#onName(name, isThere),
+        known: () => this.#byName.keys(),
+        onUpdate: () => this.#setAlarm(),
+        onEnd,
+      })
+    } catch (error) {
+      onEnd(error)
+    }
+  }
+
+  #onName(name: string, isThere: boolean): void {
+    const known = this.#byName.get(name)
+    if (known) this.#inOrder.delete(known)
+    const dueAt = isThere ? parseTimer(name)?.nextAt : undefined
+    if (dueAt === undefined) return void this.#byName.delete(name)
+    const timer = { name, dueAt, order: this.#random.next(), slot: -1 }
+    this.#byName.set(name, timer)
+    this.#inOrder.add(timer)
+  }
+
+  /** The first timer makes the runner read the leader's clock, because its own may be behind. */
+  get #wakeAt(): number {
+    if (this.#watcher === undefined) return this.#restsUntil
+    const { first } = this.#inOrder
+    return first ? Math.max(this.#knowsClock ? first.dueAt : 0, this.#restsUntil) : Infinity
+  }
+
+  get #mayPut(): boolean {
+    return !this.users.isOver && this.#index.hasLoaded && !this.#index.isPaused
+  }
+
+  #setAlarm(): void {
+    if (this.#isBusy || this.users.isOver || this.#wakeAt === Infinity) this.#alarm.cancel()
+    else this.#alarm.fireBy(this.#wakeAt)
+  }
+
+  #rest(durationMs: number): void {
+    this.#restsUntil = this.#alarm.now + durationMs
+  }
+
+  async #wake(): Promise<void> {
+    if (this.#wakeAt > this.#alarm.now) return this.#setAlarm()
+    this.#restsUntil = -Infinity
+    this.#isBusy = true
+    try {
+      if (this.#watcher === undefined) this.#watch()
+      else if (this.#mayPut) await this.#putDue()
+      else this.#rest(PAUSED_MS)
+    } catch (error) {
+      this.#report(error, 'read the time for the schedules')
+      this.#rest(RETRY_MS)
+    }
+    this.#isBusy = false
+    this.#setAlarm()
+  }
+
+  async #putDue(): Promise<void> {
+    const { session, queue } = this.#index
+    const begunAt = session.clock.mono()
+    const now = await fetchNow(session, queue)
+    const elapsedMs = (): number => session.clock.mono() - begunAt
+    this.#alarm.correct(now + Math.max(elapsedMs() - LAG_MS_MAX, 0))
+    this.#knowsClock = true
+    let due: Timer[] = []
+    while ((this.#inOrder.first?.dueAt ?? Infinity) <= now) due.push(this.#inOrder.shift()!)
+    due.sort((left, right) => left.order - right.order)
+    while (due.length > 0 && this.#mayPut) {
+      const results = await Promise.all(due.splice(0, BATCH_MAX).map((one) => this.#put(one, now)))
+      due = due.filter((timer) => this.#has(timer))
+      // Then the cause is probably common to all schedules, such as a full state.
+      const haveAllFailed = results.length === BATCH_MAX && !results.includes(true)
+      if (haveAllFailed) this.#rest(RETRY_MS)
+      if (haveAllFailed || elapsedMs() > ROUND_MS) break
+    }
+    for (const timer of due) this.#inOrder.add(timer)
+  }
+
+  /** Resolves with false after an error other than a lost race. */
+  async #put(timer: Timer, now: number): Promise<boolean> {
+    try {
+      await putScheduled(this.#index.session, this.#index.queue, timer.name, now)
+      return true
+    } catch (error) {
+      if (RACE_CODES.includes(codeOf(error))) return true
+      this.#report(error, `put the job of schedule '${parseTimer(timer.name)!.record}'`)
+      return false
+    } finally {
+      // Only the watch removes a timer, so none is lost whatever the outcome was.
+      timer.dueAt = this.#alarm.now + RETRY_MS
+      if (this.#has(timer)) this.#inOrder.add(timer)
+    }
+  }
+
+  #has(timer: Timer): boolean {
+    return this.#byName.get(timer.name) === timer
+  }
+
+  #report(error: unknown, action: string): void {
+    const { session, queue } = this.#index
+    if (session.endReason !== undefined) return this.users.end()
+    const name = errorName(error)
+    logQueue(session, queue, 'could not %s: %s', action, name)
+    if (INTERRUPTED.some((code) => code === name)) return
+    const message = `a worker of ${queue} cannot ${action}, and keeps trying: ${explain(error)}`
+    warnOnce(message, `${name} in the schedules of ${queue}`)
+  }
+}

@@ -1,0 +1,51 @@
+/** Decides which times of a schedule get a job, by the leader's clock. */
+import { joinPath } from '../../../core/protocol/path.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
+import { fetchLeaderTime } from '../../common/leader-time.js'
+import { withParent } from '../../common/parents.js'
+import { Cron } from '../../jobs/cron.js'
+import { LATE_MS_MAX } from '../../jobs/schedule.js'
+import { SCHEDULES } from './schedule-format.js'
+import type { StoredSchedule } from './schedule-format.js'
+import type { Definition } from './schedule-options.js'
+
+/** Reads the leader's clock, which costs a write. */
+export async function fetchNow(session: Coordinator, queue: string): Promise<number> {
+  const folder = joinPath(queue, SCHEDULES)
+  // No id is encoded as this name.
+  const read = (): Promise<number> =>
+    fetchLeaderTime(session, `${folder}/%now`, { ephemeral: true })
+  for (;;) {
+    const now = await withParent(session, folder, read)
+    // A client that has lost the response gets an empty stat.
+    if (now > 0) return Math.floor(now)
+  }
+}
+
+/** @throws TypeError (`BAD_ARGUMENTS`) if there is no time after `from`. */
+export function firstTime({ when, timeZone }: Definition, from: number): number {
+  return typeof when === 'string' ? new Cron(when, timeZone, from).after(from) : from + when.every
+}
+
+/**
+ * For a schedule that is due, returns the time that gets a job now, if any, and the next time. That
+ * is `Infinity` if a cron expression has no more.
+ */
+export function dueTimes(
+  { definition: { when, timeZone, missed }, nextAt }: StoredSchedule,
+  now: number,
+): { readonly time: number | undefined; readonly nextAt: number } {
+  const times = typeof when === 'string' ? new Cron(when, timeZone) : interval(when.every, nextAt)
+  let [time, following] = [nextAt, times.after(nextAt)]
+  if (now - time > LATE_MS_MAX && following <= now) {
+    time = times.until(now)
+    following = times.after(time)
+  }
+  const isSkipped = missed === 'skip' && now - time > LATE_MS_MAX
+  return { time: isSkipped ? undefined : time, nextAt: following }
+}
+
+function interval(everyMs: number, first: number): Pick<Cron, 'after' | 'until'> {
+  const until = (ms: number): number => ms - ((ms - first) % everyMs)
+  return { until, after: (ms) => until(ms) + everyMs }
+}

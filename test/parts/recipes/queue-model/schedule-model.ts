@@ -1,0 +1,41 @@
+/** The rules of one stored schedule. All times are those of the leader's clock. */
+
+export interface Definition {
+  /** The cron expressions of the model have the form that `cronOf` returns. */
+  readonly when: string | { readonly every: number }
+  readonly missed: 'once' | 'skip'
+  readonly value: string
+}
+
+export interface Schedule extends Definition {
+  readonly nextAt: number
+  readonly lastAt: number | undefined
+}
+
+const LATE_MS_MAX = 60_000
+
+/** @param seconds A divisor of 60. */
+export function cronOf(seconds: number): string {
+  return `*/${seconds} * * * * *`
+}
+
+function periodMsOf({ when }: Definition): number {
+  return typeof when === 'string' ? 1000 * Number.parseInt(when.slice(2)) : when.every
+}
+
+/** The call `schedule`. Only another `when` changes the times. */
+export function define(old: Schedule | undefined, wanted: Definition, now: number): Schedule {
+  if (old && JSON.stringify(old.when) === JSON.stringify(wanted.when)) return { ...old, ...wanted }
+  const [from, periodMs] = [Math.max(now, old?.lastAt ?? 0), periodMsOf(wanted)]
+  const nextAt = from + periodMs - (typeof wanted.when === 'string' ? from % periodMs : 0)
+  return { ...wanted, nextAt, lastAt: old?.lastAt }
+}
+
+/** A worker's txn. It puts a job for `lastAt` exactly if it changes that field. */
+export function advance(old: Schedule, now: number): Schedule {
+  if (now < old.nextAt) return old
+  const [lateMs, periodMs] = [now - old.nextAt, periodMsOf(old)]
+  const time = lateMs > LATE_MS_MAX ? now - (lateMs % periodMs) : old.nextAt
+  const isSkipped = old.missed === 'skip' && now - time > LATE_MS_MAX
+  return { ...old, nextAt: time + periodMs, lastAt: isSkipped ? old.lastAt : time }
+}

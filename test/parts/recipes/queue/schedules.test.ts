@@ -1,0 +1,28 @@
+// A queue's stored schedules. ../queue-model/schedule-property.ts checks them under faults.
+import type { Coordinator } from '../../../../lib/index.js'
+import type { Queue } from '../../../../lib/recipes/index.js'
+import { namesIn } from '../support.js'
+import { inBoth } from './support.js'
+
+/** Starts a worker, and returns the growing list of its jobs' data. */
+function work(queue: Queue<Coordinator>): string[] {
+  const jobs: string[] = []
+  void queue.consume((data) => void jobs.push(String(data)))
+  return jobs
+}
+
+inBoth('each time puts one job, until unschedule', async (t, { world, zk, queue, worker }) => {
+  const jobs = work(worker)
+  t.true(await queue.schedule('a', { every: 2000 }, 'old', { key: 'k' }))
+  await world.advance(5000)
+  t.false(await queue.schedule('a', { every: 2000 }, 'old', { key: 'k' }))
+  t.true(await queue.schedule('a', { every: 2000 }, 'new'))
+  await world.advance(1500)
+  t.deepEqual(jobs, ['old', 'old', 'new'])
+  t.true(await queue.schedule('a', '* * * * * *', 'cron'))
+  await world.until(() => jobs.length === 5)
+  t.like(await worker.schedules(), [{ id: 'a', when: '* * * * * *', timeZone: 'UTC' }])
+  t.deepEqual(await Promise.all([queue.unschedule('a'), queue.unschedule('a')]), [true, false])
+  await world.advance(20_000)
+  t.deepEqual([jobs.length, namesIn(zk, '/jobs')], [5, []])
+})
