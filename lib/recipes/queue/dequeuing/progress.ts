@@ -34,17 +34,18 @@ export function encodeProgress(value: unknown): string {
 export class ProgressWriter {
   readonly #session: Coordinator
   readonly #path: string
-  readonly #lockCheck: Op
+  /** A cancelled job keeps its lock, so its item is checked too. */
+  readonly #checks: readonly Op[]
   readonly #closing = new AbortController()
   readonly #forget: () => void
   #text = '{}'
   #exists = false
   #writing: Promise<void> | undefined
 
-  constructor({ session, queue, item }: Claim, lock: string, lockZxid: number) {
+  constructor({ session, queue, item, path }: Claim, lock: string, lockZxid: number) {
     this.#session = session
     this.#path = progressPath(queue, item.name, lockZxid)
-    this.#lockCheck = checkSameZnode(lock, lockZxid)
+    this.#checks = [checkSameZnode(lock, lockZxid), op.check(path)]
     this.#forget = perPath(session, ProgressWriter).set(this.#path, this)
   }
 
@@ -84,7 +85,7 @@ export class ProgressWriter {
       ? op.setData(this.#path, text)
       : op.create(this.#path, text, { ephemeral: true })
     try {
-      await multiInFolders(this.#session, [this.#lockCheck, write], true)
+      await multiInFolders(this.#session, [...this.#checks, write], true)
       this.#exists = true
     } catch (error) {
       // A client may have lost the response to its create.

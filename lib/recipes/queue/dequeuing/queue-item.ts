@@ -140,9 +140,9 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   }
 
   readonly #onRemoval = (): void => {
-    const { claim, lock } = this.place
-    const onRead = (isCancelled: boolean): void => {
-      if (!isCancelled || this.#hasEnded) return
+    const { claim } = this.place
+    const onRead = (isFlagged: boolean): void => {
+      if (!isFlagged || this.#hasEnded) return
       this.#isCancelled = true
       logJob(claim, 'is told to stop, because it was cancelled')
       const error = new ZooKeeperError('JOB_CANCELLED', 'the job was cancelled', {
@@ -150,10 +150,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
       })
       this.#ownership.inContext(() => this.interrupt(error))
     }
-    fetchIsCancelled(claim.session, lock).then(
-      onRead,
-      ignoring('read the lock of a job', INTERRUPTED),
-    )
+    void isCancelled(this.place).then(onRead)
   }
 
   /** The path of the item's znode. */
@@ -315,6 +312,9 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
       return await write().catch((error: unknown) => parkIfTooLarge(this.place, error))
     } catch (error) {
       if (codeOf(error) === 'DATA_TOO_LARGE') throw error
+      // A cancellation may have come before this write, and its event after it.
+      if (codeOf(error) === 'NO_NODE' && (await isCancelled(this.place)))
+        return await releaseCancelled(this.place)
       const unlocking = unlock(this.place)
       if (codeOf(error) !== 'BAD_VERSION') throw error
       logJob(this.place.claim, 'was replaced while it ran, and runs again')
@@ -444,6 +444,12 @@ export function unlock(locked: HeldLock): Promise<void> {
 async function learnVersion({ session, index, entry, path }: Claim): Promise<void> {
   const stat = await fetchStat(session, path).catch(ignoring('read the stat of a job', INTERRUPTED))
   if (stat) index.learn(entry, stat)
+}
+
+/** Never rejects. */
+async function isCancelled({ claim, lock }: HeldLock): Promise<boolean> {
+  const reading = fetchIsCancelled(claim.session, lock)
+  return (await reading.catch(ignoring('read the lock of a job', INTERRUPTED))) === true
 }
 
 /** Lets the next item of the key run, and unlocks. Never rejects. */
