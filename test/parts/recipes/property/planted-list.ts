@@ -1,6 +1,7 @@
 /** Bugs to plant in the recipes (planted.ts). Each is a change of the compiled code. */
 import { DATA_PLANTED } from './planted-data.js'
 import { MESSAGES_PLANTED } from './planted-messages.js'
+import { OUTCOMES_PLANTED } from './planted-outcomes.js'
 import { QUEUE_PLANTED } from './planted-queue.js'
 import { STORE_PLANTED } from './planted-store.js'
 
@@ -225,5 +226,6 @@ export const PLANTED: readonly PlantedBug[] = [
   ...DATA_PLANTED,
   ...MESSAGES_PLANTED,
   ...QUEUE_PLANTED,
+  ...OUTCOMES_PLANTED,
   ...STORE_PLANTED,
 ]

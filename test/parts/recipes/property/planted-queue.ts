@@ -103,8 +103,8 @@ export const QUEUE_PLANTED: readonly PlantedBug[] = [
     name: 'retry-at-once',
     recipe: 'queue',
     bug: 'a failed item does not wait for its retry',
-    file: 'queue/znodes/queue-format.js',
-    edits: [['failures <= 0 ||', 'true ||']],
+    file: 'queue/znodes/backoff.js',
+    edits: [['version <= 0 ?', 'true ?']],
   },
   {
     name: 'requeue-frees-id',

@@ -21,13 +21,25 @@ export interface Stored {
   readonly delayMs: number
 }
 
+/** The first line of a completed job's znode. */
+export interface Kept {
+  readonly result?: unknown
+  readonly progress?: unknown
+  readonly attempts: number
+}
+
 /** `data` names the item, as it is after the change. */
 export type Change =
   /** A put. It has no `stored` if it has written an item in place. */
   | { readonly kind: 'write'; readonly data: string; readonly stored?: Stored }
   | { readonly kind: 'move' | 'revive'; readonly data: string; readonly stored: Stored }
   | { readonly kind: 'lock'; readonly data: string; readonly path: string }
-  | { readonly kind: 'unlock' | 'death' | 'fail' | 'bury' | 'remove'; readonly data: string }
+  | { readonly kind: 'unlock' | 'death' | 'fail' | 'bury'; readonly data: string }
+  | { readonly kind: 'remove'; readonly data: string; readonly kept?: Kept | undefined }
+  | { readonly kind: 'progress' | 'end progress'; readonly data: string; readonly value: string }
+  | { readonly kind: 'cancel running' | 'remove completed'; readonly data: string }
+  /** The deletion of the lock or the key marker of a job that was cancelled while it ran. */
+  | { readonly kind: 'release'; readonly data: string; readonly part: 'holder' | 'key' }
   | { readonly kind: 'end retry delay' | 'remove letter'; readonly data: string }
   | { readonly kind: 'pause'; readonly duration: number | undefined }
   | { readonly kind: 'end pause'; readonly isTimed: boolean }
@@ -46,6 +58,11 @@ export class ChangeReader {
   /** The data of the items and of the dead letters, by their names. */
   readonly #items = new Map<string, { readonly data: string; readonly path: string }>()
   readonly #letters = new Map<string, string>()
+  readonly #completed = new Map<string, string>()
+  /** The values of the znodes in `progress`, by their names. */
+  readonly #progress = new Map<string, string>()
+  /** What the deletions of cancelled jobs' locks and key markers will mean, by their names. */
+  readonly #releases = new Map<string, Change & { readonly kind: 'release' }>()
   /** The names of the locked items. */
   readonly #locks = new Set<string>()
   readonly #registrations = new Set<string>()
@@ -72,7 +89,10 @@ export class ChangeReader {
     this.#locks.clear()
     this.#registrations.clear()
     const deaths = locked.map(({ data }): Change => ({ kind: 'death', data }))
-    return [...deaths, { kind: 'registrations', count: 0 }]
+    const releases = [...this.#releases.values()].filter(({ part }) => part === 'holder')
+    for (const [name, { part }] of this.#releases)
+      if (part === 'holder') this.#releases.delete(name)
+    return [...deaths, ...releases, { kind: 'registrations', count: 0 }]
   }
 
   #writeOf(operation: OperationTxn): Write[] {
@@ -87,6 +107,12 @@ export class ChangeReader {
   /** @param later The other writes of the txn. Those that belong to this change are taken out. */
   #changeOf(write: Write, later: Write[]): Change | undefined {
     if (isItem(write)) return this.#itemChange(write, later)
+    const release = this.#releases.get(write.name)
+    const mayRelease = write.folder === 'locks' || write.folder === 'temporary'
+    if (mayRelease && write.kind === 'delete' && this.#releases.delete(write.name)) return release
+    if (write.folder === 'completed' && write.kind === 'delete')
+      return { kind: 'remove completed', data: this.#completed.get(write.name)! }
+    if (write.folder === 'progress') return this.#progressChange(write)
     if (write.folder === 'locks') return this.#lockChange(write, later)
     if (write.folder === 'retries') return this.#retryChange(write)
     if (write.folder !== 'dead' || write.kind !== 'delete') return undefined
@@ -113,7 +139,7 @@ export class ChangeReader {
     this.#items.delete(name)
     const isNew = (other: Write): boolean => isItem(other) || other.folder === 'dead'
     const creation = takeOut(later, (other) => other.kind === 'create' && isNew(other))
-    if (creation === undefined) return { kind: 'remove', data }
+    if (creation === undefined) return this.#removal(data, later)
     if (creation.folder !== 'dead') {
       const stored = this.#store(creation)
       return { kind: isReplacement ? 'write' : 'move', data: creation.data, stored }
@@ -122,12 +148,42 @@ export class ChangeReader {
     return { kind: 'bury', data: creation.data }
   }
 
+  #cancellation(name: string, later: Write[]): Change | undefined {
+    const { data } = this.#items.get(name)!
+    if (!takeOut(later, (other) => other.name === name && isItem(other))) return undefined
+    this.#items.delete(name)
+    const { keyMarker } = parseItemName(name)!
+    this.#releases.set(name, { kind: 'release', data, part: 'holder' })
+    if (keyMarker) this.#releases.set(keyMarker, { kind: 'release', data, part: 'key' })
+    return { kind: 'cancel running', data }
+  }
+
+  #removal(data: string, later: Write[]): Change {
+    const record = takeOut(
+      later,
+      (one) => one.folder === 'completed' && one.data.endsWith(`\n${data}`),
+    )
+    if (record === undefined) return { kind: 'remove', data }
+    this.#completed.set(record.name, data)
+    return { kind: 'remove', data, kept: JSON.parse(record.data.split('\n')[0]!) as Kept }
+  }
+
+  #progressChange({ kind, name, data }: Write): Change | undefined {
+    const item = this.#items.get(name.replace(/@\d+$/, ''))
+    if (kind === 'delete')
+      return item && { kind: 'end progress', data: item.data, value: this.#progress.get(name)! }
+    const { progress } = JSON.parse(data) as { progress: string }
+    this.#progress.set(name, progress)
+    return { kind: 'progress', data: item?.data ?? name, value: progress }
+  }
+
   #lockChange({ kind, name, path, data }: Write, later: Write[]): Change | undefined {
     if (name.startsWith('paused')) {
       const isTimed = name !== 'paused'
       if (kind === 'delete') return { kind: 'end pause', isTimed }
       return { kind: 'pause', duration: isTimed ? Number(data) : undefined }
     }
+    if (data === 'cancelled') return this.#cancellation(name, later)
     const item = this.#items.get(name)
     if (kind === 'delete')
       return this.#locks.delete(name) && item ? { kind: 'unlock', data: item.data } : undefined

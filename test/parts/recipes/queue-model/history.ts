@@ -4,18 +4,19 @@
  */
 import type { ListedItem } from '../../../../lib/recipes/index.js'
 import type { Change } from './changes.js'
-import type { PutOptions, State } from './model.js'
+import type { AnyState, Completion, PutOptions, Retention } from './model.js'
 
 /** The data of each put is unique, so it names the put and its item. */
 export type Request =
   | { readonly name: 'put'; readonly data: string; readonly options: PutOptions }
-  | { readonly name: 'cancel' | 'runNow' | 'get'; readonly id: string }
+  | { readonly name: 'cancel' | 'runNow'; readonly id: string; readonly running?: boolean }
+  | { readonly name: 'get' | 'result'; readonly id: string }
   | { readonly name: 'counts' | 'isPaused' | 'resume' | 'take' }
   | { readonly name: 'pause'; readonly duration: number | undefined }
-  | { readonly name: 'list'; readonly state: State | 'dead' }
+  | { readonly name: 'list'; readonly state: AnyState }
   | {
       readonly name: 'clear' | 'retryAll'
-      readonly state: State | 'dead'
+      readonly state: AnyState
       readonly filter: ((data: string) => boolean) | undefined
     }
   /** The methods of a dead letter. Their result is `undefined`, or the code of their error. */
@@ -37,9 +38,12 @@ export type Call = Request & {
 
 export type Put = Extract<Call, { name: 'put' }>
 
-export type Listed = Pick<ListedItem, 'id' | 'key' | 'priority' | 'state' | 'attempts'> & {
+export type Listed = Pick<ListedItem, 'id' | 'key' | 'priority' | 'attempts'> & {
+  readonly state: AnyState
   readonly data: string
   readonly dueAt: number | undefined
+  readonly progress: unknown
+  readonly completion: { readonly [Field in keyof Completion]: unknown } | undefined
 }
 
 /** A `consume` call, or a loop that takes items manually. */
@@ -49,6 +53,8 @@ export interface Consumer {
   readonly usesConsume: boolean
   /** The interval of its option `rate`, or 0. */
   readonly rateMs: number
+  readonly keepCompleted?: Retention | undefined
+  readonly timeoutMs?: number | undefined
 }
 
 /** The program has got a locked item. */
@@ -63,6 +69,15 @@ export interface Run {
   readonly startedAt: number
   /** A number stands for `requeue` with `atEnd` and that delay. */
   ending?: 'done' | 'fail' | 'bury' | 'unlock' | number
+  /** When its function has ended or timed out, or has given up the item. */
+  endedAt: number
+  /** Set if it is done because its function has returned. */
+  returned?: Pick<Completion, 'result'>
+  error?: unknown
+  /** Its calls of `item.progress` before `endedAt`. Each value is unique. */
+  readonly reports: { readonly value: string; readonly at: number }[]
+  /** When its signal was aborted with `JOB_CANCELLED`. It is missing unless the job listens. */
+  cancelledAt?: number
 }
 
 export interface Commit {
@@ -133,7 +148,9 @@ export function describeCall(call: Call): string {
 }
 
 export function show(value: unknown): string {
-  return JSON.stringify(value)?.replaceAll('"', '') ?? 'undefined'
+  const replacer = (_: string, part: unknown): unknown =>
+    typeof part === 'bigint' ? `${part}n` : part
+  return JSON.stringify(value, replacer)?.replaceAll('"', '') ?? 'undefined'
 }
 
 /** The real queue has done what the model does not allow. */

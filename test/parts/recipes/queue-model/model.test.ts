@@ -6,10 +6,10 @@ import { runProperty } from '../property/frame.js'
 import { queueProperty } from './property.js'
 
 /**
- * Both have clients and busy ids. The first has faults, and the second a long calm time with a
- * failing receiver.
+ * The first two have clients and busy ids. The first has faults, and the second a long calm time
+ * with a failing receiver. The third has results, progress, cancellations and a computed backoff.
  */
-const SHORT_SEEDS = [1, 74]
+const SHORT_SEEDS = [1, 74, 138]
 const SEEDS = IS_THOROUGH ? Array.from({ length: 30 }, (_, at) => at + 1) : SHORT_SEEDS
 
 for (const seed of SEEDS) {

@@ -1,7 +1,7 @@
 /**
- * The reference model of a queue: what each call of docs/reference/recipes/queue.md does, in one
- * process and with plain arrays. Each method is one atomic step. `now` is always the leader's
- * clock, in ms.
+ * The reference model of a queue: what each call of docs/reference/recipes/queue.md and
+ * job-results.md does, in one process and with plain arrays. Each method is one atomic step. `now`
+ * is always the leader's clock, in ms.
  *
  * Items and arrays are never changed in place, so `copy` is cheap, and an item that is identical in
  * two copies has not changed between them. replay.ts compares the real queue with this model, and
@@ -10,8 +10,10 @@
 
 const DEFAULT_PRIORITY = 100
 const RETRY_DELAY_MS_MAX = 3_600_000
+const KEPT_MS_MIN = 1000
 
 export type State = 'waiting' | 'running' | 'delayed'
+export type AnyState = State | 'dead' | 'completed'
 
 export interface PutOptions {
   readonly id?: string | undefined
@@ -28,9 +30,28 @@ export interface PutOptions {
 /** The options that all consumers have. */
 export interface RetryOptions {
   readonly attempts: number
-  readonly retryDelay: number
+  readonly retryDelay: number | ((attempt: number, error: unknown) => number)
   readonly deaths: number
 }
+
+/** The option `keepCompleted`. */
+export interface Retention {
+  readonly count?: number
+  readonly age?: number
+}
+
+/** What is kept of the attempt that has completed a job. */
+export interface Completion {
+  /** A `bigint` stands for all results that cannot be stored. */
+  readonly result: string | bigint | undefined
+  readonly progress: string | undefined
+  readonly attempts: number
+  readonly startedAt: number
+  readonly completedAt: number
+}
+
+/** How a call of `result` ends. */
+export type Outcome = { readonly value: unknown } | 'JOB_FAILED' | 'NO_RESULT'
 
 export interface Item {
   /** Counts the puts and the retries of dead letters. It gives the order within a key. */
@@ -60,6 +81,10 @@ export interface Item {
   readonly isReplaced: boolean
   /** True if it has failed before, or if `replace` has made it run once more. */
   readonly isRepeat: boolean
+  /** The newest value that the present attempt has stored. */
+  readonly progress: string | undefined
+  /** Set for a completed job. */
+  readonly completion?: Completion
 }
 
 const NO_ATTEMPTS = {
@@ -69,6 +94,7 @@ const NO_ATTEMPTS = {
   holder: undefined,
   isReplaced: false,
   isRepeat: false,
+  progress: undefined,
 }
 
 /** The order in which items start while none starves. */
@@ -80,12 +106,20 @@ export function compareItems(left: Item, right: Item): number {
   )
 }
 
+function compareNumbers(left: Item, right: Item): number {
+  return left.number - right.number
+}
+
 export class QueueModel {
   readonly options: RetryOptions
   /** In the order of their `number`. */
   items: readonly Item[] = []
   /** The oldest first. `failures` includes the last attempt. */
   deadLetters: readonly Item[] = []
+  /** The oldest first. */
+  completed: readonly Item[] = []
+  /** The jobs that were cancelled while they ran, and that still have their lock or their key. */
+  cancelled: readonly Item[] = []
   isPausedUntilResume = false
   pausedUntil: number = -Infinity
   /** True while a consumer has announced its `retryDelay`. */
@@ -100,6 +134,14 @@ export class QueueModel {
     const copy = Object.assign(new QueueModel(this.options), this)
     copy.#count = this.#count
     return copy
+  }
+
+  /** Returns the queue as consumers see it: cancelled jobs block their keys, and are never due. */
+  withCancelled(): QueueModel {
+    if (this.cancelled.length === 0) return this
+    const cancelled = this.cancelled.map((item) => ({ ...item, dueAt: Infinity }))
+    const items = [...this.items, ...cancelled].sort(compareNumbers)
+    return Object.assign(this.copy(), { items, cancelled: [] })
   }
 
   // The calls of producers.
@@ -135,10 +177,11 @@ export class QueueModel {
     return this.#moveToEnd(replaced, now, delay ?? keptMs, 'put')
   }
 
-  cancel(id: string): boolean {
+  cancel(id: string, running = false): boolean {
     const item = this.withId(id)
-    if (item === undefined || item.holder !== undefined) return false
+    if (item === undefined || (item.holder !== undefined && !running)) return false
     this.remove(item)
+    if (item.holder !== undefined) this.cancelled = [...this.cancelled, item]
     return true
   }
 
@@ -170,7 +213,22 @@ export class QueueModel {
   }
 
   get(id: string): Item | undefined {
-    return this.withId(id) ?? this.deadLetters.findLast((letter) => letter.id === id)
+    const ended = [...this.deadLetters, ...this.completed].filter((item) => item.id === id)
+    return this.withId(id) ?? ended.sort(compareNumbers).at(-1)
+  }
+
+  /**
+   * `result` chooses its job as `get` does, and then waits for as long as this returns `undefined`.
+   *
+   * @param number That of the job, or `undefined` if the id was unknown.
+   */
+  outcomeOf(number: number | undefined): Outcome | undefined {
+    const isJob = (item: Item): boolean => item.number === number
+    if (this.items.some(isJob)) return undefined
+    if (this.deadLetters.some(isJob)) return 'JOB_FAILED'
+    const completion = this.completed.find(isJob)?.completion
+    if (completion === undefined || typeof completion.result === 'bigint') return 'NO_RESULT'
+    return { value: completion.result }
   }
 
   stateOf(now: number, item: Item): State {
@@ -180,7 +238,8 @@ export class QueueModel {
   }
 
   /** `counts` gives the lengths of these lists, and `clear` removes one. */
-  list(now: number, state: State | 'dead'): Item[] {
+  list(now: number, state: AnyState): Item[] {
+    if (state === 'completed') return [...this.completed]
     if (state === 'dead') return [...this.deadLetters]
     const items = this.items.filter((item) => this.stateOf(now, item) === state)
     return items.sort(
@@ -221,13 +280,15 @@ export class QueueModel {
     this.items = this.items.filter((other) => other !== item)
     if (this.deadLetters.includes(item))
       this.deadLetters = this.deadLetters.filter((other) => other !== item)
+    if (item.completion) this.completed = this.completed.filter((other) => other !== item)
   }
 
   // The steps of consumers.
 
   /** Returns the item of the same key that must leave the queue first. */
   blockerOf(item: Item): Item | undefined {
-    const first = item.key === undefined ? item : this.items.find(({ key }) => key === item.key)
+    if (item.key === undefined) return undefined
+    const first = this.withCancelled().items.find(({ key }) => key === item.key)
     return first?.number === item.number ? undefined : first
   }
 
@@ -250,22 +311,48 @@ export class QueueModel {
    */
   unlock(item: Item, isDeath = false): void {
     const deaths = item.deaths + Number(isDeath)
-    this.#change(item, { holder: undefined, isReplaced: false, deaths })
+    this.#change(item, { holder: undefined, isReplaced: false, progress: undefined, deaths })
   }
 
-  done(item: Item): void {
-    if (item.isReplaced) this.unlock(item)
-    else this.remove(item)
+  report(item: Item, progress: string | undefined): void {
+    this.#change(item, { progress })
   }
 
-  fail(now: number, item: Item): void {
+  /** @param completion `undefined` without `keepCompleted`, and after `item.done()`. */
+  done(item: Item, completion?: Completion): void {
+    if (item.isReplaced) return this.unlock(item)
+    this.remove(item)
+    if (completion === undefined) return
+    const { progress } = completion
+    this.completed = [...this.completed, { ...item, ...NO_ATTEMPTS, progress, completion }]
+  }
+
+  /** Returns the time from which a worker with these bounds deletes a completed job. */
+  expiryOf(job: Item, { count = Infinity, age = Infinity }: Retention): number {
+    const isSurplus = this.completed.slice(0, -count).includes(job)
+    return job.completion!.completedAt + Math.max(isSurplus ? 0 : age, KEPT_MS_MIN)
+  }
+
+  /** A cancelled job gives up its lock or its key. Only a crash separates the two steps. */
+  release(item: Item, part: 'holder' | 'key'): void {
+    this.cancelled = this.cancelled
+      .map((other) => (other === item ? { ...item, [part]: undefined } : other))
+      .filter(({ holder, key }) => holder !== undefined || key !== undefined)
+  }
+
+  fail(now: number, item: Item, error: unknown): void {
     const { attempts = this.options.attempts, retryDelay = this.options.retryDelay } = item
     if (item.isReplaced || item.failures + 1 >= attempts) return this.bury(item)
+    const isComputed = typeof retryDelay === 'function'
+    const delayMs = isComputed
+      ? retryDelay(item.failures + 1, error)
+      : Math.min(retryDelay * 2 ** item.failures, RETRY_DELAY_MS_MAX)
     this.#change(item, {
       holder: undefined,
+      progress: undefined,
       failures: item.failures + 1,
-      dueAt: now + Math.min(retryDelay * 2 ** item.failures, RETRY_DELAY_MS_MAX),
-      awaitsRetry: item.retryDelay === undefined,
+      dueAt: now + delayMs,
+      awaitsRetry: item.retryDelay === undefined && !isComputed,
       isRepeat: true,
     })
   }

@@ -6,19 +6,33 @@ import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import type { Session } from '../../../../lib/index.js'
 import { childrenOf } from '../../../../lib/recipes/common/reads.js'
 import type { QueueItem } from '../../../../lib/recipes/index.js'
-import type { Call, History, Put, Run } from './history.js'
+import { show } from './history.js'
+import type { Call, Event, History, Put, Run } from './history.js'
 import { QUEUE } from './recorded-queue.js'
 import type { Scenario } from './scenario.js'
 
 /** Checks the items that are held at this instant, and forgets the others. */
-export function heldProblem(given: Map<QueueItem<Coordinator>, Run>): string | undefined {
+export function heldProblem(
+  given: Map<QueueItem<Coordinator>, Run>,
+  { events }: History,
+): string | undefined {
   for (const item of given.keys()) if (!item.held) given.delete(item)
   if (given.size < 2) return undefined
   const runs = [...given.values()]
   for (const run of runs) {
     const shares = (field: 'data' | 'id' | 'key'): Run | undefined =>
       runs.find((other) => other !== run && other[field] === (run[field] ?? false))
-    const rival = shares('data') ?? shares('id') ?? shares('key')
+    // A cancellation frees the id before the job hears of it.
+    const isCancellation = (event: Event): boolean =>
+      event.kind === 'call' &&
+      event.call.name === 'cancel' &&
+      event.call.running === true &&
+      event.call.id === run.id
+    const namesake = shares('id')
+    const rival =
+      shares('data') ??
+      shares('key') ??
+      (namesake && !events.some(isCancellation) ? namesake : undefined)
     if (rival !== undefined) return `${run.data} and ${rival.data} are held together`
     const count = runs.filter(({ consumer }) => consumer === run.consumer).length
     if (count > run.consumer.concurrency) return `a consumer runs ${count} items at a time`
@@ -41,8 +55,8 @@ export function historyProblem(
     const gapMs = time - (limited[at - rate!.limit] ?? -Infinity)
     if (gapMs < rate!.interval) return `${rate!.limit + 1} jobs have begun within ${gapMs} ms`
   }
-  const disorder = keyProblem(calls, runs)
-  if (disorder !== undefined) return disorder
+  const problem = keyProblem(calls, runs) ?? resultProblem(calls, runs)
+  if (problem !== undefined) return problem
   const taken = calls.flatMap(({ name, result }) => (name === 'take' && result ? [result] : []))
   const twice = [...taken, ...deadLetters].find((data, at, all) => all.indexOf(data) < at)
   if (twice !== undefined) return `${twice as string} has left the queue twice`
@@ -86,13 +100,31 @@ function keyProblem(calls: readonly Call[], runs: readonly Run[]): string | unde
   return undefined
 }
 
+/** Each result comes from a run with that id, and all calls get the same result for one job. */
+function resultProblem(calls: readonly Call[], runs: readonly Run[]): string | undefined {
+  const sources = new Map<string, Run>()
+  for (const call of calls) {
+    if (call.name !== 'result' || typeof call.result !== 'object') continue
+    const { value } = call.result as { value: unknown }
+    const run = runs.find(
+      ({ id, returned }) => id === call.id && returned && returned.result === value,
+    )
+    if (run === undefined) return `no job with the id ${call.id} has returned ${show(value)}`
+    if (value === undefined) continue
+    if ((sources.get(run.path) ?? run) !== run) return `the result of ${run.data} has changed`
+    sources.set(run.path, run)
+  }
+  return undefined
+}
+
 function mayRemove(call: Call, put: Put): boolean {
   const { id } = put.options
   if (call === put || call.endedAt < put.beganAt) return false
   if (call.name === 'put') return call.options.replace === true && call.options.id === id
   if (call.name === 'cancel') return call.id === id && call.result !== false
   if (call.name === 'delete') return call.data === put.data
-  return call.name === 'clear' && call.result !== 0 && call.filter?.(put.data) !== false
+  if (call.name !== 'clear' || call.state === 'completed') return false
+  return call.result !== 0 && call.filter?.(put.data) !== false
 }
 
 /** Returns the data of the dead letters. */
@@ -104,13 +136,13 @@ export function deadLettersIn(session: Session): string[] {
 }
 
 /**
- * Names a znode that a drained queue must not have: an item, a marker, a lock, or a delivery record
- * of this session.
+ * Names a znode that a drained queue must not have: an item, a marker, a lock, progress, or a
+ * delivery record of this session.
  */
 export function strayIn(session: Session): string | undefined {
   const isStray = (folder: string, name: string): boolean =>
     folder === 'begun' ? name.endsWith(`@${session.id}`) : !name.startsWith('anchor-')
-  for (const folder of ['items', 'temporary', 'locks', 'begun']) {
+  for (const folder of ['items', 'temporary', 'locks', 'progress', 'begun']) {
     const stray = childrenOf(session, `${QUEUE}/${folder}`).find((name) => isStray(folder, name))
     if (stray !== undefined) return `${folder}/${stray} is left`
   }

@@ -39,14 +39,18 @@ export const queueProperty: Property<Coordinator> = {
 }
 
 /**
- * A run with real servers has only one seed. These properties give it each way of taking items, and
- * a rate.
+ * A run with real servers has only one seed. These properties give it each way of taking items, a
+ * rate, and results.
  */
 export const QUEUE_VARIANTS: readonly Property<Coordinator>[] = Object.entries({
   'queue-take': ({ way }: Scenario) => way === 'take',
   'queue-take-locked': ({ way }: Scenario) => way === 'takeLocked',
   'queue-rate': ({ rate }: Scenario) => rate !== undefined,
   'queue-keys': ({ way, chances }: Scenario) => way === 'consume' && chances.key * chances.fail > 0,
+  'queue-results': ({ way, outcomes }: Scenario) =>
+    way === 'consume' &&
+    outcomes !== undefined &&
+    outcomes.chances.progress * outcomes.chances.cancelRunning > 0,
 }).map(([name, fits]) => ({
   name,
   clients: true,
@@ -134,7 +138,7 @@ class QueueSubject implements Subject<Coordinator> {
   }
 
   violation(): string | undefined {
-    return heldProblem(this.#workload.given)
+    return heldProblem(this.#workload.given, this.#history)
   }
 
   onBackup(): undefined {
@@ -161,7 +165,11 @@ class QueueSubject implements Subject<Coordinator> {
       () => !isEmpty,
       (signal) =>
         queue.queue.consume(
-          (_, item) => void (this.#workload.start(queue, consumer, item).ending = 'done'),
+          (_, item) =>
+            void Object.assign(this.#workload.start(queue, consumer, item), {
+              ending: 'done',
+              endedAt: now(),
+            }),
           { concurrency: consumer.concurrency, signal },
         ),
     )

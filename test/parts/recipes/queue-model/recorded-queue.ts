@@ -2,14 +2,16 @@
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import { Queue } from '../../../../lib/recipes/index.js'
-import type { DeadLetter, ListedItem } from '../../../../lib/recipes/index.js'
+import type { CompletedItem, DeadLetter, ListedItem } from '../../../../lib/recipes/index.js'
 import type { User } from '../property/frame.js'
 import type { Call, History, Listed, Request } from './history.js'
-import type { PutOptions, State } from './model.js'
+import type { AnyState, Outcome, PutOptions } from './model.js'
 
 export const QUEUE = '/model/jobs'
 /** The reason of an abort by the test. */
 export const ENOUGH = 'enough'
+/** A result that has no JSON text. */
+export const UNSTORABLE = 1n
 
 export class RecordedQueue {
   readonly user: User<Coordinator>
@@ -44,6 +46,23 @@ export class RecordedQueue {
     return this.#record({ name, id }, () => this.queue[name](id))
   }
 
+  cancelRunning(id: string): Promise<unknown> {
+    const options = { running: true }
+    return this.#record({ name: 'cancel', id, ...options }, () => this.queue.cancel(id, options))
+  }
+
+  result(id: string, timeout: number): Promise<unknown> {
+    return this.#record({ name: 'result', id }, async (): Promise<Outcome> => {
+      try {
+        return { value: await this.queue.result(id, { timeout }) }
+      } catch (error) {
+        const code = codeOf(error)
+        if (code === 'JOB_FAILED' || code === 'NO_RESULT') return code
+        throw error
+      }
+    })
+  }
+
   get(id: string): Promise<unknown> {
     return this.#record({ name: 'get', id }, async () => {
       const item = await this.queue.get(id)
@@ -51,10 +70,11 @@ export class RecordedQueue {
     })
   }
 
-  list(state: State | 'dead'): Promise<unknown> {
+  list(state: AnyState): Promise<unknown> {
     return this.#record({ name: 'list', state }, async () => {
       const all: Listed[] = []
-      for await (const item of this.queue.list(state)) all.push(listed(item))
+      const items = state === 'completed' ? this.queue.list(state) : this.queue.list(state)
+      for await (const item of items) all.push(listed(item))
       return all
     })
   }
@@ -73,15 +93,17 @@ export class RecordedQueue {
 
   /** @param state `undefined` calls `retryAll`, and a state calls `clear`. */
   changeAll(
-    state: 'waiting' | 'delayed' | 'dead' | undefined,
+    state: Exclude<AnyState, 'running'> | undefined,
     filter: ((data: string) => boolean) | undefined,
   ): Promise<unknown> {
-    const options = { filter: filter && (({ data }: ListedItem) => filter(String(data))) }
+    const options = { filter: filter && (({ data }: { data: Buffer }) => filter(String(data))) }
     if (state === undefined)
       return this.#record({ name: 'retryAll', state: 'dead', filter }, () =>
         this.queue.retryAll(options),
       )
-    return this.#record({ name: 'clear', state, filter }, () => this.queue.clear(state, options))
+    return this.#record({ name: 'clear', state, filter }, () =>
+      state === 'completed' ? this.queue.clear(state, options) : this.queue.clear(state, options),
+    )
   }
 
   onLetter(name: 'retry' | 'delete', letter: DeadLetter): Promise<unknown> {
@@ -128,6 +150,12 @@ function isTimeout(error: unknown): boolean {
   return error instanceof DOMException && error.name === 'TimeoutError'
 }
 
-function listed({ data, id, key, priority, state, attempts, dueAt }: ListedItem): Listed {
-  return { data: String(data), id, key, priority, state, attempts, dueAt: dueAt?.getTime() }
+function listed(item: ListedItem | CompletedItem): Listed {
+  const { data, id, key, priority, state, attempts, progress } = item
+  const common = { data: String(data), id, key, priority, state, attempts, progress }
+  if (item.state !== 'completed')
+    return { ...common, dueAt: item.dueAt?.getTime(), completion: undefined }
+  const result = item.error === undefined ? item.result : UNSTORABLE
+  const times = { startedAt: item.startedAt.getTime(), completedAt: item.completedAt.getTime() }
+  return { ...common, dueAt: undefined, completion: { result, progress, attempts, ...times } }
 }

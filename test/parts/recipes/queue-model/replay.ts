@@ -13,6 +13,7 @@ import { Violation, describeCall, ensure, show } from './history.js'
 import type { Call, Commit, Event, History, Put, Run } from './history.js'
 import { QueueModel } from './model.js'
 import type { Item, RetryOptions } from './model.js'
+import { Outcomes } from './outcomes.js'
 import { Progress } from './progress.js'
 import type { Timing } from './progress.js'
 import { checkResult, isWithoutEffect, statesOf, versionsIn } from './results.js'
@@ -67,6 +68,7 @@ class Replay {
   readonly #callers: ReadonlyMap<number, number>
   readonly #timing: Timing
   readonly #progress: Progress
+  readonly #outcomes: Outcomes
   #model: QueueModel
   /** Every state that the model has had. */
   readonly #models: QueueModel[]
@@ -88,19 +90,23 @@ class Replay {
     this.#progress = new Progress(timing)
     this.#model = new QueueModel(options)
     this.#models = [this.#model.copy()]
+    this.#outcomes = new Outcomes(timing, this.#model)
     this.#coming = history.events.flatMap((event) => (event.kind === 'start' ? event.run : []))
   }
 
   step(event: Event, at: number): void {
     this.#at = at
     this.#progress.onEvent(event, at)
+    this.#outcomes.onEvent(event, at)
     if (event.kind === 'call') this.#begin(event.call)
     else if (event.kind === 'return') this.#return(event.call)
     else if (event.kind === 'start') this.#start(event.run)
     else if (event.kind === 'commit')
       for (const change of event.commit.changes) {
         this.#apply(change, event.commit)
-        this.#progress.onChange(this.#keepState())
+        const state = this.#keepState()
+        this.#progress.onChange(state.withCancelled())
+        this.#outcomes.onChange(state)
       }
   }
 
@@ -129,13 +135,14 @@ class Replay {
     const isOnLetter = call.name === 'retry' || call.name === 'delete'
     if (idOf(call) !== undefined || call.name === 'put') return void this.#pointOf(call)
     if (isCounted || call.name === 'take' || (isOnLetter && call.result === undefined)) {
+      // `#bulkChange` sets the upper bound of a count.
       ensure(
-        changed.length === (isCounted ? call.result : 1),
+        isCounted ? changed.length >= Number(call.result) : changed.length === 1,
         () => `result: ${describeCall(call)} gave ${show(call.result)} after ${show(changed)}`,
       )
       if (!isCounted) return
     }
-    checkResult(call, this.#spanOf(call))
+    checkResult(call, { ...this.#spanOf(call), ownProgress: this.#outcomes.ownProgressOf(call) })
   }
 
   #traceOf(call: Call): Trace {
@@ -187,6 +194,7 @@ class Replay {
     const call = this.#callFor(commit, (one) => {
       const { point, isGuessed } = this.#traceOf(one)
       const isUnused = point === undefined || isGuessed === true
+      if (one.name === 'cancel' && item.holder !== undefined && !one.running) return false
       return one.name === name && one.id === item.id && one.result !== false && isUnused
     })
     if (call !== undefined) this.#takeEffect(call)
@@ -208,14 +216,21 @@ class Replay {
     if (change.kind === 'end pause') return this.#endPause(change.isTimed, commit)
     if (change.kind === 'write') return this.#write(change, commit)
     const isLetter = change.kind === 'revive' || change.kind === 'remove letter'
-    const item = (isLetter ? model.deadLetters : model.items).find(
-      (one) => one.data === change.data,
-    )
+    const item = subjectsOf(change, model).find((one) => one.data === change.data)
     ensure(item, () => `${change.kind} of ${change.data}, which the model does not have`)
     if (change.kind === 'lock') return this.#lock(item, change.path, commit)
     if (change.kind === 'end retry delay') return this.#runNow(item, commit)
+    if (change.kind === 'progress')
+      return this.#outcomes.report(item, this.#running.get(item.number), change.value)
+    if (change.kind === 'end progress')
+      return this.#outcomes.endProgress(item, this.#running.get(item.number), change.value)
+    if (change.kind === 'cancel running') return this.#cancelRunning(item, commit)
+    if (change.kind === 'release') return this.#release(item, change.part)
+    if (change.kind === 'remove completed') return this.#removeCompleted(item, commit)
     if (isLetter) return this.#changeLetter(change, item, commit)
     if (item.holder !== undefined) return this.#endLock(change, item, commit)
+    if (change.kind === 'remove' && change.kept)
+      return this.#outcomes.complete(item, undefined, change.kept, commit)
     if (change.kind === 'remove') return this.#remove(item, commit)
     ensure(change.kind === 'move', () => `${change.kind} of ${item.data}, which has no lock`)
     this.#promote(item, change.stored, commit)
@@ -351,9 +366,32 @@ class Replay {
       return this.#model.remove(item)
     else if (this.#changeById('cancel', item, commit)) return void this.#model.cancel(item.id!)
     else if (take !== undefined) this.#traceOf(take).changed.push(item)
-    else
+    else {
       ensure(this.#hasSucceeded(item), () => `${item.data} is lost: nobody has asked to remove it`)
+      return this.#outcomes.complete(item, undefined, undefined, commit)
+    }
     this.#model.remove(item)
+  }
+
+  #cancelRunning(item: Item, commit: Commit): void {
+    const call = this.#changeById('cancel', item, commit)
+    ensure(call, () => `${item.data} is lost: nobody has asked to cancel it while it runs`)
+    this.#outcomes.cancel(item, this.#running.get(item.number))
+  }
+
+  #release(item: Item, part: 'holder' | 'key'): void {
+    const run = this.#running.get(item.number)
+    if (part === 'holder') this.#progress.onUnlock(item, run)
+    this.#outcomes.release(item, run, part)
+  }
+
+  #removeCompleted(job: Item, commit: Commit): void {
+    const reason = this.#outcomes.reasonToKeep(job, this.#callers.get(commit.session!), commit.time)
+    ensure(
+      this.#bulkChange('clear', job, commit) || reason === undefined,
+      () => `retention: ${job.data} was deleted, but ${reason}`,
+    )
+    this.#model.remove(job)
   }
 
   /** Returns the session's oldest call for the item's id that is still going to write. */
@@ -371,7 +409,9 @@ class Replay {
       const span = this.#spanOf(one)
       const versions = versionsIn(span).filter(({ data }) => data === item.data)
       const hasState = versions.some((version) => statesOf(version, span).has(one.state))
-      return hasState && this.#traceOf(one).changed.length !== one.result
+      // The deletions by a worker of the same session look like those of the call.
+      const mayExceed = one.state === 'completed' && this.#outcomes.hasRetention(one.caller)
+      return hasState && (mayExceed || this.#traceOf(one).changed.length !== one.result)
     })
     if (call === undefined) return false
     const { changed } = this.#traceOf(call)
@@ -441,6 +481,7 @@ class Replay {
     const earlyMs = item.awaitsRetry && !run.consumer.usesConsume ? 0 : item.dueAt - time
     ensure(earlyMs <= 0, () => `due time: ${item.data} has started ${earlyMs} ms early`)
     this.#running.set(item.number, run)
+    this.#outcomes.onLock(run, time)
     this.#locks.set(run, { first: this.#models.length, item })
   }
 
@@ -476,7 +517,9 @@ class Replay {
     const mayBeLost = change.kind === 'unlock' && !(run && this.#progress.wasCalm(run.startedAt))
     const ending = mayBeLost ? 'unlock' : (run?.ending ?? this.#endingWithoutRun(change, item))
     if (typeof ending === 'number') model.requeue(commit.time, item, ending)
-    else if (ending === 'fail') model.fail(commit.time, item)
+    else if (ending === 'fail') model.fail(commit.time, item, run?.error)
+    else if (ending === 'done' && change.kind === 'remove')
+      this.#outcomes.complete(item, run, change.kept, commit)
     else model[ending](item)
     const after = model.items.find(({ number }) => number === item.number)
     const wanted = kindOf(item, after, model)
@@ -492,6 +535,13 @@ class Replay {
     if (kind === 'remove' && this.#hasSucceeded(item)) return 'done'
     return kind === 'bury' && item.deaths >= this.#model.options.deaths ? 'bury' : 'unlock'
   }
+}
+
+/** Returns the list that must have the item of a change. */
+function subjectsOf({ kind }: Change, model: QueueModel): readonly Item[] {
+  if (kind === 'revive' || kind === 'remove letter') return model.deadLetters
+  if (kind === 'remove completed') return model.completed
+  return kind === 'release' ? model.cancelled : model.items
 }
 
 /** Names the change that the model has made to a locked item. */

@@ -6,10 +6,11 @@
  * call. `counts`, `list`, `clear` and `retryAll` need several reads. They must be exact for each
  * item that has not changed during the call.
  */
+import { isDeepStrictEqual } from 'node:util'
 import type { QueueCounts } from '../../../../lib/recipes/index.js'
 import { describeCall, ensure, show } from './history.js'
 import type { Call, Listed } from './history.js'
-import type { Item, QueueModel, State } from './model.js'
+import type { AnyState, Item, QueueModel } from './model.js'
 
 /**
  * The states of the model during a call, and the least and the greatest time that any clock has
@@ -18,9 +19,9 @@ import type { Item, QueueModel, State } from './model.js'
 export interface Span {
   readonly models: readonly QueueModel[]
   readonly times: readonly [earliest: number, latest: number]
+  /** The progress that the caller's own jobs have had. It sees a value before that is stored. */
+  readonly ownProgress?: readonly unknown[]
 }
-
-type AnyState = State | 'dead'
 
 /** True if the call has its result in this state, and changes nothing. */
 export function isWithoutEffect(call: Call, model: QueueModel, { times }: Span): boolean {
@@ -28,7 +29,7 @@ export function isWithoutEffect(call: Call, model: QueueModel, { times }: Span):
     case 'put':
       return call.result === undefined && !model.copy().put(0, call.data, call.options)
     case 'cancel':
-      return call.result === false && !model.copy().cancel(call.id)
+      return call.result === false && !model.copy().cancel(call.id, call.running)
     case 'runNow':
       return call.result === false && !mustRunNow(model, times[1], call.id)
     default:
@@ -44,6 +45,7 @@ function mustRunNow(model: QueueModel, now: number, id: string): boolean {
 /** Returns the states that a call may report for this version of an item. */
 export function statesOf(item: Item, { models, times }: Span): Set<AnyState> {
   const states = new Set<AnyState>()
+  if (item.completion) return states.add('completed')
   for (const model of models) {
     if (model.deadLetters.includes(item)) return states.add('dead')
     if (!model.items.includes(item)) continue
@@ -54,16 +56,22 @@ export function statesOf(item: Item, { models, times }: Span): Set<AnyState> {
   return states
 }
 
-/** Returns the versions of all items and dead letters. */
+function listsOf({ items, deadLetters, completed }: QueueModel): (readonly Item[])[] {
+  return [items, deadLetters, completed]
+}
+
+/** Returns the versions of all items, dead letters and completed jobs. */
 export function versionsIn({ models }: Span): Item[] {
-  const lists = new Set(models.flatMap(({ items, deadLetters }) => [items, deadLetters]))
+  const lists = new Set(models.flatMap(listsOf))
   return [...new Set([...lists].flat())]
 }
 
 function unchangedIn({ models }: Span): Item[] {
   const [first, last] = [models[0]!, models.at(-1)!]
-  const kept = new Set([...last.items, ...last.deadLetters])
-  return [...first.items, ...first.deadLetters].filter((item) => kept.has(item))
+  const kept = new Set(listsOf(last).flat())
+  return listsOf(first)
+    .flat()
+    .filter((item) => kept.has(item))
 }
 
 /** Returns the items that were in this state during the whole call. */
@@ -148,6 +156,19 @@ function listedProblem(listed: Listed, versions: Item[], span: Span): string | u
     item.data === data && item.id === id && item.key === key && item.priority === priority
   const [item] = versions.filter(isSame)
   if (item === undefined) return `the model has no such item as ${data} (${show(versions)})`
+  const own = versions.filter(({ number }) =>
+    versions.some((one) => one.number === number && isSame(one)),
+  )
+  if (state === 'completed') {
+    const isKept = own.some(({ completion }) => isDeepStrictEqual(completion, listed.completion))
+    return isKept ? undefined : `the model has ${show(own.at(-1))}`
+  }
+  // The attempt may have ended between two reads.
+  const mayLack =
+    listed.progress === undefined && !span.models.at(-1)!.items.some((one) => own.includes(one))
+  const isOwn = state === 'running' && span.ownProgress?.includes(listed.progress) === true
+  if (!mayLack && !isOwn && !own.some(({ progress }) => progress === listed.progress))
+    return `the model has the progress ${show(own.map(({ progress }) => progress))}`
   if (!unchangedIn(span).includes(item)) return undefined
   const isRight =
     statesOf(item, span).has(state) &&

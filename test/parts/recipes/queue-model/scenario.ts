@@ -2,8 +2,9 @@
  * Draws the workload of one seed. Each feature is left out of many seeds, so that the others meet
  * each other more often.
  */
+import { codeOf } from '../../../../lib/core/base/kind.js'
 import { Random } from '../../../../lib/core/base/random.js'
-import type { RetryOptions } from './model.js'
+import type { Retention, RetryOptions } from './model.js'
 
 const OPERATIONS = [
   'get',
@@ -50,7 +51,15 @@ export interface Scenario {
   readonly operations: readonly Operation[]
   /** The chance of each feature. */
   readonly chances: Readonly<Record<Feature, number>>
+  /** Set if the program uses results, progress and the cancellation of running jobs. */
+  readonly outcomes?: {
+    /** Each worker draws its `keepCompleted` from these. */
+    readonly retentions: readonly (Retention | undefined)[]
+    readonly chances: Readonly<Record<OutcomeFeature, number>>
+  }
 }
+
+export type OutcomeFeature = 'result' | 'progress' | 'cancelRunning' | 'acknowledge' | 'clear'
 
 type Feature =
   // Of a call in a burst.
@@ -73,8 +82,40 @@ type Feature =
   | 'bury'
   | 'followUp'
 
+/** Two seeds of five have `outcomes`. */
 export function scenarioOf(seed: number): Scenario {
   const dice = new Random(seed).fork('scenario')
+  const scenario = basicScenario(dice)
+  return seed % 5 === 0 || seed % 5 === 3 ? withOutcomes(scenario, dice) : scenario
+}
+
+function withOutcomes(scenario: Scenario, dice: Random): Scenario {
+  const { way, retries, chances } = scenario
+  const first = dice.pick(RETENTIONS)
+  const second = dice.pick([first, first, dice.pick(RETENTIONS), undefined])
+  return {
+    ...scenario,
+    retries: dice.chance(0.5) ? { ...retries, retryDelay: computeRetryDelay } : retries,
+    chances: { ...chances, id: Math.max(chances.id, 0.5) },
+    outcomes: {
+      retentions: way === 'consume' ? [first, second] : [undefined],
+      chances: {
+        result: dice.pick([0.2, 0.7]),
+        progress: dice.pick([0, 0.3, 1]),
+        cancelRunning: dice.pick([0, 0.2, 0.6]),
+        acknowledge: dice.pick([0, 0.2]),
+        clear: dice.pick([0, 0.1]),
+      },
+    },
+  }
+}
+
+/** It depends on both arguments, and differs from each exponential backoff. */
+function computeRetryDelay(attempt: number, error: unknown): number {
+  return [90, 400, 0][attempt % 3]! + (codeOf(error) === 'ETIMEDOUT' ? 250 : 0)
+}
+
+function basicScenario(dice: Random): Scenario {
   const sometimes = (...values: number[]): number => (dice.chance(0.5) ? dice.pick(values) : 0)
   const way = dice.pick(['consume', 'consume', 'consume', 'consume', 'takeLocked', 'take'] as const)
   const hasRate = way === 'consume' && dice.chance(0.25)
@@ -128,6 +169,15 @@ export function scenarioOf(seed: number): Scenario {
     },
   }
 }
+
+const RETENTIONS: readonly Retention[] = [
+  { count: 1 },
+  { count: 6 },
+  { count: 1000 },
+  { age: 200 },
+  { age: 3000 },
+  { count: 10, age: 4000 },
+]
 
 const RATES = [
   { limit: 4, interval: 700 },

@@ -9,9 +9,9 @@ import type { Random } from '../../../../lib/core/base/random.js'
 import type { QueueItem } from '../../../../lib/recipes/index.js'
 import type { History, Run, Consumer } from './history.js'
 import type { PutOptions } from './model.js'
-import { ENOUGH } from './recorded-queue.js'
+import { ENOUGH, UNSTORABLE } from './recorded-queue.js'
 import type { RecordedQueue } from './recorded-queue.js'
-import type { Operation, Scenario } from './scenario.js'
+import type { Operation, OutcomeFeature, Scenario } from './scenario.js'
 
 /** Producers put nothing new into a longer queue, because the run must drain it in the end. */
 const BACKLOG_MAX = 25
@@ -52,11 +52,17 @@ export class Workload {
       ...times(scenario.busyIds, (at) => (queue) => this.#edit(queue, `${BUSY}${at}`)),
       ...times(scenario.consumers, () => (queue) => this.#takeItems(queue)),
       (queue) => this.#operate(queue),
+      ...times(scenario.outcomes ? 2 : 0, () => (queue) => this.#follow(queue)),
     ]
   }
 
   #chance(feature: keyof Scenario['chances']): boolean {
     return this.#dice.chance(this.#scenario.chances[feature])
+  }
+
+  #uses(feature: OutcomeFeature): boolean {
+    const { outcomes } = this.#scenario
+    return outcomes !== undefined && this.#dice.chance(outcomes.chances[feature])
   }
 
   // The producers.
@@ -99,7 +105,10 @@ export class Workload {
     const key = this.#keyOf(id)
     const calls = Array.from({ length: dice.pick([1, 1, 2, 3, 5]) }, () => {
       const target = dice.chance(0.8) ? id : this.#someId()
-      if (this.#chance('cancel')) return queue.byId('cancel', target)
+      if (this.#chance('cancel'))
+        return this.#uses('cancelRunning')
+          ? queue.cancelRunning(target)
+          : queue.byId('cancel', target)
       if (this.#chance('runNow')) return queue.byId('runNow', target)
       const hasId = this.#chance('id')
       if (!hasId && this.#backlog > BACKLOG_MAX) return queue.get(target)
@@ -107,7 +116,31 @@ export class Workload {
       const sharesKey = options.key !== undefined && dice.chance(0.8)
       return this.#put(queue, sharesKey ? { ...options, key } : options, isFailing)
     })
+    if (this.#uses('result')) this.#awaitResult(queue, id)
     return allEnded(calls)
+  }
+
+  #awaitResult(queue: RecordedQueue, id: string): void {
+    const timeout = this.#dice.pick([20, 4000, 4000])
+    queue.result(id, timeout).catch((error: unknown) => this.#onError(queue, error))
+  }
+
+  /** Acts like a page with a progress bar and a cancel button, mostly for a job that is running. */
+  async #follow(queue: RecordedQueue): Promise<void> {
+    const dice = this.#dice
+    while (queue.user.goesOn()) {
+      const id = dice.pick([...this.given.values(), undefined])?.id ?? this.#someId()
+      if (this.#uses('result')) this.#awaitResult(queue, id)
+      if (this.#uses('cancelRunning')) await queue.cancelRunning(id)
+      await queue.get(id)
+      if (dice.chance(0.2)) await queue.list(dice.pick(['running', 'completed'] as const))
+      if (this.#uses('clear')) await queue.changeAll('completed', this.#someFilter())
+      await queue.user.sleep(dice.integer(1000))
+    }
+  }
+
+  #someFilter(): ((data: string) => boolean) | undefined {
+    return this.#dice.chance(0.5) ? (data) => /[147]$/.test(data) : undefined
   }
 
   #someId(): string {
@@ -144,20 +177,23 @@ export class Workload {
 
   async #takeItems(queue: RecordedQueue): Promise<void> {
     const { user, caller } = queue
-    const { way, concurrency, rate, hasTurnover } = this.#scenario
+    const { way, concurrency, rate, hasTurnover, outcomes } = this.#scenario
+    const keepCompleted = outcomes && this.#dice.pick(outcomes.retentions)
     const consumer = {
       caller,
       concurrency,
       usesConsume: way === 'consume',
       rateMs: rate?.interval ?? 0,
+      keepCompleted,
+      timeoutMs: way === 'consume' ? this.#scenario.timeout : undefined,
     }
     const endAt = hasTurnover ? user.now + this.#dice.integer(8000) : Infinity
     const goesOn = (): boolean => user.goesOn() && user.now < endAt
     if (way === 'consume') {
       const { retries, timeout } = this.#scenario
-      const job = (_: Buffer, item: Item): Promise<void> => this.#work(queue, consumer, item)
+      const job = (_: Buffer, item: Item): Promise<unknown> => this.#work(queue, consumer, item)
       await this.ask(queue, consumer, goesOn, (signal) =>
-        queue.queue.consume(job, { ...retries, concurrency, timeout, rate, signal }),
+        queue.queue.consume(job, { ...retries, concurrency, timeout, rate, keepCompleted, signal }),
       )
     }
     while (way !== 'consume' && goesOn()) await this.#takeByHand(queue, consumer)
@@ -215,25 +251,33 @@ export class Workload {
     const { id, key, path, attempt, place } = item
     // `item.token` would tell the queue that the job can notice the loss of its lock.
     const seen = { data: String(item.data), id, key, path, attempt, token: place.token }
-    const run: Run = { ...seen, consumer, startedAt: queue.user.now }
+    const run: Run = {
+      ...seen,
+      consumer,
+      startedAt: queue.user.now,
+      endedAt: Infinity,
+      reports: [],
+    }
     queue.recordSession()
     this.#history.add({ kind: 'start', run })
     this.given.set(item, run)
     return run
   }
 
-  async #work(queue: RecordedQueue, consumer: Consumer, item: Item): Promise<void> {
-    const [dice, { jobMs, timeout, operations }] = [this.#dice, this.#scenario]
+  async #work(queue: RecordedQueue, consumer: Consumer, item: Item): Promise<unknown> {
+    const [dice, { jobMs, timeout, operations, outcomes }] = [this.#dice, this.#scenario]
     const run = this.start(queue, consumer, item)
-    if (timeout !== undefined)
-      item.signal.addEventListener('abort', () => {
-        if (codeOf(item.signal.reason) === 'ETIMEDOUT') run.ending ??= 'fail'
-      })
+    if (timeout !== undefined || (outcomes && dice.chance(0.7))) listen(queue, item, run)
     const mayPut = (): boolean => queue.user.goesOn() && !this.#isAhead(queue, 2)
     const onError = (error: unknown): void => this.#onError(queue, error)
     if (run.id?.startsWith(BUSY) === true && mayPut()) this.#replace(queue, run.id).catch(onError)
-    await queue.user.sleep(dice.chance(0.01) ? 2000 : jobMs * (0.3 + 1.4 * dice.next()))
-    if (run.ending !== undefined) return
+    const durationMs = dice.chance(outcomes ? 0.04 : 0.01)
+      ? 2000
+      : jobMs * (0.3 + 1.4 * dice.next())
+    if (this.#uses('progress')) await this.#report(queue, item, run, durationMs)
+    else await queue.user.sleep(durationMs)
+    if (run.ending !== undefined) return 'too late'
+    run.endedAt = queue.user.now
     // These calls race with the result of the job.
     if (this.#chance('followUp') && mayPut())
       this.#burst(queue, run.id ?? this.#someId(), false).catch(onError)
@@ -241,13 +285,36 @@ export class Workload {
     if (operations.includes('timed pause') && dice.chance(0.04) && queue.user.goesOn())
       queue.pause(dice.range(1, 800)).catch(onError)
     const ending = (run.ending = this.#endingOf(run))
-    if (ending === 'fail') throw new Error('the receiver is down')
+    if (ending === 'fail') throw (run.error = new Error('the receiver is down'))
     if (ending === 'unlock') return item.requeue()
     if (typeof ending === 'number') return item.requeue({ atEnd: true, delay: ending })
     this.#backlog -= Number(run.id === undefined)
-    if (ending === 'done' && consumer.usesConsume) return
-    if (item.held) await (ending === 'done' ? item.done() : item.bury('broken'))
-    else if (consumer.usesConsume) run.ending = 'done'
+    const returns = ending === 'done' && consumer.usesConsume && !this.#uses('acknowledge')
+    if (!returns && item.held) await (ending === 'done' ? item.done() : item.bury('broken'))
+    else if (consumer.usesConsume) return this.#succeed(run)
+    return undefined
+  }
+
+  /** Draws and records the result of a job. */
+  #succeed(run: Run): unknown {
+    const [dice, { outcomes }] = [this.#dice, this.#scenario]
+    const isOdd = outcomes && dice.chance(0.15)
+    const result = isOdd ? dice.pick([undefined, UNSTORABLE]) : `${run.data}@${run.token}`
+    Object.assign(run, { ending: 'done', returned: { result } })
+    return result
+  }
+
+  /** Reports progress for a while. It goes on after a timeout, a cancellation or a lost lock. */
+  async #report({ user }: RecordedQueue, item: Item, run: Run, durationMs: number): Promise<void> {
+    const steps = this.#dice.pick([1, 3, 8])
+    for (let step = 0; step <= steps; step += 1) {
+      if (step > 0) await user.sleep(durationMs / steps)
+      for (let count = this.#dice.integer(3); count > 0; count -= 1) {
+        const value = `${run.token}:${step}.${count}`
+        if (run.ending === undefined) run.reports.push({ value, at: user.now })
+        item.progress(value)
+      }
+    }
   }
 
   #endingOf({ data, consumer }: Run): NonNullable<Run['ending']> {
@@ -277,7 +344,7 @@ export class Workload {
 
   async #perform(queue: RecordedQueue, operation: Operation): Promise<unknown> {
     const dice = this.#dice
-    const filter = dice.chance(0.5) ? (data: string) => /[147]$/.test(data) : undefined
+    const filter = this.#someFilter()
     switch (operation) {
       case 'get':
         return allEnded([queue.get(this.#someId()), queue.get(this.#someId())])
@@ -318,6 +385,19 @@ export class Workload {
 }
 
 const CLEARED = ['waiting', 'delayed', 'dead'] as const
+
+/** Records a timeout or a cancellation. */
+function listen({ user }: RecordedQueue, { signal }: Item, run: Run): void {
+  const onAbort = (): void => {
+    const error: unknown = signal.reason
+    if (codeOf(error) === 'JOB_CANCELLED') run.cancelledAt = user.now
+    if (codeOf(error) === 'ETIMEDOUT' && run.ending === undefined)
+      Object.assign(run, { ending: 'fail', error, endedAt: user.now })
+  }
+  run.cancelledAt = Infinity
+  if (signal.aborted) onAbort()
+  else signal.addEventListener('abort', onAbort)
+}
 
 /** Like `Promise.all`, but no call is still running when it rejects. */
 async function allEnded(calls: readonly Promise<unknown>[]): Promise<void> {

@@ -1,0 +1,264 @@
+/**
+ * The part of the replay for docs/reference/recipes/job-results.md: completed jobs, `result`,
+ * `item.progress`, and the cancellation of running jobs. The time limits hold once all faults are
+ * over, and the other rules always.
+ */
+import type { Kept } from './changes.js'
+import { describeCall, ensure, show } from './history.js'
+import type { Call, Commit, Consumer, Event, Run } from './history.js'
+import type { Completion, Item, QueueModel, Retention } from './model.js'
+import type { Timing } from './progress.js'
+
+const REPORT_INTERVAL_MS = 100
+const RETENTION_INTERVAL_MS = 1000
+/** A consumer frees the key of a cancelled job within this time after that job's crash. */
+const REPAIR_MS = 2000
+
+/** What the replay knows of a run. */
+interface Attempt {
+  /** By the leader's clock. */
+  readonly lockedAt: number
+  /** The index of its newest stored report, and the number of stored ones. */
+  newest: number
+  writes: number
+  /** When its cancellation was committed. */
+  cancelledAt: number
+}
+
+export class Outcomes {
+  readonly #timing: Timing
+  readonly #model: QueueModel
+  /** Every state that the model has had, and the virtual time of its beginning. */
+  readonly #states: { readonly model: QueueModel; readonly at: number }[]
+  /** For each call of `result`: the index of the state at its beginning. */
+  readonly #firsts = new Map<Call, number>()
+  readonly #attempts = new Map<Run, Attempt>()
+  /** The runs that have started after the faults, until they end. */
+  readonly #active = new Set<Run>()
+  /** Since when each consumer has asked for items; `Infinity` after it has stopped. */
+  readonly #consumers = new Map<Consumer, number>()
+  #at = 0
+  #calmAt = Infinity
+
+  constructor(timing: Timing, model: QueueModel) {
+    this.#timing = timing
+    this.#model = model
+    this.#states = [{ model: model.copy(), at: -Infinity }]
+  }
+
+  onEvent(event: Event, at: number): void {
+    this.#at = at
+    for (const run of this.#active) this.#checkRun(run)
+    for (const [consumer, since] of this.#consumers)
+      this.#checkCleanup(consumer, Math.max(since, this.#calmAt))
+    if (event.kind === 'calm') this.#calmAt = at
+    if (event.kind === 'start' && at >= this.#calmAt) this.#start(event.run)
+    if ('consumer' in event)
+      this.#consumers.set(event.consumer, event.kind === 'ask' ? at : Infinity)
+    if ('call' in event && event.call.name === 'result') {
+      if (event.kind === 'call') this.#firsts.set(event.call, this.#states.length - 1)
+      else this.#checkResult(event.call, event.call.id)
+    }
+    if (event.kind !== 'end') return
+    for (const [{ data, cancelledAt = Infinity }, attempt] of this.#attempts)
+      ensure(
+        cancelledAt >= attempt.cancelledAt,
+        () => `cancellation: ${data} was aborted without one`,
+      )
+  }
+
+  onChange(model: QueueModel): void {
+    this.#states.push({ model, at: this.#at })
+  }
+
+  onLock(run: Run, lockedAt: number): void {
+    this.#attempts.set(run, { lockedAt, newest: -1, writes: 0, cancelledAt: Infinity })
+  }
+
+  #modelAt(time: number): QueueModel {
+    return this.#states.findLast(({ at }) => at <= time)!.model
+  }
+
+  // Completed jobs.
+
+  /** @param holder `undefined` if a success counts after its lock was lost. */
+  complete(item: Item, holder: Run | undefined, kept: Kept | undefined, { time }: Commit): void {
+    const hasSucceeded = ({ data, ending, endedAt }: Run): boolean =>
+      data === item.data && ending === 'done' && endedAt <= this.#at
+    const runs = holder ? [holder] : [...this.#attempts.keys()].filter(hasSucceeded)
+    const completions = runs.map((run) => this.#completionOf(run, time))
+    const at = completions.findLastIndex((completion) => textOf(completion) === textOf(kept))
+    ensure(
+      at >= 0,
+      () =>
+        `completion: ${item.data} has stored ${show(kept)}, but the model has ${show(completions)}`,
+    )
+    this.#model.done(item, completions[at])
+  }
+
+  #completionOf(run: Run, completedAt: number): Completion | undefined {
+    const { consumer, returned, reports, attempt } = run
+    if (consumer.keepCompleted === undefined || returned === undefined) return undefined
+    const times = { startedAt: this.#attempts.get(run)!.lockedAt, completedAt }
+    return { ...returned, progress: reports.at(-1)?.value, attempts: attempt, ...times }
+  }
+
+  /** True if a worker of that session may delete completed jobs. */
+  hasRetention(caller: number): boolean {
+    return this.#retentionsOf(caller).length > 0
+  }
+
+  #retentionsOf(caller: number | undefined): Retention[] {
+    return [...this.#consumers.keys()]
+      .filter((consumer) => consumer.caller === (caller ?? consumer.caller))
+      .flatMap(({ keepCompleted }) => keepCompleted ?? [])
+  }
+
+  /** Tells why the workers of a session must not delete a completed job now. */
+  reasonToKeep(job: Item, caller: number | undefined, now: number): string | undefined {
+    const oldest = this.#model.completed[0]!
+    if (oldest !== job) return `${oldest.data} is older`
+    // A `clear` may have removed newer jobs since the worker has counted them.
+    const expiries = this.#retentionsOf(caller).flatMap((retention) =>
+      this.#states.map(({ model }) => model.expiryOf(job, retention)),
+    )
+    const earlyMs = Math.min(...new Set(expiries)) - now
+    return earlyMs > this.#timing.clockSkewMs ? `it expires only in ${earlyMs} ms` : undefined
+  }
+
+  /** A running consumer deletes expired jobs, and frees the keys of crashed, cancelled ones. */
+  #checkCleanup({ keepCompleted }: Consumer, since: number): void {
+    const { lagMs, earliestClock } = this.#timing
+    const [oldest] = this.#model.completed
+    const checkedAt = this.#at - RETENTION_INTERVAL_MS - lagMs
+    if (keepCompleted && oldest && checkedAt > since) {
+      const models = [this.#modelAt(checkedAt), this.#model]
+      ensure(
+        models.some((model) => model.expiryOf(oldest, keepCompleted) > earliestClock + checkedAt),
+        () => `retention: ${oldest.data} is still kept despite ${show(keepCompleted)}`,
+      )
+    }
+    const crashed = this.#model.cancelled.find(({ holder }) => holder === undefined)
+    const repairedAt = this.#at - REPAIR_MS - lagMs
+    if (crashed && repairedAt > since)
+      ensure(
+        !this.#modelAt(repairedAt).cancelled.includes(crashed),
+        () => `cancellation: ${crashed.data} still blocks its key`,
+      )
+  }
+
+  /** The call chooses its job soon after its beginning, and ends soon after that job. */
+  #checkResult(call: Call, id: string): void {
+    if (call.outcome === 'unknown') return
+    const { lagMs } = this.#timing
+    const states = this.#states.slice(this.#firsts.get(call))
+    const chosenAt = Math.max(call.beganAt, this.#calmAt) + lagMs
+    const allowed = new Set<string>()
+    const numbers = states
+      .filter(({ at }) => at <= chosenAt)
+      .map(({ model }) => model.get(id)?.number)
+    for (const number of new Set(numbers)) {
+      const ended = states
+        .slice(numbers.indexOf(number))
+        .filter(({ model }) => model.outcomeOf(number))
+      if (this.#at > Math.max(ended[0]?.at ?? Infinity, chosenAt) + lagMs) continue
+      if (call.outcome === 'withdrawn') return
+      for (const { model } of ended) allowed.add(show(model.outcomeOf(number)))
+    }
+    ensure(
+      allowed.size > 0 || call.outcome === 'resolved',
+      () => `result: ${describeCall(call)} has waited for a job that is gone`,
+    )
+    ensure(
+      allowed.has(show(call.result)),
+      () =>
+        `result: ${describeCall(call)} gave ${show(call.result)}, but at this time the model allows ${show([...allowed])}`,
+    )
+  }
+
+  // Running jobs.
+
+  /** A cancelled job counts towards `concurrency`, although it does not hold its item. */
+  #start(run: Run): void {
+    this.#active.add(run)
+    const { length } = [...this.#active].filter(({ consumer }) => consumer === run.consumer)
+    ensure(length <= run.consumer.concurrency, () => `a consumer runs ${length} jobs at a time`)
+  }
+
+  /** A job soon hears of its cancellation. Until then, its reports are soon stored. */
+  #checkRun(run: Run): void {
+    const { newest, cancelledAt } = this.#attempts.get(run)!
+    const dueAt = Math.min(this.#at, endOf(run)) - this.#timing.lagMs
+    const isUnaware = cancelledAt < dueAt && (run.cancelledAt ?? 0) > this.#at
+    ensure(!isUnaware, () => `cancellation: the signal of ${run.data} was not aborted`)
+    const report = run.reports[newest + 1]
+    if (report !== undefined && cancelledAt === Infinity)
+      ensure(
+        report.at + (newest < 0 ? 0 : REPORT_INTERVAL_MS) >= dueAt,
+        () => `item.progress: ${run.data} has not stored ${report.value}`,
+      )
+    if (endOf(run) <= this.#at) this.#active.delete(run)
+  }
+
+  /** Returns the values that were the newest of a job in the caller's session during a call. */
+  ownProgressOf({ caller, beganAt }: Call): string[] {
+    return [...this.#attempts.keys()]
+      .filter((run) => run.consumer.caller === caller && run.endedAt >= beganAt)
+      .flatMap(({ reports }) =>
+        reports.filter((_, at) => (reports[at + 1]?.at ?? Infinity) >= beganAt),
+      )
+      .map(({ value }) => value)
+  }
+
+  report(item: Item, run: Run | undefined, value: string): void {
+    const at = run?.reports.findIndex((report) => report.value === value) ?? -1
+    ensure(
+      run && at >= 0,
+      () => `item.progress: ${value} is not from a running attempt of ${item.data}`,
+    )
+    const attempt = this.#attempts.get(run)!
+    ensure(at >= attempt.newest, () => `item.progress: ${item.data} has gone back to ${value}`)
+    // A client may repeat a write whose answer it has lost.
+    if (at === attempt.newest) return
+    ensure(
+      attempt.writes * REPORT_INTERVAL_MS <= Math.ceil(this.#at - run.reports[0]!.at),
+      () => `item.progress: ${item.data} writes too often`,
+    )
+    attempt.newest = at
+    attempt.writes += 1
+    this.#model.report(item, value)
+  }
+
+  /** Progress may go before the lock does, but not before the function has ended. */
+  endProgress(item: Item, run: Run | undefined, value: string): void {
+    if (item.progress !== value) return
+    ensure(
+      !this.#active.has(run!),
+      () => `item.progress: ${item.data} has lost ${value} while it runs`,
+    )
+    this.#model.report(item, undefined)
+  }
+
+  cancel(item: Item, run: Run | undefined): void {
+    if (run !== undefined) this.#attempts.get(run)!.cancelledAt = this.#at
+    this.#model.cancel(item.id!, true)
+  }
+
+  release(item: Item, run: Run | undefined, part: 'holder' | 'key'): void {
+    ensure(
+      !run || !this.#active.has(run),
+      () => `cancellation: ${item.data} has lost its ${part} while it runs`,
+    )
+    this.#model.release(item, part)
+  }
+}
+
+/** A cancelled job cannot notice its timeout, because its signal is aborted already. */
+function endOf({ startedAt, endedAt, consumer }: Run): number {
+  return Math.min(endedAt, startedAt + (consumer.timeoutMs ?? Infinity))
+}
+
+function textOf(kept: Kept | undefined): string {
+  const result = typeof kept?.result === 'bigint' ? undefined : kept?.result
+  return show(kept && { result, progress: kept.progress, attempts: kept.attempts })
+}
