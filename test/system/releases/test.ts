@@ -25,6 +25,8 @@ export const THIRD: Build = builds[2] ?? TODAY
 export const FOURTH: Build = builds[3] ?? TODAY
 /** 0.4.0. It has no timed pause, no large messages and no kept backups, and keeps no epoch. */
 export const FIFTH: Build = builds[4] ?? TODAY
+/** 0.5.0. Its queue has no results, no progress and no stored schedules. */
+export const SIXTH: Build = builds[5] ?? TODAY
 /** The releases before 0.3.0. */
 export const UP_TO_THIRD: readonly Build[] = builds.slice(0, 3)
 
