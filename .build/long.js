@@ -35,6 +35,7 @@ const RUNS = {
     'parts/recipes/cost/million-keys.js',
   ],
   shop: ['the example shop under load, while its workers are killed', 'parts/adapters/shop-run.js'],
+  reports: ['exports and schedules through 100 kills and a deployment', 'system/reports/run.js'],
   flood: ['a web service in a small heap under millions of keys', 'parts/adapters/flood-run.js'],
   torture: ['kills real processes at random while they write', 'system/load/torture.js'],
   fuzz: ['hostile clients of the gateway', 'parts/gateway/fuzz/fuzz.js'],
