@@ -86,6 +86,7 @@ import type {
   ScheduleTimes,
 } from './schedules/schedule-options.js'
 import { runSchedules } from './schedules/schedule-runner.js'
+import { ResultWriter } from './outcomes/result-writer.js'
 
 /** `list` reads this many items at once. */
 const PAGE_SIZE = 50
@@ -621,6 +622,7 @@ export class Queue<S extends AnySession<S> = DefaultSession, Result = never> {
         ...checked,
         context: new CallerContext(),
         late: new LateResults(this.#session),
+        results: checked.keepCompleted && new ResultWriter(this.#session, checked.onError),
         runSchedules,
         resumes,
         signals,

@@ -245,3 +245,44 @@ test('unbounded retention and other invalid arguments are refused', async (t) =>
   await t.throwsAsync(queue.cancel('a', { running: 1 as never }), refusal)
   await t.throwsAsync(queue.put(0, { retryDelay: (() => 1) as never }), refusal)
 })
+
+inBoth(test, 'a call for a result does not see a later put of its id', async (t, { one }) => {
+  const queue = one.queue('q')
+  queue.work((value) => value, KEEP)
+  await queue.put('old', { id: 'a' })
+  await queue.result('a')
+  t.deepEqual(await Promise.all([queue.result('a'), queue.put('new', { id: 'a' })]), ['old', true])
+})
+
+inBoth(
+  test,
+  'neither a put nor close overtakes a job whose result is refused',
+  async (t, { one, two, zk, world }) => {
+    const queue = one.queue('q')
+    const runs: unknown[] = []
+    await queue.put('put', { id: 'a' })
+    await zk.setQuota('/queues', { hardBytes: 10_000 })
+    queue.work((then) => {
+      runs.push(then)
+      one.zk.clock.afterTurn(
+        () => void (then === 'put' ? queue.put('close', { id: 'a' }) : one.zk.close()),
+      )
+      return 'x'.repeat(20_000)
+    }, KEEP)
+    await world.advance(3000)
+    t.deepEqual([runs, (await two.queue('q').counts()).waiting], [['put', 'close'], 0])
+  },
+)
+
+test('completed jobs take at most a quarter of the state', async (t) => {
+  const { world, one } = await services(t, 'replicas')
+  const { origin } = one.zk.current
+  Object.defineProperty(one.zk.current, 'origin', {
+    value: { ...origin, stateLimitBytes: () => 2 ** 23 },
+  })
+  const queue = one.queue('q')
+  queue.work(() => 'x'.repeat(800_000), KEEP)
+  for (const id of ['a', 'b', 'c', 'd']) await queue.put(0, { id })
+  await world.advance(3000)
+  t.deepEqual(await idsOf(queue.list('completed')), ['c', 'd'])
+})

@@ -17,7 +17,9 @@ export interface Znode<Data = Buffer> {
  * The fields of a stat that a replica can read without allocating a stat. Do not keep the object:
  * later txns change it.
  */
-export type PartialStat = Readonly<Pick<Stat, 'czxid' | 'ctime' | 'mtime' | 'version'>>
+export type PartialStat = Readonly<
+  Pick<Stat, 'czxid' | 'ctime' | 'mtime' | 'version' | 'dataLength'>
+>
 
 /** The names of a znode's children. */
 export interface Listing extends Iterable<string> {

@@ -39,9 +39,9 @@ import { lockItems } from '../dequeuing/dequeue.js'
 import { fetchDeadLetterReason, isFinalAttempt, mustRunAlone, storeFailure } from './retries.js'
 import type { RetryRules } from './retries.js'
 import { log, logJob, logQueue } from '../queue-log.js'
-import { ResultWriter, withoutRecord } from '../outcomes/result-writer.js'
-import type { Complete } from '../outcomes/result-writer.js'
-import { RETAINED_COMPLETED, RETAINED_DEAD, evictCompleted, trim } from '../outcomes/retention.js'
+import { withoutRecord } from '../outcomes/result-writer.js'
+import type { Complete, ResultWriter } from '../outcomes/result-writer.js'
+import { evictCompleted, trimCompleted, trimDeadLetters } from '../outcomes/retention.js'
 import type { KeepCompleted, KeepDead } from '../outcomes/retention.js'
 
 /**
@@ -79,6 +79,8 @@ export interface ConsumePlan extends Job {
    */
   readonly context: CallerContext
   readonly late: LateResults
+  /** Set with `keepCompleted`. */
+  readonly results: ResultWriter | undefined
   /** Puts the jobs of the queue's schedules until the returned function is called. */
   readonly runSchedules: (index: QueueIndex) => () => void
   /** True if the call continues in a new session after an expiry. */
@@ -102,7 +104,6 @@ export class ConsumeLoop {
   readonly #running: RunningItems
   readonly #admission: Admission
   readonly #throttle: JobThrottle | undefined
-  readonly #results: ResultWriter | undefined
   /** The batches and items that the end of this loop waits for. */
   readonly #tasks = new RunningItems()
   readonly #ending = new AbortController()
@@ -141,7 +142,6 @@ export class ConsumeLoop {
     this.#session = session
     this.#plan = plan
     this.#running = running
-    this.#results = plan.keepCompleted && new ResultWriter(plan.onError)
     this.#index = indexOf(session, plan.queue)
     this.#admission = Admission.of(session, plan.queue)
     this.#throttle =
@@ -178,9 +178,8 @@ export class ConsumeLoop {
       )
     if (rules) void index.lookUpQuota()
     const { onEnd } = this.#waiter
-    if (keepDead) trim(session, queue, RETAINED_DEAD, keepDead, ending.signal).catch(onEnd)
-    if (keepCompleted)
-      trim(session, queue, RETAINED_COMPLETED, keepCompleted, ending.signal).catch(onEnd)
+    if (keepDead) trimDeadLetters(session, queue, keepDead, ending.signal).catch(onEnd)
+    if (keepCompleted) trimCompleted(session, queue, keepCompleted, ending.signal).catch(onEnd)
     const stopSchedules = this.#plan.runSchedules(index)
     const counters = [this.#running, this.#admission]
     for (const { listeners } of counters) listeners.add(this.#waitForItems)
@@ -399,7 +398,7 @@ export class ConsumeLoop {
     full.lastAt = now
     if (wasBusy || this.#index.hasLocks) full.busyAt = now
     if (now - full.busyAt > 2 * FULL_MS_MAX) {
-      const evicting = this.#results && evictCompleted(this.#session, this.#plan.queue)
+      const evicting = this.#plan.results && evictCompleted(this.#session, this.#plan.queue)
       if (await evicting?.catch(ignoring('delete completed jobs', INTERRUPTED))) return
       return this.#fail(refusal)
     }
@@ -521,7 +520,7 @@ export class ConsumeLoop {
     if (log.isEnabled) logJob(item.place.claim, 'starts attempt %d', item.attempt)
     try {
       const result = await callJob(this.#plan, item)
-      const complete = this.#results?.prepare(item, result) ?? withoutRecord
+      const complete = this.#plan.results?.prepare(item, result) ?? withoutRecord
       if (log.isEnabled) logJob(item.place.claim, 'has finished attempt %d', item.attempt)
       this.#index.retries.onOwnSuccess()
       const lapse = item.lapse()

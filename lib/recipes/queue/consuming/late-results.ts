@@ -43,9 +43,11 @@ export class LateResults {
 
   /** Removes the item, or else remembers its success. Never rejects. */
   onSuccess(locked: LockedItem, complete: Complete): Promise<void> {
+    // This consumer's next session may lock the item before the write is answered.
+    this.#remember(identityOf(locked), complete)
     return this.#write(locked, async (session) => {
-      if (!(await removeUnlessTaken(session, locked, complete)))
-        this.#remember(identityOf(locked), complete)
+      if (await removeUnlessTaken(session, locked, complete))
+        this.#successes.delete(identityOf(locked))
       if (locked.delivery !== undefined) await deleteOwn(session, locked.delivery)
     })
   }
@@ -71,7 +73,7 @@ export class LateResults {
 
   /**
    * Runs `write` in the queue's session or, if that has expired for good, in a new one. If the
-   * write fails, the item runs again.
+   * write fails, the item stays in the queue.
    */
   async #write(
     { claim }: LockedItem,

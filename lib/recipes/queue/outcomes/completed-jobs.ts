@@ -1,5 +1,6 @@
 /** Finds, reads and deletes the completed jobs that `keepCompleted` has stored. */
 import { joinPath } from '../../../core/protocol/path.js'
+import { ZNODE_BYTES } from '../../../core/tree/size.js'
 import { op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { dateOf } from '../../common/date.js'
@@ -45,6 +46,8 @@ export interface ScannedCompletion {
   /** The time of the completion. */
   readonly order: number
   readonly czxid: number
+  /** What the znode counts towards the size of the state. */
+  readonly bytes: number
 }
 
 /** Returns the oldest first; if an id marker is given, only the jobs with that id. */
@@ -62,7 +65,9 @@ export async function scanCompleted(
     if (parseCompletedName(name) === undefined) return undefined
     const path = pathIn(queue, COMPLETED, name)
     return reader.withStat(path, (stat) => {
-      if (stat) all.push({ state: 'completed', path, order: stat.ctime, czxid: stat.czxid })
+      if (stat === undefined) return
+      const bytes = ZNODE_BYTES + path.length + stat.dataLength
+      all.push({ state: 'completed', path, order: stat.ctime, czxid: stat.czxid, bytes })
     })
   })
   return all.sort((left, right) => left.czxid - right.czxid)

@@ -6,7 +6,7 @@ import { codeOf, reasonOf } from '../../../core/base/kind.js'
 import { joinPath } from '../../../core/protocol/path.js'
 import { implicitParentOptions } from '../../../core/protocol/retention.js'
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
-import { INTERRUPTED, ignoring } from '../../../app/api/ignored-errors.js'
+import { INTERRUPTED, handledElsewhere, ignoring } from '../../../app/api/ignored-errors.js'
 import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
@@ -17,9 +17,12 @@ import type { QueueItem } from '../dequeuing/queue-item.js'
 import { logJob } from '../queue-log.js'
 import { COMPLETED, completedPath, completionLine } from '../znodes/outcome-format.js'
 import { idAndKeyOf } from '../znodes/queue-format.js'
+import { completionOf } from '../dequeuing/queue-item.js'
+import { changeInOrder } from '../producing/call-order.js'
 
-/** Above this share of the tree's size limit, the remaining space is left for other writes. */
+/** Above this share of the tree's size limit, only small records are stored. */
 const STATE_SHARE = 0.75
+const TIGHT_BYTES_MAX = 8192
 const REASON_LENGTH_MAX = 200
 /** A client assumes for this long that the folder exists, because its last record stays longer. */
 const FOLDER_KNOWN_MS = 500
@@ -43,30 +46,52 @@ interface JobRecord {
 }
 
 export class ResultWriter {
+  readonly #queueSession: Coordinator
   readonly #onError: (error: unknown, item: Item) => void
   #folderKnownUntil = -Infinity
 
-  constructor(onError: (error: unknown, item: Item) => void) {
+  /** @param queueSession The session of the `Queue`, which may resume after an expiry. */
+  constructor(queueSession: Coordinator, onError: (error: unknown, item: Item) => void) {
+    this.#queueSession = queueSession
     this.#onError = onError
   }
 
   /** Serializes the result at once, because the program may change it. */
   prepare(item: Item, result: unknown): Complete {
     const record = recordOf(item, result)
-    return async (remove) => {
-      this.#createFolder(item.place.claim)
-      const refusal = await refusalOf(remove(record.ops))
-      if (refusal !== undefined && (await refusalOf(remove(smallRecordOf(item, refusal).ops))))
-        await remove([])
-      const reason = record.reason ?? refusal
-      if (reason === undefined) return
-      logJob(item.place.claim, 'is completed without its result')
-      const message = `the job is completed, but its result was not stored: ${reason}`
-      this.#onError(new ZooKeeperError('NO_RESULT', message, { path: item.path }), item)
-    }
+    return (remove) => this.#protect(item, this.#complete(item, record, remove))
   }
 
-  /** A completion that had to be resent could be overtaken by a put of its id, or by `close`. */
+  async #complete(item: Item, record: JobRecord, remove: Removal): Promise<void> {
+    this.#createFolder(item.place.claim)
+    const refusal = await refusalOf(remove(record.ops))
+    if (refusal !== undefined && (await refusalOf(remove(smallRecordOf(item, refusal).ops))))
+      await remove([])
+    const reason = record.reason ?? refusal
+    if (reason === undefined) return
+    logJob(item.place.claim, 'is completed without its result')
+    const message = `the job is completed, but its result was not stored: ${reason}`
+    this.#onError(new ZooKeeperError('NO_RESULT', message, { path: item.path }), item)
+  }
+
+  /**
+   * A completion may take several requests. So later calls for its id wait, and `close` sends it
+   * once more without a record, which just fails if the job is gone.
+   */
+  #protect({ place }: Item, completing: Promise<void>): Promise<void> {
+    const { session, queue, item, path } = place.claim
+    const target = { session: this.#queueSession, queue, signal: undefined }
+    if (item.idMarker !== undefined)
+      changeInOrder(target, item.idMarker, () => completing).catch(handledElsewhere)
+    const onClose = (): void => {
+      session.patient
+        .multi(completionOf(place))
+        .catch(ignoring('complete a job', 'NO_NODE', 'BAD_VERSION', INTERRUPTED))
+    }
+    return completing.finally(session.jobs.begin({ name: `the item ${path}`, onClose }))
+  }
+
+  /** Saves a refused completion, whose result `close` would drop. */
   #createFolder({ session, queue }: Claim): void {
     const [folder, now] = [joinPath(queue, COMPLETED), session.clock.mono()]
     if (session.access.has(folder) === true || now < this.#folderKnownUntil) return
@@ -82,10 +107,9 @@ function recordOf(item: Item, result: unknown): JobRecord {
     claim: { session },
     stored,
   } = item.place
-  if ((session.access.stateBytes ?? 0) > STATE_SHARE * session.origin.stateLimitBytes())
-    return smallRecordOf(item, 'the state is more than three quarters full')
+  const isTight = (session.access.stateBytes ?? 0) > STATE_SHARE * session.origin.stateLimitBytes()
   const fields = { ...fieldsOf(item), ...item.progressFields() }
-  const bytesMax = payloadBytesOf(session)
+  const bytesMax = isTight ? TIGHT_BYTES_MAX : payloadBytesOf(session)
   const withData = (line: Buffer): Op[] =>
     creationOf(item, line.length + stored.length > bytesMax ? line : Buffer.concat([line, stored]))
   let reason: string
@@ -93,6 +117,7 @@ function recordOf(item: Item, result: unknown): JobRecord {
     const line = completionLine(fields, result === undefined ? undefined : toJson(result))
     if (line.length <= bytesMax) return { ops: withData(line) }
     reason = `its record must have at most ${bytesMax} bytes, not ${line.length}`
+    if (isTight) reason = `the state is three quarters full, so ${reason}`
   } catch (error) {
     reason = reasonOf(error).slice(0, REASON_LENGTH_MAX)
   }

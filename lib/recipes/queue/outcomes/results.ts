@@ -26,16 +26,18 @@ export async function awaitResult(target: Target, id: string): Promise<unknown> 
   const { queue, signal } = target
   const idMarker = idMarkerOf(id)
   const marker = pathIn(queue, TEMPORARY_ITEMS, idMarker)
-  // Waits for a `put` that the program has not awaited.
-  await changeInOrder(target, idMarker, () => Promise.resolve())
-  let job: JobIdentity | null = null
+  const firstId = target.session.id
+  // The id is resolved in the order of the session's calls, even if the program awaits none.
+  const job = await changeInOrder(target, idMarker, () =>
+    inSessions(target.session, { signal }, async (session) => {
+      await session.patient.sync(queue, { signal })
+      return (await fetchStat(session, marker)) ?? findEnded(session, queue, idMarker)
+    }),
+  )
   const ended = await inSessions(target.session, { signal }, async (session) => {
-    await session.patient.sync(queue, { signal })
-    job ??= await fetchStat(session, marker)
-    if (job === null) {
-      const found = await findEnded(session, queue, idMarker)
-      return found && fetchScanned(session, queue, found)
-    }
+    if (job === undefined || 'state' in job) return job && fetchScanned(session, queue, job)
+    // A new session may be at a server that does not have the marker yet.
+    if (session.id !== firstId) await session.patient.sync(queue, { signal })
     await session.context.of(DeletionWaits, session).wait(session, marker, job.czxid, signal)
     return (
       (await fetchCompleted(session, completedPath(queue, idMarker, job))) ??

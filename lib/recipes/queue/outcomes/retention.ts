@@ -1,6 +1,8 @@
 /** Deletes the jobs that have ended: `keepDead`, `keepCompleted` and `clear('completed')`. */
 import { codeOf } from '../../../core/base/kind.js'
 import { joinPath } from '../../../core/protocol/path.js'
+import { INTERRUPTED, ignore } from '../../../app/api/ignored-errors.js'
+import { warnOnce } from '../../../app/api/warning.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { fetchStat } from '../../common/reads.js'
 import { sleep } from '../../common/wait-for.js'
@@ -15,12 +17,16 @@ import { deleteCompleted, fetchCompleted, scanCompleted } from './completed-jobs
 import type { CompletedItem, ScannedCompletion } from './completed-jobs.js'
 
 export const COMPLETED_MAX = 100_000
-/** The interval between two checks of the number of jobs. */
+/** The shortest interval between two checks. */
 const CHECK_MS = 1000
 /**
- * A scan reads every job's stat. So scans get rarer with more jobs, unless the excess is this high.
+ * A scan reads every job's stat. So scans get rarer with more jobs, unless they grow by this share.
  */
-const EXCESS_SHARE = 0.25
+const GROWTH_SHARE = 0.25
+/** The share of the tree's size limit that the completed jobs of one queue may take. */
+const STATE_SHARE = 0.25
+/** One round trip must delete more jobs than all workers complete meanwhile. */
+const DELETIONS_MAX = 2000
 
 /** The retention of dead letters. A dead letter is deleted as soon as it exceeds either bound. */
 export interface KeepDead {
@@ -37,7 +43,7 @@ export interface KeepDead {
 
 /**
  * The retention of completed jobs, with at least one of the two bounds. A job is deleted soon after
- * it exceeds either.
+ * it exceeds either, or if the queue's completed jobs take more than a quarter of the state's limit.
  */
 export interface KeepCompleted {
   /**
@@ -50,73 +56,91 @@ export interface KeepCompleted {
   readonly age?: number | undefined
 }
 
-/** One kind of job that has ended. */
-interface Retained<Job> {
-  readonly folder: string
-  /** Names the excess in the log. */
-  readonly excess: string
-  /** True if each job stays for `CHECK_MS`, so that the calls which wait for it can read it. */
-  readonly hasGracePeriod: boolean
-  readonly batchSize: number
-  readonly scan: (session: Coordinator, queue: string) => Promise<Job[]>
-  readonly remove: (session: Coordinator, queue: string, jobs: Job[]) => Promise<unknown>
-}
-
-export const RETAINED_DEAD: Retained<ScannedItem> = {
-  folder: DEAD_LETTERS,
-  excess: 'dead letters exceed keepDead',
-  hasGracePeriod: false,
-  batchSize: BATCH_MAX,
-  scan: scanDeadLetters,
-  remove: removeScanned,
-}
-
-export const RETAINED_COMPLETED: Retained<ScannedCompletion> = {
-  folder: COMPLETED,
-  excess: 'completed jobs exceed keepCompleted',
-  hasGracePeriod: true,
-  // One round trip must delete more jobs than all workers complete meanwhile.
-  batchSize: 10 * BATCH_MAX,
-  scan: scanCompleted,
-  remove: (session, _, jobs) => deleteCompleted(session, jobs),
-}
-
-/** Deletes the excess until the signal is aborted or the session ends. Always rejects. */
-export async function trim<Job extends { readonly order: number; readonly czxid: number }>(
+/**
+ * Implements `keepDead`: deletes the excess dead letters until the signal is aborted or the session
+ * ends. Always rejects.
+ */
+export async function trimDeadLetters(
   session: Coordinator,
   queue: string,
-  kind: Retained<Job>,
   { count = Infinity, age = Infinity }: KeepDead,
   signal: AbortSignal,
 ): Promise<never> {
-  const { clock } = session
-  let [oldestAt, nextScanAt, seenZxid] = [-Infinity, -Infinity, 0]
-  for (; ; await sleep(session, CHECK_MS, signal)) {
+  let oldestAt = -Infinity
+  for (;;) {
+    let letters: ScannedItem[] = []
     try {
-      const size = (await fetchStat(session, joinPath(queue, kind.folder)))?.numChildren ?? 0
-      const now = clock.wall()
-      if (size <= count && (size === 0 || oldestAt >= now - age)) continue
-      if (clock.mono() < nextScanAt && size <= count * (1 + EXCESS_SHARE)) continue
-      const jobs = await kind.scan(session, queue)
-      const newest = jobs.at(-1)
-      // The grace period must not depend on this process's clock.
-      const isNew = ({ order, czxid }: Job): boolean =>
-        kind.hasGracePeriod && czxid > seenZxid && order > newest!.order - CHECK_MS
-      const isOver = (job: Job, at: number): boolean =>
-        (at < jobs.length - count || job.order < now - age) && !isNew(job)
-      const over = jobs.filter(isOver)
-      if (over.length > 0) logQueue(session, queue, '%d %s', over.length, kind.excess)
-      // A batch may delete nothing if another worker has been faster with a part of it.
-      oldestAt = jobs[0]?.order ?? now
-      seenZxid = newest?.czxid ?? 0
-      const kept = jobs.length - over.length
-      while (over.length > 0 && !signal.aborted)
-        await kind.remove(session, queue, over.splice(0, kind.batchSize))
-      nextScanAt = clock.mono() + Math.min(kept, count) / 2
+      const size = (await fetchStat(session, joinPath(queue, DEAD_LETTERS)))?.numChildren ?? 0
+      const now = session.clock.wall()
+      if (size > count || (size > 0 && oldestAt < now - age)) {
+        letters = await scanDeadLetters(session, queue)
+        const isOver = ({ order }: ScannedItem, at: number): boolean =>
+          at < letters.length - count || order < now - age
+        const over = letters.filter(isOver)
+        if (over.length > 0)
+          logQueue(session, queue, '%d dead letters exceed keepDead', over.length)
+        while (over.length > 0 && !signal.aborted)
+          await removeScanned(session, queue, over.splice(0, BATCH_MAX))
+        oldestAt = letters.find((letter, at) => !isOver(letter, at))?.order ?? now
+      }
     } catch (error) {
       if (codeOf(error) !== 'CONNECTION_LOSS') throw error
     }
+    await sleep(session, Math.max(CHECK_MS, Math.ceil(Math.min(letters.length, count) / 2)), signal)
   }
+}
+
+/** Implements `keepCompleted`, like `trimDeadLetters`. */
+export async function trimCompleted(
+  session: Coordinator,
+  queue: string,
+  keep: KeepCompleted,
+  signal: AbortSignal,
+): Promise<never> {
+  const { clock } = session
+  // What the last scan has seen, unless it found an excess, which may not all be deleted.
+  let settled: { readonly pzxid: number; readonly until: number } | undefined
+  let [kept, nextScanAt, seenZxid] = [0, -Infinity, 0]
+  for (; ; await sleep(session, CHECK_MS, signal)) {
+    try {
+      const folder = await fetchStat(session, joinPath(queue, COMPLETED))
+      if (!folder || (folder.pzxid === settled?.pzxid && clock.wall() <= settled.until)) continue
+      if (clock.mono() < nextScanAt && folder.numChildren <= kept * (1 + GROWTH_SHARE)) continue
+      const jobs = await scanCompleted(session, queue)
+      const excess = excessOf(session, jobs, keep)
+      const newest = jobs.at(-1)
+      // Waiting calls get a second to read a result, whatever this process's clock says.
+      const due = excess.filter(
+        ({ order, czxid }) => czxid <= seenZxid || order <= newest!.order - CHECK_MS,
+      )
+      const until = (jobs[0]?.order ?? Infinity) + (keep.age ?? Infinity)
+      settled = excess.length > 0 ? undefined : { pzxid: folder.pzxid, until }
+      seenZxid = newest?.czxid ?? 0
+      kept = jobs.length - excess.length
+      nextScanAt = clock.mono() + kept / 2
+      if (due.length > 0)
+        logQueue(session, queue, '%d completed jobs exceed keepCompleted', due.length)
+      while (due.length > 0 && !signal.aborted)
+        await deleteCompleted(session, due.splice(0, DELETIONS_MAX))
+    } catch (error) {
+      if (codeOf(error) === 'NO_AUTH')
+        warnOnce(`the completed jobs of ${queue} cannot be deleted, because of an ACL`)
+      ignore(error, 'delete completed jobs', 'NO_AUTH', INTERRUPTED)
+    }
+  }
+}
+
+/** @param jobs The oldest first. */
+function excessOf(
+  session: Coordinator,
+  jobs: readonly ScannedCompletion[],
+  { count = COMPLETED_MAX, age = Infinity }: KeepCompleted,
+): ScannedCompletion[] {
+  let freeBytes = STATE_SHARE * session.origin.stateLimitBytes()
+  const lastUnfitting = jobs.findLastIndex(({ bytes }) => (freeBytes -= bytes) < 0)
+  const firstKept = Math.max(jobs.length - count, lastUnfitting + 1)
+  const keptSince = session.clock.wall() - age
+  return jobs.filter(({ order }, at) => at < firstKept || order < keptSince)
 }
 
 /** Frees space for the locks of a queue in a full state. Resolves with false if nothing is kept. */

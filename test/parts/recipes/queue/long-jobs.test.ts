@@ -60,6 +60,16 @@ for (const kind of ['replica', 'client'] as const) {
     )
   }
 
+  test.serial(`a long job keeps its result on a ${kind}`, async (t) => {
+    const { other, session, compute } = await start(t, kind)
+    let runs = 0
+    const job = () => ((runs += 1), compute().then(() => runs as never))
+    const queue = new Queue(other, '/reports')
+    await queue.put('', { id: 'a' })
+    void new Queue(session, '/reports').consume(job, { keepCompleted: { count: 1 } })
+    t.deepEqual([await queue.result('a'), runs], [1, 1])
+  })
+
   test.serial(
     `a job that has seen its loss on a ${kind} runs again, and its letter says why`,
     async (t) => {
