@@ -15,6 +15,7 @@ import { JobMetrics } from './job-metrics.js'
 import { metricsAnswer, metricsLines } from './metrics-text.js'
 import { health } from './pages.js'
 import type { Pages } from './pages.js'
+import { fetchExtras } from './queue-extras.js'
 import { queueLines, summarize } from './queue-metrics.js'
 import type { QueueSummary } from './queue-metrics.js'
 import type { QueueFigures } from './queue-tally.js'
@@ -90,9 +91,12 @@ async function figuresOf(
   const all: QueueFigures[] = []
   const read = async (name: string): Promise<void> => {
     const path = joinPath(QUEUES, name)
-    const counts = await fetchCounts(session, path)
-    if (Object.values(counts).some((count) => count > 0))
-      all.push({ path, counts, oldestAgeMs: await fetchOldestAgeMs(session, path) })
+    const [counts, extras] = await Promise.all([
+      fetchCounts(session, path),
+      fetchExtras(session, path),
+    ])
+    if (Object.values({ ...counts, ...extras }).some((count) => count > 0))
+      all.push({ path, counts, ...extras, oldestAgeMs: await fetchOldestAgeMs(session, path) })
   }
   while (names.length > 0 && signal?.aborted !== true)
     await Promise.all(names.splice(-READ_CONCURRENCY).map(read))

@@ -5,6 +5,7 @@
 import type { QueueCounts } from '../recipes/queue/index/item-scan.js'
 import { Smallest } from './console/smallest.js'
 import { compareText } from './console/znode-report.js'
+import type { QueueExtras } from './queue-extras.js'
 import type { QueueFigures } from './queue-tally.js'
 import { inSlices } from './slices.js'
 
@@ -16,9 +17,17 @@ const NAMED_MAX = 100
 const STATES = ['waiting', 'running', 'delayed', 'dead'] as const
 const ITEMS = 'vivarium_queue_items'
 const OLDEST = 'vivarium_queue_oldest_item_seconds'
+/** These gauges have series only for the queues that have such data. */
+const EXTRAS: readonly (readonly [
+  name: string,
+  help: string,
+  valueOf: (extras: QueueExtras) => number | undefined,
+])[] = [
+  ['vivarium_queue_completed_jobs', 'Completed jobs that a queue keeps.', (one) => one.completed],
+]
 
 /** The summed counts of several queues, and the age of their oldest item. */
-interface Total {
+interface Total extends QueueExtras {
   readonly counts: Record<keyof QueueCounts, number>
   oldestAgeMs: number
 }
@@ -67,12 +76,21 @@ export function queueLines({ largest, rest }: QueueSummary, withPaths: boolean):
     `# HELP ${OLDEST} Time since the oldest item of a queue became due.`,
     `# TYPE ${OLDEST} gauge`,
     ...series.map(([labels, { oldestAgeMs = 0 }]) => line(OLDEST, labels, oldestAgeMs / 1000)),
+    ...EXTRAS.flatMap(([name, help, valueOf]) => {
+      const lines = series.flatMap(([labels, figures]) => {
+        const value = valueOf(figures)
+        return value === undefined ? [] : line(name, labels, value)
+      })
+      return lines.length === 0 ? [] : [`# HELP ${name} ${help}`, `# TYPE ${name} gauge`, ...lines]
+    }),
   ]
 }
 
-function addTo(total: Total, { counts, oldestAgeMs = 0 }: QueueFigures): void {
+function addTo(total: Total, queue: QueueFigures): void {
+  const { counts, oldestAgeMs = 0, completed } = queue
   for (const state of STATES) total.counts[state] += counts[state]
   total.oldestAgeMs = Math.max(total.oldestAgeMs, oldestAgeMs)
+  if (completed !== undefined) total.completed = (total.completed ?? 0) + completed
 }
 
 function largestFirst(left: QueueFigures, right: QueueFigures): number {

@@ -19,10 +19,12 @@ import {
 import type { ItemName, ItemState } from '../recipes/queue/znodes/queue-format.js'
 import type { QueueCounts } from '../recipes/queue/index/item-scan.js'
 import { joinPath } from '../core/protocol/path.js'
+import type { QueueExtras } from './queue-extras.js'
+import { queueOfCompleted, queueOfProgress } from './queue-paths.js'
 import { inSlices } from './slices.js'
 import { RetryTimes } from '../recipes/queue/znodes/backoff.js'
 
-export interface QueueFigures {
+export interface QueueFigures extends QueueExtras {
   readonly path: string
   readonly counts: QueueCounts
   /**
@@ -47,8 +49,7 @@ interface Tally extends QueueFigures {
 }
 
 /**
- * Returns the figures of each queue that has an item or a dead letter. It needs no session and no
- * leader.
+ * Returns the figures of each queue that stores something. It needs no session and no leader.
  */
 export async function countQueues(replica: ReplicaHandle): Promise<Iterable<QueueFigures>> {
   const view = viewOf(replica)
@@ -84,12 +85,11 @@ export class QueueTally {
     return this.#tallyOf(queue)
   }
 
-  /**
-   * Counts the znode for its queue if it is an item or a dead letter, and ignores any other znode.
-   */
+  /** Counts the znode if it belongs to a queue. */
   add(path: string, znode: ZnodeEntry): void {
     const slash = path.lastIndexOf('/')
-    if (!path.startsWith(ITEM_PREFIX, slash + 1) || znode.owner !== 0) return
+    if (!path.startsWith(ITEM_PREFIX, slash + 1) || znode.owner !== 0)
+      return this.#addExtra(path, znode)
     const item = parseItemName(path.slice(slash + 1))
     if (item === undefined) {
       const letter = parseDeadLetter(path)
@@ -131,6 +131,13 @@ export class QueueTally {
       this.#retryTimes.set(queue, times)
     }
     return times
+  }
+
+  #addExtra(path: string, { owner }: ZnodeEntry): void {
+    const queue = owner === 0 ? queueOfCompleted(path) : queueOfProgress(path)
+    if (queue === undefined) return
+    const tally = this.#tallyOf(queue)
+    if (owner === 0) tally.completed = (tally.completed ?? 0) + 1
   }
 
   #tallyOf(path: string): Tally {

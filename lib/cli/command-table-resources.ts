@@ -22,12 +22,13 @@ const ENTRIES: readonly Entry[] = [
     summary: 'show, pause, retry or clear a queue',
     details: `NAME alone shows the counts, and the dead letters by error.
 
-  list STATE     the waiting, running, delayed or dead items
-  get ID         one item, with its value, error and stack
+  list STATE     the waiting, running, delayed, dead or completed items
+  get ID         one item, with its value, progress, result, error and stack
   pause, resume  for all processes; running jobs finish
   retry          put the dead letters back
-  clear STATE    delete the waiting, delayed or dead items
-  run ID         end the delay of an item`,
+  clear STATE    delete the waiting, delayed, dead or completed items
+  run ID         end the delay of an item
+  cancel ID      delete an item, and abort its job if it runs`,
     options: {
       error: {
         value: 'TEXT',
@@ -46,8 +47,9 @@ const ENTRIES: readonly Entry[] = [
     summary: 'show how a schedule’s last run ended, or run it now',
     details: `NAME alone shows its times and its last run.
 
-  run  ask the service for one more run`,
-    options: {},
+  run     ask the service for one more run
+  remove  forget a schedule that no process runs`,
+    options: YES,
     load: async () => (await import('./resources/schedule.js')).SCHEDULE,
   },
   {

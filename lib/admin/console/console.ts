@@ -24,7 +24,7 @@ import { Processes } from './processes.js'
 import { Query } from './query.js'
 import { QUEUE_PARAMETERS, queueReport } from './queue-report.js'
 import { RECIPE_PARAMETERS, recipesReport } from './recipe-report.js'
-import { progressOf, resetLimit, runSchedule, writeItem, writeQueue } from './recipe-writes.js'
+import { progressOf, resetLimit, writeItem, writeQueue, writeSchedule } from './recipe-writes.js'
 import { SEARCH_PARAMETERS, searchReport } from './search-report.js'
 import { SESSION_PARAMETERS, sessionsReport } from './session-report.js'
 import { writeDeadLetter, writeZnode } from './znode-writes.js'
@@ -46,7 +46,7 @@ const WRITES: ReadonlyMap<string, readonly [methods: readonly string[], write: W
   ['/api/item', [['POST', 'DELETE'], writeItem]],
   ['/api/queue', [['POST'], writeQueue]],
   ['/api/limit', [['DELETE'], resetLimit]],
-  ['/api/schedule', [['POST'], runSchedule]],
+  ['/api/schedule', [['POST', 'DELETE'], writeSchedule]],
 ])
 
 /**

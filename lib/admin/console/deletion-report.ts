@@ -8,6 +8,7 @@ import type { IncomingMessage } from 'node:http'
 import type { Session } from '../../app/session/session.js'
 import { fetchByState } from '../../recipes/queue/index/item-scan.js'
 import { fetchDetails } from '../../recipes/queue/management/item-details.js'
+import { scanCompleted } from '../../recipes/queue/outcomes/completed-jobs.js'
 import { errorLinesOf } from '../error-pattern.js'
 import type { ErrorLine } from '../error-pattern.js'
 import { inSlices } from '../slices.js'
@@ -39,8 +40,12 @@ export interface DeletionReport {
 /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid parameter. */
 export async function deletionReport(session: Session, query: Query): Promise<DeletionReport> {
   const [path, group] = [query.required('path'), query.text('group')]
-  const state = query.choice('state', ['waiting', 'delayed', 'dead'])
+  const state = query.choice('state', ['waiting', 'delayed', 'dead', 'completed'])
   const until = query.integer('until', Infinity, 0, Number.MAX_SAFE_INTEGER)
+  if (state === 'completed') {
+    const jobs = await scanCompleted(session, path)
+    return { count: jobs.filter(({ czxid }) => czxid <= until).length, errors: [], digests: '' }
+  }
   const isInGroup = await groupPredicate(session, path, group, until)
   const counts = new Map<string, number>()
   const digests: string[] = []

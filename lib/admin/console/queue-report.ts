@@ -7,8 +7,10 @@ import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { childrenOf } from '../../recipes/common/reads.js'
-import { fetchDetails } from '../../recipes/queue/management/item-details.js'
-import { fetchById } from '../../recipes/queue/outcomes/job-lookup.js'
+import { scanCompleted } from '../../recipes/queue/outcomes/completed-jobs.js'
+import type { CompletedItem } from '../../recipes/queue/outcomes/completed-jobs.js'
+import type { ScannedJob } from '../../recipes/queue/outcomes/job-lookup.js'
+import { fetchById, fetchScanned } from '../../recipes/queue/outcomes/job-lookup.js'
 import type { ListedItem } from '../../recipes/queue/management/item-details.js'
 import {
   DEAD_LETTERS,
@@ -21,6 +23,7 @@ import {
 } from '../../recipes/queue/znodes/queue-format.js'
 import { fetchByState } from '../../recipes/queue/index/item-scan.js'
 import type { ScannedItem, QueueState } from '../../recipes/queue/index/item-scan.js'
+import { fetchExtras } from '../queue-extras.js'
 import { candidatesOf } from '../shown-text.js'
 import { inSlices } from '../slices.js'
 import { groupLetters, largestGroups, lettersOfGroup } from './error-groups.js'
@@ -43,23 +46,27 @@ export const QUEUE_PARAMETERS: readonly string[] = [
 ]
 
 /** Without the parameter `state`, the report lists the first of these states that has items. */
-const STATES = ['dead', 'waiting', 'running', 'delayed'] as const
+const STATES = ['dead', 'waiting', 'running', 'delayed', 'completed'] as const
 const ITEMS_DEFAULT = 25
 const ITEMS_MAX = 200
 const DATA_LENGTH_MAX = 2000
 const PLOT_STEPS = 60
 const HASH = /^%h[\w-]{43}$/
 
-type Times = Partial<Record<'createdAt' | 'dueAt' | 'startedAt' | 'failedAt', number | undefined>>
+type Times = Partial<
+  Record<'createdAt' | 'dueAt' | 'startedAt' | 'failedAt' | 'completedAt', number | undefined>
+>
+type Job = ListedItem | CompletedItem
 
 /**
  * One item. The times are in ms since 1970. For a running item, the report also identifies the
  * worker's process.
  */
-export type ItemReport = Omit<ListedItem, 'value' | 'data' | keyof Times> &
+export type ItemReport = Omit<Job, 'value' | 'data' | 'progress' | keyof Times> &
   Times &
   Payload &
-  OwnerReport
+  OwnerReport &
+  Partial<Record<'progress' | 'result', Payload | undefined>>
 
 export interface QueueReport extends QueueHealth {
   readonly name: string | undefined
@@ -68,7 +75,7 @@ export interface QueueReport extends QueueHealth {
    * items that were written after it.
    */
   readonly zxid: number
-  readonly state: QueueState
+  readonly state: (typeof STATES)[number]
   /** The number of items on all pages. */
   readonly total: number
   readonly offset: number
@@ -91,10 +98,11 @@ export async function queueReport(
   const limit = query.integer('limit', ITEMS_DEFAULT, 1, ITEMS_MAX)
   const wantedOffset = query.integer('offset', 0, 0, Number.MAX_SAFE_INTEGER)
   const health = await healthOf(session, path)
+  const sizes = { ...health, ...health.counts }
   const state = query.choice(
     'state',
     STATES,
-    STATES.find((one) => health.counts[one] > 0) ?? 'waiting',
+    STATES.find((one) => (sizes[one] ?? 0) > 0) ?? 'waiting',
   )
   const common = {
     ...health,
@@ -102,7 +110,7 @@ export async function queueReport(
     zxid: session.replica.status().lastZxid,
     state,
   }
-  const reportsOf = (item: ListedItem | undefined): ItemReport[] => {
+  const reportsOf = (item: Job | undefined): ItemReport[] => {
     if (item === undefined) return []
     const lock = session.existsSync(pathIn(path, LOCKS, nameOf(item.path)))
     return [{ ...itemReport(item), ...(lock && processes.ofSession(lock.ephemeralOwner)) }]
@@ -111,33 +119,42 @@ export async function queueReport(
     const items = reportsOf(await fetchByShownId(session, path, id))
     return { ...common, total: items.length, offset: 0, items }
   }
-  let all = await fetchByState(session, path, state)
-  const grouping = state === 'dead' ? await groupLetters(session, all) : undefined
-  if (grouping !== undefined)
-    all = (
-      group === undefined ? all : await lettersOfGroup(session, all, grouping, group)
-    ).toReversed()
-  // The list can shrink while an operator pages through it, so an offset past its end gives the
-  // last page.
-  const offset =
-    wantedOffset < all.length
-      ? wantedOffset
-      : Math.max(Math.ceil(all.length / limit) - 1, 0) * limit
+  const { all, ...errors } = await listingOf(session, path, state, group)
+  const offset = offsetIn(all.length, wantedOffset, limit)
   const items: ItemReport[] = []
   for (const found of all.slice(offset, offset + limit))
-    items.push(...reportsOf(await fetchDetails(session, path, found)))
-  const errors = grouping && {
-    groups: await largestGroups(session, grouping),
-    deaths: failureHistogram(all, session.clock.wall()),
-  }
+    items.push(...reportsOf(await fetchScanned(session, path, found)))
   return { ...common, total: all.length, offset, items, ...errors }
+}
+
+/** Returns the jobs of all pages. Those that have ended come newest first. */
+async function listingOf(
+  session: Session,
+  queue: string,
+  state: QueueState | 'completed',
+  group: string | undefined,
+): Promise<{ all: readonly ScannedJob[] } & Pick<QueueReport, 'groups' | 'deaths'>> {
+  if (state === 'completed') return { all: (await scanCompleted(session, queue)).reverse() }
+  const found = await fetchByState(session, queue, state)
+  if (state !== 'dead') return { all: found }
+  const grouping = await groupLetters(session, found)
+  const all = (
+    group === undefined ? found : await lettersOfGroup(session, found, grouping, group)
+  ).toReversed()
+  const groups = await largestGroups(session, grouping)
+  return { all, groups, deaths: failureHistogram(all, session.clock.wall()) }
+}
+
+/** A list can shrink while an operator pages through it, so an offset past its end gives the last page. */
+function offsetIn(total: number, wanted: number, limit: number): number {
+  return wanted < total ? wanted : Math.max(Math.ceil(total / limit) - 1, 0) * limit
 }
 
 async function fetchByShownId(
   session: Session,
   queue: string,
   id: string,
-): Promise<ListedItem | undefined> {
+): Promise<Job | undefined> {
   const candidates = candidatesOf(id)
   checkText('the id of an item', candidates.at(-1))
   const indexNames = candidates.map((candidate) => idMarkerOf(candidate))
@@ -145,7 +162,7 @@ async function fetchByShownId(
   if (HASH.test(id)) indexNames.push(`id=${id},`)
   for (const indexName of indexNames) {
     const item = await fetchById(session, queue, indexName)
-    if (item !== undefined && item.state !== 'completed') return item
+    if (item !== undefined) return item
   }
   return undefined
 }
@@ -165,10 +182,10 @@ async function healthOf(session: Session, queue: string): Promise<QueueHealth> {
   }
   const health = await check.healthOf(queue)
   const dead = session.existsSync(joinPath(queue, DEAD_LETTERS))?.numChildren ?? 0
-  return { ...health, counts: { ...health.counts, dead } }
+  return { ...health, ...(await fetchExtras(session, queue)), counts: { ...health.counts, dead } }
 }
 
-function itemReport(item: ListedItem): ItemReport {
+function itemReport(item: Job): ItemReport {
   const { path, id, key, state, priority, attempts, stack, data } = item
   return {
     path,
@@ -184,7 +201,18 @@ function itemReport(item: ListedItem): ItemReport {
     dueAt: item.dueAt?.getTime(),
     startedAt: item.startedAt?.getTime(),
     failedAt: item.failedAt?.getTime(),
+    progress: previewOf(item.progress),
+    ...(item.state === 'completed' && {
+      completedAt: item.completedAt.getTime(),
+      result: previewOf(item.result),
+    }),
   }
+}
+
+function previewOf(value: unknown): Payload | undefined {
+  return value === undefined
+    ? undefined
+    : payloadIn(Buffer.from(JSON.stringify(value)), DATA_LENGTH_MAX)
 }
 
 /** Counts the dead letters in `PLOT_STEPS` time buckets. `letters` must be sorted newest first. */

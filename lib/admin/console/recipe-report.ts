@@ -10,6 +10,7 @@ import type { QueueCounts } from '../../recipes/queue/index/item-scan.js'
 import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import type { WholeState } from '../../app/view/whole-state.js'
+import type { QueueExtras } from '../queue-extras.js'
 import { QueueTally } from '../queue-tally.js'
 import { inSlices } from '../slices.js'
 import { Smallest } from './smallest.js'
@@ -83,7 +84,7 @@ export interface ContenderReport extends OwnerReport, Payload, IdAndKey {
   readonly dueAt?: number
 }
 
-export interface RecipeReport {
+export interface RecipeReport extends QueueExtras {
   readonly kind: RecipeKind
   readonly path: string
   readonly permits?: number
@@ -179,7 +180,7 @@ function isShown(
   if (!withAll) return false
   if (kind === 'topic') return topicOf(session, path) !== undefined
   if (kind === 'schedule') return schedule !== undefined
-  if (kind !== 'rateLimiter') return kind === 'shards' || kind === 'store'
+  if (kind !== 'rateLimiter') return kind === 'shards' || kind === 'store' || kind === 'queue'
   return rateOf(session, path) !== undefined || keysOf(session, path, 'limits') !== undefined
 }
 

@@ -7,13 +7,17 @@ import { badArguments } from '../../app/api/arguments.js'
 import type { Session } from '../../app/session/session.js'
 import { nameOf, parentOf } from '../../core/protocol/path.js'
 import { perPath } from '../../recipes/common/per-path.js'
-import { requestRun } from '../../recipes/jobs/schedule-state.js'
+import { removeSchedule, requestRun } from '../../recipes/jobs/schedule-state.js'
 import type { BulkOptions } from '../../recipes/queue/management/bulk-changes.js'
 import { cancelItem, endDelay } from '../../recipes/queue/management/item-changes.js'
+import type { ListedItem } from '../../recipes/queue/management/item-details.js'
+import { cancelEvenIfRunning } from '../../recipes/queue/outcomes/cancellation.js'
+import type { CompletedItem } from '../../recipes/queue/outcomes/completed-jobs.js'
 import { itemPath, parseItemName } from '../../recipes/queue/znodes/queue-format.js'
 import { Queue } from '../../recipes/queue/queue.js'
 import { json } from '../answer.js'
 import type { Answer } from '../answer.js'
+import { queueOfCompleted } from '../queue-paths.js'
 import { shownErrorsOf } from './deletion-report.js'
 import { groupPredicate } from './error-groups.js'
 import { limitKeyOf, limiterAt } from './key-report.js'
@@ -49,46 +53,53 @@ export async function writeQueue(session: Session, request: IncomingMessage): Pr
   }
   const state =
     action === 'clear'
-      ? query.choice('state', ['waiting', 'delayed', 'dead'])
+      ? query.choice('state', ['waiting', 'delayed', 'dead', 'completed'])
       : query.choice('state', ['dead'], 'dead')
   const group = query.text('group')
   const until = query.integer('until', Infinity, 0, Number.MAX_SAFE_INTEGER)
   const isShown = query.integer('shown', 0, 0, 1) === 1 ? await shownErrorsOf(request) : () => true
   const isInGroup = await groupPredicate(session, path, group, until)
   const progress = new Progress()
-  const options: BulkOptions = {
+  const options: BulkOptions<Buffer, ListedItem | CompletedItem> = {
     timeout: WAIT_MS,
     filter: (item) =>
       (session.existsSync(item.path)?.mzxid ?? 0) <= until &&
       isInGroup(item.error) &&
-      isShown(item.error),
+      (item.state === 'completed' || isShown(item.error)),
     onProgress: (done, total) => void Object.assign(progress, { done, total }),
   }
   const forget = perPath(session, Progress).set(path, progress)
-  const changing = action === 'clear' ? queue.clear(state, options) : queue.retryAll(options)
+  const clear = (): Promise<number> =>
+    state === 'completed' ? queue.clear('completed', options) : queue.clear(state, options)
+  const changing = action === 'clear' ? clear() : queue.retryAll(options)
   return json({ path, count: await changing.finally(forget) })
 }
 
 /**
  * POST makes a delayed item due now, and DELETE removes an item. Neither changes an item that was
  * written after the zxid `until`, as it is when it fails again. The item is identified by its path,
- * so it needs no id.
+ * so it needs no id. DELETE also takes a completed job, and with `running=1` a running one.
  */
 export async function writeItem(
   session: Session,
   { method, url = '' }: IncomingMessage,
 ): Promise<Answer> {
-  const query = new Query(url, ['path', 'until'])
+  const query = new Query(url, ['path', 'until', 'running'])
+  const cancel = query.integer('running', 0, 0, 1) === 1 ? cancelEvenIfRunning : cancelItem
   const path = query.required('path')
   const until = query.integer('until', Infinity, 0, Number.MAX_SAFE_INTEGER)
   // This call throws if the path is invalid, or if the item is gone.
   const { stat } = session.getDataSync(path)
+  if (method === 'DELETE' && queueOfCompleted(path) !== undefined) {
+    await withWriteTimeout((signal) => session.delete(path, stat.version, { signal }))
+    return json({ path, isChanged: true })
+  }
   const item = parseItemName(nameOf(path))
   const queue = parentOf(parentOf(path))
   if (item === undefined || itemPath(queue, item) !== path)
     throw badArguments(`${JSON.stringify(path)} is not the path of a queue's item`)
   if (stat.mzxid > until) return json({ path, isChanged: false })
-  const change = method === 'POST' ? endDelay : cancelItem
+  const change = method === 'POST' ? endDelay : cancel
   return json({
     path,
     isChanged: await withWriteTimeout((signal) => change({ session, queue, signal }, item)),
@@ -105,10 +116,14 @@ export async function resetLimit(session: Session, { url = '' }: IncomingMessage
   return json({ path })
 }
 
-export async function runSchedule(
+/** POST runs a schedule now, and DELETE removes one that no process runs. */
+export async function writeSchedule(
   session: Session,
-  { url = '' }: IncomingMessage,
+  { method, url = '' }: IncomingMessage,
 ): Promise<Answer> {
   const path = new Query(url, ['path']).required('path')
-  return json({ path, ...(await requestRun(session, path, { timeout: WAIT_MS })) })
+  if (method === 'POST')
+    return json({ path, ...(await requestRun(session, path, { timeout: WAIT_MS })) })
+  await withWriteTimeout((signal) => removeSchedule(session, path, signal))
+  return json({ path })
 }

@@ -19,6 +19,8 @@ import {
 } from '../../recipes/queue/znodes/queue-format.js'
 import type { ItemName } from '../../recipes/queue/znodes/queue-format.js'
 import type { ZnodeEntry } from '../../app/view/whole-state.js'
+import { CANCELLED } from '../../recipes/queue/znodes/outcome-format.js'
+import { queueOfCompleted, queueOfProgress } from '../queue-paths.js'
 
 export type RecipeKind =
   | 'lock'
@@ -115,6 +117,8 @@ export function recipeZnodeOf(path: string, znode: ZnodeEntry): RecipeZnode | un
     if (kind !== undefined)
       return { kind: kind === 'store' ? kind : 'rateLimiter', path: path.slice(0, slash) || '/' }
   }
+  const ownQueue = queueOfCompleted(path) ?? queueOfProgress(path)
+  if (ownQueue !== undefined) return { kind: 'queue', path: ownQueue }
   // Only ephemerals, queue items and dead letters can be contenders. This quick test excludes most
   // znodes.
   if (znode.owner === 0 && !path.startsWith(ITEM_PREFIX, slash + 1)) return persistentZnodeOf(path)
@@ -128,7 +132,7 @@ export function recipeZnodeOf(path: string, znode: ZnodeEntry): RecipeZnode | un
     return { kind: 'queue', path: queue, contender: { ...common, role: 'dead', sequence: -czxid } }
   }
   const item = parseItemName(name)
-  if (item !== undefined) return itemOf(parent, item, common)
+  if (item !== undefined) return itemOf(parent, item, common, znode)
   if (session === 0) return persistentZnodeOf(path)
   if (isKeepAliveOrRegistration(path)) return undefined
   const numbered = parseContender(parent, name)
@@ -208,11 +212,15 @@ function itemOf(
   parent: string,
   item: ItemName,
   found: Omit<Contender, 'sequence'>,
+  znode: ZnodeEntry,
 ): RecipeZnode | undefined {
   const isLock = found.session !== 0
   const end = `/${isLock ? LOCKS : folderOf(item)}`
   if (!parent.endsWith(end)) return undefined
   const path = parent.slice(0, -end.length) || '/'
+  // The lock of a cancelled job stays until its function ends, but its item is gone.
+  if (isLock && Buffer.from(znode.data ?? []).toString() === CANCELLED)
+    return { kind: 'queue', path }
   const order =
     item.delayMs === 0
       ? { priority: item.priority, sequence: item.sequence ?? found.czxid }

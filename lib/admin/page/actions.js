@@ -187,10 +187,25 @@ export function askToRemove(item, until) {
   )
 }
 
+export function askToCancel(item, until) {
+  const act = () => changeItem('DELETE', item, 'The job is cancelled.', until)
+  return ask(
+    { title: 'Cancel this running job?', button: 'Abort and delete', isDangerous: true, act },
+    item.id !== undefined && element('p', { class: 'path' }, item.id),
+    payload(item),
+    element(
+      'p',
+      { class: 'quiet' },
+      'The job is deleted, and its signal is aborted. What it has already done is not undone.',
+    ),
+  )
+}
+
 async function changeItem(method, { path, state }, result, until) {
   const [route, conflicts] =
     state === 'dead' ? ['api/dead-letter', LETTER_CONFLICTS] : ['api/item', ITEM_CONFLICTS]
-  const parameters = state === 'dead' ? { path } : { path, until }
+  const running = state === 'running' ? 1 : undefined
+  const parameters = state === 'dead' ? { path } : { path, until, running }
   const { isChanged = true } = await write(method, parameters, undefined, route).catch((error) => {
     throw new Error(conflicts[error.code] ?? error.message)
   })
@@ -207,6 +222,22 @@ export function askToRun(schedule) {
     { title: 'Run this schedule now?', button: 'Run', conflicts: {}, act },
     element('p', {}, nameOf(schedule)),
     element('p', { class: 'quiet' }, 'The job runs once, besides its scheduled times.'),
+  )
+}
+
+export function askToRemoveSchedule(schedule) {
+  const act = async () => {
+    await write('DELETE', { path: schedule.path }, undefined, 'api/schedule')
+    showResult('The schedule is removed.')
+  }
+  return ask(
+    { title: 'Remove this schedule?', button: 'Remove', isDangerous: true, conflicts: {}, act },
+    element('p', {}, nameOf(schedule)),
+    element(
+      'p',
+      { class: 'quiet' },
+      'Its last run is forgotten. If a process starts it again, no missed time is made up for.',
+    ),
   )
 }
 

@@ -2,11 +2,18 @@
  * The console's front page: what needs attention, and the queues, schedules, stores and limits by
  * their names.
  */
-import { actionButton, askToRun, itemsText, nameOf, pauseButton } from './actions.js'
+import {
+  actionButton,
+  askToRemoveSchedule,
+  askToRun,
+  itemsText,
+  nameOf,
+  pauseButton,
+} from './actions.js'
 import { read } from './api.js'
 import { address, badge, element, empty, table } from './elements.js'
 import { askForKey } from './keys.js'
-import { queueBadges, recordCounts, STATES } from './queue.js'
+import { countsOf, EXTRAS, queueBadges, recordCounts, STATES } from './queue.js'
 import { lastRunOf } from './recipe-cards.js'
 import { count, duration, size, when } from './words.js'
 
@@ -110,16 +117,19 @@ export const overview = {
         refresh,
       ),
     ]
+    const extras = Object.entries(EXTRAS).filter(([name]) => queues.rows.some((row) => name in row))
+    const columns = { ...STATES, ...Object.fromEntries(extras) }
     const panels = [
-      panel(queues, ['Queue', ...Object.values(STATES), 'Oldest item', ''], (row) => [
-        ...queueCells(row),
+      panel(queues, ['Queue', ...Object.values(columns), 'Oldest item', ''], (row) => [
+        ...queueCells(row, columns),
         canWrite && pauseButton(row, refresh),
       ]),
       panel(schedules, ['Schedule', 'Times', 'Last run', 'Next run', ''], (row) => [
         ...scheduleCells(row),
         canWrite &&
-          row.processes > 0 &&
-          actionButton('Run now', row.path, () => askToRun(row), refresh),
+          (row.processes > 0
+            ? actionButton('Run now', row.path, () => askToRun(row), refresh)
+            : actionButton('Remove', row.path, () => askToRemoveSchedule(row), refresh, 'danger')),
       ]),
       stores.total + limits.total > 0 &&
         element(
@@ -207,11 +217,12 @@ function panel({ total, rows }, heads, cellsOf) {
   )
 }
 
-function queueCells(row) {
-  const { counts, oldestAgeMs } = row
+function queueCells(row, columns) {
+  const { oldestAgeMs } = row
+  const counts = countsOf(row)
   return [
     element('span', { class: 'who' }, queueLink(row), queueBadges(row)),
-    ...Object.keys(STATES).map((state) =>
+    ...Object.keys(columns).map((state) =>
       counts[state] === 0 ? '0' : queueLink(row, state, count(counts[state])),
     ),
     oldestAgeMs === undefined ? '–' : duration(oldestAgeMs),

@@ -2,7 +2,7 @@
  * Renders one page of a queue's items. An item can be expanded to show the stack trace of its
  * error, and its times.
  */
-import { actionButton, askToRemove, runItem } from './actions.js'
+import { actionButton, askToCancel, askToRemove, runItem } from './actions.js'
 import { badge, element, processText, znodeLink } from './elements.js'
 import { payload } from './recipe-cards.js'
 import { plural, when } from './words.js'
@@ -13,6 +13,7 @@ const TIMES = {
   running: ['started ', 'startedAt'],
   delayed: ['due ', 'dueAt'],
   dead: ['failed ', 'failedAt'],
+  completed: ['completed ', 'completedAt'],
 }
 
 /** The paths of the expanded items, so that they stay expanded when the list is rendered again. */
@@ -28,6 +29,7 @@ export function itemList({ items, canWrite, id, zxid }, refresh) {
 function details(item, withState) {
   const { path, state, id, key, attempts, error, stack, priority, createdAt } = item
   const [word, time] = TIMES[state]
+  const failures = state === 'completed' ? attempts - 1 : attempts
   const process = processText(item)
   const ontoggle = ({ target }) => (target.open ? expanded.add(path) : expanded.delete(path))
   const head = element(
@@ -37,7 +39,7 @@ function details(item, withState) {
     key !== undefined && quiet('key ', idOrKey(key)),
     withState && badge(state === 'dead' ? 'bad' : '', state),
     item[time] !== undefined && quiet(word, when(item[time]), process && ` in ${process}`),
-    attempts > 0 && badge('', plural(attempts, 'failed attempt')),
+    failures > 0 && badge('', plural(failures, 'failed attempt')),
   )
   return element(
     'details',
@@ -46,8 +48,15 @@ function details(item, withState) {
       'summary',
       { 'data-key': path },
       head,
-      element('p', { class: 'payload problem' }, error),
+      element(
+        'p',
+        { class: 'payload problem' },
+        error && state === 'completed' && 'no result: ',
+        error,
+      ),
       payload(item),
+      item.progress && payload(item.progress, 'progress'),
+      item.result && payload(item.result, 'result'),
     ),
     stack && element('pre', {}, stack),
     quiet(
@@ -64,8 +73,9 @@ function buttons(item, zxid, refresh) {
     'div',
     { class: 'buttons' },
     run && actionButton(run, item.path, () => runItem(item), refresh),
-    item.state !== 'running' &&
-      actionButton('Delete', item.path, () => askToRemove(item, zxid), refresh, 'danger'),
+    item.state === 'running'
+      ? actionButton('Cancel job', item.path, () => askToCancel(item, zxid), refresh, 'danger')
+      : actionButton('Delete', item.path, () => askToRemove(item, zxid), refresh, 'danger'),
   )
 }
 

@@ -10,6 +10,8 @@ import { itemList } from './queue-items.js'
 import { count, duration, when } from './words.js'
 
 export const STATES = { waiting: 'Waiting', running: 'Running', delayed: 'Delayed', dead: 'Dead' }
+/** These tabs and columns appear only if a queue has such data. */
+export const EXTRAS = { completed: 'Completed', schedules: 'Schedules' }
 const PAGE_SIZE = 25
 const STEP_MS = 2000
 const STEPS_MIN = 30
@@ -21,10 +23,15 @@ const STEPS_MAX = 150
  */
 const histories = new Map()
 
-export function recordCounts({ path, counts }) {
+export function countsOf({ counts, completed = 0, schedules = 0 }) {
+  return { ...counts, completed, schedules }
+}
+
+export function recordCounts(report) {
+  const { path } = report
   const now = Date.now()
   const recent = (histories.get(path) ?? []).filter(({ at }) => at > now - STEPS_MAX * STEP_MS)
-  histories.set(path, [...recent, { at: now, ...counts }])
+  histories.set(path, [...recent, { at: now, ...countsOf(report) }])
 }
 
 export function queueBadges({ isPaused, lacksWorker }) {
@@ -90,7 +97,9 @@ export const queue = {
       element(
         'nav',
         { class: 'tabs', 'aria-label': 'States' },
-        Object.keys(STATES).map((state) => tab(report, state)),
+        Object.entries({ ...STATES, ...EXTRAS })
+          .filter(([state]) => state in STATES || state in report || state === report.state)
+          .map(([state, title]) => tab(report, state, title)),
       ),
       groups?.length > 0 && errors(report, refresh),
       element(
@@ -102,7 +111,9 @@ export const queue = {
   },
 }
 
-function tab({ path, counts, state: current, id }, state) {
+function tab(report, state, title) {
+  const { path, state: current, id } = report
+  const counts = countsOf(report)
   const samples = histories.get(path)
   const end = samples.at(-1).at
   const length = Math.floor((end - samples[0].at) / STEP_MS) + 2
@@ -119,13 +130,13 @@ function tab({ path, counts, state: current, id }, state) {
       'aria-current': isCurrent && 'page',
       'data-key': state,
     },
-    element('h2', {}, STATES[state]),
+    element('h2', {}, title),
     element(
       'p',
       { class: state === 'dead' && counts.dead > 0 ? 'figure problem' : 'figure' },
       count(counts[state]),
     ),
-    sparkline(STATES[state], values, Math.max(STEPS_MIN, length)),
+    sparkline(title, values, Math.max(STEPS_MIN, length)),
   )
 }
 
@@ -207,7 +218,7 @@ function bulkButtons(report, chosen, word, refresh) {
 function found(report, refresh) {
   return report.total > 0
     ? itemList(report, refresh)
-    : empty('No item has exactly this id. A finished item is not kept.')
+    : empty('No item has exactly this id. A finished item is kept only with keepCompleted.')
 }
 
 function page(report, refresh) {
@@ -219,7 +230,13 @@ function page(report, refresh) {
     element(
       'div',
       { class: 'row' },
-      element('h2', {}, range, itemsText(total, state), state === 'dead' && ', newest first'),
+      element(
+        'h2',
+        {},
+        range,
+        itemsText(total, state),
+        ['dead', 'completed'].includes(state) && ', newest first',
+      ),
       pageLinks(report, 'top'),
       state !== 'dead' && bulkButtons(report, { count: total }, 'all', refresh),
     ),

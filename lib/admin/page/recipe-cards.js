@@ -133,11 +133,16 @@ function who({ role, member, session, isRemote, pid, host }, time) {
   ]
 }
 
-export function payload({ data, bytes }) {
+export function payload({ data, bytes }, label) {
   if (!bytes) return undefined
   if (data === undefined) return element('p', { class: 'payload' }, `${size(bytes)}, not text`)
   const isCut = new Blob([data]).size < bytes
-  return element('p', { class: 'payload' }, isCut ? `${data}… (${size(bytes)})` : data)
+  return element(
+    'p',
+    { class: 'payload' },
+    label && element('b', {}, `${label}: `),
+    isCut ? `${data}… (${size(bytes)})` : data,
+  )
 }
 
 /** @param time Renders a timestamp. */
@@ -169,12 +174,14 @@ function scheduleDetails(schedule, { isAll }) {
   ])
 }
 
-function queueDetails({ counts, oldestAgeMs }) {
+function queueDetails({ counts, oldestAgeMs, completed, schedules }) {
   return detailList([
     ['Waiting', count(counts.waiting)],
     ['Running', count(counts.running)],
     ['Delayed', count(counts.delayed)],
     ['Dead', count(counts.dead)],
+    ...(completed ? [['Completed', count(completed)]] : []),
+    ...(schedules ? [['Schedules', count(schedules)]] : []),
     ['Oldest item', oldestAgeMs === undefined ? 'none is due' : duration(oldestAgeMs)],
   ])
 }

@@ -23,7 +23,7 @@ import type { Output } from '../output.js'
 import { QUOTA_PATH, readQuotas } from './quota-znodes.js'
 import type { QuotaLine } from './quota-znodes.js'
 import { chunksOf, ignoreMissing } from '../commands/read.js'
-import { dueOf, inQueueOrder, pauseDueOf } from './recipe-times.js'
+import { dueOf, endedFoldersAmong, inQueueOrder, pauseDueOf } from './recipe-times.js'
 import { sequenceOf, subtreeOf } from './subtree.js'
 import { sequenceAfter } from './export-format.js'
 import type { Counters, ExportLine } from './export-format.js'
@@ -117,7 +117,8 @@ class Export {
     }
   }
 
-  async #print(listings: readonly Listing[]): Promise<void> {
+  /** @param deferred If given, it collects the children, which are then not printed. */
+  async #print(listings: readonly Listing[], deferred?: (readonly Listing[])[]): Promise<void> {
     for (const batch of chunksOf(listings)) {
       for (const content of await Promise.all(
         batch.map((each) => ignoreMissing(this.#read(each))),
@@ -130,9 +131,21 @@ class Export {
           children,
         )
         this.#output.result(line, () => `${JSON.stringify(line)}\n`)
-        await this.#print(children)
+        if (deferred === undefined) await this.#printSiblings(children)
+        else deferred.push(children)
       }
     }
+  }
+
+  async #printSiblings(siblings: readonly Listing[]): Promise<void> {
+    const ended = endedFoldersAmong(siblings, ({ path, children }) =>
+      children.map((name) => joinPath(path, name)),
+    )
+    if (ended.length === 0) return this.#print(siblings)
+    const jobs: (readonly Listing[])[] = []
+    await this.#print(ended, jobs)
+    await this.#print(inQueueOrder(jobs.flat()))
+    await this.#print(siblings.filter((one) => !ended.includes(one)))
   }
 
   /**

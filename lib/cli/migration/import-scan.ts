@@ -33,6 +33,8 @@ export interface ImportZnode {
   readonly path: string
   readonly wanted: WantedZnode
   readonly found: FoundZnode | undefined
+  /** Its position among the znodes of the file. */
+  readonly index: number
   /** Its children in the file. */
   readonly children: ImportZnode[]
 }
@@ -80,7 +82,7 @@ export async function scanTarget(
       const path = delays.pathOf(filePath)
       return { path, wanted, found: await find(reader, path, wanted), children: [] }
     })
-    for (const each of await allInOrder(scanned)) all.set(each.path, each)
+    for (const each of await allInOrder(scanned)) all.set(each.path, { ...each, index: all.size })
   }
   const roots: ImportZnode[] = []
   const owners = new Map<string, WireStat['ephemeralOwner'] | undefined>()

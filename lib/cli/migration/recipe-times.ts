@@ -2,12 +2,14 @@
  * Recipes such as queues and stores derive state from the timestamps and zxids of their znodes,
  * which `vivarium import` cannot set. This file tells `export` and `import` what depends on them:
  *
- * - The order of a queue's items is preserved as the order of the exported lines.
+ * - The order of a queue's items, dead letters and completed jobs is preserved as the order of the exported lines.
  * - The end of an item's delay or of a queue's timed pause is preserved as the field `due`
  *   (import-delays.ts).
  * - Everything else is lost, and `timesLostIn` describes it for the user.
  */
+import { queueOfCompleted } from '../../admin/queue-paths.js'
 import { nameOf, parentOf } from '../../core/protocol/path.js'
+import { COMPLETED } from '../../recipes/queue/znodes/outcome-format.js'
 import {
   DEAD_LETTERS,
   ITEM_PREFIX,
@@ -66,7 +68,10 @@ export function inQueueOrder<T extends Znode>(siblings: readonly T[]): T[] {
     return {
       znode,
       due,
-      zxid: due > 0 || isOrderedByCreation(znode.path) ? Number(znode.stat.czxid) : 0,
+      zxid:
+        due > 0 || isOrderedByCreation(znode.path) || isCompleted(znode.path)
+          ? Number(znode.stat.czxid)
+          : 0,
     }
   })
   return ranked.sort((a, b) => a.due - b.due || a.zxid - b.zxid).map(({ znode }) => znode)
@@ -79,6 +84,27 @@ export function inQueueOrder<T extends Znode>(siblings: readonly T[]): T[] {
 function isOrderedByCreation(path: string): boolean {
   if (nameOf(parentOf(path)) !== TEMPORARY_ITEMS) return isDeadLetter(path)
   return isMarker(nameOf(path)) || itemAt(path) !== undefined
+}
+
+/**
+ * Returns a queue's folders of completed jobs and of dead letters if it has both kinds, and
+ * otherwise nothing. A reused id means the job that was created last in either folder, so their
+ * children are exported and imported as one sequence.
+ */
+export function endedFoldersAmong<T extends { readonly path: string }>(
+  siblings: readonly T[],
+  childPathsOf: (folder: T) => readonly string[],
+): T[] {
+  const folders = siblings.filter(
+    (one) =>
+      [COMPLETED, DEAD_LETTERS].includes(nameOf(one.path)) &&
+      childPathsOf(one).some((path) => isCompleted(path) || isDeadLetter(path)),
+  )
+  return folders.length === 2 ? folders : []
+}
+
+function isCompleted(path: string): boolean {
+  return queueOfCompleted(path) !== undefined
 }
 
 function isDeadLetter(path: string): boolean {
@@ -105,6 +131,8 @@ function timeLostBy({ path, wanted: { due, version = 0, data } }: ImportZnode): 
   if (isTimedPause(path) && due === undefined)
     return 'the end of its timed pause: without "due", the pause begins again'
   if (isDeadLetter(path)) return 'the times of its dead letters: they get the time of the import'
+  if (isCompleted(path))
+    return 'the times at which its jobs were completed: they get the time of the import'
   if (parseZnodeName(nameOf(path))?.role === 'batch' && hasExpiry(data))
     return 'the times of its latest writes: their ttl or interval begins again, so expired keys and values can return'
   return undefined

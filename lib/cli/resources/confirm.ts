@@ -1,5 +1,5 @@
 /**
- * Asks the user for confirmation before `vivarium queue`, `store` or `settings` deletes data.
+ * Asks the user for confirmation before `vivarium queue`, `schedule`, `store` or `settings` deletes data.
  * Without a terminal, `--yes` is required.
  */
 import { createInterface } from 'node:readline'

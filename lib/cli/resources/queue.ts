@@ -5,12 +5,14 @@
  */
 import { errorLinesOf } from '../../admin/error-pattern.js'
 import type { ErrorLine } from '../../admin/error-pattern.js'
+import { countCompleted, fetchExtras } from '../../admin/queue-extras.js'
 import { storedTextOf } from '../../admin/shown-text.js'
 import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { BulkOptions } from '../../recipes/queue/management/bulk-changes.js'
 import type { ListedItem } from '../../recipes/queue/management/item-details.js'
 import type { QueueCounts, QueueState } from '../../recipes/queue/index/item-scan.js'
+import type { CompletedItem } from '../../recipes/queue/outcomes/completed-jobs.js'
 import { Queue } from '../../recipes/queue/queue.js'
 import { isSet, flagValues } from '../command.js'
 import { usageFailure } from '../failure.js'
@@ -35,6 +37,9 @@ const GROUPS_MAX = 10
 const PROGRESS_ITEMS = 200
 const FILTERS = ['error', 'id']
 
+type State = QueueState | 'completed'
+type Job = ListedItem | CompletedItem
+
 export const QUEUE: ResourceType = {
   noun: 'queue',
   parentPath: '/queues',
@@ -43,7 +48,7 @@ export const QUEUE: ResourceType = {
   show,
   actions: {
     list: {
-      positionals: ['waiting|running|delayed|dead'],
+      positionals: ['waiting|running|delayed|dead|completed'],
       options: [...FILTERS, 'count'],
       run: list,
     },
@@ -51,19 +56,24 @@ export const QUEUE: ResourceType = {
     pause: { options: ['create'], run: (resource) => setPaused(resource, true) },
     resume: { run: (resource) => setPaused(resource, false) },
     retry: { options: FILTERS, run: retry },
-    clear: { positionals: ['waiting|delayed|dead'], options: FILTERS, run: clear },
+    clear: { positionals: ['waiting|delayed|dead|completed'], options: FILTERS, run: clear },
     run: { positionals: ['ID'], run },
+    cancel: { positionals: ['ID'], run: cancel },
   },
 }
 
-function queueOf({ session, path }: Resource): Queue<Coordinator> {
+function queueOf({ session, path }: Resource): Queue<Coordinator, unknown> {
   return new Queue(session, path, { temporary: true })
 }
 
 async function summary(resource: Resource): Promise<QueueCounts & OutputRecord> {
   const queue = queueOf(resource)
-  const [counts, paused] = await Promise.all([queue.counts(), queue.isPaused()])
-  return { ...counts, paused }
+  const [counts, paused, extras] = await Promise.all([
+    queue.counts(),
+    queue.isPaused(),
+    fetchExtras(resource.session, resource.path),
+  ])
+  return { ...counts, paused, ...extras }
 }
 
 async function show(resource: Resource): Promise<void> {
@@ -82,7 +92,7 @@ async function show(resource: Resource): Promise<void> {
   })
 }
 
-async function list(resource: Resource, state: QueueState): Promise<void> {
+async function list(resource: Resource, state: State): Promise<void> {
   const items = matchingItems(resource, state, await itemFilterOf(resource, state))
   return printList(resource, items, resource.output.isJson ? recordOf : rowOf)
 }
@@ -113,6 +123,19 @@ async function run(resource: Resource, shown: string): Promise<void> {
   await noteIfPaused(resource)
 }
 
+async function cancel(resource: Resource, shown: string): Promise<void> {
+  const { name, output, signal } = resource
+  const [queue, id] = [queueOf(resource), await storedIdOf(resource, shown)]
+  const missing = notFound(
+    `${titleOf(resource)} has no waiting, running or delayed item with the id ${quoted(id)}`,
+  )
+  const state = (await queue.get(id))?.state
+  if (state === undefined || state === 'dead' || state === 'completed') throw missing
+  await confirmDeletion(resource, `the ${nounOf(state)} ${quoted(id)} of ${titleOf(resource)}`)
+  if (!(await queue.cancel(id, { running: true, signal }))) throw missing
+  output.result({ name, id }, () => `the item ${quoted(id)} is cancelled\n`)
+}
+
 async function retry(resource: Resource): Promise<void> {
   const { name, output, signal } = resource
   const paths = isFiltered(resource) ? await matchingErrors(resource, 'dead') : undefined
@@ -136,7 +159,7 @@ async function retry(resource: Resource): Promise<void> {
  * Deletes only the items that the confirmation prompt has counted. With `--yes` and no filter,
  * items that arrived since are deleted too, but never one with an error that was not shown.
  */
-async function clear(resource: Resource, state: Exclude<QueueState, 'running'>): Promise<void> {
+async function clear(resource: Resource, state: Exclude<State, 'running'>): Promise<void> {
   const { name, flags, output, signal } = resource
   const items = await matchingErrors(resource, state)
   const counts = new Map<string, number>()
@@ -148,10 +171,13 @@ async function clear(resource: Resource, state: Exclude<QueueState, 'running'>):
     await confirmDeletion(resource, what, rowsText(errors.map(errorRowOf)))
   }
   const isUncounted = isSet(flags, 'yes') && !isFiltered(resource)
-  const filter = ({ path, error }: ListedItem): boolean =>
+  const filter = ({ path, error }: Job): boolean =>
     (isUncounted || items.has(path)) && (error === undefined || counts.has(error))
   const onProgress = (done: number, total: number): void => output.progress('clearing', done, total)
-  const deleted = await queueOf(resource).clear(state, { filter, onProgress, signal })
+  const [queue, options] = [queueOf(resource), { filter, onProgress, signal }]
+  const deleted = await (state === 'completed'
+    ? queue.clear('completed', options)
+    : queue.clear(state, options))
   output.result({ name, deleted, errors }, () => `deleted ${pluralize(deleted, nounOf(state))}\n`)
 }
 
@@ -166,7 +192,7 @@ interface ItemFilter {
   readonly groups: ErrorGroups
 }
 
-async function itemFilterOf(resource: Resource, state: QueueState): Promise<ItemFilter> {
+async function itemFilterOf(resource: Resource, state: State): Promise<ItemFilter> {
   const texts = flagValues(resource.flags, 'error')
   // An unset variable in a shell script must not select all items.
   if (texts.some((text) => text.trim() === ''))
@@ -188,18 +214,21 @@ function storedIdOf(resource: Resource, shown: string): Promise<string> {
   return storedTextOf(shown, exists)
 }
 
-async function groupsOf(resource: Resource, state: QueueState): Promise<ErrorGroups> {
+async function groupsOf(resource: Resource, state: State): Promise<ErrorGroups> {
   const groups = new ErrorGroups()
   for await (const { error = '', failedAt } of itemsOf(resource, state)) groups.add(error, failedAt)
   return groups
 }
 
-async function* itemsOf(resource: Resource, state: QueueState): AsyncGenerator<ListedItem> {
-  const { output, signal } = resource
+async function* itemsOf(resource: Resource, state: State): AsyncGenerator<Job> {
+  const { session, path, output, signal } = resource
   const queue = queueOf(resource)
-  const total = (await queue.counts())[state]
+  const [total, items] =
+    state === 'completed'
+      ? [await countCompleted(session, path), queue.list(state, { signal })]
+      : [(await queue.counts())[state], queue.list(state, { signal })]
   let done = 0
-  for await (const item of queue.list(state, { signal })) {
+  for await (const item of items) {
     if (done++ % PROGRESS_ITEMS === 0) output.progress('reading', done - 1, Math.max(done, total))
     yield item
   }
@@ -207,9 +236,9 @@ async function* itemsOf(resource: Resource, state: QueueState): AsyncGenerator<L
 
 async function* matchingItems(
   resource: Resource,
-  state: QueueState,
+  state: State,
   { texts, ids, groups }: ItemFilter,
-): AsyncGenerator<ListedItem> {
+): AsyncGenerator<Job> {
   for await (const item of itemsOf(resource, state)) {
     if (ids.length > 0 && !ids.some((id) => id === item.id)) continue
     if (texts.length === 0 || texts.some((text) => groups.matches(item.error ?? '', text)))
@@ -224,7 +253,7 @@ async function* matchingItems(
  */
 async function matchingErrors(
   resource: Resource,
-  state: QueueState,
+  state: State,
 ): Promise<Map<string, string | undefined>> {
   const errors = new Map<string, string | undefined>()
   const itemFilter = await itemFilterOf(resource, state)
@@ -257,14 +286,7 @@ async function noteIfPaused(resource: Resource): Promise<void> {
     resource.output.note(`${titleOf(resource)} is paused, so its items wait until you resume it`)
 }
 
-function recordOf({
-  id,
-  key,
-  value: _value,
-  path: _path,
-  data,
-  ...details
-}: ListedItem): OutputRecord {
+function recordOf({ id, key, value: _value, path: _path, data, ...details }: Job): OutputRecord {
   const value = tryParseJson(data)
   const isExact = value !== undefined && findRoundedInteger(String(data)) === undefined
   return {
@@ -276,27 +298,26 @@ function recordOf({
   }
 }
 
-function rowOf({
-  id,
-  key,
-  attempts,
-  dueAt,
-  startedAt,
-  failedAt,
-  error,
-  data,
-}: ListedItem): OutputRecord {
+function rowOf(job: Job): OutputRecord {
+  const { id, key, attempts, dueAt, startedAt, failedAt, error, data, progress } = job
+  const { completedAt, result } = job.state === 'completed' ? job : {}
   const texts = {
     error: error && excerpt(error, CELL_LENGTH),
     data: excerpt(data.toString('utf8', 0, 4 * CELL_LENGTH), CELL_LENGTH),
+    progress: jsonCellOf(progress),
+    result: jsonCellOf(result),
   }
-  return { id, key, attempts, dueAt, startedAt, failedAt, ...texts }
+  return { id, key, attempts, dueAt, startedAt, failedAt, completedAt, ...texts }
+}
+
+function jsonCellOf(value: unknown): string | undefined {
+  return value === undefined ? undefined : excerpt(JSON.stringify(value), CELL_LENGTH)
 }
 
 function titleOf({ name }: Resource): string {
   return `the queue ${quoted(name)}`
 }
 
-function nounOf(state: QueueState): string {
+function nounOf(state: State): string {
   return state === 'dead' ? 'dead letter' : `${state} item`
 }

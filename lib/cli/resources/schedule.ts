@@ -1,13 +1,18 @@
 /**
  * `vivarium schedule`: shows the state and the last run of a cron schedule
- * (`shared.schedule(NAME)`), or asks the processes that run the schedule for an extra run.
+ * (`shared.schedule(NAME)`), asks the processes that run the schedule for an extra run, or removes a stopped one.
  * dispatch.ts parses the arguments and calls these actions.
  */
-import { fetchScheduleState, requestRun } from '../../recipes/jobs/schedule-state.js'
+import {
+  fetchScheduleState,
+  removeSchedule,
+  requestRun,
+} from '../../recipes/jobs/schedule-state.js'
 import type { ScheduleState } from '../../recipes/jobs/schedule-state.js'
 import { EXIT, Failure } from '../failure.js'
 import { timeText } from '../times.js'
 import { REPLY_TIMEOUT_MS, DIRECTORY_TIMEOUT_MS, waitOptionsOf } from '../timeouts.js'
+import { confirmDeletion } from './confirm.js'
 import type { ResourceType, Resource } from './dispatch.js'
 import { printRecord, quoted } from './records.js'
 import type { OutputRecord } from './records.js'
@@ -18,7 +23,7 @@ export const SCHEDULE: ResourceType = {
   missingHint: 'A schedule appears when a process starts it',
   summary: async ({ session, path }) => summaryOf(await fetchScheduleState(session, path)),
   show,
-  actions: { run: { run } },
+  actions: { run: { run }, remove: { run: remove } },
 }
 
 function summaryOf(state: ScheduleState | undefined): OutputRecord {
@@ -52,6 +57,14 @@ async function run({ name, session, path, signal, flags, output }: Resource): Pr
     case 'unsupported':
       throw refusal('UNIMPLEMENTED', 'runs in a process of 0.3.0 or older')
   }
+}
+
+async function remove(resource: Resource): Promise<void> {
+  const { name, session, path, signal, output } = resource
+  const title = `the schedule ${quoted(name)}`
+  await confirmDeletion(resource, `the record of ${title}`)
+  await removeSchedule(session, path, signal)
+  output.result({ name }, () => `${title} is removed\n`)
 }
 
 function dateOf(ms: number | undefined): Date | undefined {

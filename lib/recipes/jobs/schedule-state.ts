@@ -1,5 +1,5 @@
 /**
- * Reads the state of a schedule, and requests a manual run. Any process can do both, even if it
+ * Reads the state of a schedule, requests a manual run, and removes a stopped schedule. Any process can do that, even if it
  * does not run the schedule.
  *
  * A request is a flag in the schedule's record (schedule-record.ts). The schedule's owner, the
@@ -10,10 +10,11 @@ import { outcomeUnknown } from '../../app/api/refusal.js'
 import { attempt } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { joinPath } from '../../core/protocol/path.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { contendersAmong } from '../common/contenders.js'
 import { checkRecipeArgs, quiet } from '../common/call-lifecycle.js'
 import type { Stat } from '../common/persistent-watch.js'
-import { fetchChildren, fetchTexts } from '../common/reads.js'
+import { fetchChildren, fetchTexts, unlessGone } from '../common/reads.js'
 import { abortable } from '../common/requests.js'
 import { checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
@@ -182,6 +183,29 @@ async function request(
     if (isStored && record.turn === turn && hasNoTrace)
       throw outcomeUnknown(`the process of ${path} has found no room to record the run`)
   }
+}
+
+/**
+ * Deletes the record of a schedule that no process runs, for the console and the command. If a
+ * process starts the schedule again, it is a new one, which makes up for no missed time.
+ *
+ * @throws ZooKeeperError `NO_NODE` if there is no schedule, or `NOT_EMPTY` if a process runs it.
+ */
+export async function removeSchedule(
+  session: Coordinator,
+  path: string,
+  signal: AbortSignal,
+): Promise<void> {
+  checkRecipeArgs(session, path)
+  await session.patient.sync('/', { signal })
+  const { record, stat, processes } = await fetchSnapshot(session, path, signal)
+  if (stat === undefined || cronOf(record) === undefined)
+    throw new ZooKeeperError('NO_NODE', `there is no schedule at ${path}`, { path })
+  if (processes > 0)
+    throw new ZooKeeperError('NOT_EMPTY', `a process still runs the schedule ${path}`, { path })
+  // A process that joins meanwhile creates a child, and so makes one of these deletions fail.
+  await session.patient.delete(joinPath(path, 'turns'), -1, { signal }).catch(unlessGone)
+  await session.patient.delete(path, stat.version, { signal }).catch(unlessGone)
 }
 
 interface Snapshot {

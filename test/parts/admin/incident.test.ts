@@ -26,6 +26,8 @@ interface Scene {
   readonly advance: (ms: number) => Promise<unknown>
   readonly call: (method: string, route: string, given?: Given, body?: string) => Promise<object>
   readonly page: (given?: Given) => Promise<QueueReport>
+  /** The series of the queue metrics. */
+  readonly series: () => Promise<string[]>
   readonly problems: () => Promise<string[]>
   readonly bury: (id: string, error: string) => Promise<void>
 }
@@ -46,6 +48,7 @@ async function scene(t: ExecutionContext): Promise<Scene> {
     call,
     advance: (ms) => ensemble.advance(ms),
     page: async (given) => (await call('GET', 'queue', { path, ...given })) as QueueReport,
+    series: async () => (await ask(handler, '/metrics')).body.match(/^vivarium_queue.*/gm) ?? [],
     problems: async () => {
       const { queues, schedules, stores } = (await call('GET', 'overview')) as OverviewReport
       const rows = [...queues.rows, ...schedules.rows, ...stores.rows]
@@ -251,4 +254,67 @@ test('actions need the option write, its header and the token, and reads obey AC
   await zk.setACL(path, [{ scheme: 'digest', id: 'other:x', perms: 31 }])
   t.like(await page(), { error: 'NO_AUTH' })
   t.deepEqual(await problems(), [])
+})
+
+test('completed jobs are listed, found and deleted, and count as no items', async (t) => {
+  const { zk, call, page, series, advance } = await scene(t)
+  await zk.createPath('/releases/completed/1.2', '')
+  t.is((await series()).length, 5)
+  const own = { path: '/elsewhere' }
+  const queue = new Queue(zk, own.path)
+  queue.consume((data) => [String(data)], { keepCompleted: { count: 9 } }).catch(ignore)
+  for (const id of 'abc') await queue.put(id, { id })
+  await advance(1000)
+  t.like(await call('GET', 'overview'), { queues: { total: 1, rows: [{ ...own, completed: 3 }] } })
+  t.like(await call('GET', 'recipes', { all: '1' }), { recipes: [{ kind: 'queue', completed: 3 }] })
+  t.deepEqual(
+    (await series()).filter((line) => !line.endsWith(' 0')),
+    ['vivarium_queue_completed_jobs{queue="/elsewhere"} 3'],
+  )
+  t.like(await page({ ...own, id: 'a' }), { items: [{ result: { data: '["a"]' } }] })
+  const { items, state, zxid } = await page(own)
+  t.deepEqual(
+    items.map(({ id }) => id),
+    ['c', 'b', 'a'],
+  )
+  await call('DELETE', 'item', { path: items[0]!.path })
+  await queue.put('', { id: 'later' })
+  await advance(1000)
+  const seen = { ...own, state, until: String(zxid) }
+  t.like(await call('GET', 'deletion', seen), { count: 2 })
+  t.like(await call('POST', 'queue', { ...seen, action: 'clear', shown: '1' }), { count: 2 })
+  t.like(await page(own), { completed: 1, items: [{ id: 'later' }] })
+})
+
+test('a running job shows its progress, and counts nowhere once it is cancelled', async (t) => {
+  const { queue, call, page, advance } = await scene(t)
+  for (const data of 'ab') await queue.put(data)
+  const item = await queue.takeLocked()
+  item.progress(0)
+  await advance(1000)
+  t.like(await page({ state: 'running' }), { items: [{ progress: { data: '0' } }] })
+  t.like(await call('GET', 'recipes', { all: '1' }), { total: 1 })
+  t.like(await call('DELETE', 'item', { path: item.path }), { isChanged: false })
+  t.like(await call('DELETE', 'item', { path: item.path, running: '1' }), { isChanged: true })
+  await advance(1000)
+  t.like(item.signal.reason, { code: 'JOB_CANCELLED' })
+  const counts = { waiting: 1, running: 0, delayed: 0, dead: 0 }
+  t.deepEqual(await queue.counts(), counts)
+  t.like(await call('GET', 'recipes'), { recipes: [{ counts, holding: 0, waiting: 1 }] })
+})
+
+test('a schedule can be removed only when no process runs it', async (t) => {
+  const { zk, call, problems, advance } = await scene(t)
+  const stop = new AbortController()
+  const report = { path: '/schedules/report' }
+  schedule(zk, 'report', '0 * * * *', ignore, { signal: stop.signal }).catch(ignore)
+  await advance(1000)
+  t.like(await call('DELETE', 'schedule', report), { error: 'NOT_EMPTY' })
+  stop.abort()
+  await advance(100)
+  t.deepEqual(await problems(), ['report noProcess'])
+  t.deepEqual(await call('DELETE', 'schedule', report), report)
+  t.deepEqual(await problems(), [])
+  await zk.create('/other', '{}')
+  t.like(await call('DELETE', 'schedule', { path: '/other' }), { error: 'NO_NODE' })
 })

@@ -292,3 +292,32 @@ test.serial('the directory of a listed member gives access in spite of ACLs', as
   await zk.sync('/')
   t.is(zk.getDataSync('/settings/flags', { encoding: 'utf8' }).data, '2')
 })
+
+test.serial('the command shows results and progress, and cancels a running job', async (t) => {
+  const { shared, run, json } = await service(t, '--connect')
+  const queue = shared.queue<string, string>('reports')
+  let signal: AbortSignal | undefined
+  queue.work(
+    async (value, item) => {
+      item.progress(HOSTILE)
+      if (value === 'long') await once((signal = item.signal), 'abort')
+      return HOSTILE
+    },
+    { keepCompleted: { count: 9 } },
+  )
+  for (const id of ['a', 'b', 'long']) await queue.put(id, { id })
+  await queue.result('b')
+  await eventually('the long job runs', () => signal !== undefined)
+  t.like(await json('queue'), [{ running: 1, completed: 2 }])
+  t.like(await json('queue reports get a'), [{ state: 'completed', result: HOSTILE }])
+  for (const state of ['completed', 'running'])
+    t.true(
+      (await run('queue reports list', state)).stdout.includes(escaped(JSON.stringify(HOSTILE))),
+    )
+  t.is((await run('queue reports cancel long')).code, 2)
+  t.is((await run('queue reports cancel a --yes')).code, 1)
+  await json('queue reports cancel long --yes')
+  await eventually('its signal is aborted', () => signal!.aborted)
+  t.like(await json('queue reports clear completed --yes --id a'), [{ deleted: 1 }])
+  t.like(await json('queue reports list completed'), [{ id: 'b' }])
+})
