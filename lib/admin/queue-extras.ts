@@ -1,19 +1,42 @@
 /** The figures of a queue's completed jobs and stored schedules. */
 import type { Coordinator } from '../app/session/coordinator.js'
 import { joinPath } from '../core/protocol/path.js'
-import { fetchStat } from '../recipes/common/reads.js'
+import { fetchChildren, fetchStat } from '../recipes/common/reads.js'
+import { TIMERS, parseTimer } from '../recipes/queue/schedules/schedule-format.js'
 import { COMPLETED } from '../recipes/queue/znodes/outcome-format.js'
+
+/** A schedule is overdue if it has put no job this long after its time. */
+const OVERDUE_MS = 10_000
 
 /** A queue without such data lacks the fields, and so do its reports and metrics. */
 export interface QueueExtras {
   /** The number of completed jobs that are kept. */
   completed?: number
+  /** The number of stored schedules, and of those among them that are overdue. */
+  schedules?: number
+  overdue?: number
+}
+
+export function isOverdue(lateMs: number): boolean {
+  return lateMs > OVERDUE_MS
+}
+
+/** @param lateMs The time since the schedule became due; negative before that. */
+export function countSchedule(extras: QueueExtras, lateMs: number): void {
+  extras.schedules = (extras.schedules ?? 0) + 1
+  extras.overdue = (extras.overdue ?? 0) + Number(isOverdue(lateMs))
 }
 
 /** For a session that may have no local tree. Otherwise `QueueTally` gives the same figures. */
 export async function fetchExtras(session: Coordinator, queue: string): Promise<QueueExtras> {
-  const completed = await countCompleted(session, queue)
-  return completed > 0 ? { completed } : {}
+  const now = session.clock.wall()
+  const [completed, names] = await Promise.all([
+    countCompleted(session, queue),
+    fetchChildren(session, joinPath(queue, TIMERS)),
+  ])
+  const extras = completed > 0 ? { completed } : {}
+  for (const timer of names.map(parseTimer)) if (timer) countSchedule(extras, now - timer.nextAt)
+  return extras
 }
 
 export async function countCompleted(session: Coordinator, queue: string): Promise<number> {

@@ -18,13 +18,11 @@ const STATES = ['waiting', 'running', 'delayed', 'dead'] as const
 const ITEMS = 'vivarium_queue_items'
 const OLDEST = 'vivarium_queue_oldest_item_seconds'
 /** These gauges have series only for the queues that have such data. */
-const EXTRAS: readonly (readonly [
-  name: string,
-  help: string,
-  valueOf: (extras: QueueExtras) => number | undefined,
-])[] = [
-  ['vivarium_queue_completed_jobs', 'Completed jobs that a queue keeps.', (one) => one.completed],
-]
+const EXTRAS = [
+  ['completed', 'vivarium_queue_completed_jobs', 'Completed jobs that a queue keeps.'],
+  ['schedules', 'vivarium_queue_schedules', 'Stored schedules of a queue.'],
+  ['overdue', 'vivarium_queue_overdue_schedules', 'Stored schedules whose job is over 10 s late.'],
+] as const
 
 /** The summed counts of several queues, and the age of their oldest item. */
 interface Total extends QueueExtras {
@@ -76,9 +74,9 @@ export function queueLines({ largest, rest }: QueueSummary, withPaths: boolean):
     `# HELP ${OLDEST} Time since the oldest item of a queue became due.`,
     `# TYPE ${OLDEST} gauge`,
     ...series.map(([labels, { oldestAgeMs = 0 }]) => line(OLDEST, labels, oldestAgeMs / 1000)),
-    ...EXTRAS.flatMap(([name, help, valueOf]) => {
+    ...EXTRAS.flatMap(([field, name, help]) => {
       const lines = series.flatMap(([labels, figures]) => {
-        const value = valueOf(figures)
+        const value = figures[field]
         return value === undefined ? [] : line(name, labels, value)
       })
       return lines.length === 0 ? [] : [`# HELP ${name} ${help}`, `# TYPE ${name} gauge`, ...lines]
@@ -87,10 +85,11 @@ export function queueLines({ largest, rest }: QueueSummary, withPaths: boolean):
 }
 
 function addTo(total: Total, queue: QueueFigures): void {
-  const { counts, oldestAgeMs = 0, completed } = queue
+  const { counts, oldestAgeMs = 0 } = queue
   for (const state of STATES) total.counts[state] += counts[state]
   total.oldestAgeMs = Math.max(total.oldestAgeMs, oldestAgeMs)
-  if (completed !== undefined) total.completed = (total.completed ?? 0) + completed
+  for (const [field] of EXTRAS)
+    if (queue[field] !== undefined) total[field] = (total[field] ?? 0) + queue[field]
 }
 
 function largestFirst(left: QueueFigures, right: QueueFigures): number {

@@ -1,8 +1,14 @@
 /**
- * Tells from a path alone which queue a znode belongs to. Programs may have znodes of their own in
+ * Tells which queue a znode belongs to. Programs may have znodes of their own in
  * folders with the same names, so the tests are stricter than those of the queue.
  */
 import { nameOf, parentOf } from '../core/protocol/path.js'
+import {
+  SCHEDULES,
+  TIMERS,
+  parseSchedule,
+  parseTimer,
+} from '../recipes/queue/schedules/schedule-format.js'
 import { COMPLETED, PROGRESS, parseCompletedName } from '../recipes/queue/znodes/outcome-format.js'
 import { itemOf, parseItemName } from '../recipes/queue/znodes/queue-format.js'
 
@@ -25,6 +31,16 @@ export function queueOfProgress(path: string): string | undefined {
     PROGRESS,
     (name) => name.includes('@') && parseItemName(itemOf(name)) !== undefined,
   )
+}
+
+/** @returns `undefined` unless the path is that of a stored schedule's timer. */
+export function queueOfTimer(path: string): string | undefined {
+  return queueAbove(path, TIMERS, (name) => parseTimer(name) !== undefined)
+}
+
+/** Only its data tells a stored schedule from the record of a `schedule` in a namespace. */
+export function queueOfSchedule(path: string, data: Uint8Array | undefined): string | undefined {
+  return queueAbove(path, SCHEDULES, () => parseSchedule(Buffer.from(data ?? [])) !== undefined)
 }
 
 function queueAbove(

@@ -18,9 +18,11 @@ import {
 } from '../recipes/queue/znodes/queue-format.js'
 import type { ItemName, ItemState } from '../recipes/queue/znodes/queue-format.js'
 import type { QueueCounts } from '../recipes/queue/index/item-scan.js'
-import { joinPath } from '../core/protocol/path.js'
+import { parseTimer } from '../recipes/queue/schedules/schedule-format.js'
+import { joinPath, nameOf } from '../core/protocol/path.js'
+import { countSchedule } from './queue-extras.js'
 import type { QueueExtras } from './queue-extras.js'
-import { queueOfCompleted, queueOfProgress } from './queue-paths.js'
+import { queueOfCompleted, queueOfProgress, queueOfTimer } from './queue-paths.js'
 import { inSlices } from './slices.js'
 import { RetryTimes } from '../recipes/queue/znodes/backoff.js'
 
@@ -88,12 +90,12 @@ export class QueueTally {
   /** Counts the znode if it belongs to a queue. */
   add(path: string, znode: ZnodeEntry): void {
     const slash = path.lastIndexOf('/')
-    if (!path.startsWith(ITEM_PREFIX, slash + 1) || znode.owner !== 0)
-      return this.#addExtra(path, znode)
+    if (!path.startsWith(ITEM_PREFIX, slash + 1) || znode.owner !== 0) return this.#addExtra(path)
     const item = parseItemName(path.slice(slash + 1))
     if (item === undefined) {
       const letter = parseDeadLetter(path)
       if (letter !== undefined) this.#tallyOf(letter.queue).counts.dead += 1
+      else this.#addExtra(path)
       return
     }
     const folder = `/${folderOf(item)}`
@@ -133,11 +135,13 @@ export class QueueTally {
     return times
   }
 
-  #addExtra(path: string, { owner }: ZnodeEntry): void {
-    const queue = owner === 0 ? queueOfCompleted(path) : queueOfProgress(path)
+  #addExtra(path: string): void {
+    const [ofCompleted, ofTimer] = [queueOfCompleted(path), queueOfTimer(path)]
+    const queue = ofCompleted ?? ofTimer ?? queueOfProgress(path)
     if (queue === undefined) return
     const tally = this.#tallyOf(queue)
-    if (owner === 0) tally.completed = (tally.completed ?? 0) + 1
+    if (ofCompleted !== undefined) tally.completed = (tally.completed ?? 0) + 1
+    if (ofTimer !== undefined) countSchedule(tally, this.#now - parseTimer(nameOf(path))!.nextAt)
   }
 
   #tallyOf(path: string): Tally {

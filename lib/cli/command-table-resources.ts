@@ -28,7 +28,9 @@ const ENTRIES: readonly Entry[] = [
   retry          put the dead letters back
   clear STATE    delete the waiting, delayed, dead or completed items
   run ID         end the delay of an item
-  cancel ID      delete an item, and abort its job if it runs`,
+  cancel ID      delete an item, and abort its job if it runs
+  schedules      the stored schedules, with their next times
+  unschedule ID  remove a stored schedule; its jobs stay`,
     options: {
       error: {
         value: 'TEXT',

@@ -24,7 +24,14 @@ import { Processes } from './processes.js'
 import { Query } from './query.js'
 import { QUEUE_PARAMETERS, queueReport } from './queue-report.js'
 import { RECIPE_PARAMETERS, recipesReport } from './recipe-report.js'
-import { progressOf, resetLimit, writeItem, writeQueue, writeSchedule } from './recipe-writes.js'
+import {
+  progressOf,
+  resetLimit,
+  unschedule,
+  writeItem,
+  writeQueue,
+  writeSchedule,
+} from './recipe-writes.js'
 import { SEARCH_PARAMETERS, searchReport } from './search-report.js'
 import { SESSION_PARAMETERS, sessionsReport } from './session-report.js'
 import { writeDeadLetter, writeZnode } from './znode-writes.js'
@@ -47,6 +54,7 @@ const WRITES: ReadonlyMap<string, readonly [methods: readonly string[], write: W
   ['/api/queue', [['POST'], writeQueue]],
   ['/api/limit', [['DELETE'], resetLimit]],
   ['/api/schedule', [['POST', 'DELETE'], writeSchedule]],
+  ['/api/stored-schedule', [['DELETE'], unschedule]],
 ])
 
 /**

@@ -33,6 +33,7 @@ export type Problem =
   | 'retrying'
   | 'paused'
   | 'noWorker'
+  | 'overdue'
   | 'failed'
   | 'noProcess'
   | 'nearlyFull'
@@ -111,11 +112,12 @@ export async function overviewReport(session: Session, query: Query): Promise<Ov
   return {
     queues: await rowsOf(found.queues, async (path) => {
       const health = await check.healthOf(path)
-      const { counts, isPaused, lacksWorker, retrying } = health
+      const { counts, isPaused, lacksWorker, retrying, overdue = 0 } = health
       return [
         health,
         counts.dead > 0 && 'dead',
         lacksWorker && 'noWorker',
+        overdue > 0 && !isPaused && 'overdue',
         isPaused && 'paused',
         retrying > 0 && 'retrying',
       ]

@@ -35,6 +35,8 @@ import type { QueueHealth } from './queue-health.js'
 import { payloadIn } from './recipe-details.js'
 import type { Payload } from './recipe-details.js'
 import { givenNameOf } from './recipe-znodes.js'
+import { findSchedules, storedScheduleReport } from './stored-schedules.js'
+import type { StoredScheduleReport } from './stored-schedules.js'
 
 export const QUEUE_PARAMETERS: readonly string[] = [
   'path',
@@ -46,7 +48,7 @@ export const QUEUE_PARAMETERS: readonly string[] = [
 ]
 
 /** Without the parameter `state`, the report lists the first of these states that has items. */
-const STATES = ['dead', 'waiting', 'running', 'delayed', 'completed'] as const
+const STATES = ['dead', 'waiting', 'running', 'delayed', 'completed', 'schedules'] as const
 const ITEMS_DEFAULT = 25
 const ITEMS_MAX = 200
 const DATA_LENGTH_MAX = 2000
@@ -80,6 +82,8 @@ export interface QueueReport extends QueueHealth {
   readonly total: number
   readonly offset: number
   readonly items: readonly ItemReport[]
+  /** In place of the items, if `state` is `schedules`. */
+  readonly storedSchedules?: readonly StoredScheduleReport[]
   readonly groups?: readonly ErrorGroup[]
   /**
    * A histogram of the dead letters by the time of their failure: `counts` has one bucket per
@@ -102,13 +106,22 @@ export async function queueReport(
   const state = query.choice(
     'state',
     STATES,
-    STATES.find((one) => (sizes[one] ?? 0) > 0) ?? 'waiting',
+    STATES.find((one) => (sizes[one] ?? 0) > 0 && (one !== 'schedules' || id === undefined)) ??
+      'waiting',
   )
   const common = {
     ...health,
     name: givenNameOf(path),
     zxid: session.replica.status().lastZxid,
     state,
+  }
+  if (state === 'schedules') {
+    const all = await findSchedules(session, path, id)
+    const offset = offsetIn(all.length, wantedOffset, limit)
+    const storedSchedules = all
+      .slice(offset, offset + limit)
+      .map((one) => storedScheduleReport(one, DATA_LENGTH_MAX))
+    return { ...common, total: all.length, offset, items: [], storedSchedules }
   }
   const reportsOf = (item: Job | undefined): ItemReport[] => {
     if (item === undefined) return []
@@ -145,7 +158,10 @@ async function listingOf(
   return { all, groups, deaths: failureHistogram(all, session.clock.wall()) }
 }
 
-/** A list can shrink while an operator pages through it, so an offset past its end gives the last page. */
+/**
+ * A list can shrink while an operator pages through it, so an offset past its end gives the last
+ * page.
+ */
 function offsetIn(total: number, wanted: number, limit: number): number {
   return wanted < total ? wanted : Math.max(Math.ceil(total / limit) - 1, 0) * limit
 }

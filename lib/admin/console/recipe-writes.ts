@@ -127,3 +127,13 @@ export async function writeSchedule(
   await withWriteTimeout((signal) => removeSchedule(session, path, signal))
   return json({ path })
 }
+
+export async function unschedule(session: Session, { url = '' }: IncomingMessage): Promise<Answer> {
+  const query = new Query(url, ['path', 'id'])
+  const [path, id] = [query.required('path'), query.required('id')]
+  const queue = new Queue(session, path)
+  return json({
+    path,
+    isChanged: await withWriteTimeout((signal) => queue.unschedule(id, { signal })),
+  })
+}

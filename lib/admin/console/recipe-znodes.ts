@@ -20,7 +20,7 @@ import {
 import type { ItemName } from '../../recipes/queue/znodes/queue-format.js'
 import type { ZnodeEntry } from '../../app/view/whole-state.js'
 import { CANCELLED } from '../../recipes/queue/znodes/outcome-format.js'
-import { queueOfCompleted, queueOfProgress } from '../queue-paths.js'
+import { queueOfCompleted, queueOfProgress, queueOfSchedule, queueOfTimer } from '../queue-paths.js'
 
 export type RecipeKind =
   | 'lock'
@@ -111,14 +111,18 @@ export function givenNameOf(path: string): string | undefined {
 
 /** @returns `undefined` if the znode does not belong to a recipe that this file knows. */
 export function recipeZnodeOf(path: string, znode: ZnodeEntry): RecipeZnode | undefined {
+  const ownQueue =
+    queueOfCompleted(path) ??
+    queueOfProgress(path) ??
+    queueOfTimer(path) ??
+    queueOfSchedule(path, znode.data)
+  if (ownQueue !== undefined) return { kind: 'queue', path: ownQueue }
   const slash = path.lastIndexOf('/')
   if (path.startsWith('store-', slash + 1) || path.startsWith('limits-', slash + 1)) {
     const kind = parseZnodeName(path.slice(slash + 1))?.kind
     if (kind !== undefined)
       return { kind: kind === 'store' ? kind : 'rateLimiter', path: path.slice(0, slash) || '/' }
   }
-  const ownQueue = queueOfCompleted(path) ?? queueOfProgress(path)
-  if (ownQueue !== undefined) return { kind: 'queue', path: ownQueue }
   // Only ephemerals, queue items and dead letters can be contenders. This quick test excludes most
   // znodes.
   if (znode.owner === 0 && !path.startsWith(ITEM_PREFIX, slash + 1)) return persistentZnodeOf(path)

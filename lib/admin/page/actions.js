@@ -45,7 +45,7 @@ export function nameOf({ name, path }) {
 }
 
 export function itemsText(number, state) {
-  return plural(number, state === 'dead' ? 'dead letter' : `${state} item`)
+  return plural(number, { dead: 'dead letter', schedules: 'schedule' }[state] ?? `${state} item`)
 }
 
 export function pauseButton({ path, isPaused }, refresh) {
@@ -238,6 +238,24 @@ export function askToRemoveSchedule(schedule) {
       { class: 'quiet' },
       'Its last run is forgotten. If a process starts it again, no missed time is made up for.',
     ),
+  )
+}
+
+export function askToUnschedule(path, schedule) {
+  const act = async () => {
+    const { isChanged } = await write(
+      'DELETE',
+      { path, id: schedule.id },
+      undefined,
+      'api/stored-schedule',
+    )
+    showResult(isChanged ? 'The schedule is removed.' : 'The schedule was removed meanwhile.')
+  }
+  return ask(
+    { title: 'Remove this schedule?', button: 'Remove', isDangerous: true, conflicts: {}, act },
+    element('p', { class: 'path' }, schedule.id),
+    payload(schedule),
+    element('p', { class: 'quiet' }, 'It puts no further job. The jobs that it has put stay.'),
   )
 }
 

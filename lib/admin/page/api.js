@@ -56,8 +56,9 @@ export async function write(method, parameters, data, path = 'api/znode') {
 }
 
 async function ask(path, parameters, { headers = {}, ...request } = {}) {
+  // An empty filter is left out, but a write may name something whose id is empty.
   const given = Object.entries(parameters).filter(
-    ([, value]) => value !== undefined && value !== '',
+    ([, value]) => value !== undefined && (value !== '' || request.method !== undefined),
   )
   const query = new URLSearchParams(given).toString()
   const url = `${BASE}${path}${query === '' ? '' : '?'}${query}`

@@ -15,7 +15,7 @@ import { address, badge, element, empty, table } from './elements.js'
 import { askForKey } from './keys.js'
 import { countsOf, EXTRAS, queueBadges, recordCounts, STATES } from './queue.js'
 import { lastRunOf } from './recipe-cards.js'
-import { count, duration, size, when } from './words.js'
+import { count, duration, plural, size, when } from './words.js'
 
 const NEARLY_FULL = 0.8
 
@@ -37,6 +37,13 @@ const PROBLEMS = {
     'The queue ',
     queueLink(row, 'waiting'),
     ` has ${itemsText(row.counts.waiting, 'waiting')}, and no worker takes any.`,
+  ],
+  overdue: (row) => [
+    'warn',
+    'overdue',
+    'The queue ',
+    queueLink(row, 'schedules'),
+    ` has ${plural(row.overdue, 'overdue schedule')}.`,
   ],
   paused: (row) => [
     'warn',

@@ -83,7 +83,7 @@ function buttons(item, zxid, refresh) {
  * Renders an id or a key. JSON quotes make an empty text, outer white space and control characters
  * visible.
  */
-function idOrKey(text) {
+export function idOrKey(text) {
   return element(
     'bdi',
     { class: 'path name' },
@@ -91,6 +91,6 @@ function idOrKey(text) {
   )
 }
 
-function quiet(...text) {
+export function quiet(...text) {
   return element('span', { class: 'quiet' }, text)
 }

@@ -7,6 +7,7 @@ import { read } from './api.js'
 import { address, badge, element, empty } from './elements.js'
 import { sparkline } from './plot.js'
 import { itemList } from './queue-items.js'
+import { scheduleList } from './queue-schedules.js'
 import { count, duration, when } from './words.js'
 
 export const STATES = { waiting: 'Waiting', running: 'Running', delayed: 'Delayed', dead: 'Dead' }
@@ -34,15 +35,20 @@ export function recordCounts(report) {
   histories.set(path, [...recent, { at: now, ...countsOf(report) }])
 }
 
-export function queueBadges({ isPaused, lacksWorker }) {
-  return [isPaused && badge('warn', 'paused'), lacksWorker && badge('bad', 'no worker')]
+export function queueBadges({ isPaused, lacksWorker, overdue }) {
+  return [
+    isPaused && badge('warn', 'paused'),
+    lacksWorker && badge('bad', 'no worker'),
+    overdue > 0 && badge('warn', 'overdue'),
+  ]
 }
 
 export const queue = {
   title: 'Queue',
 
-  controls({ path, id = '' }) {
-    const label = 'The id of an item'
+  controls(parameters) {
+    const { path, id = '' } = parameters
+    const label = 'The id to find'
     const input = element('input', {
       type: 'search',
       value: id,
@@ -52,7 +58,8 @@ export const queue = {
     })
     const onsubmit = (event) => {
       event.preventDefault()
-      location.hash = address('queue', { path, id: input.value })
+      const state = parameters.state === 'schedules' ? parameters.state : undefined
+      location.hash = address('queue', { path, state, id: input.value })
     }
     return [
       element('a', { href: address('overview') }, 'All queues'),
@@ -198,7 +205,7 @@ function deadLetterPlot({ stepMs, counts }) {
 }
 
 function bulkButtons(report, chosen, word, refresh) {
-  if (!report.canWrite || report.state === 'running') return undefined
+  if (!report.canWrite || ['running', 'schedules'].includes(report.state)) return undefined
   const button = (verb, action, kind) =>
     actionButton(
       `${verb} ${word}`,
@@ -216,6 +223,10 @@ function bulkButtons(report, chosen, word, refresh) {
 }
 
 function found(report, refresh) {
+  if (report.state === 'schedules')
+    return report.total > 0
+      ? scheduleList(report, refresh)
+      : empty('No schedule has exactly this id.')
   return report.total > 0
     ? itemList(report, refresh)
     : empty('No item has exactly this id. A finished item is kept only with keepCompleted.')
@@ -223,6 +234,7 @@ function found(report, refresh) {
 
 function page(report, refresh) {
   const { state, group, total, offset } = report
+  if (total === 0 && state === 'schedules') return empty('The queue has no schedule.')
   if (total === 0) return empty(`No item is ${state}`, group && ' with this error', '.')
   const range =
     total > PAGE_SIZE && `${count(offset + 1)}–${count(Math.min(offset + PAGE_SIZE, total))} of `
@@ -240,7 +252,7 @@ function page(report, refresh) {
       pageLinks(report, 'top'),
       state !== 'dead' && bulkButtons(report, { count: total }, 'all', refresh),
     ),
-    itemList(report, refresh),
+    state === 'schedules' ? scheduleList(report, refresh) : itemList(report, refresh),
     element('div', { class: 'row' }, pageLinks(report, 'bottom')),
   ]
 }

@@ -24,7 +24,7 @@ export const KINDS = {
 }
 
 /** A run is marked as overdue if it has not started this long after its scheduled time. */
-const OVERDUE_MS = 10_000
+export const OVERDUE_MS = 10_000
 
 /** @param view `isAll` is true on the page of this one recipe. */
 export function card(recipe, view) {

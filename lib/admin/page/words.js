@@ -54,6 +54,12 @@ export function duration(ms) {
   return '0 s'
 }
 
+/** Like `duration`, in the largest unit that needs no rounding. */
+export function exactDuration(ms) {
+  const [unit, length] = STEPS.find((step) => ms % step[1] === 0) ?? ['ms', 1]
+  return unit === 'day' ? plural(ms / length, unit) : `${count(ms / length)} ${unit}`
+}
+
 /**
  * Returns an element that shows the time elapsed since `at`. The timer below keeps it up to date.
  */

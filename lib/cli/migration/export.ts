@@ -4,6 +4,7 @@
  * `/zookeeper` are omitted. `--plain` also omits versions, sequence counters, quotas and due times.
  */
 import { isUtf8 } from 'node:buffer'
+import { queueOfSchedule } from '../../admin/queue-paths.js'
 import type { WireStat } from '../../shell/jute/records.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import {
@@ -220,7 +221,11 @@ class Export {
       ...(retention === CONTAINER ? { container: true } : {}),
       ...(retention > 0 && !isCreatedAsImplicitParent(retention) ? { ttl: retention } : {}),
     }
-    return { listing, fields, stat, isImplicitParent: isStillImplicitParent(retention, stat) }
+    // No queue needs the version of a stored schedule, and an import would take one write for each
+    // of its past times to reach it.
+    const version = queueOfSchedule(path, data) === undefined ? stat.version : 0
+    const isImplicitParent = isStillImplicitParent(retention, stat)
+    return { listing, fields, stat: { ...stat, version }, isImplicitParent }
   }
 
   #lineOf(

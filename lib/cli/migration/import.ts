@@ -22,6 +22,7 @@ import { scanTarget } from './import-scan.js'
 import type { ImportZnode } from './import-scan.js'
 import { ServerTarget, DRY_RUN_TARGET } from './import-target.js'
 import type { ImportTarget } from './import-target.js'
+import { withMissingTimers } from './import-timers.js'
 import { writeSteps } from './import-writes.js'
 import type { Report } from './import-writes.js'
 import type { Step } from './import-znode.js'
@@ -49,7 +50,7 @@ export async function importTree(
     flagValue(flags, 'raise-max') ?? String(RAISE_MAX_DEFAULT),
   )
   const isPlain = isSet(flags, 'plain')
-  const lines = await readLines(file)
+  const lines = withMissingTimers(await readLines(file))
   const wanted = isPlain ? lines.map(plain) : lines
   const dir = flagValue(flags, 'dir')
   if (dir !== undefined) checkIdentities(wanted)

@@ -2,7 +2,8 @@
  * Recipes such as queues and stores derive state from the timestamps and zxids of their znodes,
  * which `vivarium import` cannot set. This file tells `export` and `import` what depends on them:
  *
- * - The order of a queue's items, dead letters and completed jobs is preserved as the order of the exported lines.
+ * - The order of a queue's items, dead letters and completed jobs is preserved as the order of the
+ *   exported lines.
  * - The end of an item's delay or of a queue's timed pause is preserved as the field `due`
  *   (import-delays.ts).
  * - Everything else is lost, and `timesLostIn` describes it for the user.

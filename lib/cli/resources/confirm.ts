@@ -1,6 +1,6 @@
 /**
- * Asks the user for confirmation before `vivarium queue`, `schedule`, `store` or `settings` deletes data.
- * Without a terminal, `--yes` is required.
+ * Asks the user for confirmation before `vivarium queue`, `schedule`, `store` or `settings` deletes
+ * data. Without a terminal, `--yes` is required.
  */
 import { createInterface } from 'node:readline'
 import { isSet } from '../command.js'

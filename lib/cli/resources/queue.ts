@@ -10,26 +10,18 @@ import { storedTextOf } from '../../admin/shown-text.js'
 import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { BulkOptions } from '../../recipes/queue/management/bulk-changes.js'
-import type { ListedItem } from '../../recipes/queue/management/item-details.js'
 import type { QueueCounts, QueueState } from '../../recipes/queue/index/item-scan.js'
-import type { CompletedItem } from '../../recipes/queue/outcomes/completed-jobs.js'
 import { Queue } from '../../recipes/queue/queue.js'
 import { isSet, flagValues } from '../command.js'
 import { usageFailure } from '../failure.js'
-import { tryParseJson, findRoundedInteger } from '../json-values.js'
 import { confirmDeletion } from './confirm.js'
-import { CELL_LENGTH, ErrorGroups } from './error-groups.js'
+import { ErrorGroups } from './error-groups.js'
 import { notFound } from './dispatch.js'
 import type { ResourceType, Resource } from './dispatch.js'
-import {
-  pluralize,
-  excerpt,
-  printList,
-  printRecord,
-  quoted,
-  recordText,
-  rowsText,
-} from './records.js'
+import { recordOf, rowOf } from './queue-records.js'
+import type { Job } from './queue-records.js'
+import { listSchedules, unschedule } from './queue-schedules.js'
+import { pluralize, printList, printRecord, quoted, recordText, rowsText } from './records.js'
 import type { OutputRecord } from './records.js'
 
 const GROUPS_MAX = 10
@@ -38,7 +30,6 @@ const PROGRESS_ITEMS = 200
 const FILTERS = ['error', 'id']
 
 type State = QueueState | 'completed'
-type Job = ListedItem | CompletedItem
 
 export const QUEUE: ResourceType = {
   noun: 'queue',
@@ -59,6 +50,8 @@ export const QUEUE: ResourceType = {
     clear: { positionals: ['waiting|delayed|dead|completed'], options: FILTERS, run: clear },
     run: { positionals: ['ID'], run },
     cancel: { positionals: ['ID'], run: cancel },
+    schedules: { options: ['count'], run: listSchedules },
+    unschedule: { positionals: ['ID'], run: unschedule },
   },
 }
 
@@ -284,34 +277,6 @@ function among(paths: ReadonlyMap<string, unknown> | undefined): BulkOptions['fi
 async function noteIfPaused(resource: Resource): Promise<void> {
   if (await queueOf(resource).isPaused())
     resource.output.note(`${titleOf(resource)} is paused, so its items wait until you resume it`)
-}
-
-function recordOf({ id, key, value: _value, path: _path, data, ...details }: Job): OutputRecord {
-  const value = tryParseJson(data)
-  const isExact = value !== undefined && findRoundedInteger(String(data)) === undefined
-  return {
-    id,
-    key,
-    value,
-    base64: isExact ? undefined : data.toString('base64'),
-    ...details,
-  }
-}
-
-function rowOf(job: Job): OutputRecord {
-  const { id, key, attempts, dueAt, startedAt, failedAt, error, data, progress } = job
-  const { completedAt, result } = job.state === 'completed' ? job : {}
-  const texts = {
-    error: error && excerpt(error, CELL_LENGTH),
-    data: excerpt(data.toString('utf8', 0, 4 * CELL_LENGTH), CELL_LENGTH),
-    progress: jsonCellOf(progress),
-    result: jsonCellOf(result),
-  }
-  return { id, key, attempts, dueAt, startedAt, failedAt, completedAt, ...texts }
-}
-
-function jsonCellOf(value: unknown): string | undefined {
-  return value === undefined ? undefined : excerpt(JSON.stringify(value), CELL_LENGTH)
 }
 
 function titleOf({ name }: Resource): string {

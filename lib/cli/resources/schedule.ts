@@ -1,7 +1,7 @@
 /**
  * `vivarium schedule`: shows the state and the last run of a cron schedule
- * (`shared.schedule(NAME)`), asks the processes that run the schedule for an extra run, or removes a stopped one.
- * dispatch.ts parses the arguments and calls these actions.
+ * (`shared.schedule(NAME)`), asks the processes that run the schedule for an extra run, or removes
+ * a stopped one. dispatch.ts parses the arguments and calls these actions.
  */
 import {
   fetchScheduleState,

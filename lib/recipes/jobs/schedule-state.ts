@@ -1,6 +1,6 @@
 /**
- * Reads the state of a schedule, requests a manual run, and removes a stopped schedule. Any process can do that, even if it
- * does not run the schedule.
+ * Reads the state of a schedule, requests a manual run, and removes a stopped schedule. Any process
+ * can do that, even if it does not run the schedule.
  *
  * A request is a flag in the schedule's record (schedule-record.ts). The schedule's owner, the
  * process that is elected to run the job, watches that record. The requester polls it until the run

@@ -106,6 +106,27 @@ inChromium(
     await page.until('document.querySelectorAll(".items li").length === 1')
     t.deepEqual(await texts('.items .problem'), ['exit 2'])
 
+    // Results, progress and the ids of schedules stay text, too.
+    await queue.schedule(name, { every: 5_400_000 }, '')
+    await page.until('location.hash = "#queue?path=/mails&state=schedules"')
+    await page.until('document.querySelector(".items").textContent.includes("every 90 min")')
+    t.deepEqual(await texts('.items bdi'), [name])
+    await page.until(press('Remove'))
+    await page.until('(document.querySelector("dialog .danger").click(), true)')
+    await page.until('document.querySelector(".items") === null')
+    await queue.put('')
+    const running = await queue.takeLocked()
+    await page.until('location.hash = "#queue?path=/mails&state=running"')
+    await page.until(press('Cancel job'))
+    await page.until(press('Abort and delete'))
+    await page.until('document.querySelector(".items") === null')
+    t.true(running.signal.aborted)
+    void queue.consume((_, item) => (item.progress(name), name), { keepCompleted: { count: 1 } })
+    await queue.put('')
+    await page.until('location.hash = "#queue?path=/mails&state=completed"')
+    await page.until('document.querySelector(".items") !== null')
+    t.deepEqual(await texts('.items .payload:has(b)'), [`progress: "${name}"`, `result: "${name}"`])
+
     t.deepEqual(page.problems, [])
     const elsewhere = page.requests.filter((url) => !url.startsWith(origin))
     t.deepEqual(

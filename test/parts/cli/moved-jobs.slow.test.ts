@@ -3,7 +3,7 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { open } from '../../../lib/index.js'
 import type { Shared } from '../../../lib/index.js'
-import { temporaryDirectory } from '../../support.js'
+import { eventually, temporaryDirectory } from '../../support.js'
 import { vivarium } from './support.js'
 
 const KEEP = { keepCompleted: { count: 1000 }, attempts: 1 }
@@ -27,12 +27,15 @@ async function copyOf(t: ExecutionContext, from: string, way: string): Promise<S
     await run(['restore', '--dir', dir, file])
   }
   const copy = await openAt(t, dir)
-  if (way === 'import')
-    await run(['import', '/', '--exact', '--dir', dir], await run(['export', '/', '--dir', from]))
+  if (way === 'import') {
+    // An export from a running server can miss a timer.
+    const lines = (await run(['export', '/', '--dir', from])).replace(/.*\/timers\/.*\n/, '')
+    await run(['import', '/', '--exact', '--dir', dir], lines)
+  }
   return copy
 }
 
-for (const way of ['import', '/', 'restore']) {
+for (const way of ['import', 'restore']) {
   test.serial(`a reused id means its newest job after the ${way}`, async (t) => {
     const dir = temporaryDirectory(t)
     const queue = (await openAt(t, dir)).queue<string, string>('reports')
@@ -59,5 +62,25 @@ for (const way of ['import', '/', 'restore']) {
     copy.work((value) => value, KEEP)
     await copy.put('newest', { id: 'twice' })
     t.is(await copy.result('twice'), 'newest')
+  })
+
+  test.serial(`a stored schedule continues with its next time after the ${way}`, async (t) => {
+    const dir = temporaryDirectory(t)
+    const queue = (await openAt(t, dir)).queue('ticks')
+    const times: number[] = []
+    const workOn = async (one: typeof queue, count: number): Promise<void> => {
+      const worker = one.work((_, { id }) => void times.push(Date.parse(id!.slice('a@'.length))))
+      await eventually('the jobs have run', () => times.length >= count, 60_000)
+      await worker.stop()
+    }
+    await queue.schedule('a', { every: 1000 }, 1)
+    await workOn(queue, 1)
+    const copy = (await copyOf(t, dir, way)).queue('ticks')
+    t.deepEqual(await copy.schedules(), await queue.schedules())
+    await workOn(copy, times.length + 2)
+    t.deepEqual(
+      times,
+      times.map((_, at) => times[0]! + 1000 * at),
+    )
   })
 }

@@ -321,3 +321,22 @@ test.serial('the command shows results and progress, and cancels a running job',
   t.like(await json('queue reports clear completed --yes --id a'), [{ deleted: 1 }])
   t.like(await json('queue reports list completed'), [{ id: 'b' }])
 })
+
+test.serial('the command removes stored schedules, and schedules that have stopped', async (t) => {
+  const { shared, run, json } = await service(t, '--connect')
+  await shared.queue('reports').schedule(HOSTILE, { every: 3_600_000 }, [1])
+  t.like(await json('queue'), [{ schedules: 1, overdue: 0 }])
+  t.like(await json('queue reports schedules'), [{ id: HOSTILE, value: [1], overdue: false }])
+  t.true((await run('queue reports schedules')).stdout.includes(escaped(HOSTILE)))
+  t.is((await run('queue reports unschedule typo --yes')).code, 1)
+  await json('queue reports unschedule --yes', escaped(HOSTILE))
+  t.deepEqual(await shared.queue('reports').schedules(), [])
+
+  let hasRun = false
+  const job = shared.schedule('tick', '* * * * * *', () => void (hasRun = true))
+  await eventually('it has run', () => hasRun)
+  t.regex((await run('schedule tick remove --yes')).stderr, /NOT_EMPTY/)
+  await job.stop()
+  await json('schedule tick remove --yes')
+  t.deepEqual(await json('schedule'), [])
+})

@@ -1,0 +1,35 @@
+/** The stored schedules of a queue, for `/api/queue`. */
+import type { Session } from '../../app/session/session.js'
+import { fetchSchedules } from '../../recipes/queue/schedules/schedule-calls.js'
+import type { QueueSchedule } from '../../recipes/queue/schedules/schedule-options.js'
+import { candidatesOf } from '../shown-text.js'
+import { payloadIn } from './recipe-details.js'
+import type { Payload } from './recipe-details.js'
+
+/** The times are in ms since 1970. */
+export interface StoredScheduleReport
+  extends Omit<QueueSchedule, 'value' | 'data' | 'nextAt' | 'lastAt'>, Payload {
+  readonly nextAt: number
+  readonly lastAt: number | undefined
+}
+
+/** Sorts by the next time, so that overdue schedules come first. An id selects one schedule. */
+export async function findSchedules(
+  session: Session,
+  queue: string,
+  id: string | undefined,
+): Promise<QueueSchedule[]> {
+  const all = await fetchSchedules(session, queue)
+  if (id === undefined) return all.sort((a, b) => a.nextAt.getTime() - b.nextAt.getTime())
+  return candidatesOf(id)
+    .flatMap((text) => all.filter((one) => one.id === text))
+    .slice(0, 1)
+}
+
+export function storedScheduleReport(
+  { value: _value, data, nextAt, lastAt, ...definition }: QueueSchedule,
+  dataLengthMax: number,
+): StoredScheduleReport {
+  const times = { nextAt: nextAt.getTime(), lastAt: lastAt?.getTime() }
+  return { ...definition, ...payloadIn(data, dataLengthMax), ...times }
+}

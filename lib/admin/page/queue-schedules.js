@@ -1,0 +1,33 @@
+/** Renders one page of a queue's stored schedules. */
+import { actionButton, askToUnschedule } from './actions.js'
+import { badge, element } from './elements.js'
+import { idOrKey, quiet } from './queue-items.js'
+import { OVERDUE_MS, payload } from './recipe-cards.js'
+import { exactDuration, isPast, when } from './words.js'
+
+export function scheduleList({ path, storedSchedules, canWrite }, refresh) {
+  const remove = (one) =>
+    actionButton('Remove', one.id, () => askToUnschedule(path, one), refresh, 'danger')
+  const lines = storedSchedules.map((one) =>
+    element('li', {}, element('div', {}, head(one), payload(one)), canWrite && remove(one)),
+  )
+  return element('ul', { class: 'lines items' }, lines)
+}
+
+function head({ id, key, when: times, timeZone, nextAt, lastAt }) {
+  return element(
+    'p',
+    { class: 'who' },
+    idOrKey(id),
+    element(
+      'span',
+      {},
+      times.every
+        ? `every ${exactDuration(times.every)}`
+        : [element('span', { class: 'path' }, times), ` (${timeZone})`],
+    ),
+    key !== undefined && quiet('key ', idOrKey(key)),
+    quiet('due ', when(nextAt), lastAt !== undefined && [', last job ', when(lastAt)]),
+    isPast(nextAt, OVERDUE_MS) && badge('warn', 'overdue'),
+  )
+}

@@ -1,0 +1,46 @@
+/** Turns a queue's jobs into full records, and into short rows for tables. */
+import type { ListedItem } from '../../recipes/queue/management/item-details.js'
+import type { CompletedItem } from '../../recipes/queue/outcomes/completed-jobs.js'
+import { tryParseJson, findRoundedInteger } from '../json-values.js'
+import { CELL_LENGTH } from './error-groups.js'
+import { excerpt } from './records.js'
+import type { OutputRecord } from './records.js'
+
+export type Job = ListedItem | CompletedItem
+
+export function recordOf({
+  id,
+  key,
+  value: _value,
+  path: _path,
+  data,
+  ...details
+}: Job): OutputRecord {
+  return { id, key, ...dataFieldsOf(data), ...details }
+}
+
+export function dataFieldsOf(data: Buffer): OutputRecord {
+  const value = tryParseJson(data)
+  const isExact = value !== undefined && findRoundedInteger(String(data)) === undefined
+  return { value, base64: isExact ? undefined : data.toString('base64') }
+}
+
+export function dataCellOf(data: Buffer): string {
+  return excerpt(data.toString('utf8', 0, 4 * CELL_LENGTH), CELL_LENGTH)
+}
+
+export function rowOf(job: Job): OutputRecord {
+  const { id, key, attempts, dueAt, startedAt, failedAt, error, data, progress } = job
+  const { completedAt, result } = job.state === 'completed' ? job : {}
+  const texts = {
+    error: error && excerpt(error, CELL_LENGTH),
+    data: dataCellOf(data),
+    progress: jsonCellOf(progress),
+    result: jsonCellOf(result),
+  }
+  return { id, key, attempts, dueAt, startedAt, failedAt, completedAt, ...texts }
+}
+
+function jsonCellOf(value: unknown): string | undefined {
+  return value === undefined ? undefined : excerpt(JSON.stringify(value), CELL_LENGTH)
+}

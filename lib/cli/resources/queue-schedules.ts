@@ -1,0 +1,34 @@
+/** The actions of `vivarium queue` that list and remove a queue's stored schedules. */
+import { isOverdue } from '../../admin/queue-extras.js'
+import { storedTextOf } from '../../admin/shown-text.js'
+import { Queue } from '../../recipes/queue/queue.js'
+import { confirmDeletion } from './confirm.js'
+import { notFound } from './dispatch.js'
+import type { Resource } from './dispatch.js'
+import { dataCellOf, dataFieldsOf } from './queue-records.js'
+import { printList, quoted } from './records.js'
+
+export async function listSchedules(resource: Resource): Promise<void> {
+  const { session, path, signal, output } = resource
+  const now = session.clock.wall()
+  const all = await new Queue(session, path).schedules({ signal })
+  await printList(resource, all, ({ data, ...schedule }) => {
+    const { id, when, timeZone, nextAt, lastAt } = schedule
+    const overdue = isOverdue(now - nextAt.getTime())
+    if (output.isJson) return { ...schedule, ...dataFieldsOf(data), overdue }
+    const times = typeof when === 'string' ? when : `every ${when.every} ms`
+    return { id, when: times, timeZone, nextAt, overdue, lastAt, data: dataCellOf(data) }
+  })
+}
+
+export async function unschedule(resource: Resource, shown: string): Promise<void> {
+  const { name, session, path, signal, output } = resource
+  const queue = new Queue(session, path)
+  const id = await storedTextOf(shown, async (text) =>
+    (await queue.schedules({ signal })).some((one) => one.id === text),
+  )
+  await confirmDeletion(resource, `the schedule ${quoted(id)} of the queue ${quoted(name)}`)
+  if (!(await queue.unschedule(id, { signal })))
+    throw notFound(`the queue ${quoted(name)} has no schedule with the id ${quoted(id)}`)
+  output.result({ name, id }, () => `the schedule ${quoted(id)} is removed\n`)
+}
