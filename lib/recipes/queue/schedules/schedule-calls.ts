@@ -25,7 +25,7 @@ import {
 } from './schedule-format.js'
 import type { StoredSchedule } from './schedule-format.js'
 import type { Definition, QueueSchedule } from './schedule-options.js'
-import { fetchNow, firstTime } from './schedule-times.js'
+import { fetchSharedNow, firstTime } from './schedule-times.js'
 
 /** A worker's multi has the data twice, and must fit into one request of any kind of session. */
 const DATA_BYTES_MAX = 256 * 1024
@@ -68,7 +68,7 @@ export async function storeSchedule(
       ? old.nextAt
       : firstTime(
           definition,
-          Math.max(await abortable(fetchNow(session, queue), signal), lastAt ?? 0),
+          Math.max(await abortable(fetchSharedNow(session, queue), signal), lastAt ?? 0),
         )
     const revision = session.uniqueId().join('-')
     const schedule = { definition, data, isTemporary, revision, nextAt, lastAt }

@@ -8,11 +8,13 @@ import { codeOf } from '../../../core/base/kind.js'
 import { Random } from '../../../core/base/random.js'
 import { SlotHeap } from '../../../core/base/slot-heap.js'
 import type { Slotted } from '../../../core/base/slot-heap.js'
+import { joinPath } from '../../../core/protocol/path.js'
 import { withoutContext } from '../../../app/api/caller-context.js'
 import { INTERRUPTED } from '../../../app/api/ignored-errors.js'
 import { errorName } from '../../../app/api/log.js'
 import { warnOnce } from '../../../app/api/warning.js'
 import { Users, perPath } from '../../common/per-path.js'
+import { fetchStat } from '../../common/reads.js'
 import { DueTimer } from '../index/due-timer.js'
 import { watchFolders } from '../index/folder-watcher.js'
 import type { FolderWatcher } from '../index/folder-watcher.js'
@@ -78,6 +80,7 @@ class ScheduleRunner {
   }
 
   #watch(): void {
+    const { session, queue } = this.#index
     const onEnd = (error: unknown): void => {
       this.#watcher?.stop()
       this.#watcher = undefined
@@ -87,7 +90,7 @@ class ScheduleRunner {
       this.#setAlarm()
     }
     try {
-      this.#watcher = watchFolders(this.#index.session, this.#index.queue, {
+      this.#watcher = watchFolders(session, queue, {
         folders: [TIMERS],
         onItem: () => undefined,
         onName: (_, name, isThere) => this.#onName(name, isThere),
@@ -95,6 +98,8 @@ class ScheduleRunner {
         onUpdate: () => this.#setAlarm(),
         onEnd,
       })
+      // A replica's watcher takes a folder that it may not read for an empty one.
+      if (session.hasWholeTree) fetchStat(session, joinPath(queue, TIMERS)).catch(onEnd)
     } catch (error) {
       onEnd(error)
     }

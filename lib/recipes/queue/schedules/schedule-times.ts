@@ -3,6 +3,7 @@ import { joinPath } from '../../../core/protocol/path.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { fetchLeaderTime } from '../../common/leader-time.js'
 import { withParent } from '../../common/parents.js'
+import { perPath } from '../../common/per-path.js'
 import { Cron } from '../../jobs/cron.js'
 import { LATE_MS_MAX } from '../../jobs/schedule.js'
 import { SCHEDULES } from './schedule-format.js'
@@ -10,16 +11,28 @@ import type { StoredSchedule } from './schedule-format.js'
 import type { Definition } from './schedule-options.js'
 
 /** Reads the leader's clock, which costs a write. */
-export async function fetchNow(session: Coordinator, queue: string): Promise<number> {
+export function fetchNow(session: Coordinator, queue: string): Promise<number> {
   const folder = joinPath(queue, SCHEDULES)
   // No id is encoded as this name.
   const read = (): Promise<number> =>
     fetchLeaderTime(session, `${folder}/%now`, { ephemeral: true })
-  for (;;) {
-    const now = await withParent(session, folder, read)
-    // A client that has lost the response gets an empty stat.
-    if (now > 0) return Math.floor(now)
+  return withParent(session, folder, read)
+}
+
+class ClockReading {
+  readonly now: Promise<number>
+
+  constructor(now: Promise<number>) {
+    this.now = now
   }
+}
+
+/** Joins the reading in flight. That follows all requests of the session which are answered. */
+export function fetchSharedNow(session: Coordinator, queue: string): Promise<number> {
+  return perPath(session, ClockReading).ensure(
+    queue,
+    (forget) => new ClockReading(fetchNow(session, queue).finally(forget)),
+  ).now
 }
 
 /** @throws TypeError (`BAD_ARGUMENTS`) if there is no time after `from`. */

@@ -1,5 +1,6 @@
 /** The properties of all recipes by name. */
 import { queueProperty } from '../queue-model/property.js'
+import { queueSchedulesProperty } from '../queue-model/schedule-property.js'
 import { storeModelProperty } from '../store-model/property.js'
 import { ANSWER_PROPERTIES } from './answers.js'
 import type { Property } from './frame.js'
@@ -25,6 +26,7 @@ export const PROPERTIES: readonly Property[] = [
   nextSession,
   queueProperty,
   queueIdsProperty,
+  queueSchedulesProperty,
   rateLimiterProperty,
   scheduleProperty,
   shardsProperty,

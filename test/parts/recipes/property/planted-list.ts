@@ -3,6 +3,7 @@ import { DATA_PLANTED } from './planted-data.js'
 import { MESSAGES_PLANTED } from './planted-messages.js'
 import { OUTCOMES_PLANTED } from './planted-outcomes.js'
 import { QUEUE_PLANTED } from './planted-queue.js'
+import { QUEUE_SCHEDULES_PLANTED } from './planted-queue-schedules.js'
 import { STORE_PLANTED } from './planted-store.js'
 
 export interface PlantedBug {
@@ -227,5 +228,6 @@ export const PLANTED: readonly PlantedBug[] = [
   ...MESSAGES_PLANTED,
   ...QUEUE_PLANTED,
   ...OUTCOMES_PLANTED,
+  ...QUEUE_SCHEDULES_PLANTED,
   ...STORE_PLANTED,
 ]

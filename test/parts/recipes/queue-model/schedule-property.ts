@@ -1,0 +1,161 @@
+/**
+ * The property `queue-schedules`. Every session is a worker, and changes schedules that all share.
+ * The clocks differ, and jump so that times are missed. The txns must fit schedule-model.ts.
+ *
+ * A test cannot read the txns of Apache ZooKeeper. There it checks the results of calls, and that
+ * the schedule `steady`, whose value keeps changing, has exactly one job for each time.
+ */
+import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import { op } from '../../../../lib/index.js'
+import { childrenOf } from '../../../../lib/recipes/common/reads.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import { insideOf } from '../../../../lib/testing/ensemble.js'
+import type { Property, Subject, Trial, User } from '../property/frame.js'
+import { stepClock } from '../support.js'
+import { cronOf } from './schedule-model.js'
+import { ScheduleReplay } from './schedule-replay.js'
+
+const QUEUE = '/scheduled/jobs'
+const STEADY = { every: 1000 }
+const TIMES = [STEADY, { every: 1300 }, cronOf(1), cronOf(2)]
+const SKEW_MS = 3000
+
+export const queueSchedulesProperty: Property<Coordinator> = {
+  name: 'queue-schedules',
+  clients: true,
+  start: (trial) => new SchedulesSubject(trial),
+}
+
+class SchedulesSubject implements Subject<Coordinator> {
+  readonly #trial: Trial
+  readonly #replay = new ScheduleReplay()
+  readonly counts = this.#replay.counts
+  /** The paths of the jobs that have run, by id. */
+  readonly #ran = new Map<string, string>()
+  #users = 0
+
+  constructor(trial: Trial) {
+    this.#trial = trial
+    if (trial.ensemble === undefined) return
+    const { machines, listener } = insideOf(trial.ensemble).world
+    for (const machine of machines)
+      machine.wallOffset = 1_700_000_000_000 + trial.dice.integer(SKEW_MS)
+    const applied = listener.applied.bind(listener)
+    let lastZxid = 0
+    listener.applied = (process, after, entry) => {
+      applied(process, after, entry)
+      if (entry.zxid <= lastZxid) return
+      lastZxid = entry.zxid
+      const violation = this.#replay.read(entry.txn)
+      if (violation !== undefined) trial.fail(violation)
+      const jumpMs = trial.dice.chance(0.002) ? trial.dice.pick([4000, 70_000, 170_000]) : 0
+      for (const machine of machines) machine.wallOffset += jumpMs
+    }
+  }
+
+  async use(user: User<Coordinator>): Promise<void> {
+    const { session, dice } = user
+    if (user.isClient) stepClock(session, dice.pick([-3_600_000, 0, 3_600_000]))
+    if (this.#trial.seed % 2 === 0) compareOnlyVersions(session)
+    const queue = new Queue(session, QUEUE, { temporary: dice.chance(0.5) })
+    const own = `own ${(this.#users += 1)}`
+    await this.#workDuring(queue, async () => {
+      while (user.goesOn()) {
+        const before = this.#ran.size
+        await user.unlessExpired(this.#changeShared(user, queue))
+        if (dice.chance(0.2)) await user.unlessExpired(this.#callInOrder(user, queue, own))
+        await user.sleep(dice.integer(1500))
+        if (this.#ran.size > before) user.achieved += 1
+      }
+    })
+  }
+
+  async #changeShared({ dice }: User<Coordinator>, queue: Queue<Coordinator>): Promise<void> {
+    const [id, value] = [dice.pick(['steady', 'rare', 'a', 'b', 'c']), dice.pick(['x', 'y'])]
+    const options = {
+      missed: dice.pick(['once', 'skip'] as const),
+      key: id === 'rare' ? undefined : 'k',
+    }
+    if (id.length === 1 && dice.chance(0.5)) await queue.unschedule(id)
+    const when = { steady: STEADY, rare: { every: 100_000 } }[id] ?? dice.pick(TIMES)
+    await queue.schedule(id, when, value, options)
+  }
+
+  /** Makes calls for an id that no other session uses, without waiting in between. */
+  async #callInOrder(
+    { dice }: User<Coordinator>,
+    queue: Queue<Coordinator>,
+    id: string,
+  ): Promise<void> {
+    const values = [undefined, 'x', dice.pick(['x', 'y', undefined]), undefined]
+    const calls = values.map((value) =>
+      value ? queue.schedule(id, STEADY, value) : queue.unschedule(id),
+    )
+    await Promise.allSettled(calls)
+    const results = await Promise.all(calls)
+    if (results.some((result, at) => at > 0 && result !== (values[at] !== values[at - 1])))
+      this.#trial.fail(`calls with the values [${values.join()}] gave [${results.join()}]`)
+  }
+
+  async #workDuring(queue: Queue<Coordinator>, during: () => Promise<void>): Promise<void> {
+    const ending = new AbortController()
+    const working = queue.consume(
+      (_, { id = '', path }) => {
+        if (id.startsWith('steady') && (this.#ran.get(id) ?? path) !== path)
+          this.#trial.fail(`${id} was put twice`)
+        this.#ran.set(id, path)
+      },
+      { concurrency: 4, signal: ending.signal },
+    )
+    working.catch(() => undefined)
+    try {
+      await during()
+    } finally {
+      ending.abort('enough')
+      queue.close()
+      await working.catch((reason: unknown) => {
+        if (reason !== 'enough') throw reason
+      })
+    }
+  }
+
+  violation(): undefined {}
+
+  async finish(sessions: readonly Coordinator[], advance: (ms: number) => Promise<void>) {
+    const queue = new Queue(sessions.at(-1)!, QUEUE)
+    for (const { id } of await queue.schedules()) await queue.unschedule(id)
+    await this.#workDuring(queue, async () => {
+      for (
+        let round = 0;
+        round < 200 && Object.values(await queue.counts()).some(Boolean);
+        round += 1
+      )
+        await advance(500)
+    })
+    await Promise.all(sessions.map((session) => session.sync()))
+  }
+
+  leftover(session: Coordinator): string | undefined {
+    const [left] = ['schedules', 'timers', 'items', 'temporary'].flatMap((folder) =>
+      childrenOf(session, `${QUEUE}/${folder}`),
+    )
+    if (left !== undefined) return `${left} is left`
+    const lost = [...this.#replay.jobs].find((id) => !this.#ran.has(id))
+    if (this.#trial.ensemble !== undefined) return lost && `${lost} has not run`
+    const ids = [...this.#ran.keys()].filter((id) => id.startsWith('steady')).sort()
+    const times = ids.map((id) => Date.parse(id.slice('steady@'.length)))
+    const isSteady =
+      times.length > 0 && times.every((time, at) => time === times[0]! + at * STEADY.every)
+    return isSteady ? undefined : `the jobs have a gap: ${ids.join(' ')}`
+  }
+}
+
+/** Makes the session's multis behave as at Apache ZooKeeper. */
+function compareOnlyVersions({ access }: Coordinator): void {
+  const rewrite = access.rewrite.bind(access)
+  access.rewrite = (ops, signal) =>
+    rewrite(
+      ops.map((one) => (one.kind === 'check' ? op.check(one.path, one.version) : one)),
+      signal,
+    )
+}

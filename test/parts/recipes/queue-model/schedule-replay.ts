@@ -1,0 +1,58 @@
+/** Checks each committed txn of a queue's schedules against schedule-model.ts. */
+import { isDeepStrictEqual } from 'node:util'
+import { nameOf } from '../../../../lib/core/protocol/path.js'
+import type { Txn } from '../../../../lib/core/tree/txn.js'
+import { parseSchedule } from '../../../../lib/recipes/queue/schedules/schedule-format.js'
+import { idAndKeyOf, parseItemName } from '../../../../lib/recipes/queue/znodes/queue-format.js'
+import { advance, define } from './schedule-model.js'
+import type { Schedule } from './schedule-model.js'
+
+export class ScheduleReplay {
+  /** The ids of all jobs that were put. */
+  readonly jobs: Set<string> = new Set()
+  readonly counts = { 'scheduled jobs': 0, 'missed times': 0, 'skipped times': 0 }
+  readonly #schedules = new Map<string, Schedule>()
+  readonly #revisions = new Set<string>()
+  /** The readings of the leader's clock. No other time may decide anything. */
+  readonly #readings: { readonly session: unknown; readonly now: number }[] = []
+
+  /** Returns a violation in words. */
+  read({ body, time, origin }: Txn): string | undefined {
+    const jobs: { id: string | undefined; value: string }[] = []
+    let record: Buffer | undefined
+    for (const write of body.kind === 'multi' ? body.operations : []) {
+      if (write.kind !== 'create' && write.kind !== 'setData' && write.kind !== 'delete') continue
+      const [name, isRecord] = [nameOf(write.path), write.path.includes('/schedules/')]
+      const item = /\/(items|temporary)\//.test(write.path) ? parseItemName(name) : undefined
+      if (write.kind === 'delete') this.#schedules.delete(name)
+      else if (name === '%now') this.#readings.push({ session: origin?.session, now: time })
+      else if (isRecord) record = Buffer.from(write.data!)
+      else if (item) jobs.push({ id: idAndKeyOf(item).id, value: String(Buffer.from(write.data!)) })
+    }
+    if (record === undefined) return jobs[0] && `${jobs[0].id} was put in a txn of its own`
+    const { definition, data, nextAt, lastAt, revision } = parseSchedule(record)!
+    const { id, when, missed } = definition
+    const wanted = { when, missed, value: String(data) }
+    const [old, next] = [this.#schedules.get(id), { ...wanted, nextAt, lastAt }]
+    const isCall = !this.#revisions.has(revision)
+    this.#revisions.add(revision)
+    this.#schedules.set(id, next)
+    const fits = this.#readings.some(({ session, now }) =>
+      isCall
+        ? isDeepStrictEqual(next, define(old, wanted, now))
+        : old && session === origin?.session && isDeepStrictEqual(next, advance(old, now)),
+    )
+    const change = `${id} from ${JSON.stringify(old)} to ${JSON.stringify(next)} at ${time}`
+    if (!fits || isDeepStrictEqual(old, next))
+      return `a ${isCall ? 'call' : 'worker'} has changed ${change}`
+    const expected =
+      lastAt === old?.lastAt
+        ? []
+        : [{ id: `${id}@${new Date(lastAt!).toISOString()}`, value: next.value }]
+    if (!isDeepStrictEqual(jobs, expected)) return `${JSON.stringify(jobs)} came with ${change}`
+    for (const job of expected) this.jobs.add(job.id)
+    if (!isCall && lastAt === old?.nextAt) this.counts['scheduled jobs'] += 1
+    else if (!isCall) this.counts[jobs.length > 0 ? 'missed times' : 'skipped times'] += 1
+    return undefined
+  }
+}
