@@ -73,6 +73,18 @@ export const OUTCOMES_PLANTED: readonly PlantedBug[] = [
     ],
   },
   {
+    name: 'result-changes-job',
+    recipe: 'queue',
+    bug: 'after its wait, `result` reads the newest kept job with that id',
+    file: 'queue/outcomes/results.js',
+    edits: [
+      [
+        'completedPath(queue, idMarker, job)',
+        "(await findEnded(session, queue, idMarker).then((one) => one?.state === 'completed' && one.path)) || '/none'",
+      ],
+    ],
+  },
+  {
     name: 'result-misses-end',
     recipe: 'queue',
     bug: '`result` waits for a job that is gone',
