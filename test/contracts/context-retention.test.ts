@@ -20,6 +20,8 @@ class Request {
   }
 }
 
+const outsideRequests = AsyncLocalStorage.snapshot()
+
 /** Resolves with the object and the results of its calls. */
 async function used<T>(object: T, ...calls: ((object: T) => unknown)[]): Promise<unknown[]> {
   const results: unknown[] = []
@@ -89,6 +91,30 @@ const ROWS: Record<string, (scene: VirtualScene, path: string) => Promise<unknow
       shared.queue(name),
       (one) => one.put(1),
       (one) => one.counts(),
+    ),
+  result: async ({ shared, pass }, name) => {
+    const queue = shared.queue(name)
+    await queue.put(1, { id: 'i' })
+    await queue.put(1, { id: 'later' })
+    const first = queue.result('i').catch(() => undefined)
+    await pass(100)
+    // A call of another request still waits, and shares what the first call has set up.
+    outsideRequests(() => void queue.result('later').catch(() => undefined))
+    await pass(100)
+    await queue.cancel('i', { running: true })
+    return [queue, await first]
+  },
+  progress: async ({ zk }, path) => {
+    const queue = new recipes.Queue(zk, path)
+    await queue.put('x')
+    return used(await outsideRequests(() => queue.takeLocked()), (item) => item.progress(1))
+  },
+  schedule: ({ shared }, name) =>
+    used(
+      shared.queue(name),
+      (one) => one.schedule('i', '0 3 * * *', 1),
+      (one) => one.schedules(),
+      (one) => one.unschedule('i'),
     ),
   limit: ({ shared }, name) =>
     used(shared.limit(name, { limit: 5, interval: 600_000 }), (one) => one.consume('k')),

@@ -123,6 +123,21 @@ const bulk = (method: 'clear' | 'retryAll'): Row<VirtualScene> => ({
   },
 })
 
+/** The callback is a listener of a running job's signal. */
+const aborted = (cause: string, abort: (scene: VirtualScene) => unknown): Row<VirtualScene> => ({
+  of: `SharedQueue.work:${cause}`,
+  give: ({ shared }, name, listener) =>
+    shared.queue(name).work((_, { signal }) => {
+      signal.addEventListener('abort', listener)
+      return once(signal, 'abort')
+    }),
+  async provoke(scene) {
+    await each((name) => scene.shared.queue(name).put(1, { id: 'i' }))
+    await scene.pass(500)
+    await abort(scene)
+  },
+})
+
 const locks = {
   Lock: (zk: Foreign) => new recipes.Lock(zk, '/lock'),
   SimpleLock: (zk: Foreign) => new recipes.SimpleLock(zk, '/lock'),
@@ -176,6 +191,45 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
     },
     provoke: ({ shared }) => each((name) => shared.queue(name).put(1)),
   },
+  {
+    of: 'Queue.consume:retryDelay SharedQueue.work:retryDelay',
+    give({ zk, shared }, _, plain, named) {
+      const rulesOf = (see: See) => ({ attempts: 3, retryDelay: () => see() ?? 10, timeout: 100 })
+      // The second attempt fails in a timer.
+      const job = (_value: unknown, { attempt, signal }: Foreign): Foreign =>
+        attempt === 1 ? fail() : once(signal, 'abort')
+      endless(new Queue(zk, '/one').consume(job, { ...rulesOf(plain), onError: asIs }))
+      shared.queue('one').work(job, rulesOf(named))
+    },
+    provoke: ({ zk, shared }) =>
+      times(8, () => Promise.all([new Queue(zk, '/one').put('x'), shared.queue('one').put(1)])),
+    calls: 4,
+  },
+  {
+    of: 'SharedQueue.work:toJSON OpenOptions.onError:result BulkOptions.filter:completed',
+    async give({ zk }, name, toJSON, onError, filter) {
+      const queue = (await vivarium.open({ session: zk, onError })).queue(name)
+      queue.work(() => ({ toJSON: () => toJSON() ?? fail() }), { keepCompleted: { count: 1 } })
+      await tenant.run('stranger', () => queue.put(1, { id: 'i' }))
+      await queue.result('i').catch(asIs)
+      await queue.clear('completed', { filter: () => filter() ?? true })
+    },
+  },
+  {
+    of: 'SharedQueue.work:scheduled ValidateOptions.validate:schedule',
+    async give({ shared }, name, job, validate) {
+      shared.queue(name).work(job)
+      await tenant.run('stranger', () => shared.queue(name).schedule('i', { every: 1000 }, 1))
+      const checked = tenant.run('maker', () => shared.queue(`checked-${name}`, { validate }))
+      await checked.schedule('i', '0 3 * * *', 1)
+      await checked.schedules()
+    },
+    calls: 2,
+  },
+  aborted('cancelled', ({ shared }) =>
+    each((name) => shared.queue(name).cancel('i', { running: true })),
+  ),
+  aborted('lost', ({ expire }) => expire()),
   bulk('clear'),
   bulk('retryAll'),
 

@@ -6,8 +6,10 @@
 import test from 'ava'
 import { gapsIn } from './calls.js'
 import * as keys from './cost/keys.js'
+import * as outcomes from './cost/outcomes.js'
 import * as queues from './cost/queues.js'
 import { compare } from './cost/scenario.js'
+import * as schedules from './cost/schedules.js'
 import * as znodes from './cost/znodes.js'
 import { KINDS } from './stage.js'
 
@@ -45,7 +47,13 @@ test('each call costs as much as its subject, however many others exist', async 
   t.timeout(900_000)
   const titles: string[] = []
   const found = new Map<string, string>()
-  for (const scenario of Object.values({ ...queues, ...keys, ...znodes })) {
+  for (const scenario of Object.values({
+    ...queues,
+    ...outcomes,
+    ...schedules,
+    ...keys,
+    ...znodes,
+  })) {
     for (const kind of KINDS) {
       const result = await compare(scenario, kind)
       titles.push(...result.titles)

@@ -38,7 +38,7 @@ const EXEMPT = {
     Cache.{constructor,ready,size,get,has,keys,values,entries,forEach,[Symbol.iterator]}
     Config.{ready,value,version,fault,[Symbol.asyncIterator]} ConfigSet.{ready,values,[Symbol.asyncIterator]} Counter.{ready,value}
     GroupMembership.{ready,members,live,on,off} Membership.{session,token,held,lost} PersistentEphemeral.{ready,session,token,on,off}
-    Queue.{counts,get,list,isPaused,deadLetters} SharedQueue.{counts,get,list,isPaused,deadLetters}
+    Queue.{counts,get,result,list,isPaused,deadLetters,schedules} SharedQueue.{counts,get,result,list,isPaused,deadLetters,schedules}
     QueueItem.{path,id,key,session,token,attempt,held,lost,signal}
     Store.{ready,size,get,has,entry,keys,values,entries,on,off,[Symbol.iterator]} SharedStore.{get,has,entry,keys,entries,onChange}
     RateLimiter.{ready,peek} SharedLimit.peek SharedSettings.{value,onChange} Shared.scheduleState fetchScheduleState
@@ -47,8 +47,8 @@ const EXEMPT = {
   'It changes or removes what another call has accepted, and brings no text of its own.': `
     Coordinator.{delete,deleteRecursive,removeQuota} Transaction.delete Barrier.{open,close} DoubleBarrier.{enter,leave}
     Counter.{add,set} LockBase.{acquire,tryAcquire,with} Lockable.{acquire,tryAcquire,with} WriteHandle.downgrade
-    Queue.{cancel,runNow,pause,resume,retryAll,clear,take,takeLocked,consume,items,[Symbol.asyncIterator]}
-    SharedQueue.{cancel,runNow,pause,resume,retryAll,clear,work} QueueItem.{done,requeue}
+    Queue.{cancel,runNow,unschedule,pause,resume,retryAll,clear,take,takeLocked,items,[Symbol.asyncIterator]}
+    SharedQueue.{cancel,runNow,unschedule,pause,resume,retryAll,clear} QueueItem.{done,requeue}
     DeadLetter.{retry,delete} SharedDeadLetter.{retry,delete} Store.{touch,delete,clear} SharedStore.{touch,delete,clear}
     RateLimiter.{acquire,tryAcquire,refund,reset} SharedLimit.{refund,reset} Shared.requestRun requestRun
     KeyvStore.{delete,clear} SessionStore.{touch,destroy,clear} RateLimitStore.{decrement,resetKey,resetAll} FastifyStore.decr`,

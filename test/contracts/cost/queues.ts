@@ -95,6 +95,12 @@ export async function queue(bench: Bench): Promise<void> {
         await row('cancel', `${state} id`, () => calls.cancel(idIn(state)))
         await row('runNow', `${state} id`, () => calls.runNow(idIn(state)))
       }
+      await row('cancel', 'even if running', async () => {
+        assert(await calls.cancel(idIn('running'), { running: true }))
+      })
+      await row('result', 'dead id', () =>
+        assert.rejects(calls.result(idIn('dead')), { code: 'JOB_FAILED' }),
+      )
       await row('pause', 'a full queue', () => calls.pause())
       await row('pause', 'for a duration', () => calls.pause({ duration: HOUR_MS }))
       await row('isPaused', 'a full queue', () => calls.isPaused())
@@ -117,6 +123,7 @@ export async function queue(bench: Bench): Promise<void> {
   await world.advance(2 * TICK_MS)
   await all('Queue.get: the first dead id of a consumer', () => jobs.get(idIn('dead')))
   await aboutOne('in a consumer')
+  await one('QueueItem.progress', () => held.progress(1))
   await one('QueueItem.done', () => held.done())
   await one('Queue.take', () => jobs.take())
   await one('Queue.items', () => jobs.items().next())

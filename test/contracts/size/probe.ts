@@ -16,7 +16,7 @@ const LENGTH_MAX = 1_200_000
 /** Most limits of names are below this, and a short text is much quicker to try. */
 const LENGTH_SHORT = 4200
 const OVERSHOOT = 20
-const REFUSALS: readonly unknown[] = ['BAD_ARGUMENTS', 'DATA_TOO_LARGE']
+const REFUSALS: readonly unknown[] = ['BAD_ARGUMENTS', 'DATA_TOO_LARGE', 'NO_RESULT']
 
 /**
  * The lengths on both sides of the limits that were found so far. Many rows share a limit, so these

@@ -121,6 +121,109 @@ function queueRow(api: 'Queue' | 'SharedQueue', part: Part): SizeRow {
   }
 }
 
+/** A job is cancelled while it runs. Another one reports progress, is retried, and is kept. */
+function outcomeRow(part: Part | 'result' | 'progress'): SizeRow {
+  const queueOf = ({ shared, name }: Place, text: string) =>
+    shared.queue<string, string>(part === 'name' ? name + text : name)
+  const jobOf = (text: string) => ({
+    value: 'v',
+    id: 'i',
+    key: 'k',
+    result: 'r',
+    progress: 'p',
+    [part]: text,
+  })
+  const put: Step = (place, text) => {
+    const { value, id, key } = jobOf(text)
+    return queueOf(place, text).put(value, { id, key })
+  }
+  const take = (place: Place, text: string) =>
+    new recipes.Queue<Coordinator>(place.zk, queueOf(place, text).path).takeLocked()
+  const complete: Step = async (place, text) => {
+    const [queue, { id, result, progress }] = [queueOf(place, text), jobOf(text)]
+    await using _ = queue.work(
+      (_value, item) => {
+        item.progress(progress)
+        assert.equal(item.attempt, 2)
+        return result
+      },
+      { keepCompleted: { count: 10 }, retryDelay: () => 1 },
+    )
+    same(await queue.result(id), result)
+  }
+  return {
+    accept: async (place, text) => {
+      await put(place, text)
+      if (part === 'progress') {
+        const item = await take(place, text)
+        item.progress(text)
+        await item.done()
+      }
+      // A result is refused only after its job has ended.
+      if (part === 'result') await complete(place, text)
+    },
+    later: async (place, text) => {
+      const [queue, { id, progress }] = [queueOf(place, text), jobOf(text)]
+      await put(place, text)
+      const item = await take(place, text)
+      item.progress(progress)
+      // In this process, `get` would also show progress that is not stored.
+      await until(
+        place,
+        async () => !!(await place.zk.exists(`${queue.path}/progress`))?.numChildren,
+      )
+      assert(await queue.cancel(id, { running: true }))
+      await until(place, async () => item.signal.aborted)
+      await item[Symbol.asyncDispose]()
+      await queue.clear('completed')
+      await put(place, text)
+      await complete(place, text)
+    },
+    verify: async (place, text) => {
+      const [queue, { id, key, result, progress }] = [queueOf(place, text), jobOf(text)]
+      same(await queue.result(id), result)
+      // The value is left out if it does not fit beside the result.
+      for (const job of [await queue.get(id), (await collect(queue.list('completed')))[0]]) {
+        assert(job?.state === 'completed')
+        same([job.id, job.key, job.result, job.progress], String([id, key, result, progress]))
+      }
+    },
+  }
+}
+
+/** A schedule puts a job, which is kept. Then it is removed, stored again, and changed. */
+function scheduleRow(part: Part): SizeRow {
+  const queueOf = ({ shared, name }: Place, text: string) =>
+    shared.queue<string>(part === 'name' ? name + text : name)
+  const partsOf = (text: string) => ({ value: 'v', id: 'i', key: 'k', [part]: text })
+  const store = (place: Place, text: string, every = 1000): Promise<boolean> => {
+    const { value, id, key } = partsOf(text)
+    return queueOf(place, text).schedule(id, { every }, value, { key })
+  }
+  return {
+    accept: store,
+    later: async (place, text) => {
+      const [queue, { value, id }] = [queueOf(place, text), partsOf(text)]
+      const started = new Deferred<string>()
+      await using _ = queue.work(
+        (given, item) => {
+          started.resolve(item.id!)
+          return given
+        },
+        { keepCompleted: { count: 10 } },
+      )
+      same(await queue.result(await started.promise), value)
+      assert(await queue.unschedule(id))
+      for (const every of [HOUR_MS, 2 * HOUR_MS]) assert(await store(place, text, every))
+    },
+    verify: async (place, text) => {
+      const [[found], { value, id, key }] = [await queueOf(place, text).schedules(), partsOf(text)]
+      same([found?.value, found?.id, found?.key], String([value, id, key]))
+      assert.equal(await store(place, text, 2 * HOUR_MS), false)
+    },
+  }
+}
+
 function storeRow(
   api: 'Store' | 'SharedStore',
   part: Exclude<Part, 'id'>,
@@ -330,6 +433,16 @@ export const ROWS: Readonly<Record<string, SizeRow>> = {
   'SharedQueue.put: id': queueRow('SharedQueue', 'id'),
   'SharedQueue.put: key': queueRow('SharedQueue', 'key'),
   'Shared.queue: name': queueRow('SharedQueue', 'name'),
+  'Queue.consume SharedQueue.work: result': outcomeRow('result'),
+  'QueueItem.progress: value': outcomeRow('progress'),
+  'SharedQueue.put: value of a kept job': outcomeRow('value'),
+  'SharedQueue.put: id of a kept job': outcomeRow('id'),
+  'SharedQueue.put: key of a kept job': outcomeRow('key'),
+  'Shared.queue: name, with a kept job': outcomeRow('name'),
+  'Queue.schedule SharedQueue.schedule: value': scheduleRow('value'),
+  'SharedQueue.schedule: id': scheduleRow('id'),
+  'SharedQueue.schedule: key': scheduleRow('key'),
+  'Shared.queue: name, with a schedule': scheduleRow('name'),
   'QueueItem.bury: error': {
     accept: async ({ zk, path }, text) => {
       const queue = new recipes.Queue<Coordinator>(zk, path)

@@ -1,0 +1,78 @@
+/** The rows of the cost table for a queue whose others are awaited, and then completed and kept. */
+import { strict as assert } from 'node:assert'
+import type { Coordinator } from '../../../lib/index.js'
+import { Queue } from '../../../lib/recipes/index.js'
+import { collect } from '../stage.js'
+import type { Bench } from './scenario.js'
+
+/** The next heartbeat reports the changed watches, which would count against the call after. */
+const HEARTBEAT_MS = 20_000
+
+export async function results({
+  world,
+  zk,
+  shared,
+  other,
+  names,
+  fill,
+  one,
+  all,
+}: Bench): Promise<void> {
+  const queue = shared.queue<number, number>('jobs')
+  const remote = new Queue<Coordinator, number>(other, queue.path)
+  const keptCount = (): number => other.existsSync(`${queue.path}/completed`)?.numChildren ?? 0
+  const work = (count: number) =>
+    queue.work(() => 1, { concurrency: 100, keepCompleted: { count } })
+  const rejects = (id: string) => assert.rejects(queue.result(id), { code: 'NO_RESULT' })
+  const middle = names[names.length / 2]!
+  await fill((id) => remote.put('0', { id }))
+
+  let waiting: Promise<number>[] = []
+  await all('SharedQueue.result: a call for every fifth job', () => {
+    waiting = names.filter((_, at) => at % 5 === 0).map((id) => queue.result(id))
+    return rejects('absent')
+  })
+  await world.advance(HEARTBEAT_MS)
+  await remote.put('0', { id: 'cancelled' })
+  await remote.get('cancelled')
+  await one('SharedQueue.result: beside waiting calls', () =>
+    Promise.all([rejects('cancelled'), world.advance(100).then(() => remote.cancel('cancelled'))]),
+  )
+  await one('SharedQueue.result: times out beside waiting calls', () =>
+    assert.rejects(queue.result(middle, { timeout: 100 })),
+  )
+  const worker = await all('SharedQueue.work: keeps each result', async () => {
+    const keeping = work(2 * names.length)
+    await Promise.all(waiting)
+    await world.until(() => keptCount() === names.length)
+    return keeping
+  })
+  await world.advance(HEARTBEAT_MS)
+
+  await all('SharedQueue.get: the first completed id', () => queue.get(middle))
+  await one('SharedQueue.get: completed id', () => queue.get(middle))
+  await one('SharedQueue.result: completed id', () => queue.result(middle))
+  await one('Queue.result: completed id', () => new Queue(zk, queue.path).result(middle))
+  await one('SharedQueue.result: absent id', () => rejects('absent'))
+  await one('SharedQueue.counts: beside completed jobs', () => queue.counts())
+  const runJob = async (id: string): Promise<void> => {
+    await Promise.all([queue.put(0, { id }), queue.result(id)])
+    // The worker checks the retention once a second.
+    await world.advance(2000)
+  }
+  await one('SharedQueue.work: a job within the retention', () => runJob('within'))
+  await worker.stop()
+  await all('SharedQueue.list: completed', () => collect(queue.list('completed')))
+
+  const half = names.length / 2
+  await using _ = await all('SharedQueue.work: deletes half of the completed jobs', async () => {
+    const trimming = work(half)
+    await world.until(() => keptCount() === half)
+    return trimming
+  })
+  await all('SharedQueue.work: a job beyond the retention', async () => {
+    await runJob('beyond')
+    await world.until(() => keptCount() === half)
+  })
+  await all('SharedQueue.clear: completed', () => queue.clear('completed'))
+}
