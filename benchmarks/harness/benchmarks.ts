@@ -9,7 +9,7 @@ import type { LocalRead, Rates } from './report.js'
 
 /** The benchmarks of each folder. README.md says what they show. */
 const FOLDERS = {
-  open: ['calls', 'queue', 'web-requests', 'names'],
+  open: ['calls', 'queue', 'job-results', 'web-requests', 'names'],
   recipes: ['redis', 'recipes-beside-redis', 'large-store', 'recipes'],
   znodes: ['read-path', 'write-path', 'read-write-mix', 'many-processes', 'links', 'client'],
   process: ['host-cost', 'memory', 'full-state', 'restart', 'handover'],

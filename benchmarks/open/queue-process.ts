@@ -6,17 +6,29 @@ import type { Session } from 'vivarium'
 import { joinOptions, library, redisSocket, takeOrders } from '../rivals/beside-redis-process.js'
 import type { Count, Order } from '../rivals/beside-redis-process.js'
 
-export type Work = 'put' | 'putWithKeys' | 'work' | 'look' | 'stop'
+export type Work =
+  | 'put'
+  | 'putWithKeys'
+  | 'putToKeep'
+  | 'work'
+  | 'workAndKeep'
+  | 'look'
+  | 'countKept'
+  | 'stop'
 
 interface Calls {
   put(): Promise<unknown>
   putWithKeys(): Promise<unknown>
+  putToKeep(): Promise<unknown>
+  countKept(): Promise<number>
   /** Returns the function that stops the worker. */
-  work(concurrency: number, job: () => Promise<void>): () => Promise<void>
+  work(concurrency: number, job: () => Promise<unknown>, keeps: boolean): () => Promise<void>
 }
 
 /** 100 B as JSON. */
 const VALUE = 'x'.repeat(98)
+/** As `KEPT` in queue.ts. */
+const RETENTION = { count: 1000 }
 
 const shared = await library.open(joinOptions)
 const queue = shared.queue('jobs')
@@ -24,8 +36,10 @@ const queue = shared.queue('jobs')
 const ours: Calls = {
   put: () => queue.put(VALUE),
   putWithKeys: () => queue.put(VALUE, { id: randomUUID(), key: randomUUID() }),
-  work: (concurrency, job) => {
-    const running = queue.work(job, { concurrency })
+  putToKeep: () => queue.put(VALUE, { id: randomUUID() }),
+  countKept: async () => (await shared.zk.exists(`${queue.path}/completed`))?.numChildren ?? 0,
+  work: (concurrency, job, keeps) => {
+    const running = queue.work(job, { concurrency, ...(keeps && { keepCompleted: RETENTION }) })
     return () => running.stop()
   },
 }
@@ -37,6 +51,8 @@ function connectToBullMq(): Calls {
     put: () => bull.add('job', VALUE),
     // The free BullMQ has no keys.
     putWithKeys: () => bull.add('job', VALUE, { jobId: randomUUID() }),
+    putToKeep: () => bull.add('job', VALUE, { jobId: randomUUID(), removeOnComplete: RETENTION }),
+    countKept: () => bull.getCompletedCount(),
     work: (concurrency, job) => {
       const worker = new Worker('jobs', job, { connection, concurrency })
       return () => worker.close()
@@ -63,14 +79,19 @@ let stop: (() => Promise<void>) | undefined
 takeOrders<Work>(shared.zk as Session, async (order) => {
   const { contender, work, callers } = order
   const calls = contender === 'vivarium' ? ours : rival!
-  if (work === 'put' || work === 'putWithKeys') return countPuts(order, calls[work])
+  if (work === 'put' || work === 'putWithKeys' || work === 'putToKeep')
+    return countPuts(order, calls[work])
   if (work === 'stop') await stop?.()
-  if (work === 'work') {
+  if (work === 'countKept') return { calls: await calls.countKept(), tookMs: 0 }
+  if (work === 'work' || work === 'workAndKeep') {
+    const keeps = work === 'workAndKeep'
     const startMs = performance.now()
     drained = { calls: 0, tookMs: 0 }
-    stop = calls.work(callers, async () => {
+    const job = async (): Promise<unknown> => {
       drained = { calls: drained.calls + 1, tookMs: performance.now() - startMs }
-    })
+      return keeps ? VALUE : undefined
+    }
+    stop = calls.work(callers, job, keeps)
   }
   return drained
 })

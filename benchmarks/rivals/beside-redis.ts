@@ -42,6 +42,7 @@ export interface Row<Work extends string = string> {
 export type Step<Work> = (
   askAll: (work: Work, callers: number) => Promise<Report[]>,
   jobs: number,
+  contender: Contender,
 ) => Promise<Report[]>
 
 /** One table. */
@@ -126,17 +127,17 @@ async function resultOf(side: Side, row: Row): Promise<Result> {
   const { isAlone, cleaningMs = 0, steps } = row
   const askAll = (work: string, callers: number): Promise<Report[]> =>
     ask(side, () => ({ work, callers, durationMs: 0 }))
-  await steps?.before?.(askAll, jobs)
+  await steps?.before?.(askAll, jobs, side.contender)
   const before = await askAll(row.work, 0)
   const follower = before.findIndex(({ isLeader }) => !isLeader)
-  const reports = await (steps?.measured(askAll, jobs) ??
+  const reports = await (steps?.measured(askAll, jobs, side.contender) ??
     ask(side, (index) => {
       const callers = isAlone === true && index !== follower ? 0 : row.callers
       return { work: row.work, callers, durationMs: runMs + cleaningMs }
     }))
   if (cleaningMs > 0 && side.contender === 'vivarium') await delay(cleaningMs)
   const after = await askAll(row.work, 0)
-  await steps?.after?.(askAll, jobs)
+  await steps?.after?.(askAll, jobs, side.contender)
   const calls = sumOf(reports, (report) => report.calls)
   const growthOf = (name: 'cpuMs' | 'zxid'): number =>
     sumOf(after, (report) => report[name]) - sumOf(before, (report) => report[name])
