@@ -1,9 +1,11 @@
 /** Deletes the jobs that have ended: `keepDead`, `keepCompleted` and `clear('completed')`. */
 import { codeOf } from '../../../core/base/kind.js'
+import { DATA_BYTES_MAX } from '../../../core/base/limits.js'
 import { joinPath } from '../../../core/protocol/path.js'
 import { INTERRUPTED, ignore } from '../../../app/api/ignored-errors.js'
 import { warnOnce } from '../../../app/api/warning.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
+import type { Stat } from '../../common/persistent-watch.js'
 import { fetchStat } from '../../common/reads.js'
 import { sleep } from '../../common/wait-for.js'
 import { scanDeadLetters } from '../index/item-scan.js'
@@ -98,13 +100,12 @@ export async function trimCompleted(
   signal: AbortSignal,
 ): Promise<never> {
   const { clock } = session
-  // What the last scan has seen, unless it found an excess, which may not all be deleted.
-  let settled: { readonly pzxid: number; readonly until: number } | undefined
+  let slack: Slack | undefined
   let [kept, nextScanAt, seenZxid] = [0, -Infinity, 0]
   for (; ; await sleep(session, CHECK_MS, signal)) {
     try {
       const folder = await fetchStat(session, joinPath(queue, COMPLETED))
-      if (!folder || (folder.pzxid === settled?.pzxid && clock.wall() <= settled.until)) continue
+      if (!folder || (slack && isWithin(slack, folder, clock.wall()))) continue
       if (clock.mono() < nextScanAt && folder.numChildren <= kept * (1 + GROWTH_SHARE)) continue
       const jobs = await scanCompleted(session, queue)
       const excess = excessOf(session, jobs, keep)
@@ -113,8 +114,7 @@ export async function trimCompleted(
       const due = excess.filter(
         ({ order, czxid }) => czxid <= seenZxid || order <= newest!.order - CHECK_MS,
       )
-      const until = (jobs[0]?.order ?? Infinity) + (keep.age ?? Infinity)
-      settled = excess.length > 0 ? undefined : { pzxid: folder.pzxid, until }
+      slack = slackOf(session, folder, jobs, keep)
       seenZxid = newest?.czxid ?? 0
       kept = jobs.length - excess.length
       nextScanAt = clock.mono() + kept / 2
@@ -130,13 +130,43 @@ export async function trimCompleted(
   }
 }
 
+/** How far a folder can get from its last scan before a job may exceed a bound. */
+interface Slack {
+  readonly folder: Stat
+  readonly changes: number
+  readonly until: number
+}
+
+function slackOf(
+  session: Coordinator,
+  folder: Stat,
+  jobs: readonly ScannedCompletion[],
+  { count = COMPLETED_MAX, age = Infinity }: KeepCompleted,
+): Slack {
+  const freeBytes = jobs.reduce((free, { bytes }) => free - bytes, bytesMaxOf(session))
+  const changes = Math.min(count - jobs.length, freeBytes / DATA_BYTES_MAX)
+  return { folder, changes, until: (jobs[0]?.order ?? session.clock.wall()) + age }
+}
+
+function isWithin(
+  { folder, changes, until }: Slack,
+  { czxid, cversion }: Stat,
+  now: number,
+): boolean {
+  return czxid === folder.czxid && Math.abs(cversion - folder.cversion) <= changes && now <= until
+}
+
+function bytesMaxOf(session: Coordinator): number {
+  return STATE_SHARE * session.origin.stateLimitBytes()
+}
+
 /** @param jobs The oldest first. */
 function excessOf(
   session: Coordinator,
   jobs: readonly ScannedCompletion[],
   { count = COMPLETED_MAX, age = Infinity }: KeepCompleted,
 ): ScannedCompletion[] {
-  let freeBytes = STATE_SHARE * session.origin.stateLimitBytes()
+  let freeBytes = bytesMaxOf(session)
   const lastUnfitting = jobs.findLastIndex(({ bytes }) => (freeBytes -= bytes) < 0)
   const firstKept = Math.max(jobs.length - count, lastUnfitting + 1)
   const keptSince = session.clock.wall() - age
