@@ -71,13 +71,18 @@ export interface Bulk<Item = ListedItem> extends BulkOptions<Buffer, Item> {
  * `OUTCOME_UNKNOWN`, because a `TimeoutError` would promise that the call has written nothing.
  */
 export async function writingStep<T>(
-  { step, signal: callerSignal }: Pick<Bulk, 'step' | 'signal'>,
+  { session, step, signal: callerSignal }: Pick<Bulk, 'session' | 'step' | 'signal'>,
   run: (signal?: AbortSignal) => Promise<T>,
 ): Promise<T> {
   let signal = callerSignal
   try {
     return await step((own) => run((signal = own)))
   } catch (error) {
+    if (session.resumes && codeOf(error) === 'SESSION_EXPIRED')
+      throw outcomeUnknown(
+        'its session has expired, and it may have changed some of the items',
+        error,
+      )
     if (signal?.aborted !== true) throw error
     throw outcomeUnknown('it was aborted, and may have changed some of the items', signal.reason)
   }
