@@ -7,7 +7,12 @@ export type { ErrorContext } from './app/session/service.js'
 export type { Shared } from './open/shared.js'
 export type { Running } from './open/background.js'
 export type { SharedLimit, SharedLimitOptions } from './open/shared-limit.js'
-export type { SharedDeadLetter, SharedQueue, WorkOptions } from './open/shared-queue.js'
+export type {
+  SharedDeadLetter,
+  SharedQueue,
+  SharedQueueWithResults,
+  WorkOptions,
+} from './open/shared-queue.js'
 export type { SettingsOptions, SharedSettings } from './open/shared-settings.js'
 export type { SharedStore, SharedStoreOptions, StoreChangeOptions } from './open/shared-store.js'
 export type { RunningSubscription, SharedTopic } from './open/shared-topic.js'

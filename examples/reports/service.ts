@@ -32,7 +32,7 @@ shared.zk.on('state', (state, error) => {
   if (state === 'failed') throw error
 })
 
-const reports = shared.queue<{ customer: string }, string>('reports')
+const reports = shared.queue<{ customer: string }>('reports').withResults<string>()
 
 reports.work(
   async ({ customer }, item) => {

@@ -143,19 +143,8 @@ export class Shared<S extends Coordinator = Coordinator> {
   queue<T = unknown, V extends Validator<unknown> = Validator<T>>(
     name: string,
     options?: ValidateOptions<T, V>,
-  ): SharedQueue<OutputOf<V, T>, InputOf<V, T>>
-  /**
-   * Returns the job queue with this name, with a type for the results of its jobs, as in
-   * `shared.queue<Report, string>('reports')`. Workers store them with the option `keepCompleted`.
-   */
-  queue<T, Result>(name: string, options?: ValidateOptions<T>): SharedQueue<T, T, Result>
-  /** Repeats the first overload, because `ReturnType` and `Parameters` use the last one. */
-  queue<T = unknown, V extends Validator<unknown> = Validator<T>>(
-    name: string,
-    options?: ValidateOptions<T, V>,
-  ): SharedQueue<OutputOf<V, T>, InputOf<V, T>>
-  queue(name: string, options?: ValidateOptions<unknown>): unknown {
-    return this.#queues.get(name, options)
+  ): SharedQueue<OutputOf<V, T>, InputOf<V, T>> {
+    return this.#queues.get(name, options) as SharedQueue<OutputOf<V, T>, InputOf<V, T>>
   }
 
   /**

@@ -58,6 +58,7 @@ export type {
   PersistentEphemeralOptions,
 } from './groups/persistent-ephemeral.js'
 export { Queue } from './queue/queue.js'
+export type { QueueWithResults } from './queue/queue.js'
 export type {
   ConsumeOptions,
   PutOnceOptions,

@@ -56,6 +56,7 @@ export const EXEMPT: Readonly<Record<string, string>> = {
   'Coordinator.addWatch Lockable.with': 'abstract; the classes that implement it have rows',
   'Shared.queue Shared.settings Shared.store Shared.topic':
     'the rows of `ValidateOptions.validate` cover them',
+  'QueueWithResults.consume SharedQueueWithResults.work': 'other types of methods that have rows',
   'Base createAdapter createStore': 'the function is a result, which the library does not call',
   'gracefulShutdown ShutdownOptions.server ShutdownOptions.cleanup':
     'they run once, as the process exits; test/system/process/shutdown.slow.test.ts checks their context',
@@ -212,7 +213,7 @@ export const VIRTUAL_ROWS: readonly Row<VirtualScene>[] = [
       queue.work(() => ({ toJSON: () => toJSON() ?? fail() }), { keepCompleted: { count: 1 } })
       await tenant.run('stranger', () => queue.put(1, { id: 'i' }))
       await queue.result('i').catch(asIs)
-      await queue.clear('completed', { filter: () => filter() ?? true })
+      await queue.withResults().clear('completed', { filter: () => filter() ?? true })
     },
   },
   {

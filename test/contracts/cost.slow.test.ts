@@ -14,6 +14,8 @@ import * as znodes from './cost/znodes.js'
 import { KINDS } from './stage.js'
 
 const EXEMPT = {
+  'It only gives another type to a queue or to its method.':
+    'Queue.withResults SharedQueue.withResults QueueWithResults.consume SharedQueueWithResults.work ResultMethods.{result,get,list,clear}',
   'It starts or administers a process, and has no item or key.':
     'admin backup checkBackup restore connect ensemble gracefulShutdown join ready serve startWorkers VivariumModule.{forRoot,forRootAsync} SessionOpener.openSession Coordinator.constructor Coordinator.nextSession',
   'It converts its arguments, and reads no state.':

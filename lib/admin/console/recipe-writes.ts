@@ -69,9 +69,8 @@ export async function writeQueue(session: Session, request: IncomingMessage): Pr
     onProgress: (done, total) => void Object.assign(progress, { done, total }),
   }
   const forget = perPath(session, Progress).set(path, progress)
-  const clear = (): Promise<number> =>
-    state === 'completed' ? queue.clear('completed', options) : queue.clear(state, options)
-  const changing = action === 'clear' ? clear() : queue.retryAll(options)
+  const changing =
+    action === 'clear' ? queue.withResults().clear(state, options) : queue.retryAll(options)
   return json({ path, count: await changing.finally(forget) })
 }
 

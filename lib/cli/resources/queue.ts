@@ -23,6 +23,7 @@ import type { Job } from './queue-records.js'
 import { listSchedules, unschedule } from './queue-schedules.js'
 import { pluralize, printList, printRecord, quoted, recordText, rowsText } from './records.js'
 import type { OutputRecord } from './records.js'
+import type { QueueWithResults } from '../../recipes/queue/queue.js'
 
 const GROUPS_MAX = 10
 /** The progress line is updated once for this many items. */
@@ -55,8 +56,8 @@ export const QUEUE: ResourceType = {
   },
 }
 
-function queueOf({ session, path }: Resource): Queue<Coordinator, unknown> {
-  return new Queue(session, path, { temporary: true })
+function queueOf({ session, path }: Resource): QueueWithResults<unknown, Coordinator> {
+  return new Queue(session, path, { temporary: true }).withResults()
 }
 
 async function summary(resource: Resource): Promise<QueueCounts & OutputRecord> {
@@ -167,10 +168,7 @@ async function clear(resource: Resource, state: Exclude<State, 'running'>): Prom
   const filter = ({ path, error }: Job): boolean =>
     (isUncounted || items.has(path)) && (error === undefined || counts.has(error))
   const onProgress = (done: number, total: number): void => output.progress('clearing', done, total)
-  const [queue, options] = [queueOf(resource), { filter, onProgress, signal }]
-  const deleted = await (state === 'completed'
-    ? queue.clear('completed', options)
-    : queue.clear(state, options))
+  const deleted = await queueOf(resource).clear(state, { filter, onProgress, signal })
   output.result({ name, deleted, errors }, () => `deleted ${pluralize(deleted, nounOf(state))}\n`)
 }
 
@@ -216,12 +214,10 @@ async function groupsOf(resource: Resource, state: State): Promise<ErrorGroups> 
 async function* itemsOf(resource: Resource, state: State): AsyncGenerator<Job> {
   const { session, path, output, signal } = resource
   const queue = queueOf(resource)
-  const [total, items] =
-    state === 'completed'
-      ? [await countCompleted(session, path), queue.list(state, { signal })]
-      : [(await queue.counts())[state], queue.list(state, { signal })]
+  const total =
+    state === 'completed' ? await countCompleted(session, path) : (await queue.counts())[state]
   let done = 0
-  for await (const item of items) {
+  for await (const item of queue.list(state, { signal })) {
     if (done++ % PROGRESS_ITEMS === 0) output.progress('reading', done - 1, Math.max(done, total))
     yield item
   }

@@ -69,7 +69,7 @@ import { deleteItem, lockItem } from './dequeuing/dequeue.js'
 import type { RetryDelay } from './consuming/retries.js'
 import { cancelEvenIfRunning } from './outcomes/cancellation.js'
 import { scanCompleted } from './outcomes/completed-jobs.js'
-import type { CompletedItem, FoundItem, JobReturn, ResultOf } from './outcomes/completed-jobs.js'
+import type { CompletedItem } from './outcomes/completed-jobs.js'
 import { fetchById, fetchScanned } from './outcomes/job-lookup.js'
 import type { ScannedJob } from './outcomes/job-lookup.js'
 import { awaitResult } from './outcomes/results.js'
@@ -87,6 +87,7 @@ import type {
 } from './schedules/schedule-options.js'
 import { runSchedules } from './schedules/schedule-runner.js'
 import { ResultWriter } from './outcomes/result-writer.js'
+import type { JobReturn, ResultMethods } from './outcomes/result-types.js'
 
 /** `list` reads this many items at once. */
 const PAGE_SIZE = 50
@@ -118,7 +119,6 @@ const PAGE_SIZE = 50
  * Every replica has all items in memory: use the queue for a hundred thousand items, not for
  * millions. A client that takes items watches their names, and keeps the data only of those that it
  * takes.
- * @typeParam Result What jobs return, for consumers with `keepCompleted`.
  *
  * @example
  * ```ts
@@ -136,7 +136,7 @@ const PAGE_SIZE = 50
  * await zk.close()
  * ```
  */
-export class Queue<S extends AnySession<S> = DefaultSession, Result = never> {
+export class Queue<S extends AnySession<S> = DefaultSession> {
   /** The path of the queue's znode. */
   readonly path: string
   readonly #session: Coordinator
@@ -351,11 +351,19 @@ export class Queue<S extends AnySession<S> = DefaultSession, Result = never> {
    * list the queue's names at its first call for an id. Apart from that, a call for one id costs
    * the same in a queue of any length.
    */
-  get(id: string, options?: TimeoutOptions): Promise<FoundItem<Buffer, Result> | undefined> {
+  get(id: string, options?: TimeoutOptions): Promise<ListedItem | undefined> {
     return attempt(() => {
       checkText('the id of an item', id)
       return this.#read(options, () => fetchById(this.#session, this.path, idMarkerOf(id)))
-    }) as Promise<FoundItem<Buffer, Result> | undefined>
+    }) as Promise<ListedItem | undefined>
+  }
+
+  /**
+   * Returns this same queue, with a type for the results of its jobs. Only TypeScript needs it: `get`,
+   * `list` and `clear` then know the state `'completed'`. Nothing is checked at run time.
+   */
+  withResults<Result = unknown>(): QueueWithResults<Result, S> {
+    return this as unknown as QueueWithResults<Result, S>
   }
 
   /**
@@ -370,22 +378,15 @@ export class Queue<S extends AnySession<S> = DefaultSession, Result = never> {
    * @throws ZooKeeperError `NO_RESULT` if the job is unknown, cancelled or cleared, or if its
    *   result is not kept.
    */
-  result(id: string, options?: TimeoutOptions): Promise<ResultOf<Result>> {
+  result(id: string, options?: TimeoutOptions): Promise<unknown> {
     return attempt(() => {
       checkText('the id of an item', id)
       checkTimeoutOptions(options)
       const [session, queue] = [this.#session, this.path]
-      return this.#step(options, (signal) =>
-        awaitResult({ session, queue, signal }, id),
-      ) as Promise<ResultOf<Result>>
+      return this.#step(options, (signal) => awaitResult({ session, queue, signal }, id))
     })
   }
 
-  /** Iterates over the jobs that `keepCompleted` has kept, the oldest first. */
-  list(
-    state: 'completed',
-    options?: ListOptions,
-  ): AsyncGenerator<CompletedItem<Buffer, ResultOf<Result>>, void, undefined>
   /**
    * Yields the items that are in `state` at the time of the call. It reads them in batches, and
    * skips those that are gone by then. Delayed items are ordered by their due time, dead letters
@@ -457,11 +458,6 @@ export class Queue<S extends AnySession<S> = DefaultSession, Result = never> {
     return this.#bulk(options, retryDeadLetters)
   }
 
-  /** Deletes the completed jobs, or those that `filter` accepts, and resolves with their number. */
-  clear(
-    state: 'completed',
-    options?: BulkOptions<Buffer, CompletedItem<Buffer, ResultOf<Result>>>,
-  ): Promise<number>
   /**
    * Removes (purges) the items that are in `state` at the time of the call, and resolves with their
    * number. The call works in batches of 200, and the timeout applies to each batch. If it rejects,
@@ -578,14 +574,6 @@ export class Queue<S extends AnySession<S> = DefaultSession, Result = never> {
   }
 
   /**
-   * Runs a worker whose function returns a result, which `keepCompleted` stores as JSON. The other
-   * overload describes the worker.
-   */
-  consume(
-    consumer: (data: Buffer, item: QueueItem<S>) => JobReturn<Result>,
-    options: ConsumeOptions<number | RetryDelay> & Required<Pick<ConsumeOptions, 'keepCompleted'>>,
-  ): Promise<never>
-  /**
    * Runs a worker that calls `consumer` for each item, up to `concurrency` at a time. An item is
    * locked while it runs, and removed when `consumer` has resolved. Delivery is at least once, so
    * make the work idempotent.
@@ -610,8 +598,7 @@ export class Queue<S extends AnySession<S> = DefaultSession, Result = never> {
    * @throws The error that ended the session, when it ends.
    * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
    */
-  consume(consumer: Consumer<S>, options?: ConsumeOptions<number | RetryDelay>): Promise<never>
-  consume(consumer: unknown, options?: ConsumeOptions<number | RetryDelay>): Promise<never> {
+  consume(consumer: Consumer<S>, options?: ConsumeOptions<number | RetryDelay>): Promise<never> {
     const name = `the consumer of ${this.path}`
     return longRunning(this.#session, name, options?.signal, async (stop) => {
       const checked = checkConsume(consumer, options)
@@ -711,4 +698,16 @@ export class Queue<S extends AnySession<S> = DefaultSession, Result = never> {
       return run(session)
     })
   }
+}
+
+/** A {@link Queue} with a type for the results of its jobs, from {@link Queue.withResults}. */
+export interface QueueWithResults<Result = unknown, S extends AnySession<S> = DefaultSession>
+  extends
+    Omit<Queue<S>, keyof ResultMethods<Buffer, Result> | 'consume'>,
+    ResultMethods<Buffer, Result> {
+  /** Like {@link Queue.consume}. With `keepCompleted`, the function's result is stored as JSON. */
+  consume(
+    consumer: (data: Buffer, item: QueueItem<S>) => JobReturn<Result>,
+    options?: ConsumeOptions<number | RetryDelay>,
+  ): Promise<never>
 }

@@ -18,8 +18,8 @@ export async function results({
   one,
   all,
 }: Bench): Promise<void> {
-  const queue = shared.queue<number, number>('jobs')
-  const remote = new Queue<Coordinator, number>(other, queue.path)
+  const queue = shared.queue<number>('jobs').withResults<number>()
+  const remote = new Queue<Coordinator>(other, queue.path)
   const keptCount = (): number => other.existsSync(`${queue.path}/completed`)?.numChildren ?? 0
   const work = (count: number) =>
     queue.work(() => 1, { concurrency: 100, keepCompleted: { count } })

@@ -124,7 +124,7 @@ function queueRow(api: 'Queue' | 'SharedQueue', part: Part): SizeRow {
 /** A job is cancelled while it runs. Another one reports progress, is retried, and is kept. */
 function outcomeRow(part: Part | 'result' | 'progress'): SizeRow {
   const queueOf = ({ shared, name }: Place, text: string) =>
-    shared.queue<string, string>(part === 'name' ? name + text : name)
+    shared.queue<string>(part === 'name' ? name + text : name).withResults<string>()
   const jobOf = (text: string) => ({
     value: 'v',
     id: 'i',

@@ -121,7 +121,9 @@ inChromium(
     await page.until(press('Abort and delete'))
     await page.until('document.querySelector(".items") === null')
     t.true(running.signal.aborted)
-    void queue.consume((_, item) => (item.progress(name), name), { keepCompleted: { count: 1 } })
+    void queue
+      .withResults()
+      .consume((_, item) => (item.progress(name), name), { keepCompleted: { count: 1 } })
     await queue.put('')
     await page.until('location.hash = "#queue?path=/mails&state=completed"')
     await page.until('document.querySelector(".items") !== null')

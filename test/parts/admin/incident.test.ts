@@ -261,7 +261,7 @@ test('completed jobs are listed, found and deleted, and count as no items', asyn
   await zk.createPath('/releases/completed/1.2', '')
   t.is((await series()).length, 5)
   const own = { path: '/elsewhere' }
-  const queue = new Queue(zk, own.path)
+  const queue = new Queue(zk, own.path).withResults()
   queue.consume((data) => [String(data)], { keepCompleted: { count: 9 } }).catch(ignore)
   for (const id of 'abc') await queue.put(id, { id })
   await advance(1000)

@@ -38,7 +38,7 @@ async function copyOf(t: ExecutionContext, from: string, way: string): Promise<S
 for (const way of ['import', 'restore']) {
   test.serial(`a reused id means its newest job after the ${way}`, async (t) => {
     const dir = temporaryDirectory(t)
-    const queue = (await openAt(t, dir)).queue<string, string>('reports')
+    const queue = (await openAt(t, dir)).queue<string>('reports').withResults<string>()
     queue.work((value) => (value === 'bad' ? Promise.reject(new Error(value)) : value), KEEP)
     const jobs = { twice: ['old', 'new'], repaired: ['bad', 'good'], broken: ['once', 'bad'] }
     for (const [id, values] of Object.entries(jobs)) {
@@ -47,7 +47,7 @@ for (const way of ['import', 'restore']) {
         await Promise.allSettled([queue.result(id)])
       }
     }
-    const copy = (await copyOf(t, dir, way)).queue<string, string>('reports')
+    const copy = (await copyOf(t, dir, way)).queue<string>('reports').withResults<string>()
     t.is(await copy.result('twice'), 'new')
     t.is(await copy.result('repaired'), 'good')
     await t.throwsAsync(copy.result('broken'), { code: 'JOB_FAILED' })

@@ -295,7 +295,7 @@ test.serial('the directory of a listed member gives access in spite of ACLs', as
 
 test.serial('the command shows results and progress, and cancels a running job', async (t) => {
   const { shared, run, json } = await service(t, '--connect')
-  const queue = shared.queue<string, string>('reports')
+  const queue = shared.queue<string>('reports').withResults<string>()
   let signal: AbortSignal | undefined
   queue.work(
     async (value, item) => {

@@ -17,7 +17,10 @@ inBoth(
   test,
   'a result reaches another process, before and after completion',
   async (t, { one, two }) => {
-    const [queue, worker] = [one.queue<number, number>('q'), two.queue<number, number>('q')]
+    const [queue, worker] = [
+      one.queue<number>('q').withResults<number>(),
+      two.queue<number>('q').withResults<number>(),
+    ]
     worker.work((n, item) => {
       if (item.attempt === 1) throw new Error('busy')
       item.progress(100)
@@ -92,7 +95,7 @@ inBoth(
     }, KEEP)
     t.is(await result, 'new')
     await world.advance(100)
-    t.deepEqual(await idsOf(queue.list('completed')), ['a'])
+    t.deepEqual(await idsOf(queue.withResults().list('completed')), ['a'])
   },
 )
 
@@ -114,7 +117,7 @@ inBoth(
     await world.advance(5000)
     t.deepEqual(runs, [0, 1, 2, 3])
     t.deepEqual(errors, Array(4).fill('queue q: NO_RESULT'))
-    t.deepEqual(await idsOf(queue.list('completed')), ['0', '1', '2'])
+    t.deepEqual(await idsOf(queue.withResults().list('completed')), ['0', '1', '2'])
   },
 )
 
@@ -131,8 +134,11 @@ inBoth(
       .work((id, item) => (item.progress(1), id), { keepCompleted: { count: 3, age: 10_000 } })
     t.deepEqual(await results, ids)
     await world.advance(3000)
-    t.is(await queue.clear('completed', { filter: ({ result }) => result === 'e' }), 1)
-    t.deepEqual(await idsOf(queue.list('completed')), ['d', 'f'])
+    t.is(
+      await queue.withResults().clear('completed', { filter: ({ result }) => result === 'e' }),
+      1,
+    )
+    t.deepEqual(await idsOf(queue.withResults().list('completed')), ['d', 'f'])
     await world.advance(30_000)
     t.is(zk.existsSync('/queues/q'), null)
   },
@@ -284,5 +290,5 @@ test('completed jobs take at most a quarter of the state', async (t) => {
   queue.work(() => 'x'.repeat(800_000), KEEP)
   for (const id of ['a', 'b', 'c', 'd']) await queue.put(0, { id })
   await world.advance(3000)
-  t.deepEqual(await idsOf(queue.list('completed')), ['c', 'd'])
+  t.deepEqual(await idsOf(queue.withResults().list('completed')), ['c', 'd'])
 })

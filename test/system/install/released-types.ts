@@ -253,6 +253,18 @@ export const paused: Promise<void>[] = [queue.pause(pause), shared.queue('a').pa
 export const restoring: [JoinOptions, OpenOptions] = [{ dir: 'data', archive: '/a', autoRestore: true }, { autoRestore: false }]
 void new GroupMembership(client, '/a').join({}, { name: 'a', waitForName: true })
 item.id = item.key = undefined
+
+// Queues
+import { Queue } from 'vivarium/recipes'
+import type { WorkOptions } from 'vivarium'
+export class Logged extends Queue {
+  override async *list(state: recipes.QueueState) { yield* super.list(state) }
+  override clear(state?: 'waiting' | 'delayed' | 'dead', options?: recipes.BulkOptions) { return super.clear(state, options) }
+  override consume(job: recipes.Consumer, options?: recipes.ConsumeOptions) { return super.consume(job, options) }
+}
+export const prefixed: Pick<Shared, 'queue'> = { queue: (name, options) => shared.queue('a' + name, options) }
+export const found = (one: InstanceType<typeof Queue>): Promise<recipes.ListedItem | undefined> => one.get('a')
+export const delayOf = (options: WorkOptions): number | undefined => options.retryDelay
 `
 
 export const RELEASED_TYPES: Readonly<Record<string, string>> = {

@@ -16,20 +16,23 @@ for (const target of targets(test)) {
     const options = { connect: `127.0.0.1:${port}`, sessionTimeout: 60_000, timeout: 60_000 }
     await using producer = await open(options)
     await using worker = await open({ ...options, onError: () => undefined })
-    const jobs = producer.queue<string, string>('jobs')
+    const jobs = producer.queue<string>('jobs').withResults<string>()
     const aborts: unknown[] = []
-    worker.queue<string, string>('jobs').work(
-      async (value, item) => {
-        item.progress('begun')
-        if (value === 'failing') throw new Error('no luck')
-        if (value === 'endless') {
-          await once(item.signal, 'abort')
-          aborts.push(item.signal.reason.code)
-        }
-        return value.toUpperCase()
-      },
-      { keepCompleted: { count: 1000 }, attempts: 2, retryDelay: () => HOUR_MS },
-    )
+    worker
+      .queue<string>('jobs')
+      .withResults<string>()
+      .work(
+        async (value, item) => {
+          item.progress('begun')
+          if (value === 'failing') throw new Error('no luck')
+          if (value === 'endless') {
+            await once(item.signal, 'abort')
+            aborts.push(item.signal.reason.code)
+          }
+          return value.toUpperCase()
+        },
+        { keepCompleted: { count: 1000 }, attempts: 2, retryDelay: () => HOUR_MS },
+      )
 
     await jobs.put('endless', { id: 'a', key: 'k' })
     await jobs.put('next', { id: 'b', key: 'k' })

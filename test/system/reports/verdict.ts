@@ -23,8 +23,8 @@ export async function judge(
 
   const dead = await queue.deadLetters()
   const ended = dead.map(({ id, time }) => ({ id: id!, download: '500', at: Number(time) }))
-  for await (const { id, result, completedAt } of queue.list('completed'))
-    ended.push({ id: id!, download: result as string, at: Number(completedAt) })
+  for await (const { id, result, completedAt } of queue.withResults<string>().list('completed'))
+    ended.push({ id: id!, download: result!, at: Number(completedAt) })
   const outcomes = new Map(ended.map((outcome) => [outcome.id, outcome]))
   const idsOf = (jobs: readonly { id?: string | undefined }[]): string[] =>
     jobs.map(({ id }) => id!)

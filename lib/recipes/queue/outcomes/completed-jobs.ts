@@ -28,17 +28,6 @@ export interface CompletedItem<T = Buffer, Result = unknown> extends Omit<Listed
   readonly completedAt: Date
 }
 
-/** The type of a queue's results: `unknown` if the program has declared none. */
-export type ResultOf<Result> = [Result] extends [never] ? unknown : Result
-
-/** What a job's function returns. `void` allows `return item.requeue()`. */
-export type JobReturn<Result> = [Result] extends [never] ? unknown : Result | Promise<Result | void>
-
-/** What `get` finds. It includes completed jobs if the program has declared a type of results. */
-export type FoundItem<T, Result> =
-  | ListedItem<T>
-  | ([Result] extends [never] ? never : CompletedItem<T, Result>)
-
 /** A completed job without its data. */
 export interface ScannedCompletion {
   readonly state: 'completed'

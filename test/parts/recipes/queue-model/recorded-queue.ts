@@ -73,8 +73,7 @@ export class RecordedQueue {
   list(state: AnyState): Promise<unknown> {
     return this.#record({ name: 'list', state }, async () => {
       const all: Listed[] = []
-      const items = state === 'completed' ? this.queue.list(state) : this.queue.list(state)
-      for await (const item of items) all.push(listed(item))
+      for await (const item of this.queue.withResults().list(state)) all.push(listed(item))
       return all
     })
   }
@@ -102,7 +101,7 @@ export class RecordedQueue {
         this.queue.retryAll(options),
       )
     return this.#record({ name: 'clear', state, filter }, () =>
-      state === 'completed' ? this.queue.clear(state, options) : this.queue.clear(state, options),
+      this.queue.withResults().clear(state, options),
     )
   }
 

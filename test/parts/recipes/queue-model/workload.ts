@@ -193,7 +193,9 @@ export class Workload {
       const { retries, timeout } = this.#scenario
       const job = (_: Buffer, item: Item): Promise<unknown> => this.#work(queue, consumer, item)
       await this.ask(queue, consumer, goesOn, (signal) =>
-        queue.queue.consume(job, { ...retries, concurrency, timeout, rate, keepCompleted, signal }),
+        queue.queue
+          .withResults()
+          .consume(job, { ...retries, concurrency, timeout, rate, keepCompleted, signal }),
       )
     }
     while (way !== 'consume' && goesOn()) await this.#takeByHand(queue, consumer)

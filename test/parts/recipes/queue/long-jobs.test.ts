@@ -63,10 +63,10 @@ for (const kind of ['replica', 'client'] as const) {
   test.serial(`a long job keeps its result on a ${kind}`, async (t) => {
     const { other, session, compute } = await start(t, kind)
     let runs = 0
-    const job = () => ((runs += 1), compute().then(() => runs as never))
+    const job = () => ((runs += 1), compute().then(() => runs))
     const queue = new Queue(other, '/reports')
     await queue.put('', { id: 'a' })
-    void new Queue(session, '/reports').consume(job, { keepCompleted: { count: 1 } })
+    void new Queue(session, '/reports').withResults().consume(job, { keepCompleted: { count: 1 } })
     t.deepEqual([await queue.result('a'), runs], [1, 1])
   })
 
