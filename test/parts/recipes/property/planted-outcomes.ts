@@ -33,28 +33,28 @@ export const OUTCOMES_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue',
     bug: '`keepCompleted` ignores `count`',
     file: 'queue/outcomes/retention.js',
-    edits: [['at < jobs.length - count ||', '']],
+    edits: [['jobs.length - count,', '']],
   },
   {
     name: 'age-ignored',
     recipe: 'queue',
     bug: '`keepCompleted` ignores `age`',
     file: 'queue/outcomes/retention.js',
-    edits: [['|| job.order < now - age', '']],
+    edits: [['|| order < keptSince', '']],
   },
   {
     name: 'keeps-one-less',
     recipe: 'queue',
     bug: '`keepCompleted` deletes one job too many',
     file: 'queue/outcomes/retention.js',
-    edits: [['at < jobs.length - count', 'at <= jobs.length - count']],
+    edits: [['at < firstKept', 'at <= firstKept']],
   },
   {
     name: 'no-grace-period',
     recipe: 'queue',
     bug: 'a completed job is deleted within its first second',
     file: 'queue/outcomes/retention.js',
-    edits: [['hasGracePeriod: true', 'hasGracePeriod: false']],
+    edits: [['czxid <= seenZxid', 'true']],
   },
   {
     name: 'oldest-of-id',
@@ -69,7 +69,10 @@ export const OUTCOMES_PLANTED: readonly PlantedBug[] = [
     bug: '`result` prefers a job that has ended to the one in the queue',
     file: 'queue/outcomes/results.js',
     edits: [
-      ['if (job === null)', 'if (job === null || await findEnded(session, queue, idMarker))'],
+      [
+        '(await fetchStat(session, marker))',
+        '(await findEnded(session, queue, idMarker)) ?? (await fetchStat(session, marker))',
+      ],
     ],
   },
   {
