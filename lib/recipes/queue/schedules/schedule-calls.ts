@@ -7,6 +7,7 @@ import type { Op } from '../../../app/api/op.js'
 import { warnOnce } from '../../../app/api/warning.js'
 import type { Coordinator, Data } from '../../../app/session/coordinator.js'
 import { failedOp, payloadBytesOf } from '../../common/multis.js'
+import { perPath } from '../../common/per-path.js'
 import { fetchChildren, fetchStat, fetchZnode } from '../../common/reads.js'
 import { abortable } from '../../common/requests.js'
 import { serialized } from '../../common/serialize.js'
@@ -129,7 +130,8 @@ function change(
       if (writes === undefined) return false
       const ops = [...(found?.guard ?? []), ...writes]
       try {
-        await multiInFolders(session, ops, true, signal)
+        const send = (): Promise<unknown> => multiInFolders(session, ops, true, signal)
+        await (found ? send() : sendCreation({ session, queue, signal }, send))
         return true
       } catch (error) {
         // Only an operation of the multi can lose a race. Other errors are those of a folder.
@@ -137,6 +139,30 @@ function change(
       }
     }
   })
+}
+
+class FirstCreation {
+  readonly ended: Promise<unknown>
+
+  constructor(ended: Promise<unknown>) {
+    this.ended = ended
+  }
+}
+
+/**
+ * Sends the first of concurrent creations alone. The leader deletes both folders while they are
+ * empty, so a long pipeline of creations could find one or the other missing at every attempt.
+ */
+function sendCreation(
+  { session, queue, signal }: Target,
+  send: () => Promise<unknown>,
+): Promise<unknown> {
+  const creations = perPath(session, FirstCreation)
+  const first = creations.get(queue)
+  if (first !== undefined) return abortable(first.ended, signal).then(send)
+  const sending = send()
+  creations.ensure(queue, (forget) => new FirstCreation(sending.then(forget, forget)))
+  return sending
 }
 
 async function fetchRecord(

@@ -64,13 +64,6 @@ export const QUEUE_SCHEDULES_PLANTED: readonly PlantedBug[] = [
     edits: [['const nextAt = keepsTimes', 'const nextAt = false']],
   },
   {
-    name: 'schedules-time-repeated',
-    recipe: 'queue-schedules',
-    bug: 'a change under a leader with a slower clock repeats a time',
-    file: 'queue/schedules/schedule-calls.js',
-    edits: [['lastAt ?? 0', '0']],
-  },
-  {
     name: 'schedules-unordered',
     recipe: 'queue-schedules',
     bug: 'calls for one id overtake each other',

@@ -158,3 +158,15 @@ for (const [name, obstruct] of Object.entries(OBSTACLES)) {
     })
   }
 }
+
+test('a new expression repeats no time after the clock was set back', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue<Coordinator>(sessions[0], '/jobs')
+  const jobs = work(queue)
+  await queue.schedule('a', '*/2 * * * * *', '')
+  await world.until(() => jobs.length === 1)
+  for (const session of sessions) stepClock(session, -5000)
+  await queue.schedule('a', '* * * * * *', '')
+  const { nextAt, lastAt } = (await queue.schedules())[0]!
+  t.is(Number(nextAt) - Number(lastAt), 1000)
+})
