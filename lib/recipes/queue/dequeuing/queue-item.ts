@@ -133,7 +133,6 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
       claim.release()
       this.#endJob()
     })
-    this.#ownership.keepContext()
     if (claim.index.has(claim.entry)) claim.index.onRemoval.set(claim.entry, this.#onRemoval)
     else this.#onRemoval()
     this.#ownership.check()
@@ -268,6 +267,11 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     const { stored, claim, stat } = this.place
     const isKnown = peekStat(claim.session, this.path)?.czxid === stat.czxid
     return isKnown ? claim.session.local.getDataSync(this.path).data : stored
+  }
+
+  /** Makes the signals abort in the present async context. Used only by `Queue`. @internal */
+  keepContext(): void {
+    this.#ownership.keepContext()
   }
 
   /** Calls `callback` when the item is lost. Used only by `Queue`. @internal */
