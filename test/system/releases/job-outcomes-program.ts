@@ -24,7 +24,7 @@ const events = new EventEmitter()
 const send = (message: Message): void => void process.send!(message)
 let worker: Library.Running | undefined
 
-function work({ count = 10_000, delayMs = 50 } = {}): void {
+function work({ count = 10_000, delayMs = 50, concurrency = 4 } = {}): void {
   const options = hasOutcomes
     ? { keepCompleted: { count }, retryDelay: () => delayMs }
     : { retryDelay: 1 }
@@ -37,7 +37,7 @@ function work({ count = 10_000, delayMs = 50 } = {}): void {
       if (job === 'held' || (job === 'flaky' && attempt === 1)) throw new Error('no luck')
       return process.pid
     },
-    { ...options, concurrency: 4 },
+    { ...options, concurrency },
   )
 }
 

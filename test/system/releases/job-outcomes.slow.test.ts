@@ -105,8 +105,16 @@ test('a worker of 0.5.0 does what the manual says about it', async (t) => {
   // Completed jobs and schedules have stayed for a newer worker.
   t.is(await today.call('result', 'kept'), today.pid)
   t.like(await today.call('schedules'), [{ id: 'tick', lastAt: undefined }])
-  await today.call('work', { count: 1 })
+  await today.call('work', { count: 1, concurrency: 1 })
   await eventually('a scheduled job displaces it', async () => !(await today.call('get', 'kept')))
+
+  // It runs the scheduled jobs that a newer worker puts.
+  await today.call('put', 'held', { id: 'busy' })
+  await eventually('the newer worker is busy', () => today.call('isHolding'))
+  await old.call('work')
+  await eventually('it runs a scheduled job', () =>
+    service.runs.some(({ id, pid }) => id.startsWith('tick@') && pid === old.pid),
+  )
 })
 
 test('a rolling upgrade from 0.5.0 and back loses no job, result or schedule', async (t) => {
