@@ -64,23 +64,25 @@ for (const way of ['import', 'restore']) {
     t.is(await copy.result('twice'), 'newest')
   })
 
-  test.serial(`a stored schedule continues with its next time after the ${way}`, async (t) => {
-    const dir = temporaryDirectory(t)
-    const queue = (await openAt(t, dir)).queue('ticks')
-    const times: number[] = []
-    const workOn = async (one: typeof queue, count: number): Promise<void> => {
-      const worker = one.work((_, { id }) => void times.push(Date.parse(id!.slice('a@'.length))))
-      await eventually('the jobs have run', () => times.length >= count, 60_000)
-      await worker.stop()
-    }
-    await queue.schedule('a', { every: 1000 }, 1)
-    await workOn(queue, 1)
-    const copy = (await copyOf(t, dir, way)).queue('ticks')
-    t.deepEqual(await copy.schedules(), await queue.schedules())
-    await workOn(copy, times.length + 2)
-    t.deepEqual(
-      times,
-      times.map((_, at) => times[0]! + 1000 * at),
-    )
-  })
+  test.serial(
+    `a stored schedule keeps its phase, and repeats no time, after the ${way}`,
+    async (t) => {
+      const dir = temporaryDirectory(t)
+      const queue = (await openAt(t, dir)).queue('ticks')
+      const times: number[] = []
+      const workOn = async (one: typeof queue, count: number): Promise<void> => {
+        const worker = one.work((_, { id }) => void times.push(Date.parse(id!.slice('a@'.length))))
+        await eventually('the jobs have run', () => times.length >= count, 60_000)
+        await worker.stop()
+      }
+      await queue.schedule('a', { every: 1000 }, 1)
+      await workOn(queue, 1)
+      const copy = (await copyOf(t, dir, way)).queue('ticks')
+      t.deepEqual(await copy.schedules(), await queue.schedules())
+      await workOn(copy, times.length + 2)
+      t.true(
+        times.every((time, at) => time > (times[at - 1] ?? 0) && (time - times[0]!) % 1000 === 0),
+      )
+    },
+  )
 }

@@ -30,8 +30,7 @@ export interface QueueScheduleOptions extends Omit<PutOptions, 'delay'> {
    */
   readonly timeZone?: string | undefined
   /**
-   * What happens if the schedule is more than a minute behind, because no worker ran or the queue
-   * was paused. Up to a minute behind, each time still gets its job.
+   * What happens to the times that were missed, because no worker ran, the queue was paused, or the workers were more than a minute late.
    *
    * - `once`: the latest of the missed times gets a job.
    * - `skip`: it gets one only if it is at most a minute ago.

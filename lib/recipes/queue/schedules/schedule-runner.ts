@@ -24,6 +24,7 @@ import { RACE_CODES } from '../znodes/queue-format.js'
 import { TIMERS, parseTimer } from './schedule-format.js'
 import { fetchNow } from './schedule-times.js'
 import { putScheduled } from './scheduled-put.js'
+import type { Readings } from './schedule-times.js'
 
 /** The number of puts in flight. */
 const BATCH_MAX = 64
@@ -61,7 +62,8 @@ class ScheduleRunner {
   readonly #random: Random
   /** `undefined` after the watch has failed. */
   #watcher: FolderWatcher | undefined
-  #knowsClock = false
+  /** See `Readings`. */
+  #since: number | undefined
   #isBusy = false
   /** Nothing is tried before this time, by the clock of `#alarm`. */
   #restsUntil = -Infinity
@@ -119,7 +121,9 @@ class ScheduleRunner {
   get #wakeAt(): number {
     if (this.#watcher === undefined) return this.#restsUntil
     const { first } = this.#inOrder
-    return first ? Math.max(this.#knowsClock ? first.dueAt : 0, this.#restsUntil) : Infinity
+    return first
+      ? Math.max(this.#since === undefined ? 0 : first.dueAt, this.#restsUntil)
+      : Infinity
   }
 
   get #mayPut(): boolean {
@@ -142,7 +146,10 @@ class ScheduleRunner {
     try {
       if (this.#watcher === undefined) this.#watch()
       else if (this.#mayPut) await this.#putDue()
-      else this.#rest(PAUSED_MS)
+      else {
+        this.#since = undefined
+        this.#rest(PAUSED_MS)
+      }
     } catch (error) {
       this.#report(error, 'read the time for the schedules')
       this.#rest(RETRY_MS)
@@ -157,12 +164,14 @@ class ScheduleRunner {
     const now = await fetchNow(session, queue)
     const elapsedMs = (): number => session.clock.mono() - begunAt
     this.#alarm.correct(now + Math.max(elapsedMs() - LAG_MS_MAX, 0))
-    this.#knowsClock = true
+    const readings = { now, since: (this.#since ??= now) }
     let due: Timer[] = []
     while ((this.#inOrder.first?.dueAt ?? Infinity) <= now) due.push(this.#inOrder.shift()!)
     due.sort((left, right) => left.order - right.order)
     while (due.length > 0 && this.#mayPut) {
-      const results = await Promise.all(due.splice(0, BATCH_MAX).map((one) => this.#put(one, now)))
+      const results = await Promise.all(
+        due.splice(0, BATCH_MAX).map((one) => this.#put(one, readings)),
+      )
       due = due.filter((timer) => this.#has(timer))
       // Then the cause is probably common to all schedules, such as a full state.
       const haveAllFailed = results.length === BATCH_MAX && !results.includes(true)
@@ -173,9 +182,9 @@ class ScheduleRunner {
   }
 
   /** Resolves with false after an error other than a lost race. */
-  async #put(timer: Timer, now: number): Promise<boolean> {
+  async #put(timer: Timer, readings: Readings): Promise<boolean> {
     try {
-      await putScheduled(this.#index.session, this.#index.queue, timer.name, now)
+      await putScheduled(this.#index.session, this.#index.queue, timer.name, readings)
       return true
     } catch (error) {
       if (RACE_CODES.includes(codeOf(error))) return true

@@ -10,6 +10,13 @@ import { SCHEDULES } from './schedule-format.js'
 import type { StoredSchedule } from './schedule-format.js'
 import type { Definition } from './schedule-options.js'
 
+/** A worker's readings of the leader's clock. */
+export interface Readings {
+  readonly now: number
+  /** Its first one, or its first after a pause. The times that were due by then are missed. */
+  readonly since: number
+}
+
 /** Reads the leader's clock, which costs a write. */
 export function fetchNow(session: Coordinator, queue: string): Promise<number> {
   const folder = joinPath(queue, SCHEDULES)
@@ -46,12 +53,13 @@ export function firstTime({ when, timeZone }: Definition, from: number): number 
  */
 export function dueTimes(
   { definition: { when, timeZone, missed }, nextAt }: StoredSchedule,
-  now: number,
+  { now, since }: Readings,
 ): { readonly time: number | undefined; readonly nextAt: number } {
   const times = typeof when === 'string' ? new Cron(when, timeZone) : interval(when.every, nextAt)
   let [time, following] = [nextAt, times.after(nextAt)]
-  if (now - time > LATE_MS_MAX && following <= now) {
-    time = times.until(now)
+  const missedUntil = now - time > LATE_MS_MAX ? now : Math.min(since, now)
+  if (following <= missedUntil) {
+    time = times.until(missedUntil)
     following = times.after(time)
   }
   const isSkipped = missed === 'skip' && now - time > LATE_MS_MAX

@@ -26,16 +26,17 @@ import {
 import type { StoredSchedule } from './schedule-format.js'
 import { jobIdOf } from './schedule-options.js'
 import { dueTimes } from './schedule-times.js'
+import type { Readings } from './schedule-times.js'
 
 /**
- * @param name The name of a timer whose time is not after `now`.
+ * @param name The name of a timer whose time is not after `readings.now`.
  * @throws ZooKeeperError with one of `RACE_CODES` if another process was faster.
  */
 export async function putScheduled(
   session: Coordinator,
   queue: string,
   name: string,
-  now: number,
+  readings: Readings,
 ): Promise<void> {
   const timer = pathIn(queue, TIMERS, name)
   const path = pathIn(queue, SCHEDULES, parseTimer(name)!.record)
@@ -49,7 +50,7 @@ export async function putScheduled(
     const isMissing = (await fetchStat(session, current)) === null
     return removeStray(session, timer, isMissing ? [check, op.create(current, '')] : [])
   }
-  const { time, nextAt } = dueTimes(schedule, now)
+  const { time, nextAt } = dueTimes(schedule, readings)
   const next = { ...schedule, nextAt, lastAt: time ?? schedule.lastAt }
   const writes = nextAt === Infinity ? [op.delete(path)] : scheduleWrites(queue, next, 'setData')
   const advance = [check, op.delete(timer), ...writes]

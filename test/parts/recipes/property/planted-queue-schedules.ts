@@ -82,14 +82,14 @@ export const QUEUE_SCHEDULES_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue-schedules',
     bug: 'a worker that is slightly late loses times',
     file: 'queue/schedules/schedule-times.js',
-    edits: [['now - time > LATE_MS_MAX && following', 'following']],
+    edits: [['Math.min(since, now)', 'now']],
   },
   {
     name: 'schedules-all-made-up',
     recipe: 'queue-schedules',
     bug: 'each missed time gets a job',
     file: 'queue/schedules/schedule-times.js',
-    edits: [['following <= now', 'false']],
+    edits: [['following <= missedUntil', 'false']],
   },
   {
     name: 'schedules-never-skipped',

@@ -31,11 +31,12 @@ export function define(old: Schedule | undefined, wanted: Definition, now: numbe
   return { ...wanted, nextAt, lastAt: old?.lastAt }
 }
 
-/** A worker's txn. It puts a job for `lastAt` exactly if it changes that field. */
-export function advance(old: Schedule, now: number): Schedule {
+/** The txn of a worker that has started at `since`. It puts a job for `lastAt` exactly if it changes that field. */
+export function advance(old: Schedule, now: number, since: number): Schedule {
   if (now < old.nextAt) return old
   const [lateMs, periodMs] = [now - old.nextAt, periodMsOf(old)]
-  const time = lateMs > LATE_MS_MAX ? now - (lateMs % periodMs) : old.nextAt
+  const missedMs = lateMs > LATE_MS_MAX ? lateMs : Math.max(Math.min(since, now) - old.nextAt, 0)
+  const time = old.nextAt + missedMs - (missedMs % periodMs)
   const isSkipped = old.missed === 'skip' && now - time > LATE_MS_MAX
   return { ...old, nextAt: time + periodMs, lastAt: isSkipped ? old.lastAt : time }
 }

@@ -33,6 +33,7 @@ class SchedulesSubject implements Subject<Coordinator> {
   /** The paths of the jobs that have run, by id. */
   readonly #ran = new Map<string, string>()
   #users = 0
+  readonly #sessions = new Set<unknown>()
 
   constructor(trial: Trial) {
     this.#trial = trial
@@ -61,6 +62,7 @@ class SchedulesSubject implements Subject<Coordinator> {
     const own = `own ${(this.#users += 1)}`
     await this.#workDuring(queue, async () => {
       while (user.goesOn()) {
+        this.#sessions.add(session.id)
         const before = this.#ran.size
         await user.unlessExpired(this.#changeShared(user, queue))
         if (dice.chance(0.2)) await user.unlessExpired(this.#callInOrder(user, queue, own))
@@ -144,8 +146,12 @@ class SchedulesSubject implements Subject<Coordinator> {
     if (this.#trial.ensemble !== undefined) return lost && `${lost} has not run`
     const ids = [...this.#ran.keys()].filter((id) => id.startsWith('steady')).sort()
     const times = ids.map((id) => Date.parse(id.slice('steady@'.length)))
+    // Each new worker may find missed times.
+    const gaps = times.filter((time, at) => at > 0 && time !== times[at - 1]! + STEADY.every)
     const isSteady =
-      times.length > 0 && times.every((time, at) => time === times[0]! + at * STEADY.every)
+      times.length > 0 &&
+      gaps.length < this.#sessions.size &&
+      times.every((time) => (time - times[0]!) % STEADY.every === 0)
     return isSteady ? undefined : `the jobs have a gap: ${ids.join(' ')}`
   }
 }

@@ -16,6 +16,9 @@ export class ScheduleReplay {
   /** The readings of the leader's clock. No other time may decide anything. */
   readonly #readings: { readonly session: unknown; readonly now: number }[] = []
 
+  /** The readings of each session before its first job. One of them is the start of its worker. */
+  readonly #starts = new Map<unknown, number[]>()
+
   /** Returns a violation in words. */
   read({ body, time, origin }: Txn): string | undefined {
     const jobs: { id: string | undefined; value: string }[] = []
@@ -37,10 +40,16 @@ export class ScheduleReplay {
     const isCall = !this.#revisions.has(revision)
     this.#revisions.add(revision)
     this.#schedules.set(id, next)
+    const starts =
+      this.#starts.get(origin?.session) ??
+      this.#readings.flatMap(({ session, now }) => (session === origin?.session ? now : []))
+    if (!isCall) this.#starts.set(origin?.session, starts)
     const fits = this.#readings.some(({ session, now }) =>
       isCall
         ? isDeepStrictEqual(next, define(old, wanted, now))
-        : old && session === origin?.session && isDeepStrictEqual(next, advance(old, now)),
+        : old &&
+          session === origin?.session &&
+          starts.some((since) => isDeepStrictEqual(next, advance(old, now, since))),
     )
     const change = `${id} from ${JSON.stringify(old)} to ${JSON.stringify(next)} at ${time}`
     if (!fits || isDeepStrictEqual(old, next))

@@ -26,3 +26,17 @@ inBoth('each time puts one job, until unschedule', async (t, { world, zk, queue,
   await world.advance(20_000)
   t.deepEqual([jobs.length, namesIn(zk, '/jobs')], [5, []])
 })
+
+inBoth(
+  'the times without a worker, or in a pause, get one job',
+  async (t, { world, queue, worker }) => {
+    await queue.schedule('a', { every: 2000 }, '')
+    await world.advance(8500)
+    const jobs = work(worker)
+    await world.advance(700)
+    t.is(jobs.length, 1)
+    await queue.pause({ duration: 7000 })
+    await world.advance(8000)
+    t.is(jobs.length, 2)
+  },
+)
