@@ -17,6 +17,7 @@ ended if the lock is lost. Exit codes: that of the command; 1 the lock is not fr
       wait: { short: 'w', value: 'SECONDS', help: 'fail if it is not free within this time' },
       'conflict-exit-code': { short: 'E', value: 'N', help: 'the exit code of that failure (1)' },
       'session-timeout': { value: 'MS', help: 'how long the lock outlasts a crash (20000)' },
+      'start-replica': { help: 'with --dir: work even while the service is stopped' },
       ...common,
     },
     positionals: [2, Infinity],

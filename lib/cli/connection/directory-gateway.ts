@@ -16,8 +16,9 @@ import { remoteSessions } from '../../app/view/gateway-sessions.js'
 import type { Credential } from '../../client/link/link.js'
 import { channelOf } from '../../client/link/network.js'
 import type { Network } from '../../client/link/network.js'
+import { isSet } from '../command.js'
 import type { Flags } from '../command.js'
-import { joinWithoutVote } from './directory-session.js'
+import { joinOrStart, joinWithoutVote } from './directory-session.js'
 
 export interface DirectoryGateway {
   /**
@@ -35,7 +36,9 @@ const TIMEOUT_MS_MIN = 4000
 /** @throws Failure if this process cannot join the replicas of the directory. */
 export async function openDirectoryGateway(dir: string, flags: Flags): Promise<DirectoryGateway> {
   const password = randomBytes(16).toString('hex')
-  const session = await joinWithoutVote(dir, flags)
+  const session = isSet(flags, 'start-replica')
+    ? await joinOrStart(dir, flags)
+    : await joinWithoutVote(dir, flags)
   const options = checkOptions({
     superDigest: digestIdentity('super', password).id,
     frameBytesMax: FRAME_BYTES_LIMIT,

@@ -10,11 +10,15 @@
  * instead take a voter's *slot* (a replica id with its files) that no process holds. A *visitor*
  * never does that.
  */
+import { existsSync } from 'node:fs'
 import { CONFIG_PATH, votersIn } from '../../core/protocol/voter-list.js'
 import { joinWith } from '../../app/join/join.js'
 import type { JoinInternals } from '../../app/join/join.js'
 import type { JoinOptions } from '../../app/join/join-options.js'
 import type { Session } from '../../app/session/session.js'
+import { openLiveState } from '../../app/tools/live-state.js'
+import type { LiveState } from '../../app/tools/live-state.js'
+import { storedSizeOf } from '../../app/tools/stored-size.js'
 import { flagValue } from '../command.js'
 import type { Flags } from '../command.js'
 import { EXIT, Failure } from '../failure.js'
@@ -38,8 +42,9 @@ type SessionOptions = Pick<JoinOptions, 'superDigest' | 'resume'>
  *   the session in time.
  */
 export async function joinDirectory(dir: string, flags: Flags): Promise<Session> {
-  const session = await joinRunningService(dir, flags, false)
-  closeWithoutLeader(session, waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS))
+  const wait = waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS)
+  const session = await joinRunningService(dir, await connectToReplicas(dir, wait), flags, false)
+  closeWithoutLeader(session, wait)
   return session
 }
 
@@ -50,22 +55,52 @@ export async function joinDirectory(dir: string, flags: Flags): Promise<Session>
  * @throws Failure if no replica runs there, if an option is missing or wrong, or if no leader opens
  *   the session in time.
  */
-export function joinWithoutVote(
+export async function joinWithoutVote(
   dir: string,
   flags: Flags,
   sessionOptions?: SessionOptions,
 ): Promise<Session> {
-  return joinRunningService(dir, flags, true, sessionOptions)
+  const live = await connectToReplicas(dir, waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS))
+  return joinRunningService(dir, live, flags, true, sessionOptions)
+}
+
+/**
+ * Joins the ensemble, and starts that of a shared directory if it is stopped. In a shared
+ * directory, this process takes over the slots of missing voters, so the service may start and stop
+ * meanwhile. The session stays open while there is no leader.
+ *
+ * @throws Failure if no replica runs there and the directory has no data of a shared ensemble, if
+ *   an option is missing or wrong, or if no leader opens the session in time.
+ */
+export async function joinOrStart(dir: string, flags: Flags): Promise<Session> {
+  const wait = waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS)
+  const live = existsSync(dir) ? await openLiveState(dir, undefined, wait) : undefined
+  if (live !== undefined) return joinRunningService(dir, live, flags, false)
+  // In a mistyped directory, `join` would found a new ensemble, whose locks exclude nobody.
+  const size = storedSizeOf(dir)
+  if (size === undefined) {
+    const message = `no replica runs in ${dir}, and --start-replica needs the data of a service on one machine: 1.db or ensemble.json is missing there`
+    throw new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
+  }
+  const options = { ...joinOptionsFor(dir, size, [], [], flags), observer: false }
+  actAsServiceUser(dir, 1)
+  const ended = new AbortController()
+  const timer = setTimeout(() => ended.abort(noLeader(dir, wait)), wait.timeout)
+  try {
+    return await joinWith({ dir, ...options, signal: ended.signal }, { isSecretFromFile: true })
+  } finally {
+    clearTimeout(timer)
+  }
 }
 
 async function joinRunningService(
   dir: string,
+  live: LiveState,
   flags: Flags,
   neverVotes: boolean,
   sessionOptions?: SessionOptions,
 ): Promise<Session> {
   const wait = waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS)
-  const live = await connectToReplicas(dir, wait)
   const ended = new AbortController()
   const onStart: JoinInternals['onStart'] = (replica) => {
     const isConnectedToMember = (): boolean => (replica.reported?.connected.length ?? 0) > 0

@@ -117,7 +117,7 @@ export function directoryOf(flags: Flags): string | undefined {
 export async function routeOf(flags: Flags): Promise<Route> {
   const dir = directoryOf(flags)
   if (dir === undefined) {
-    for (const name of ['secret-file', 'accept-secret-file'])
+    for (const name of ['secret-file', 'accept-secret-file', 'start-replica'])
       if (flags[name] !== undefined) throw usageFailure(`--${name} is for --dir only`)
     const { tls, ...targets } = targetsOf(flags)
     const network = tls === undefined ? TCP : secureNetwork({ context: tls })

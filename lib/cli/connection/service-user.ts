@@ -11,7 +11,7 @@ import { EXIT, Failure } from '../failure.js'
  * If this process is root, switches to the owner of a replica's database. Only the effective uid
  * and gid change, so a child process can still run with the real ones.
  *
- * @param id A replica that runs in the directory.
+ * @param id A replica whose database is in the directory.
  * @throws Failure if that user cannot read the files of this package.
  */
 export function actAsServiceUser(dir: string, id: number): void {

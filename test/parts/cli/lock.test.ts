@@ -1,6 +1,7 @@
 // `vivarium lock`, with real processes. Its command must never run while another process has the
 // lock.
 import { execFileSync } from 'node:child_process'
+import { readdirSync } from 'node:fs'
 import type { ExecutionContext } from 'ava'
 import { LockContender } from '../../../lib/cli/lock/lock-contender.js'
 import type { ServerSession } from '../../../lib/cli/connection/server-session.js'
@@ -174,6 +175,34 @@ test('the lock continues at another server', async (t) => {
   t.is(await new Lock(zk, '/jobs/a').tryAcquire(), undefined)
   child.process.kill('SIGINT')
   t.is((await child.end()).code, 130)
+})
+
+test('only --start-replica locks a stopped service, which waits for the lock when it starts', async (t) => {
+  const dir = temporaryDirectory(t)
+  await (await join({ dir })).close()
+  t.is((await lock(t, ['--dir', dir], 'true').end()).code, 3)
+  const child = lock(
+    t,
+    ['--dir', dir, '--start-replica', ...LONG_TIMEOUT],
+    'echo up; exec sleep 90',
+  )
+  await child.said('up')
+  const zk = await join({ dir })
+  t.teardown(() => zk.close({ timeout: 0 }))
+  t.is(await new Lock(zk, '/jobs/a').tryAcquire(), undefined)
+  child.process.kill('SIGINT')
+  t.is((await child.end()).code, 130)
+  await new Lock(zk, '/jobs/a').acquire()
+})
+
+test('--start-replica founds no ensemble in a mistyped directory', async (t) => {
+  const empty = temporaryDirectory(t)
+  for (const dir of [empty, `${empty}/missing`]) {
+    const { code, stderr } = await lock(t, ['--dir', dir, '--start-replica'], 'true').end()
+    t.is(code, 3)
+    t.regex(stderr, /ensemble\.json is missing/)
+  }
+  t.deepEqual(readdirSync(empty), [])
 })
 
 const FAULTS: Readonly<Record<string, (pid: number, guard: number, of: Service) => unknown>> = {
