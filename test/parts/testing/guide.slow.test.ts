@@ -1,5 +1,5 @@
-// The example of docs/reference/testing-your-application.md works as it is shown, under node:test
-// and under AVA.
+// The examples of docs/guide/testing.md and docs/reference/testing-your-application.md work as they
+// are shown.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -16,6 +16,18 @@ function project(t: ExecutionContext): string {
   writeFileSync(join(dir, 'package.json'), '{ "type": "module" }')
   writeFileSync(join(dir, 'office.js'), shownFile('office.js'))
   return dir
+}
+
+for (const name of ['signup.test.js', 'reminder.test.js']) {
+  test(`the guide’s ${name} passes without a warning`, async (t) => {
+    const dir = project(t)
+    for (const file of ['signup.js', name]) writeFileSync(join(dir, file), shownFile(file))
+    const options = { cwd: dir, execArgv: ['--test-reporter=tap'] }
+    const { code, stdout, stderr } = await Child.start(t, join(dir, name), [], options).end()
+    t.is(code, 0, stdout)
+    t.regex(stdout, /^# pass 1$/m)
+    t.notRegex(stderr, /VivariumWarning/)
+  })
 }
 
 test('all tests of the example pass under node:test', async (t) => {

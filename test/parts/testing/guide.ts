@@ -1,16 +1,15 @@
-/** The files that docs/reference/testing-your-application.md shows, word for word. */
+/** The files that the manual's pages on testing show, word for word. */
 import { readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
 
-const page = fileURLToPath(
-  new URL('../../../../docs/reference/testing-your-application.md', import.meta.url),
+const PAGES = ['guide/testing.md', 'reference/testing-your-application.md'].map((page) =>
+  readFileSync(new URL(`../../../../docs/${page}`, import.meta.url), 'utf8'),
 )
 
 /** The block of code that begins with the comment `// name`. */
 export function shownFile(name: string): string {
-  const blocks = readFileSync(page, 'utf8').matchAll(/```js\n([^]*?)```/g)
+  const blocks = PAGES.join('').matchAll(/```js\n([^]*?)```/g)
   for (const [, code = ''] of blocks) if (code.startsWith(`// ${name}\n`)) return code
-  throw new Error(`the page shows no ${name}`)
+  throw new Error(`the pages show no ${name}`)
 }
 
 /**
