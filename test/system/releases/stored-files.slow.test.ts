@@ -1,4 +1,4 @@
-// The files that release 0.5.0 has written (write-stored-files.ts) open whole. The tests hold at
+// The files that the releases have written (write-stored-files.ts) open whole. The tests hold at
 // any date, and change only copies.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
@@ -12,13 +12,16 @@ import { Queue, Store } from '../../../lib/recipes/index.js'
 import { jsonOf, vivarium } from '../../parts/cli/support.js'
 import { rootPath, temporaryDirectory, warningsLike } from '../../support.js'
 
-const STORED = rootPath('test/system/releases/stored/0.5.0')
-const EXPORT = pathOf(STORED, 'export.jsonl')
+const STORED = rootPath('test/system/releases/stored')
 const secret = 'the secret of the stored files'
-const WRITTEN_BEFORE = Date.parse('2026-12-30T12:30Z')
+const WRITTEN_BEFORE = Date.parse('2026-12-31T16:30Z')
 
-const lines = jsonOf(readFileSync(EXPORT, 'utf8')) as { path: string; due?: number }[]
-const PAUSE_END = lines.find(({ path }) => path === '/jobs/locks/paused-for')!.due!
+function pauseEndOf(version: string): number {
+  const text = readFileSync(pathOf(STORED, version, 'export.jsonl'), 'utf8')
+  return (jsonOf(text) as { path: string; due?: number }[]).find(
+    ({ path }) => path === '/jobs/locks/paused-for',
+  )!.due!
+}
 
 function copyOf(t: ExecutionContext, name: string): string {
   const copy = pathOf(temporaryDirectory(t), name)
@@ -52,12 +55,28 @@ async function checkStore(t: ExecutionContext, zk: Session, path: string): Promi
   t.is(await store.add('visits'), 43)
 }
 
-async function checkContents(t: ExecutionContext, zk: Session): Promise<void> {
+async function checkOutcomes(t: ExecutionContext, zk: Session): Promise<void> {
+  await using reports = new Queue(zk, '/app/reports')
+  t.deepEqual(await reports.result('done'), { pages: 3 })
+  t.like(await reports.get('done'), { data: Buffer.from('march'), attempts: 1, progress: 100 })
+  t.false(await reports.schedule('nightly', '0 3 * * *', 'night', { timeZone: 'Europe/Berlin' }))
+  t.true(await reports.unschedule('nightly'))
+  if (Date.now() < Number((await reports.schedules())[0]!.nextAt)) return
+  t.is(
+    await new Promise(
+      (resolve) => void reports.consume((data, { key }) => resolve(`${String(data)} ${key}`)),
+    ),
+    'tick ann',
+  )
+}
+
+async function checkContents(t: ExecutionContext, zk: Session, version: string): Promise<void> {
+  if (version !== '0.5.0') await checkOutcomes(t, zk)
   await checkStore(t, zk, '/app/store')
   t.is(await new KeyvStore(zk, '/app/cache').get('k'.repeat(2000)), 'under a long key')
 
   const jobs = new Queue(zk, '/app/jobs')
-  t.is(await jobs.isPaused(), Date.now() < PAUSE_END)
+  t.is(await jobs.isPaused(), Date.now() < pauseEndOf(version))
   await jobs.resume()
   t.like(await jobs.get('dead'), { state: 'dead', error: 'no such address' })
   t.is(String((await jobs.get('requeued'))?.data), 'requeued')
@@ -71,77 +90,99 @@ async function checkContents(t: ExecutionContext, zk: Session): Promise<void> {
   )
 }
 
-test.serial('a data directory opens, and still owns its archive', async (t) => {
-  const [dir, archive] = [copyOf(t, 'directory'), copyOf(t, 'archive')]
-  const before = namesIn(archive, /\.(kept\.backup|claim)$/)
-  const zk = await start(t, { dir, archive, secret })
-  await checkContents(t, zk)
-  await zk.close()
-  t.deepEqual(namesIn(archive, /\.(kept\.backup|claim)$/), before)
-  t.notDeepEqual(namesIn(archive, /\.ended-/), namesIn(pathOf(STORED, 'archive'), /\.ended-/))
-})
-
-test.serial(
-  'a directory from the newest backup takes the archive over without a copy',
-  async (t) => {
-    const [dir, archive] = [copyOf(t, 'restored-by-hand'), copyOf(t, 'archive')]
-    const [kept, claims] = [namesIn(archive, /\.kept\./), namesIn(archive, /\.claim$/)]
+for (const version of readdirSync(STORED)) {
+  test.serial(`${version}: a data directory opens, and still owns its archive`, async (t) => {
+    const [dir, archive] = [copyOf(t, `${version}/directory`), copyOf(t, `${version}/archive`)]
+    const before = namesIn(archive, /\.(kept\.backup|claim)$/)
     const zk = await start(t, { dir, archive, secret })
-    await checkContents(t, zk)
+    await checkContents(t, zk, version)
     await zk.close()
-    t.deepEqual(namesIn(archive, /\.kept\./), kept)
-    t.notDeepEqual(namesIn(archive, /\.claim$/), claims)
-  },
-)
-
-test.serial('a backup is restored', async (t) => {
-  await checkContents(t, await restored(t, 'state.backup'))
-})
-
-test.serial('an export is imported', async (t) => {
-  const dir = temporaryDirectory(t)
-  const zk = await start(t, { dir })
-  const { code, stderr } = await vivarium(['import', '--dir', dir, '/app', EXPORT])
-  t.is(code, 0, stderr)
-  await zk.sync()
-  await checkContents(t, zk)
-})
-
-for (const [given, isOther] of [
-  [secret, false],
-  ['the secret of another environment', true],
-] as const) {
-  test.serial(`an archive is restored with ${given}`, async (t) => {
-    const warnings = warningsLike(t, /another secret/)
-    const [dir, archive] = [temporaryDirectory(t), copyOf(t, 'archive')]
-    const zk = await start(t, { dir, archive, secret: given, autoRestore: true })
-    await checkContents(t, zk)
-    t.truthy(zk.existsSync('/after-takeover'))
-    t.is(zk.existsSync('/only-in-other'), null)
-    t.is((await warnings()).length, isOther ? 1 : 0)
+    t.deepEqual(namesIn(archive, /\.(kept\.backup|claim)$/), before)
+    t.notDeepEqual(
+      namesIn(archive, /\.ended-/),
+      namesIn(pathOf(STORED, version, 'archive'), /\.ended-/),
+    )
   })
-}
 
-for (const [kind, path] of [
-  ['.kept.', '/only-in-kept'],
-  ['.other-', '/only-in-other'],
-] as const) {
-  test.serial(`an archive's backup with ${kind} in its name is restored by hand`, async (t) => {
-    const name = readdirSync(pathOf(STORED, 'archive')).find((each) => each.includes(kind))
-    const zk = await restored(t, `archive/${name}`)
-    t.truthy(zk.existsSync(path))
-    t.is(zk.existsSync('/after-takeover'), null)
+  test.serial(
+    `${version}: a directory from the newest backup takes the archive over without a copy`,
+    async (t) => {
+      const [dir, archive] = [
+        copyOf(t, `${version}/restored-by-hand`),
+        copyOf(t, `${version}/archive`),
+      ]
+      const [kept, claims] = [namesIn(archive, /\.kept\./), namesIn(archive, /\.claim$/)]
+      const zk = await start(t, { dir, archive, secret })
+      await checkContents(t, zk, version)
+      await zk.close()
+      t.deepEqual(namesIn(archive, /\.kept\./), kept)
+      t.notDeepEqual(namesIn(archive, /\.claim$/), claims)
+    },
+  )
+
+  test.serial(`${version}: a backup is restored`, async (t) => {
+    await checkContents(t, await restored(t, `${version}/state.backup`), version)
   })
-}
 
-test.serial('an unnumbered store and a parked job from Apache ZooKeeper are usable', async (t) => {
-  const zk = await restored(t, 'zookeeper.backup')
-  const names = zk.getChildrenSync('/store').children.join(' ')
-  t.regex(names, /store-batch-\d{21}/)
-  t.regex(names, /store-keys-\d{15}/)
-  await checkStore(t, zk, '/store')
-  const jobs = new Queue(zk, '/jobs')
-  t.like(await jobs.counts(), { waiting: 0, delayed: 1 })
-  t.true(await jobs.runNow('large'))
-  t.regex(String(await jobs.take()), /^x{15000,}$/)
-})
+  test.serial(`${version}: an export is imported`, async (t) => {
+    const dir = temporaryDirectory(t)
+    const zk = await start(t, { dir })
+    const { code, stderr } = await vivarium([
+      'import',
+      '--dir',
+      dir,
+      '/app',
+      pathOf(STORED, version, 'export.jsonl'),
+    ])
+    t.is(code, 0, stderr)
+    await zk.sync()
+    await checkContents(t, zk, version)
+  })
+
+  for (const [given, isOther] of [
+    [secret, false],
+    ['the secret of another environment', true],
+  ] as const) {
+    test.serial(`${version}: an archive is restored with ${given}`, async (t) => {
+      const warnings = warningsLike(t, /another secret/)
+      const [dir, archive] = [temporaryDirectory(t), copyOf(t, `${version}/archive`)]
+      const zk = await start(t, { dir, archive, secret: given, autoRestore: true })
+      await checkContents(t, zk, version)
+      t.truthy(zk.existsSync('/after-takeover'))
+      t.is(zk.existsSync('/only-in-other'), null)
+      t.is((await warnings()).length, isOther ? 1 : 0)
+    })
+  }
+
+  for (const [kind, path] of [
+    ['.kept.', '/only-in-kept'],
+    ['.other-', '/only-in-other'],
+  ] as const) {
+    test.serial(
+      `${version}: an archive's backup with ${kind} in its name is restored by hand`,
+      async (t) => {
+        const name = readdirSync(pathOf(STORED, version, 'archive')).find((each) =>
+          each.includes(kind),
+        )
+        const zk = await restored(t, `${version}/archive/${name}`)
+        t.truthy(zk.existsSync(path))
+        t.is(zk.existsSync('/after-takeover'), null)
+      },
+    )
+  }
+
+  test.serial(
+    `${version}: an unnumbered store and a parked job from Apache ZooKeeper are usable`,
+    async (t) => {
+      const zk = await restored(t, `${version}/zookeeper.backup`)
+      const names = zk.getChildrenSync('/store').children.join(' ')
+      t.regex(names, /store-batch-\d{21}/)
+      t.regex(names, /store-keys-\d{15}/)
+      await checkStore(t, zk, '/store')
+      const jobs = new Queue(zk, '/jobs')
+      t.like(await jobs.counts(), { waiting: 0, delayed: 1 })
+      t.true(await jobs.runNow('large'))
+      t.regex(String(await jobs.take()), /^x{15000,}$/)
+    },
+  )
+}

@@ -69,6 +69,16 @@ async function fill(zk: Session): Promise<void> {
   await jobs.put('first', { key: 'ann' })
   await jobs.put('second', { key: 'ann', priority: 1 })
   await jobs.pause({ duration: 9 * YEAR_MS })
+
+  const reports = new Queue(zk, '/app/reports').withResults()
+  void reports.consume((_, item) => (item.progress(100), { pages: 3 }), {
+    keepCompleted: { count: 1 },
+  })
+  await reports.put('march', { id: 'done' })
+  await reports.result('done')
+  reports.close()
+  await reports.schedule('often', { every: 1000 }, 'tick', { key: 'ann' })
+  await reports.schedule('nightly', '0 3 * * *', 'night', { timeZone: 'Europe/Berlin' })
 }
 
 /**
