@@ -4,9 +4,11 @@ import { joinPath } from '../core/protocol/path.js'
 import { fetchChildren, fetchStat } from '../recipes/common/reads.js'
 import { TIMERS, parseTimer } from '../recipes/queue/schedules/schedule-format.js'
 import { COMPLETED } from '../recipes/queue/znodes/outcome-format.js'
+import { queueOfCompleted } from './queue-paths.js'
 
 /** A schedule is overdue if it has put no job this long after its time. */
 const OVERDUE_MS = 10_000
+const LISTED_MAX = 1000
 
 /** A queue without such data lacks the fields, and so do its reports and metrics. */
 export interface QueueExtras {
@@ -40,5 +42,10 @@ export async function fetchExtras(session: Coordinator, queue: string): Promise<
 }
 
 export async function countCompleted(session: Coordinator, queue: string): Promise<number> {
-  return (await fetchStat(session, joinPath(queue, COMPLETED)))?.numChildren ?? 0
+  const folder = joinPath(queue, COMPLETED)
+  const size = (await fetchStat(session, folder))?.numChildren ?? 0
+  if (size === 0 || size > LISTED_MAX) return size
+  // The folder may be the program's own, such as a second queue.
+  const names = await fetchChildren(session, folder)
+  return names.filter((name) => queueOfCompleted(joinPath(folder, name)) !== undefined).length
 }

@@ -292,3 +292,33 @@ test('completed jobs take at most a quarter of the state', async (t) => {
   await world.advance(3000)
   t.deepEqual(await idsOf(queue.withResults().list('completed')), ['c', 'd'])
 })
+
+inBoth(
+  test,
+  'calls for one result hold up neither each other nor puts',
+  async (t, { one, two, world }) => {
+    const queue = one.queue('q')
+    let runs = 0
+    two.queue('q').work(() => world.advance(300).then(() => ++runs), KEEP)
+    const calls = Array.from(
+      { length: 200 },
+      () => (void queue.put(0, { id: 'a' }), queue.result('a')),
+    )
+    t.deepEqual(new Set(await Promise.all(calls)), new Set([1]))
+  },
+)
+
+inBoth(
+  test,
+  'a call that begins during an outage waits for its result',
+  async (t, { one, two, world }) => {
+    await one.queue('q').put(0, { id: 'a' })
+    await world.partition([1], [2], [3])
+    await world.until(() => one.zk.state === 'suspended')
+    const result = one.queue('q').result('a')
+    await world.advance(6000)
+    await world.heal()
+    two.queue('q').work(() => 1, KEEP)
+    t.is(await result, 1)
+  },
+)

@@ -3,17 +3,17 @@
  * every version. So a call waits for the deletion of that marker, and then reads what the same txn
  * has created: a completed job, a dead letter, or nothing.
  */
+import { codeOf } from '../../../core/base/kind.js'
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import { onAbort } from '../../../app/api/abort.js'
 import { describe } from '../../../app/api/arguments.js'
 import { withoutContext } from '../../../app/api/caller-context.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import { fetchStat } from '../../common/reads.js'
 import { inSessions } from '../../common/session-lifecycle.js'
 import { scanDeadLetters } from '../index/item-scan.js'
 import { fetchDetails } from '../management/item-details.js'
 import type { ListedItem } from '../management/item-details.js'
-import { changeInOrder } from '../producing/call-order.js'
+import { readInOrder } from '../producing/call-order.js'
 import type { Target } from '../producing/call-order.js'
 import { completedPath } from '../znodes/outcome-format.js'
 import type { JobIdentity } from '../znodes/outcome-format.js'
@@ -27,11 +27,11 @@ export async function awaitResult(target: Target, id: string): Promise<unknown> 
   const idMarker = idMarkerOf(id)
   const marker = pathIn(queue, TEMPORARY_ITEMS, idMarker)
   const firstId = target.session.id
-  // The id is resolved in the order of the session's calls, even if the program awaits none.
-  const job = await changeInOrder(target, idMarker, () =>
+
+  const job = await readInOrder(target, idMarker, () =>
     inSessions(target.session, { signal }, async (session) => {
-      await session.patient.sync(queue, { signal })
-      return (await fetchStat(session, marker)) ?? findEnded(session, queue, idMarker)
+      const stat = await fetchFreshStat(session, marker, signal)
+      return stat ?? findEnded(session, queue, idMarker)
     }),
   )
   const ended = await inSessions(target.session, { signal }, async (session) => {
@@ -45,6 +45,24 @@ export async function awaitResult(target: Target, id: string): Promise<unknown> 
     )
   })
   return resultOf(ended, id, queue)
+}
+
+/** Sends the read together with its sync, so that it precedes the session's later writes. */
+async function fetchFreshStat(
+  { patient }: Coordinator,
+  path: string,
+  signal: AbortSignal | undefined,
+): Promise<JobIdentity | null> {
+  for (;;) {
+    // During an outage, the sync waits and the read may be refused.
+    const [, stat] = await Promise.all([
+      patient.sync(path, { signal }),
+      patient.exists(path, { signal }).catch((error: unknown) => {
+        if (codeOf(error) !== 'CONNECTION_LOSS') throw error
+      }),
+    ])
+    if (stat !== undefined) return stat
+  }
 }
 
 async function fetchDeadLetterOf(

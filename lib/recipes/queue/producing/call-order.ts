@@ -49,6 +49,8 @@ interface Link {
   readonly call: Call
   previous: Link | undefined
   next: Link | undefined
+  /** Set while a read waits for this call, and `true` once the call has left the list. */
+  left: Deferred<void> | true | undefined
 }
 
 /**
@@ -97,6 +99,18 @@ export async function changeInOrder<T>(
   }
 }
 
+/** Like `changeInOrder`, but no later call waits for `read`. */
+export async function readInOrder<T>(
+  { session, queue, signal }: Target,
+  idMarker: string,
+  read: () => Promise<T>,
+): Promise<T> {
+  const last = perPath(session, CallLists).get(queue)?.last.get(idMarker)
+  for (let link = last; link !== undefined; link = link.previous)
+    if (link.left !== true) await abortable((link.left ??= new Deferred<void>()).promise, signal)
+  return read()
+}
+
 class Call {
   protected readonly session: Coordinator
   protected readonly queue: string
@@ -115,13 +129,22 @@ class Call {
       this.queue,
       (forget) => new CallLists(forget),
     )
-    const link: Link = { list, call: this, previous: last.get(list), next: undefined }
+    const link: Link = {
+      list,
+      call: this,
+      previous: last.get(list),
+      next: undefined,
+      left: undefined,
+    }
     if (link.previous) link.previous.next = link
     last.set(list, link)
     return link
   }
 
-  leave({ list, previous, next }: Link): void {
+  leave(link: Link): void {
+    const { list, previous, next, left } = link
+    if (left !== true) left?.resolve()
+    link.left = true
     const { last, forget } = perPath(this.session, CallLists).get(this.queue)!
     if (previous) previous.next = next
     if (next) next.previous = previous

@@ -56,7 +56,7 @@ export async function storeSchedule(
   const { id, when, timeZone } = definition
   const data = checkData(session, given)
   if (typeof when === 'string')
-    for (const warning of new Cron(when, timeZone, session.clock.wall()).warnings)
+    for (const warning of new Cron(when, timeZone).warnings)
       warnOnce(`the schedule ${describe(id)} of ${queue}: ${warning}`, warning)
   const isChanged = await change(target, id, async (found) => {
     const old = found?.schedule
@@ -65,6 +65,8 @@ export async function storeSchedule(
     const lastAt = old?.lastAt
     const keepsTimes =
       old && isSame(old.definition.when, when) && old.definition.timeZone === timeZone
+    // Refuses an expression without a further time before the write that reads the clock.
+    if (!keepsTimes) firstTime(definition, session.clock.wall())
     const nextAt = keepsTimes
       ? old.nextAt
       : firstTime(

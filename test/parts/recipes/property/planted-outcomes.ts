@@ -68,12 +68,7 @@ export const OUTCOMES_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue',
     bug: '`result` prefers a job that has ended to the one in the queue',
     file: 'queue/outcomes/results.js',
-    edits: [
-      [
-        '(await fetchStat(session, marker))',
-        '(await findEnded(session, queue, idMarker)) ?? (await fetchStat(session, marker))',
-      ],
-    ],
+    edits: [['return stat ??', 'return (await findEnded(session, queue, idMarker)) ?? stat ??']],
   },
   {
     name: 'result-changes-job',
