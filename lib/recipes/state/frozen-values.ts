@@ -32,12 +32,8 @@ const FROZEN_MESSAGE =
  * Wraps the function of an `update`, so that it may modify its argument. The function first gets
  * the frozen value, because programs compare its parts by identity with those of earlier reads. If
  * the function may have tried to modify that value, it runs again with a copy: after the error of a
- * frozen object, and for a caller outside strict mode also after a result that equals the value.
+ * frozen object, and for a caller outside strict mode also after a result that equals the value or is `undefined`.
  * What is stored is the last result, but a deletion stands unless the repeat changes its copy.
- *
- * The result `undefined` may come from an ignored assignment too, so it also causes a repeat,
- * unless it comes from a promise. Such a function typically does work that must happen once, and
- * then deletes its key.
  *
  * @param method The name of the method of `prototype` that the program has called.
  */
@@ -61,8 +57,8 @@ export function allowingChanges<T, Result, Name extends string>(
         raise,
       )
     }
-    const afterResult = (first: unknown, isSync = false): unknown => {
-      if (!isSloppy || !(first === undefined ? isSync : isSameJson(first, value))) return first
+    const afterResult = (first: unknown): unknown => {
+      if (!isSloppy || !(first === undefined || isSameJson(first, value))) return first
       const draft = early ?? new Draft(value)
       // A function that leaves the copy unchanged, and yet has another result, may compare by
       // identity. Only a run with the original is then right.
@@ -91,7 +87,7 @@ export function mutableCopy<T>(value: T): T {
 /** Like `then`, but synchronous if `run` is. */
 function settle(
   run: () => unknown,
-  onResult: (result: unknown, isSync?: boolean) => unknown,
+  onResult: (result: unknown) => unknown,
   onError: (error: unknown) => unknown,
 ): unknown {
   let result: unknown
@@ -101,7 +97,7 @@ function settle(
     return onError(error)
   }
   const isThenable = typeof (result as Partial<PromiseLike<unknown>> | null)?.then === 'function'
-  return isThenable ? Promise.resolve(result).then(onResult, onError) : onResult(result, true)
+  return isThenable ? Promise.resolve(result).then(onResult, onError) : onResult(result)
 }
 
 function isSameJson(left: unknown, right: unknown): boolean {

@@ -206,12 +206,10 @@ inBoth(test, 'an update stores assignments that sloppy mode has ignored', async 
   }
 })
 
-inBoth(test, 'an asynchronous update that deletes its key runs once', async (t, { one }) => {
-  const store = one.store<User>('s')
-  await store.set('ann', user())
-  let runs = 0
-  await callSloppy(store, 'update', 'ann', async () => void runs++)
-  t.deepEqual([runs, await store.keys()], [1, []])
+inBoth(test, 'an ignored assignment in an async function deletes no key', async (t, { one }) => {
+  await one.store('s').set('k', { n: 0 })
+  const add = runInThisContext('async (v) => (v.n++, v.n ? v : undefined)')
+  t.deepEqual(await callSloppy(one.store('s'), 'update', 'k', add), { n: 1 })
 })
 
 inBoth(
