@@ -130,6 +130,7 @@ for (const kind of KINDS) {
     const found: unknown[] = []
     for (const [index, [name, signalOf]] of Object.entries(signals).entries()) {
       const signal = await tenant.run(name === 'item' ? name : 'reader', signalOf)
+      tenant.run('earlier', () => signal.addEventListener('abort', () => undefined))
       tenant.run(name, () =>
         signal.addEventListener('abort', () => (found[index] = tenant.getStore())),
       )
