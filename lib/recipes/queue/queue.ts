@@ -359,8 +359,8 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * Returns this same queue, with a type for the results of its jobs. Only TypeScript needs it: `get`,
-   * `list` and `clear` then know the state `'completed'`. Nothing is checked at run time.
+   * Returns this same queue, with a type for the results of its jobs. Only TypeScript needs it:
+   * `get`, `list` and `clear` then know the state `'completed'`. Nothing is checked at run time.
    */
   withResults<Result = unknown>(): QueueWithResults<Result, S> {
     return this as unknown as QueueWithResults<Result, S>

@@ -32,8 +32,9 @@ const FROZEN_MESSAGE =
  * Wraps the function of an `update`, so that it may modify its argument. The function first gets
  * the frozen value, because programs compare its parts by identity with those of earlier reads. If
  * the function may have tried to modify that value, it runs again with a copy: after the error of a
- * frozen object, and for a caller outside strict mode also after a result that equals the value or is `undefined`.
- * What is stored is the last result, but a deletion stands unless the repeat changes its copy.
+ * frozen object, and for a caller outside strict mode also after a result that equals the value or
+ * is `undefined`. What is stored is the last result, but a deletion stands unless the repeat
+ * changes its copy.
  *
  * @param method The name of the method of `prototype` that the program has called.
  */

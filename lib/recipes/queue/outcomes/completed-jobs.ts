@@ -1,6 +1,5 @@
 /** Finds, reads and deletes the completed jobs that `keepCompleted` has stored. */
 import { joinPath } from '../../../core/protocol/path.js'
-import { ZNODE_BYTES } from '../../../core/tree/size.js'
 import { op } from '../../../app/api/op.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { dateOf } from '../../common/date.js'
@@ -11,6 +10,9 @@ import { fetchNamesOf } from '../index/name-lookups.js'
 import type { ListedItem } from '../management/item-details.js'
 import { COMPLETED, parseCompletedName, parseCompletion } from '../znodes/outcome-format.js'
 import { pathIn } from '../znodes/queue-format.js'
+
+/** About what the state counts for a znode besides its path and data. */
+const ZNODE_BYTES = 600
 
 /** A job that a worker with `keepCompleted` has completed, as `get` and `list` return it. */
 export interface CompletedItem<T = Buffer, Result = unknown> extends Omit<ListedItem<T>, 'state'> {

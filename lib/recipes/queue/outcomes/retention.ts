@@ -45,7 +45,8 @@ export interface KeepDead {
 
 /**
  * The retention of completed jobs, with at least one of the two bounds. A job is deleted soon after
- * it exceeds either, or if the queue's completed jobs take more than a quarter of the state's limit.
+ * it exceeds either, or if the queue's completed jobs take more than a quarter of the state's
+ * limit.
  */
 export interface KeepCompleted {
   /**

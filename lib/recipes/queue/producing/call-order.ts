@@ -49,8 +49,9 @@ interface Link {
   readonly call: Call
   previous: Link | undefined
   next: Link | undefined
-  /** Set while a read waits for this call, and `true` once the call has left the list. */
-  left: Deferred<void> | true | undefined
+  /** Set while a read waits for this call. */
+  leaving: Deferred<void> | undefined
+  hasLeft: boolean
 }
 
 /**
@@ -107,7 +108,7 @@ export async function readInOrder<T>(
 ): Promise<T> {
   const last = perPath(session, CallLists).get(queue)?.last.get(idMarker)
   for (let link = last; link !== undefined; link = link.previous)
-    if (link.left !== true) await abortable((link.left ??= new Deferred<void>()).promise, signal)
+    if (!link.hasLeft) await abortable((link.leaving ??= new Deferred<void>()).promise, signal)
   return read()
 }
 
@@ -134,7 +135,8 @@ class Call {
       call: this,
       previous: last.get(list),
       next: undefined,
-      left: undefined,
+      leaving: undefined,
+      hasLeft: false,
     }
     if (link.previous) link.previous.next = link
     last.set(list, link)
@@ -142,9 +144,9 @@ class Call {
   }
 
   leave(link: Link): void {
-    const { list, previous, next, left } = link
-    if (left !== true) left?.resolve()
-    link.left = true
+    const { list, previous, next } = link
+    link.hasLeft = true
+    link.leaving?.resolve()
     const { last, forget } = perPath(this.session, CallLists).get(this.queue)!
     if (previous) previous.next = next
     if (next) next.previous = previous

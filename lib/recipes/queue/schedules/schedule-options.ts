@@ -30,7 +30,8 @@ export interface QueueScheduleOptions extends Omit<PutOptions, 'delay'> {
    */
   readonly timeZone?: string | undefined
   /**
-   * What happens to the times that were missed, because no worker ran, the queue was paused, or the workers were more than a minute late.
+   * What happens to the times that were missed, because no worker ran, the queue was paused, or the
+   * workers were more than a minute late.
    *
    * - `once`: the latest of the missed times gets a job.
    * - `skip`: it gets one only if it is at most a minute ago.

@@ -32,6 +32,8 @@ export class Outcomes {
   readonly #states: { readonly model: QueueModel; readonly at: number }[]
   /** For each call of `result`: the index of the state at its beginning. */
   readonly #firsts = new Map<Call, number>()
+  /** The calls that write, with their ids. */
+  readonly #writes: { readonly call: Call; readonly id: string | undefined }[] = []
   readonly #attempts = new Map<Run, Attempt>()
   /** The runs that have started after the faults, until they end. */
   readonly #active = new Set<Run>()
@@ -55,6 +57,7 @@ export class Outcomes {
     if (event.kind === 'start' && at >= this.#calmAt) this.#start(event.run)
     if ('consumer' in event)
       this.#consumers.set(event.consumer, event.kind === 'ask' ? at : Infinity)
+    if (event.kind === 'call') this.#noteWrite(event.call)
     if ('call' in event && event.call.name === 'result') {
       if (event.kind === 'call') this.#firsts.set(event.call, this.#states.length - 1)
       else this.#checkResult(event.call, event.call.id)
@@ -65,6 +68,11 @@ export class Outcomes {
         cancelledAt >= attempt.cancelledAt,
         () => `cancellation: ${data} was aborted without one`,
       )
+  }
+
+  #noteWrite(call: Call): void {
+    if (call.name === 'put') this.#writes.push({ call, id: call.options.id })
+    if (call.name === 'cancel' || call.name === 'runNow') this.#writes.push({ call, id: call.id })
   }
 
   onChange(model: QueueModel): void {
@@ -130,7 +138,8 @@ export class Outcomes {
   #checkCleanup({ keepCompleted }: Consumer, since: number): void {
     const { lagMs, earliestClock } = this.#timing
     const [oldest] = this.#model.completed
-    const checkedAt = this.#at - RETENTION_INTERVAL_MS - lagMs
+    // One scan finds a new job, and the next deletes it.
+    const checkedAt = this.#at - RETENTION_INTERVAL_MS - 2 * lagMs
     if (keepCompleted && oldest && checkedAt > since) {
       const models = [this.#modelAt(checkedAt), this.#model]
       ensure(
@@ -147,12 +156,20 @@ export class Outcomes {
       )
   }
 
-  /** The call chooses its job soon after its beginning, and ends soon after that job. */
+  /**
+   * The call chooses its job soon after its session's earlier writes of that id, and ends soon
+   * after that job.
+   */
   #checkResult(call: Call, id: string): void {
     if (call.outcome === 'unknown') return
     const { lagMs } = this.#timing
     const states = this.#states.slice(this.#firsts.get(call))
-    const chosenAt = Math.max(call.beganAt, this.#calmAt) + lagMs
+    const earlier = this.#writes.filter(
+      (write) =>
+        write.id === id && write.call.caller === call.caller && write.call.number < call.number,
+    )
+    const chosenAt =
+      Math.max(call.beganAt, this.#calmAt, ...earlier.map((write) => write.call.endedAt)) + lagMs
     const allowed = new Set<string>()
     const numbers = states
       .filter(({ at }) => at <= chosenAt)

@@ -148,6 +148,8 @@ class QueueSubject implements Subject<Coordinator> {
   }
 
   onCalm(): void {
+    // A spike of latency would exceed the time limits of the replay.
+    if (this.#trial.ensemble) insideOf(this.#trial.ensemble).world.network.isCalm = true
     this.#history.add({ kind: 'calm' })
   }
 

@@ -31,7 +31,10 @@ export function define(old: Schedule | undefined, wanted: Definition, now: numbe
   return { ...wanted, nextAt, lastAt: old?.lastAt }
 }
 
-/** The txn of a worker that has started at `since`. It puts a job for `lastAt` exactly if it changes that field. */
+/**
+ * The txn of a worker that has started at `since`. It puts a job for `lastAt` exactly if it changes
+ * that field.
+ */
 export function advance(old: Schedule, now: number, since: number): Schedule {
   if (now < old.nextAt) return old
   const [lateMs, periodMs] = [now - old.nextAt, periodMsOf(old)]
