@@ -34,6 +34,8 @@ export interface Report {
   readonly directories?: readonly string[] | undefined
   /** True once the worker has got a `PING`. Workers of 0.5.0 ignore that, and lack this field. */
   readonly isPinged?: boolean | undefined
+  /** True once a shutdown has closed the servers, and no request runs. */
+  readonly haveRequestsEnded?: boolean | undefined
   /** The resident memory with which the process has exceeded `maxMemory`. */
   readonly excessiveBytes?: number | undefined
   /** The uncaught exception that ends the process, with its stack. */
@@ -45,8 +47,8 @@ interface ReportMessage {
 }
 
 /**
- * The primary's message that all workers are being closed. Node emits a message with such a `cmd`
- * as `internalMessage`, so the program's listeners do not get it.
+ * The primary's message that a worker must take no more work. Node emits a message with such a
+ * `cmd` as `internalMessage`, so the program's listeners do not get it.
  */
 export const CLOSING = { cmd: 'NODE_VIVARIUM', act: 'closing' } as const
 /** Asks a worker to show that its event loop is not blocked. */

@@ -15,8 +15,8 @@ import type { Timer } from '../shell/time/real-time.js'
 import { terminate } from '../shell/platform/processes.js'
 import { portCountOf } from './handoffs.js'
 import type { Launcher } from './launcher.js'
-import { NO_REPLICA, reportIn } from './report.js'
-import type { CLOSING, PING, Report } from './report.js'
+import { CLOSING, NO_REPLICA, reportIn } from './report.js'
+import type { PING, Report } from './report.js'
 
 const RETRY_MS_MIN = 100
 /**
@@ -92,6 +92,7 @@ export class SupervisedWorker {
   readonly #onChange: () => void
   #worker: Worker | undefined
   #ended: Promise<void> = Promise.resolve()
+  #onRequestsEnded: (() => void) | undefined
   #isStopping = false
   /**
    * The reason why the process must exit: its replica has failed, or it is suspended and blocks the
@@ -284,6 +285,7 @@ export class SupervisedWorker {
       : undefined
     if (objection !== undefined) return this.kill(objection)
     this.#report = report
+    if (report.haveRequestsEnded === true) this.#onRequestsEnded?.()
     if (report.failure !== undefined && this.state !== 'stopping') {
       this.#failure = new Error(report.failure)
       this.#terminate()
@@ -317,6 +319,14 @@ export class SupervisedWorker {
   send(message: typeof CLOSING | typeof PING): void {
     // The callback gets the error of a closed channel, whose process is exiting already.
     if (this.#worker?.isConnected() === true) this.#worker.send(message, () => undefined)
+  }
+
+  /** Asks the process to take no more work. Resolves when its requests have ended, or it exits. */
+  async finishRequests(): Promise<void> {
+    this.send(CLOSING)
+    if (this.#report.haveRequestsEnded === true) return
+    const reported = new Promise<void>((resolve) => (this.#onRequestsEnded = resolve))
+    await Promise.race([reported, this.#ended])
   }
 
   /**

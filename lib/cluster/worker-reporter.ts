@@ -25,6 +25,7 @@ export class WorkerReporter {
   #excessiveBytes: number | undefined
   #exception: string | undefined
   #isPinged = false
+  #haveRequestsEnded: true | undefined
   #reported = JSON.stringify(messageOf({ ...NO_REPLICA, isPinged: false }))
 
   /** The sessions of this worker's replicas that were open at the last report. */
@@ -63,6 +64,11 @@ export class WorkerReporter {
   /** Called when the program has called `ready`. */
   serves(): void {
     this.#serves = true
+    this.report()
+  }
+
+  requestsEnded(): void {
+    this.#haveRequestsEnded = true
     this.report()
   }
 
@@ -106,6 +112,7 @@ export class WorkerReporter {
       excessiveBytes: this.#excessiveBytes,
       exception: this.#exception,
       isPinged: this.#isPinged,
+      haveRequestsEnded: this.#haveRequestsEnded,
     })
     const text = JSON.stringify(message)
     if (text === this.#reported || !process.connected) return

@@ -18,7 +18,7 @@ export class WorkerShutdown {
   readonly #drainMs: number
   readonly #servers = new WorkerServers()
   /** Resolves at SIGTERM, or when the primary, which would send it, is gone. */
-  readonly #mayClose = new Deferred<void>()
+  readonly #signalled = new Deferred<void>()
   /** Who ends the process. The listeners at the first SIGTERM decide. */
   #owner: 'library' | 'program' | undefined
   #isLeaving = false
@@ -32,18 +32,19 @@ export class WorkerShutdown {
   }
 
   /**
-   * The primary is about to stop all workers. They stop taking work together, but each keeps its
-   * replica until its own SIGTERM, because the others may need its vote.
+   * The primary is closing all workers, and those before this one have no requests left. It stops
+   * taking work, but keeps its replica until its own SIGTERM, because the others may need its vote.
    */
   onClosing(): void {
+    void installedShutdown()?.requestsEnded?.then(() => this.#reporter.requestsEnded())
     // A program that has removed all listeners has taken over, and SIGTERM would go unnoticed here.
     if (!process.listeners('SIGTERM').includes(this.onTerminate)) return
     if (this.#isOnlyListener && this.#awaitsDisconnect) return
     if (this.#isOnlyListener) void this.#leave()
     // A further listener is the program's own, which must run at the beginning of the shutdown.
     else if (process.listenerCount('SIGTERM') === 2)
-      installedShutdown()?.startEarly?.(this.#mayClose.promise)
-    this.#worker.once('disconnect', () => this.#mayClose.resolve())
+      installedShutdown()?.startEarly?.(this.#signalled.promise)
+    this.#worker.once('disconnect', () => this.#signalled.resolve())
   }
 
   /** True if the program listens for `disconnect`, on which it may end its jobs. */
@@ -65,7 +66,7 @@ export class WorkerShutdown {
    * process.
    */
   readonly onTerminate = (): void => {
-    this.#mayClose.resolve()
+    this.#signalled.resolve()
     if (this.#decideOwner() === 'library') return void this.#leave()
     // Remove this listener before the other SIGTERM listeners run. Some libraries, such as
     // signal-exit, end the process only if no listener but their own is registered.
@@ -90,8 +91,9 @@ export class WorkerShutdown {
     tolerateBrokenOutput()
     outlivePrimary(this.#worker)
     // Some runtimes do not publish their servers. Only a disconnect closes them there.
-    if ((this.#worker as { state?: string }).state === 'listening' && !this.#servers.hasFound)
-      void this.#mayClose.promise.then(() => this.#disconnect())
+    const hasHiddenServers =
+      (this.#worker as { state?: string }).state === 'listening' && !this.#servers.hasFound
+    if (hasHiddenServers) void this.#signalled.promise.then(() => this.#disconnect())
     else if (this.#awaitsDisconnect)
       void this.#servers.closed.promise.then(() => this.#disconnect())
     // The program may have loaded an older version of this package, which lacks the method.
@@ -102,16 +104,19 @@ export class WorkerShutdown {
     const { restMs } = await finishWork({
       servers: () => [this.#servers],
       jobs: () => drained,
+      signalled: this.#signalled.promise,
       timeoutMs: this.#drainMs,
       limitMs: this.#drainMs,
       // The promise never resolves, so that the program's calls, such as `consume`, do not reject.
       drained: new Promise(() => undefined),
+      onRequestsEnded: () => {
+        if (!hasHiddenServers) this.#reporter.requestsEnded()
+      },
       onError: (error) => warn(`an error during the shutdown: ${String(error)}`),
     })
-    await settlesWithin(restMs(), this.#mayClose.promise)
     // A program that was still starting may have added its listener meanwhile.
     if (this.#decideOwner() === 'program') return
-    // The program may have taken a lock during that wait.
+    // The program may have taken a lock meanwhile.
     const isIdle = await settlesWithin(restMs(), Promise.all(drained.map((jobs) => jobs.idle())))
     await settlesWithin(restMs(), this.#disconnect())
     if (!isIdle) {

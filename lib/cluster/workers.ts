@@ -12,7 +12,6 @@ import { PinnedDirectories } from './pinned-directories.js'
 import { crashFaultOf, inOrderOfStopping, Pool, timeoutFaultOf } from './pool.js'
 import { watchReleaseLink } from './release-links.js'
 import { Replacements } from './replacements.js'
-import { CLOSING } from './report.js'
 import { STALL_CHECK_MS, Stalls } from './stalls.js'
 import { stoppedAmong } from './stopped-processes.js'
 import type { SupervisedWorker, WorkerStatus } from './supervised-worker.js'
@@ -180,8 +179,8 @@ export class Workers {
    * the end of the workers' sessions. A worker that has not exited after `stopTimeout` is killed.
    * Every call returns the same promise.
    *
-   * All workers stop taking requests and jobs at once, unless their program has a listener for
-   * SIGTERM other than that of `gracefulShutdown`.
+   * A worker stops taking requests and jobs as soon as those before it have finished their
+   * requests, unless its program has a listener for SIGTERM other than that of `gracefulShutdown`.
    */
   close(): Promise<void> {
     this.#closed ??= this.#close()
@@ -246,11 +245,14 @@ export class Workers {
   async #close(): Promise<void> {
     clearInterval(this.#timer)
     this.#pool.beginClosing()
-    const { workers } = this.#pool
-    for (const worker of workers) worker.send(CLOSING)
     // The order is computed before the first worker is ended, because the leader changes meanwhile.
-    for (const group of inOrderOfStopping(workers))
-      await Promise.all(group.map((worker) => worker.stop()))
+    const groups = inOrderOfStopping(this.#pool.workers)
+    const inTurn = async (step: (worker: SupervisedWorker) => Promise<void>): Promise<void> => {
+      for (const group of groups) await Promise.all(group.map(step))
+    }
+    // A request may await a job that only a later group can still run.
+    void inTurn((worker) => worker.finishRequests())
+    await inTurn((worker) => worker.stop())
     await warningsDelivered()
   }
 

@@ -77,14 +77,32 @@ export async function deliver(
   context: ErrorContext,
   call: () => unknown,
 ): Promise<void> {
-  if (!isListening(service)) return
-  const end = service.session.jobs.begin(listenerJob(context))
+  if (!isListening(service, context)) return
+  const end = beginCall(service, context, listenerJob(context))
   await service.guard(context, call)
   end()
 }
 
-function isListening({ session: { jobs, endReason } }: OpenService): boolean {
-  return (jobs.drained === undefined || jobs.needsListeners) && endReason === undefined
+/** By the listener's own context. A shutdown begins no call that may not fit. */
+const longestCallsMs = new WeakMap<ErrorContext, number>()
+
+function isListening(
+  { session: { jobs, endReason } }: OpenService,
+  context: ErrorContext,
+): boolean {
+  if (endReason !== undefined) return false
+  return jobs.drained === undefined || jobs.needsListeners(longestCallsMs.get(context))
+}
+
+/** @returns The function to call when the listener has finished. */
+function beginCall({ session }: OpenService, context: ErrorContext, job: Job): () => void {
+  const startedAt = session.clock.mono()
+  const end = session.jobs.begin(job)
+  return () => {
+    const callMs = session.clock.mono() - startedAt
+    if (callMs > (longestCallsMs.get(context) ?? 0)) longestCallsMs.set(context, callMs)
+    end()
+  }
 }
 
 function listenerJob({ kind, name }: ErrorContext): Job {
@@ -105,12 +123,14 @@ export function listening<T>(
 ): Running {
   checkFunction('a listener', listener)
   const job = listenerJob(context)
+  // The listeners of one store share their context.
+  const own = { ...context }
   const calls = new Set<Promise<unknown>>()
   // One batch of writes can cause millions of calls, so the synchronous calls of a tick share one
   // job and one promise.
   let tick: Promise<void> | undefined
   const track = (call: Promise<void>): void => {
-    const end = service.session.jobs.begin(job)
+    const end = beginCall(service, own, job)
     const tracked = call.then(() => {
       end()
       calls.delete(tracked)
@@ -118,7 +138,7 @@ export function listening<T>(
     calls.add(tracked)
   }
   const emit = (event: T): void => {
-    if (!isListening(service)) return
+    if (!isListening(service, own)) return
     if (tick === undefined) {
       tick = Promise.resolve().then(() => (tick = undefined))
       track(tick)

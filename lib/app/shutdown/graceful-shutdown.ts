@@ -12,6 +12,7 @@ import {
   describe,
 } from '../api/arguments.js'
 import { bindContext } from '../api/caller-context.js'
+import { Deferred } from '../api/deferred.js'
 import { warn, warningsDelivered } from '../api/warning.js'
 import { handledElsewhere } from '../api/ignored-errors.js'
 import { Log } from '../api/log.js'
@@ -198,9 +199,12 @@ async function exitAfterOutput(code: typeof process.exitCode): Promise<void> {
 class Shutdown implements InstalledShutdown {
   readonly #registrations = new Set<Registration>()
   readonly #worker = ownWorker()
+  /** Resolves with `start`, which a signal or the program calls. */
+  readonly #demanded = new Deferred<void>()
+  readonly #requestsEnded = new Deferred<void>()
+  readonly requestsEnded = this.#requestsEnded.promise
   #startedAt: number | undefined
   #isAccepting = true
-  #mayClose: Promise<unknown> | undefined
   #hasFailed = false
   #errors = 0
 
@@ -244,12 +248,16 @@ class Shutdown implements InstalledShutdown {
     if (!this.#isAccepting) session.jobs.all.drain(NEVER)
   }
 
-  startEarly(mayClose: Promise<unknown>): void {
-    if (this.#startedAt === undefined) this.#mayClose = mayClose
-    this.start()
+  startEarly(signalled: Promise<unknown>): void {
+    this.#begin(Promise.race([signalled, this.#demanded.promise]))
   }
 
   start(): void {
+    this.#demanded.resolve()
+    this.#begin(undefined)
+  }
+
+  #begin(signalled: Promise<unknown> | undefined): void {
     if (this.#startedAt !== undefined) return
     this.#startedAt = performance.now()
     // Code that was cut off may throw when it uses its closed session. That must not abort the last
@@ -259,27 +267,25 @@ class Shutdown implements InstalledShutdown {
     if (this.#worker) outlivePrimary(this.#worker)
     // Without this timer, Node could exit with 0 between two steps.
     setInterval(() => undefined, CLEANUP_MS_MIN)
-    void this.#run()
+    void this.#run(signalled)
       .catch(this.#fail)
       .then(warningsDelivered)
       .then(() => exitAfterOutput(this.#hasFailed ? 1 : process.exitCode))
   }
 
-  async #run(): Promise<void> {
+  async #run(signalled: Promise<unknown> | undefined): Promise<void> {
     const registrations = [...this.#registrations]
     const { restMs } = await finishWork({
       servers: () => [...this.#registrations].map((each) => each.requests),
       jobs: () => this.#sessions().map((session) => session.jobs.all),
       delayMs: Math.max(...registrations.map((each) => each.delayMs ?? 0)),
       timeoutMs: Math.max(...registrations.map((each) => each.timeoutMs)),
+      signalled,
       drained: NEVER,
+      onRequestsEnded: () => this.#requestsEnded.resolve(),
       onStopAccepting: () => (this.#isAccepting = false),
       onError: this.#fail,
     })
-    if (this.#mayClose !== undefined) {
-      log.debug('waits until the shared state may be closed')
-      await settlesWithin(restMs(), this.#mayClose)
-    }
     log.debug('drains and closes the sessions')
     const drains = this.#sessions().map((session) => session.drain({ timeout: restMs() }))
     if ((await Promise.all(drains)).includes(false)) this.#hasFailed = true

@@ -3,12 +3,12 @@
 /** A process has one shutdown, even if a framework has loaded several copies of this package. */
 export const SHUTDOWN: unique symbol = Symbol.for('vivarium.shutdown')
 
+/** Version 0.5.0 lacks these members. */
 export interface InstalledShutdown {
-  /**
-   * Starts the shutdown, but keeps the shared state open until `mayClose` resolves or the timeout
-   * is over. Version 0.5.0 lacks this method.
-   */
-  startEarly?(mayClose: Promise<unknown>): void
+  /** Resolves when the shutdown has closed the servers, and no request runs. */
+  readonly requestsEnded?: Promise<void>
+  /** Stops accepting work. The rest of the shutdown, and its timeout, wait for `signalled`. */
+  startEarly?(signalled: Promise<unknown>): void
 }
 
 export function installedShutdown(): InstalledShutdown | undefined {

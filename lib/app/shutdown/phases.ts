@@ -12,6 +12,7 @@
  * the sessions and the process.
  */
 import { warn } from '../api/warning.js'
+import { handledElsewhere } from '../api/ignored-errors.js'
 import { Log } from '../api/log.js'
 import type { Jobs } from '../session/lifecycle/jobs.js'
 import { clearTimeout, performance, setTimeout } from '../../shell/time/real-time.js'
@@ -34,6 +35,8 @@ export interface Work {
   readonly servers: () => readonly Servers[]
   readonly jobs: () => readonly Jobs[]
   readonly delayMs?: number
+  /** For a shutdown that begins before its signal. Phase 4 and the timeout wait for it. */
+  readonly signalled?: Promise<unknown> | undefined
   /** Counts from the end of the delay. */
   readonly timeoutMs: number
   /** When phase 4 ends at the latest. The default leaves a part of the timeout for phase 5. */
@@ -44,6 +47,8 @@ export interface Work {
   readonly drained: Promise<unknown>
   /** Called when phase 3 begins. Servers and jobs that are added later are the caller's to stop. */
   readonly onStopAccepting?: () => void
+  /** Called when the servers are closed, and no request runs. */
+  readonly onRequestsEnded?: () => void
   /** Gets the error of a function that closes a server. */
   readonly onError: (error: unknown) => void
 }
@@ -60,9 +65,9 @@ export async function finishWork(work: Work): Promise<Progress> {
   const { delayMs = 0, timeoutMs, isServing = () => false } = work
   const requestsMs = Math.round(timeoutMs * REQUESTS_SHARE)
   const { limitMs = requestsMs } = work
-  let isAwaited = (): boolean => true
+  let isAwaited: (callMs: number) => boolean = () => true
   let hasEarlierJobs = true
-  const shutdown = { needsListeners: () => isAwaited() || isServing() }
+  const shutdown = { needsListeners: (callMs = 0) => isAwaited(callMs) || isServing() }
   for (const each of work.jobs()) each.shutdown = shutdown
   log.debug('reports not ready, and keeps serving for %d ms', delayMs)
 
@@ -70,16 +75,19 @@ export async function finishWork(work: Work): Promise<Progress> {
 
   log.debug('stops accepting connections and jobs')
   work.onStopAccepting?.()
-  const [restMs, restOfLimitMs] = [countdown(timeoutMs), countdown(limitMs)]
   const [servers, jobs] = [work.servers(), work.jobs()]
-  // An endless stream must leave the last calls of listeners some time to finish.
-  isAwaited = () => restMs() > timeoutMs - requestsMs && (hasEarlierJobs || servers.some(isBusy))
   const closed = Promise.all(servers.map((each) => each.close(work.onError)))
   for (const each of jobs) {
     each.shutdown = shutdown
     each.drain(work.drained)
   }
+  void closed.then(work.onRequestsEnded, handledElsewhere)
+  if (work.signalled !== undefined) await work.signalled
 
+  const [restMs, restOfLimitMs] = [countdown(timeoutMs), countdown(limitMs)]
+  // An endless stream must leave the last calls of listeners enough time to finish.
+  isAwaited = (callMs) =>
+    restMs() - callMs > timeoutMs - requestsMs && (hasEarlierJobs || servers.some(isBusy))
   if (log.isEnabled) log.debug('waits up to %d ms for %s', limitMs, describeWork(servers, jobs))
   await settlesWithin(requestsMs, closed)
   // Later jobs do not keep the listeners going. Listeners start jobs themselves, so a steady

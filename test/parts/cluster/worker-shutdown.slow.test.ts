@@ -1,5 +1,6 @@
 /** The shutdown of a worker of `startWorkers`, with and without `gracefulShutdown`. */
 import cluster from 'node:cluster'
+import type { Worker } from 'node:cluster'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
@@ -14,15 +15,17 @@ import { request, writeProgram } from './support.js'
 /** A limit only for tests that hang. */
 const HANG_MS = 120_000
 
+const PRELUDE = `const { gracefulShutdown, open } = await import('${pathToFileURL(rootPath('dist/module/index.js')).href}')
+  const { createServer } = await import('node:http')
+  const { setTimeout: delay } = await import('node:timers/promises')
+  const shared = await open({ session: zk })
+  const draining = async () => { while (!zk.draining) await delay(10) }`
+
 /** The worker has a shared port, and an exclusive one with the same handler. */
 async function start(t: ExecutionContext, code: string, stopTimeout = HANG_MS) {
   t.timeout(HANG_MS)
   const [dir, port] = [temporaryDirectory(t), await freePorts(2)]
-  const rest = `const { gracefulShutdown, open } = await import('${pathToFileURL(rootPath('dist/module/index.js')).href}')
-    const { createServer } = await import('node:http')
-    const { setTimeout: delay } = await import('node:timers/promises')
-    const shared = await open({ session: zk })
-    const draining = async () => { while (!zk.draining) await delay(10) }
+  const rest = `${PRELUDE}
     const handler = async ({ url }, response) => {
       if (url === '/slow') await (process.send('asked'), draining())
       response.end(zk.state + (zk.draining ? ', draining' : ''))
@@ -75,7 +78,7 @@ test.serial('the default shutdown waits for an upgraded connection', async (t) =
 const SHUTDOWNS = {
   'the default shutdown': () => '',
   gracefulShutdown: (timeout: number) =>
-    `gracefulShutdown(zk, { server: () => server.close(), timeout: ${timeout} })`,
+    `gracefulShutdown(zk, { server: () => new Promise((resolve) => server.close(resolve)), timeout: ${timeout} })`,
 }
 
 for (const [name, codeOf] of Object.entries(SHUTDOWNS)) {
@@ -88,11 +91,40 @@ for (const [name, codeOf] of Object.entries(SHUTDOWNS)) {
     t.is(await state(), 'connected, draining')
   })
 
-  test.serial(`${name} waits for SIGTERM only until its timeout`, async (t) => {
-    const { worker } = await start(t, codeOf(200), 1500)
+  test.serial(`the timeout of ${name} begins only at SIGTERM`, async (t) => {
+    const { worker, state } = await start(t, codeOf(200), 1500)
     worker.send(CLOSING)
-    await eventually('it has exited', () => worker.isDead())
-    t.falsy(worker.process.exitCode)
+    await eventually('it drains', async () => (await state()) !== 'connected')
+    await pause(1500)
+    t.is(await state(), 'connected, draining')
+  })
+
+  test.serial(`in ${name}, the leader takes jobs until the others have no requests`, async (t) => {
+    t.timeout(HANG_MS)
+    const [dir, port] = [temporaryDirectory(t), await freePorts(1)]
+    // The other worker holds a lock, and so cannot exit, until the leader has stopped taking work.
+    const rest = `${PRELUDE}
+      const [queue, done] = [shared.queue('q'), shared.store('done')]
+      const until = async (key) => { while (!(await done.has(key))) await delay(10) }
+      const server = createServer((_, response) => shared.lock('a', async () => {
+        process.send('asked')
+        await draining().then(() => delay(300)).then(() => queue.put('job')).then(() => until('job'))
+        response.end('done')
+        await until('leader')
+      }))
+      ${codeOf(HANG_MS)}
+      queue.work((key) => done.set(key, true))
+      if (zk.replica.status().voter) void draining().then(() => done.set('leader', true))
+      else server.listen(${port}, '127.0.0.1')`
+    const exec = writeProgram(dir, rest, true)
+    const listening = once(cluster, 'listening')
+    const options = { dir: `${dir}/data`, exec, workers: 2, size: 1, stopTimeout: HANG_MS }
+    const workers = await startWorkers(options)
+    t.teardown(() => workers.close())
+    const [other] = (await listening) as [Worker]
+    other.on('message', (message) => message === 'asked' && void workers.close())
+    t.is(await request(port), 'done')
+    await eventually('the other worker has exited', () => other.isDead())
   })
 }
 

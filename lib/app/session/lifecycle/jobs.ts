@@ -32,7 +32,7 @@ export class Jobs {
   /**
    * Set from the first phase of a shutdown on (app/shutdown/phases.ts), which precedes the drain.
    */
-  shutdown: { needsListeners(): boolean } | undefined
+  shutdown: { needsListeners(callMs: number): boolean } | undefined
   /**
    * Keeps the session object for a shutdown (open-sessions.ts), even if the program has dropped it.
    */
@@ -62,9 +62,12 @@ export class Jobs {
     return (this.shutdown ?? this.all.shutdown ?? this.drained) !== undefined
   }
 
-  /** True while a shutdown waits for requests or jobs, which may be awaiting an event. */
-  get needsListeners(): boolean {
-    return (this.shutdown ?? this.all.shutdown)?.needsListeners() === true
+  /**
+   * True while a shutdown waits for requests or jobs, which may be awaiting an event, and has time
+   * left for a call that takes `callMs`.
+   */
+  needsListeners(callMs = 0): boolean {
+    return (this.shutdown ?? this.all.shutdown)?.needsListeners(callMs) === true
   }
 
   get size(): number {
