@@ -1,16 +1,28 @@
 /** `npm run bench`: the headline run, or the benchmarks that the arguments name. */
 import { NAMES, runBenchmark } from './harness/benchmarks.js'
 import { writeDocs } from './headline/docs.js'
-import { runHeadline } from './headline/run.js'
+import { PARTS } from './headline/parts.js'
+import { runPublished, runShort } from './headline/run.js'
 
+const PART_NAMES = PARTS.map(({ name }) => name)
 const HELP = `npm run bench [-- --json FILE]       the read path and the headline rows, within three minutes
 npm run bench -- all [options]       every benchmark, in about an hour
 npm run bench -- NAME … [options]    some of ${NAMES.join(', ')}
+npm run bench -- publish [PART …]    the manual's figures, within 15 minutes, or some of ${PART_NAMES.join(', ')}
 npm run bench -- charts              redraws the manual's charts and tables from benchmarks/headline/results.json`
 
 function refuse(message: string): never {
   console.error(`${message}\n\n${HELP}`)
   return process.exit(2)
+}
+
+function redraw(): void {
+  try {
+    writeDocs()
+  } catch (error) {
+    console.error((error as Error).message)
+    process.exitCode = 1
+  }
 }
 
 const given = process.argv.slice(2)
@@ -25,8 +37,14 @@ else if (given.length === 0) {
     refuse(
       `expected --json FILE, or a benchmark's name before its options, found ${options.join(' ')}`,
     )
-  await runHeadline(file)
-} else if (given.join() === 'charts') writeDocs()
+  await runShort(file)
+} else if (given[0] === 'publish') {
+  const names = given.slice(1)
+  const unknown = names.find((name) => !PART_NAMES.includes(name))
+  if (unknown !== undefined) refuse(`expected the name of a part, found ${unknown}`)
+  await runPublished(names, options)
+  redraw()
+} else if (given.join() === 'charts') redraw()
 else {
   const names = given.flatMap((name) => (name === 'all' ? NAMES : name))
   const unknown = names.find((name) => !NAMES.includes(name))

@@ -2,7 +2,7 @@
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import type { JoinOptions } from '../../lib/index.js'
+import type { JoinOptions } from 'vivarium'
 import type { Joined } from './replica-process.js'
 import type { Run, RunResult, Writer } from './run.js'
 

@@ -19,7 +19,7 @@ async function serve(): Promise<void> {
   const zk = await join(JSON.parse(options) as Library.JoinOptions)
   const { id, leader = 0 } = zk.replica.status()
   const paths = Array.from({ length: ZNODES }, (_, znode) => `/of-${id}-${znode}`)
-  for (const path of paths) await zk.create(path)
+  for (const path of paths) await zk.create(path, Buffer.alloc(1024))
   process.on('message', (run: Run) => {
     const data = Buffer.alloc(run.bytes, 'x')
     const request = (znode: number, isRead: boolean): Promise<unknown> =>

@@ -4,11 +4,16 @@
  */
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { cpus, loadavg, totalmem } from 'node:os'
+import { cpus, totalmem } from 'node:os'
 
 export interface Column {
   readonly title: string
   readonly width: number
+}
+
+export interface Pair {
+  readonly ours: number
+  readonly rival: number
 }
 
 /** The rates of one row in each round. */
@@ -17,6 +22,14 @@ export interface Rates {
   readonly ours: readonly number[]
   /** Empty if the rival is not installed. */
   readonly rival: readonly number[]
+  /** The rival with a cache in its client. Empty if that was not measured. */
+  readonly cached: readonly number[]
+  /** How long each side ran the rows of this table before the first round. */
+  readonly warmUpMs: number
+  /** The rates in the first run of new processes. Only the first row of a table has them. */
+  readonly cold?: Pair
+  /** The longest wait for a lock in all rounds. */
+  readonly longestWaitMs?: Pair
 }
 
 /** One cell of the read path's table. */
@@ -39,16 +52,14 @@ export function record(figures: Rates | LocalRead): void {
 export const SQLITE_PACKAGE: string =
   Number(process.versions['napi']) < 10 ? 'better-sqlite3' : 'better-sqlite3-13'
 
-/** Figures without the machine, its load and the versions mean nothing. */
+/** Figures without the machine and the versions mean nothing. */
 export function machineLine(): string {
   const [cpu] = cpus()
   const memory = `${Math.round(totalmem() / 2 ** 30)} GiB`
-  const [load = 0] = loadavg()
-  const warning = load > cpus().length ? ' (busy: the figures may mislead)' : ''
   const names = [SQLITE_PACKAGE, 'msgpackr', 'node-ipc']
   const versions = names.map((name) => `${name} ${versionOf(name)}`).join(', ')
   return (
-    `${cpus().length} × ${cpu?.model.trim() ?? 'unknown CPU'}, ${memory}, load ${load.toFixed(1)} at the start${warning}\n` +
+    `${cpus().length} × ${cpu?.model.trim() ?? 'unknown CPU'}, ${memory}\n` +
     `${process.platform} ${process.arch}, Node ${process.versions.node}, ${versions}`
   )
 }

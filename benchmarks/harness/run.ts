@@ -3,6 +3,8 @@ import { quantile } from './report.js'
 
 /** The znodes of each client. Its requests use them round-robin. */
 export const ZNODES = 100
+/** The mixes of ZooKeeper's paper. */
+export const READS_PER_WRITE: readonly number[] = [2, 10, 100]
 
 export interface Run {
   readonly outstanding: number
@@ -12,6 +14,8 @@ export interface Run {
   readonly isRead?: boolean
   /** Each caller makes this many reads between two writes. Default: 0. */
   readonly readsPerWrite?: number
+  /** A client of ZooKeeper reads from Curator's cache. */
+  readonly isCached?: boolean
 }
 
 export interface RunResult {

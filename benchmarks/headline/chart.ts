@@ -2,8 +2,8 @@
  * Draws headline rows as an SVG bar chart. It has its own background, so it is legible on light and
  * dark pages.
  */
-import { rounded } from './results.js'
-import type { HeadlineRow } from './results.js'
+import { rounded } from './rows.js'
+import type { HeadlineRow } from './rows.js'
 
 const WIDTH = 720
 const MARGIN = 20

@@ -1,43 +1,61 @@
-/** The results of the headline run as it writes them to JSON, and how their figures are shown. */
-import type { LocalRead } from '../harness/report.js'
+/** The results of a run as it writes them to JSON, and which of them may be published. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { BUSY_CORES } from '../harness/other-programs.js'
+import type { LocalRead, Rates } from '../harness/report.js'
+import { WARM_MS } from '../harness/warm-up.js'
+import { PARTS, PUBLISHED_ROUNDS } from './parts.js'
+import type { Part } from './parts.js'
 
-/** What a row measures. */
-export interface Labels {
-  /** The chart that shows the row. */
-  readonly kind: 'reads' | 'writes'
-  readonly call: string
-  readonly load: string
-  readonly unit: 'calls' | 'jobs'
-  readonly rival: string
-}
-
-export interface HeadlineRow extends Labels {
-  /** The median of the rounds. */
-  readonly perSecond: number
-  /** Absent if the rival is not installed. */
-  readonly beside?: {
-    readonly perSecond: number
-    /**
-     * The median, the lowest and the highest of the rounds' ratios. Above 1, Vivarium is faster.
-     */
-    readonly ratio: number
-    readonly lowest: number
-    readonly highest: number
-  }
-}
-
-export interface Results {
+export interface PartResult {
   readonly machine: string
+  /** The cores that other programs used meanwhile. Known only on Linux. */
+  readonly otherCores?: number | undefined
   readonly reads: readonly LocalRead[]
-  readonly rows: readonly HeadlineRow[]
+  readonly rows: readonly Rates[]
 }
 
-/** Further digits would be noise. */
-export function rounded(figure: number, digits = 3): string {
-  return figure.toLocaleString('en', { maximumSignificantDigits: digits })
+/** By the names of the parts. */
+export type Results = Record<string, PartResult>
+
+const PUBLISHED_FILE = new URL('../../../benchmarks/headline/results.json', import.meta.url)
+
+export function readResults(): Results {
+  return JSON.parse(readFileSync(PUBLISHED_FILE, 'utf8')) as Results
 }
 
-export function ratioWithRange({ beside }: HeadlineRow): string {
-  if (beside === undefined) return 'not installed'
-  return `${rounded(beside.ratio, 2)} (${rounded(beside.lowest, 2)}–${rounded(beside.highest, 2)})`
+export function writeResults(results: Results, file: string | URL = PUBLISHED_FILE): void {
+  const shorten = (_: string, value: unknown): unknown =>
+    typeof value === 'number' ? Number(value.toPrecision(5)) : value
+  writeFileSync(file, `${JSON.stringify(results, shorten, 2)}\n`)
+}
+
+function faultOf(part: Part, result: PartResult | undefined, machine?: string): string | undefined {
+  if (result === undefined || result.reads.length + result.rows.length === 0)
+    return 'incomplete: expected its figures, found none'
+  if (result.machine !== machine)
+    return `from another setup: expected ${machine}, found ${result.machine}`
+  if ((result.otherCores ?? Infinity) > BUSY_CORES)
+    return `busy: expected other programs to use at most ${BUSY_CORES} cores, found ${result.otherCores ?? 'no measurement'}`
+  for (const title of part.rows) {
+    const row = result.rows.find((each) => each.title === title)
+    const rounds = row ? Math.min(row.ours.length, row.rival.length) : 0
+    if (row === undefined || rounds < PUBLISHED_ROUNDS)
+      return `incomplete: expected ${PUBLISHED_ROUNDS} rounds of '${title}' on both sides, found ${rounds}`
+    if (row.warmUpMs < WARM_MS)
+      return `cold: expected a warm-up of ${WARM_MS} ms, found ${row.warmUpMs}`
+  }
+  return undefined
+}
+
+/** Throws unless all parts are complete, warm, and from one idle machine. */
+export function checkPublishable(results: Results): void {
+  const machine = Object.values(results)[0]?.machine
+  const faults = PARTS.flatMap((part) => {
+    const fault = faultOf(part, results[part.name], machine)
+    return fault === undefined ? [] : { name: part.name, fault }
+  })
+  if (faults.length === 0) return
+  const lines = faults.map(({ name, fault }) => `The part '${name}' is ${fault}.`)
+  const names = faults.map(({ name }) => name).join(' ')
+  throw new Error(`${lines.join('\n')}\nMeasure again: npm run bench -- publish ${names}`)
 }

@@ -1,147 +1,96 @@
-/**
- * The headline run: the read path, and then a few rows of other benchmarks, with options that keep
- * it within three minutes.
- */
-import { writeFileSync } from 'node:fs'
+/** The short run of plain `npm run bench`, and the run whose figures the manual publishes. */
 import { runBenchmark } from '../harness/benchmarks.js'
-import { machineLine, median, printRow, printTable } from '../harness/report.js'
+import { machineLine, printRow, printTable } from '../harness/report.js'
 import type { LocalRead, Rates } from '../harness/report.js'
+import { WARM_MS } from '../harness/warm-up.js'
 import { redisVersion } from '../rivals/redis-server.js'
-import { ratioWithRange, rounded } from './results.js'
-import type { HeadlineRow, Labels, Results } from './results.js'
-
-interface Part {
-  readonly benchmark: string
-  readonly args: readonly string[]
-  /** By the titles of the benchmark's rows. */
-  readonly rows: Readonly<Record<string, Labels>>
-}
-
-const read = (call: string, load: string, rival: string): Labels => ({
-  kind: 'reads',
-  call,
-  load,
-  unit: 'calls',
-  rival,
-})
-const write = (call: string, load: string, rival: string): Labels => ({
-  ...read(call, load, rival),
-  kind: 'writes',
-})
-
-const DRAIN = 'plain: drain 10 at a time in each'
-const PARTS: readonly Part[] = [
-  {
-    benchmark: 'calls',
-    args: ['--warm-up', '1.5', '--seconds', '0.5', '--rounds', '3'],
-    rows: {
-      'Store.get (synchronous)': read('Store.get()', 'vivarium/recipes, synchronous', 'Redis GET'),
-      'store.get, 100 callers in each': read('await store.get()', '300 callers', 'Redis GET'),
-      'store.get, one caller': read('await store.get()', 'one caller', 'Redis GET'),
-      'store.set, 100 callers in each': write('await store.set()', '300 callers', 'Redis SET'),
-      'limit.consume, 100 callers in each': write(
-        'await limit.consume()',
-        '300 callers',
-        'Redis INCR script',
-      ),
-      'shared.lock, 4 callers in each': write(
-        'await shared.lock()',
-        '12 callers of one lock',
-        'Redis SET NX',
-      ),
-    },
-  },
-  {
-    benchmark: 'queue',
-    args: ['--jobs', '6000', '--warm-up', '2', '--rounds', '3', DRAIN],
-    rows: {
-      [DRAIN]: { ...write('queue.work()', '30 jobs at a time', 'BullMQ Worker'), unit: 'jobs' },
-    },
-  },
-  {
-    benchmark: 'write-path',
-    args: ['--short'],
-    rows: {
-      'read 1024 B, 1 at a follower': read('await zk.getData()', 'one caller', 'ZooKeeper getData'),
-      'write 1024 B, 1 at a follower': write(
-        'await zk.setData()',
-        'one caller',
-        'ZooKeeper setData',
-      ),
-      'write 1024 B, 1000 at a follower': write(
-        'await zk.setData()',
-        '1,000 callers',
-        'ZooKeeper setData',
-      ),
-    },
-  },
-]
+import { PARTS, SHORT_WARM_UP_SECONDS } from './parts.js'
+import type { Part } from './parts.js'
+import { readResults, writeResults } from './results.js'
+import type { PartResult, Results } from './results.js'
+import { HEADLINE, figuresOf, rounded, rowOf } from './rows.js'
 
 const COLUMNS = [
-  { title: 'call', width: 44 },
+  { title: 'call', width: 46 },
   { title: 'per second', width: 10 },
-  { title: 'rival', width: 17 },
+  { title: 'rival', width: 18 },
   { title: 'per second', width: 10 },
-  { title: 'ratio (range)', width: 17 },
+  { title: 'ratio (range)', width: 19 },
 ]
 
-function rowOf(labels: Labels | undefined, { title, ours, rival }: Rates): HeadlineRow {
-  if (labels === undefined) throw new Error(`expected a row of the headline run, found '${title}'`)
-  const row = { ...labels, perSecond: median(ours) }
-  if (rival.length === 0) return row
-  const ratios = ours.map((rate, round) => rate / rival[round]!)
-  const [lowest, highest] = [Math.min(...ratios), Math.max(...ratios)]
-  return { ...row, beside: { perSecond: median(rival), ratio: median(ratios), lowest, highest } }
+const SHORT_NOTE = `
+Three processes beside a rival. Both sides fsync their writes. Above 1, Vivarium is faster.
+store.get sees all earlier writes. A 'local' store, zk.getData and the caches read a local copy,
+whereas Redis GET and ZooKeeper getData are round trips.
+Each side warms up for only ${SHORT_WARM_UP_SECONDS} s for a group of rows (ZooKeeper for twice that), and needs about ${WARM_MS / 1000} s.
+So these rates are partly cold. docs/performance.md has warm ones.
+`
+
+/** @param onRow Shows a row, instead of the benchmark's own table. */
+async function runPart(
+  { benchmark }: Part,
+  args: readonly string[],
+  onRow?: (rates: Rates) => void,
+): Promise<PartResult> {
+  const machine = `${machineLine()}, Redis ${redisVersion() ?? 'not installed'}`
+  const reads: LocalRead[] = []
+  const rows: Rates[] = []
+  const onRecord = (figures: Rates | LocalRead): void => {
+    if ('znodes' in figures) reads.push(figures)
+    else {
+      rows.push(figures)
+      onRow?.(figures)
+    }
+  }
+  const otherCores = await runBenchmark(benchmark, args, { isQuiet: onRow !== undefined, onRecord })
+  return { machine, otherCores, reads, rows }
 }
 
-function cellsOf(row: HeadlineRow): string[] {
-  const rivalRate = row.beside === undefined ? '' : rounded(row.beside.perSecond)
-  return [
-    `${row.call}, ${row.load}`,
-    rounded(row.perSecond),
-    row.rival,
-    rivalRate,
-    ratioWithRange(row),
-  ]
+function printHeadline(rates: Rates): void {
+  for (const labels of HEADLINE.filter(({ title }) => title === rates.title))
+    printRow(COLUMNS, [`${labels.call}, ${labels.load}`, ...figuresOf(rowOf(labels, rates))])
+  if (rates.longestWaitMs === undefined) return
+  const { ours, rival } = rates.longestWaitMs
+  printRow(COLUMNS, [
+    '  longest wait',
+    `${rounded(ours, 2)} ms`,
+    '',
+    rival > 0 ? `${rounded(rival, 2)} ms` : '',
+  ])
 }
 
 /** @param jsonFile Gets the results. */
-export async function runHeadline(jsonFile?: string): Promise<void> {
-  const machine = `${machineLine()}, Redis ${redisVersion() ?? 'not installed'}`
-  const reads: LocalRead[] = []
-  const rows: HeadlineRow[] = []
-  await runBenchmark('read-path', ['--short'], {
-    onRecord: (cell) => reads.push(cell as LocalRead),
-  })
-
-  console.log(
-    '\nThree processes beside a rival. Both sides fsync their writes. Above 1, Vivarium is faster.',
-  )
-  console.log(
-    'store.get of open() sees all earlier writes. Store.get and zk.getData read the local copy.\n',
-  )
+export async function runShort(jsonFile?: string): Promise<void> {
+  const [reads, ...others] = PARTS
+  const results: Results = { reads: await runPart(reads!, reads!.short!) }
+  console.log(SHORT_NOTE)
   printTable(COLUMNS, [])
-  for (const part of PARTS) {
-    const onRecord = (figures: Rates | LocalRead): void => {
-      const rates = figures as Rates
-      const row = rowOf(part.rows[rates.title], rates)
-      rows.push(row)
-      printRow(COLUMNS, cellsOf(row))
-    }
-    await runBenchmark(part.benchmark, part.args, { isQuiet: true, onRecord })
-  }
+  for (const part of others)
+    if (part.short !== undefined)
+      results[part.name] = await runPart(part, part.short, printHeadline)
+  if (jsonFile !== undefined) writeResults(results, jsonFile)
+  console.log('\nbenchmarks/README.md says how to install the rivals.')
+  console.log('The full set takes about an hour: npm run bench -- all')
+}
 
-  if (rows.some(({ beside }) => beside === undefined))
+/**
+ * Saves results.json after each part.
+ *
+ * @param names The parts to measure again. Without any, it discards the saved parts and measures
+ *   all.
+ * @param options Override the arguments of the parts.
+ */
+export async function runPublished(
+  names: readonly string[],
+  options: readonly string[],
+): Promise<void> {
+  const results = names.length > 0 ? readResults() : {}
+  for (const part of PARTS.filter(({ name }) => names.length === 0 || names.includes(name))) {
+    const startMs = performance.now()
+    results[part.name] = await runPart(part, [...part.published, ...options])
+    writeResults(results)
     console.log(
-      '\nRedis and BullMQ need redis-server on the path. ZooKeeper needs its Debian package and javac.',
-    )
-  if (jsonFile !== undefined) {
-    const shorten = (_: string, value: unknown): unknown =>
-      typeof value === 'number' ? Number(value.toPrecision(5)) : value
-    writeFileSync(
-      jsonFile,
-      `${JSON.stringify({ machine, reads, rows } satisfies Results, shorten, 2)}\n`,
+      `\nSaved the part '${part.name}' after ${Math.round((performance.now() - startMs) / 1000)} s.\n`,
     )
   }
-  console.log('\nThe full set takes about an hour: npm run bench -- all')
 }

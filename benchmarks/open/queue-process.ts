@@ -1,5 +1,6 @@
 /** One process of queue.ts: a producer and a worker, of `open` or of BullMQ. */
 import { randomUUID } from 'node:crypto'
+import { setTimeout as delay } from 'node:timers/promises'
 import { Queue as BullQueue, Worker } from 'bullmq'
 import { Redis } from 'ioredis'
 import type { Session } from 'vivarium'
@@ -11,6 +12,7 @@ export type Work =
   | 'putWithKeys'
   | 'putToKeep'
   | 'work'
+  | 'workSlowly'
   | 'workAndKeep'
   | 'look'
   | 'countKept'
@@ -27,6 +29,7 @@ interface Calls {
 
 /** 100 B as JSON. */
 const VALUE = 'x'.repeat(98)
+const SLOW_JOB_MS = 10
 /** As `KEPT` in queue.ts. */
 const RETENTION = { count: 1000 }
 
@@ -83,11 +86,12 @@ takeOrders<Work>(shared.zk as Session, async (order) => {
     return countPuts(order, calls[work])
   if (work === 'stop') await stop?.()
   if (work === 'countKept') return { calls: await calls.countKept(), tookMs: 0 }
-  if (work === 'work' || work === 'workAndKeep') {
+  if (work === 'work' || work === 'workSlowly' || work === 'workAndKeep') {
     const keeps = work === 'workAndKeep'
     const startMs = performance.now()
     drained = { calls: 0, tookMs: 0 }
     const job = async (): Promise<unknown> => {
+      if (work === 'workSlowly') await delay(SLOW_JOB_MS)
       drained = { calls: drained.calls + 1, tookMs: performance.now() - startMs }
       return keeps ? VALUE : undefined
     }

@@ -1,5 +1,5 @@
 /**
- * A queue of `open` beside BullMQ: three processes put many jobs, and drain them. beside-redis.ts
+ * A queue of `open` beside BullMQ: three processes put many jobs, and drain them. options.ts
  * has the arguments.
  */
 import { setTimeout as delay } from 'node:timers/promises'
@@ -15,9 +15,9 @@ const STALL_MS = 60_000
 const KEPT = 1000
 
 const drain =
-  (concurrency: number): Step<Work> =>
+  (concurrency: number, work: Work = 'work'): Step<Work> =>
   async (askAll, jobs) => {
-    await askAll('work', concurrency)
+    await askAll(work, concurrency)
     for (let done = 0, progressMs = performance.now(); done !== jobs;) {
       await delay(POLL_MS)
       const sum = (await askAll('look', 0)).reduce((all, { calls }) => all + calls, 0)
@@ -75,9 +75,15 @@ const keptRows = [10, 100].map((callers): Row<Work> => ({
   callers,
   steps: { before: (askAll) => askAll('putToKeep', MANY), measured: drainAndKeep(callers) },
 }))
-const rows = [
+const rows: Row<Work>[] = [
   ...rowsOf('plain', 'put', [0.5, 0.8, 1, 1.2]),
   ...rowsOf('keys', 'putWithKeys', [0.4, 0.5, 0.7, 0.7]),
+  {
+    title: '10 ms: drain 10 at a time in each',
+    work: 'look',
+    callers: 10,
+    steps: { before: (askAll) => askAll('put', MANY), measured: drain(10, 'workSlowly') },
+  },
 ]
 const program = new URL('queue-process.js', import.meta.url)
 const title =

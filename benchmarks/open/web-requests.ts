@@ -1,6 +1,6 @@
 /**
  * The stores for express-session and express-rate-limit beside connect-redis and rate-limit-redis.
- * beside-redis.ts has the arguments.
+ * options.ts has the arguments.
  */
 import { compareWithRedis } from '../rivals/beside-redis.js'
 import type { Row } from '../rivals/beside-redis.js'

@@ -1,4 +1,4 @@
-/** `Counter`, `Lock` and `Queue` beside Redis and BullMQ. beside-redis.ts has the arguments. */
+/** `Counter`, `Lock` and `Queue` beside Redis and BullMQ. options.ts has the arguments. */
 import { compareWithRedis } from '../rivals/beside-redis.js'
 import type { Row } from '../rivals/beside-redis.js'
 import type { Work } from './recipes-beside-redis-process.js'

@@ -3,8 +3,11 @@ import java.io.InputStreamReader;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Function;
 import org.apache.zookeeper.AsyncCallback.StatCallback;
 import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException.Code;
@@ -15,14 +18,31 @@ import org.apache.zookeeper.ZooKeeper;
 
 /**
  * The other side of the write benchmark: ZooKeeper's own client, connected to one server. Reads runs from its input
- * ("outstanding bytes durationMs isRead readsPerWrite"), and prints how each went
+ * ("outstanding bytes durationMs isRead readsPerWrite isCached"), and prints how each went
  * ("requests tookMs medianMs p99Ms longestMs").
  * "fill znodes" creates that many znodes, and "load znodes" writes to them until the process is killed.
  */
 public final class ZooKeeperClient {
-  private static final int ZNODES = 100;
+  static final int ZNODES = 100;
+
+  /** A client, the common beginning of its paths, and its cache or null. */
+  static final class Target {
+    final ZooKeeper client;
+    final String prefix;
+    final Function<String, byte[]> cache;
+
+    Target(ZooKeeper client, String prefix, Function<String, byte[]> cache) {
+      this.client = client;
+      this.prefix = prefix;
+      this.cache = cache;
+    }
+  }
 
   public static void main(String[] arguments) throws Exception {
+    serve(arguments, null);
+  }
+
+  static void serve(String[] arguments, Callable<Target> openCache) throws Exception {
     CountDownLatch connected = new CountDownLatch(1);
     ZooKeeper client = new ZooKeeper(arguments[0], 30_000, event -> {
       if (event.getState() == KeeperState.SyncConnected) connected.countDown();
@@ -30,15 +50,19 @@ public final class ZooKeeperClient {
     connected.await();
     String prefix = "/of-" + arguments[1] + "-";
     for (int znode = 0; znode < ZNODES; znode++) {
-      client.create(prefix + znode, new byte[0], Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT);
+      client.create(prefix + znode, new byte[1024], Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT);
     }
+    Target plain = new Target(client, prefix, null);
+    Target cached = null;
     System.out.println("ready");
     BufferedReader input = new BufferedReader(new InputStreamReader(System.in));
     for (String line = input.readLine(); line != null; line = input.readLine()) {
       String[] run = line.split(" ");
+      boolean isCached = run.length > 5 && Boolean.parseBoolean(run[5]);
+      if (isCached && cached == null) cached = openCache.call();
       if (run[0].equals("fill")) fill(client, Integer.parseInt(run[1]));
-      else if (run[0].equals("load")) new Run(client, "/many/", Integer.parseInt(run[1]), 100, false, 0).run(1000, Integer.MAX_VALUE);
-      else System.out.println(new Run(client, prefix, ZNODES, Integer.parseInt(run[1]), Boolean.parseBoolean(run[3]),
+      else if (run[0].equals("load")) new Run(new Target(client, "/many/", null), Integer.parseInt(run[1]), 100, false, 0).run(1000, Integer.MAX_VALUE);
+      else System.out.println(new Run(isCached ? cached : plain, ZNODES, Integer.parseInt(run[1]), Boolean.parseBoolean(run[3]),
           Integer.parseInt(run[4])).run(Integer.parseInt(run[0]), Integer.parseInt(run[2])));
     }
     client.close();
@@ -57,8 +81,9 @@ public final class ZooKeeperClient {
   /** One run. Only the client's event thread calls back, so the fields need no lock. */
   private static final class Run implements StatCallback {
     private final ZooKeeper client;
-    private final String prefix;
-    private final int znodes;
+    private final String[] paths;
+    private final Function<String, byte[]> cache;
+    private final AtomicLong cachedReads = new AtomicLong();
     private final byte[] data;
     private final boolean isRead;
     private final int readsPerWrite;
@@ -68,12 +93,13 @@ public final class ZooKeeperClient {
     private int settled = 0;
     private long end;
 
-    Run(ZooKeeper client, String prefix, int znodes, int bytes, boolean isRead, int readsPerWrite) {
+    Run(Target target, int znodes, int bytes, boolean isRead, int readsPerWrite) {
       this.readsPerWrite = readsPerWrite;
       this.isRead = isRead;
-      this.client = client;
-      this.prefix = prefix;
-      this.znodes = znodes;
+      this.client = target.client;
+      this.cache = target.cache;
+      this.paths = new String[znodes];
+      Arrays.setAll(paths, znode -> target.prefix + znode);
       this.data = new byte[bytes];
       Arrays.fill(data, (byte) 'x');
     }
@@ -85,15 +111,30 @@ public final class ZooKeeperClient {
       for (int writer = 0; writer < outstanding; writer++) send(writer, System.nanoTime());
       done.await();
       double tookMs = (System.nanoTime() - start) / 1e6;
-      double[] sorted = Arrays.copyOf(latencies, settled);
+      double[] sorted = Arrays.copyOf(latencies, Math.max(1, settled));
       Arrays.sort(sorted);
-      return settled + " " + tookMs + " " + sorted[settled / 2] + " " + sorted[settled * 99 / 100] + " " + sorted[settled - 1];
+      return (settled + cachedReads.get()) + " " + tookMs + " " + sorted[settled / 2] + " " + sorted[settled * 99 / 100] + " " + sorted[sorted.length - 1];
+    }
+
+    private boolean reads(int number) {
+      return isRead || number % (readsPerWrite + 1) > 0;
     }
 
     private void send(int number, long issuedAt) {
-      String path = prefix + number % znodes;
+      if (cache != null) {
+        int first = number;
+        for (; reads(number) && System.nanoTime() < end; number++) {
+          if (cache.apply(paths[number % paths.length]).length == 0) throw new IllegalStateException("a cached znode is empty");
+        }
+        cachedReads.addAndGet(number - first);
+        if (reads(number)) {
+          if (open.decrementAndGet() == 0) done.countDown();
+          return;
+        }
+      }
+      String path = paths[number % paths.length];
       long[] issued = {number, issuedAt};
-      if (isRead || number % (readsPerWrite + 1) > 0) client.getData(path, false, (code, at, context, bytes, stat) -> processResult(code, at, context, stat), issued);
+      if (reads(number)) client.getData(path, false, (code, at, context, bytes, stat) -> processResult(code, at, context, stat), issued);
       else client.setData(path, data, -1, this, issued);
     }
 

@@ -6,6 +6,7 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type * as Library from 'vivarium'
+import { listedMember } from '../harness/listed.js'
 
 export type Contender = 'vivarium' | 'redis'
 
@@ -17,11 +18,14 @@ export interface Order<Work = string> {
   readonly durationMs: number
   /** This process's share, in a row that does a number of jobs. */
   readonly jobs: number
+  /** For a row that mixes writes into its reads. */
+  readonly readsPerWrite?: number | undefined
 }
 
 export interface Report {
   readonly calls: number
   readonly tookMs: number
+  readonly longestWaitMs?: number
   /**
    * The processor time that this process has used since its start, and the last zxid that it has
    * applied.
@@ -31,7 +35,7 @@ export interface Report {
   readonly isLeader: boolean
 }
 
-export type Count = Pick<Report, 'calls' | 'tookMs'>
+export type Count = Pick<Report, 'calls' | 'tookMs' | 'longestWaitMs'>
 
 const [, , checkout = '', dir = '', socket = '', member = '0'] = process.argv
 process.on('disconnect', () => process.exit())
@@ -44,16 +48,9 @@ export function load<Module>(name: string): Promise<Module> {
   return import(pathToFileURL(join(checkout, 'dist/module', name)).href) as Promise<Module>
 }
 
-function placeOf(id: number): Library.JoinOptions {
-  if (id === 0) return { dir }
-  const addressOf = (each: number): string => `unix:${join(dir, `${each}.sock`)}`
-  const peers = Object.fromEntries([1, 2, 3].map((each) => [each, addressOf(each)]))
-  return { dir: join(dir, member), id, listen: addressOf(id), peers }
-}
-
 export const library: typeof Library = await load('index.js')
 export const joinOptions: Omit<Library.JoinOptions, 'resume'> = {
-  ...placeOf(Number(member)),
+  ...(member === '0' ? { dir } : listedMember(dir, Number(member))),
   sessionTimeout: 60_000,
 }
 

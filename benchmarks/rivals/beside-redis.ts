@@ -1,27 +1,36 @@
 /**
  * Compares calls of three processes with the same calls to Redis. The contenders take turns, so a
- * change in the machine's load affects all. Reads these arguments:
- *
- *   [--checkout <a built checkout>] [--warm-up 8] [--seconds 1] [--jobs 20000] [--rounds 3]
- *   [beginnings of rows]
+ * change in the machine's load affects all. harness/options.ts has the arguments.
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
 import '../../test/guard.js'
 import type { Contender, Order, Report } from './beside-redis-process.js'
 import { answerOf, killAll, redisVersion, startRedis } from './redis-server.js'
 import { machineLine, median, printRow, printTable, record, spread } from '../harness/report.js'
+import type { Pair } from '../harness/report.js'
+import {
+  chosenOf,
+  jobs,
+  otherCheckout,
+  ownCheckout,
+  rounds,
+  runMs,
+  warmUpMs,
+} from '../harness/options.js'
+import { warmUp } from '../harness/warm-up.js'
 
 export interface Row<Work extends string = string> {
   readonly title: string
   readonly work: Work
   readonly callers: number
+  readonly readsPerWrite?: number
+  /** The same work with Redis's client-side cache, which is then measured too. */
+  readonly cachedWork?: Work
   /** Only one process calls, and it does not lead. */
   readonly isAlone?: boolean
   /** The least ratio to Redis that the row should reach. */
@@ -67,28 +76,12 @@ interface Result {
   /** For each call, in all three processes. */
   readonly cpuUs: number
   readonly txns: number
+  readonly longestWaitMs: number
 }
 
 const PROCESSES = 3
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    checkout: { type: 'string' },
-    // Six threads compile their code on the same cores. On two cores the rates rise for about this
-    // many seconds.
-    'warm-up': { type: 'string', default: '8' },
-    seconds: { type: 'string', default: '1' },
-    jobs: { type: 'string', default: '20000' },
-    rounds: { type: 'string', default: '3' },
-  },
-})
-const warmUpMs = numberOf('warm-up', 0) * 1000
-const runMs = numberOf('seconds', 0.01) * 1000
-const jobs = Math.floor(numberOf('jobs', PROCESSES))
-const rounds = numberOf('rounds', 1)
-const own = fileURLToPath(new URL('../../..', import.meta.url))
-const checkouts = values.checkout === undefined ? [own] : [own, resolve(values.checkout)]
+const checkouts = otherCheckout === undefined ? [ownCheckout] : [ownCheckout, otherCheckout]
 const COLUMNS = [
   { title: 'calls a second', width: 40 },
   { title: 'vivarium', width: 8 },
@@ -101,13 +94,6 @@ const COLUMNS = [
   { title: 'µs, txns', width: 12 },
   { title: '× checkout', width: 17 },
 ].slice(0, checkouts.length === 1 ? 6 : undefined)
-
-function numberOf(name: keyof typeof values, least: number): number {
-  const number = Number(values[name])
-  if (Number.isFinite(number) && number >= least) return number
-  console.error(`expected a number of at least ${least} for --${name}, found ${values[name]}`)
-  return process.exit(2)
-}
 
 function ask(
   { contender, processes }: Side,
@@ -124,7 +110,7 @@ function sumOf(reports: readonly Report[], figure: (report: Report) => number): 
 }
 
 async function resultOf(side: Side, row: Row): Promise<Result> {
-  const { isAlone, cleaningMs = 0, steps } = row
+  const { isAlone, cleaningMs = 0, steps, readsPerWrite } = row
   const askAll = (work: string, callers: number): Promise<Report[]> =>
     ask(side, () => ({ work, callers, durationMs: 0 }))
   await steps?.before?.(askAll, jobs, side.contender)
@@ -133,7 +119,7 @@ async function resultOf(side: Side, row: Row): Promise<Result> {
   const reports = await (steps?.measured(askAll, jobs, side.contender) ??
     ask(side, (index) => {
       const callers = isAlone === true && index !== follower ? 0 : row.callers
-      return { work: row.work, callers, durationMs: runMs + cleaningMs }
+      return { work: row.work, callers, readsPerWrite, durationMs: runMs + cleaningMs }
     }))
   if (cleaningMs > 0 && side.contender === 'vivarium') await delay(cleaningMs)
   const after = await askAll(row.work, 0)
@@ -145,25 +131,35 @@ async function resultOf(side: Side, row: Row): Promise<Result> {
     perSecond: (calls * 1000) / Math.max(...reports.map(({ tookMs }) => tookMs)),
     cpuUs: (growthOf('cpuMs') * 1000) / calls,
     txns: growthOf('zxid') / PROCESSES / calls,
+    longestWaitMs: Math.max(...reports.map(({ longestWaitMs = 0 }) => longestWaitMs)),
   }
 }
 
-/**
- * The sides warm up in turns. Otherwise the first one would rest for long before its first round,
- * and the last one not at all.
- */
-async function warmUp(sides: readonly Side[], row: Row): Promise<void> {
-  const endMs = performance.now() + sides.length * warmUpMs
-  while (performance.now() < endMs) for (const side of sides) await resultOf(side, row)
+/** The run of a row on one side, and then that with the cache if the side has one. */
+function runsOf(side: Side, row: Row): (() => Promise<Result>)[] {
+  const works =
+    side.contender === 'redis' && row.cachedWork ? [row.work, row.cachedWork] : [row.work]
+  return works.map((work) => () => resultOf(side, { ...row, work }))
+}
+
+async function coldRatesOf([rival, ours]: readonly Side[], row: Row): Promise<Pair> {
+  return {
+    rival: (await resultOf(rival!, row)).perSecond,
+    ours: (await resultOf(ours!, row)).perSecond,
+  }
 }
 
 /** @param sides Redis if it is installed, and then each checkout. */
-async function cellsOf(sides: readonly Side[], row: Row): Promise<string[]> {
-  await warmUp(sides, row)
+async function measure(sides: readonly Side[], row: Row, cold?: Pair): Promise<void> {
+  // The first run after another row does not count. It refills the cache, for example.
+  for (const run of sides.flatMap((side) => runsOf(side, row))) await run()
   const rivalSide = sides.find(({ contender }) => contender === 'redis')
   const ourSides = sides.filter((side) => side !== rivalSide)
   const [redis, ours, other]: [Result[], Result[], Result[]] = [[], [], []]
+  const cached: Result[] = []
   for (let round = 0; round < rounds; round += 1) {
+    if (rivalSide && row.cachedWork)
+      cached.push(await resultOf(rivalSide, { ...row, work: row.cachedWork }))
     // A run affects the next one. So each checkout always follows Redis.
     for (const [index, results] of [ours, other].slice(0, checkouts.length).entries()) {
       if (rivalSide !== undefined) redis[round] = await resultOf(rivalSide, row)
@@ -178,7 +174,12 @@ async function cellsOf(sides: readonly Side[], row: Row): Promise<string[]> {
   const ratiosOf = (all: Result[], rival: Result[]): number[] =>
     all.map(({ perSecond }, round) => perSecond / rival[round]!.perSecond)
   const ratesOf = (all: Result[]): number[] => all.map(({ perSecond }) => perSecond)
-  record({ title: row.title, ours: ratesOf(ours), rival: ratesOf(redis) })
+  const longest = (all: Result[]): number => Math.max(0, ...all.map((one) => one.longestWaitMs))
+  const waits = longest(ours) > 0 && {
+    longestWaitMs: { ours: longest(ours), rival: longest(redis) },
+  }
+  const rates = { ours: ratesOf(ours), rival: ratesOf(redis), cached: ratesOf(cached) }
+  record({ title: row.title, warmUpMs, ...rates, ...waits, ...(cold && { cold }) })
   const beside = rivalSide ? [rate(redis), spread(ratiosOf(ours, redis), 2)] : ['', '']
   const cells = [row.title, rate(ours), ...beside]
   cells.push(String(row.wanted ?? ''), cost(ours))
@@ -186,7 +187,21 @@ async function cellsOf(sides: readonly Side[], row: Row): Promise<string[]> {
     cells.push(rate(other), rivalSide ? median(ratiosOf(other, redis)).toFixed(2) : '', cost(other))
     cells.push(spread(ratiosOf(ours, other), 2))
   }
-  return cells
+  printRow(COLUMNS, cells)
+  if (cached.length > 0)
+    printRow(COLUMNS, [
+      '  with the client-side cache',
+      '',
+      rate(cached),
+      spread(ratiosOf(ours, cached), 2),
+    ])
+  if (waits)
+    printRow(COLUMNS, [
+      '  longest wait in ms',
+      whole(longest(ours)),
+      rivalSide ? whole(longest(redis)) : '',
+    ])
+  if (cold) printRow(COLUMNS, ['  cold', whole(cold.ours), whole(cold.rival)])
 }
 
 async function compare(
@@ -202,7 +217,7 @@ async function compare(
     const sides: Side[] = []
     // The clients of Redis have their own processes, because their work would slow the replicas of
     // one checkout afterwards.
-    for (const [index, checkout] of [own, ...checkouts].entries()) {
+    for (const [index, checkout] of [ownCheckout, ...checkouts].entries()) {
       if (index === 0 && !hasRedis) continue
       const home = join(dir, String(index))
       await mkdir(home)
@@ -215,7 +230,10 @@ async function compare(
     }
     console.log(`\n${title}\n`)
     printTable(COLUMNS, [])
-    for (const row of rows) printRow(COLUMNS, await cellsOf(sides, row))
+    const cold = hasRedis ? await coldRatesOf(sides, rows[0]!) : undefined
+    const runs = sides.map((side) => rows.flatMap((row) => runsOf(side, row)))
+    await warmUp(runs, warmUpMs)
+    for (const row of rows) await measure(sides, row, row === rows[0] ? cold : undefined)
   } finally {
     await killAll(running)
     await rm(dir, { recursive: true, force: true })
@@ -223,14 +241,7 @@ async function compare(
 }
 
 export async function compareWithRedis(comparisons: readonly Comparison[]): Promise<void> {
-  const isChosen = ({ title }: Row): boolean =>
-    positionals.length === 0 || positionals.some((start) => title.startsWith(start))
-  const all = comparisons.flatMap(({ rows }) => rows)
-  if (!all.some(isChosen)) {
-    const titles = all.map(({ title }) => `'${title}'`).join(', ')
-    console.error(`expected the beginning of one of ${titles}, found ${positionals.join(', ')}`)
-    process.exit(2)
-  }
+  const chosen = chosenOf(comparisons.flatMap(({ rows }) => rows))
   const version = redisVersion()
   const hasRedis = version !== undefined
   if (!hasRedis && !comparisons.every(({ isRedisOptional }) => isRedisOptional))
@@ -241,7 +252,7 @@ export async function compareWithRedis(comparisons: readonly Comparison[]): Prom
   console.log(`${machineLine()}, ${rival}`)
   console.log('\nµs, txns: the processor time of all three processes, and the txns, for each call.')
   for (const comparison of comparisons) {
-    const rows = comparison.rows.filter(isChosen)
+    const rows = comparison.rows.filter((row) => chosen.includes(row))
     if (rows.length > 0) await compare({ ...comparison, rows }, hasRedis)
   }
 }

@@ -13,13 +13,16 @@ const COUNT = `local count = redis.call('INCR', KEYS[1])
 if count == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
 return { count, redis.call('PTTL', KEYS[1]) }`
 
-/** Resolves with a function that acquires a lock and releases it. */
-export async function redisLock(redis: Redis): Promise<(name: string) => Promise<void>> {
+/** Resolves with a function that acquires a lock, runs `hold`, and releases it. */
+export async function redisLock(
+  redis: Redis,
+): Promise<(name: string, hold?: () => unknown) => Promise<void>> {
   const unlock = String(await redis.script('LOAD', UNLOCK))
-  return async (name) => {
+  return async (name, hold) => {
     const [key, token] = [`lock:${name}`, randomUUID()]
     while ((await redis.set(key, token, 'PX', LOCK_TTL_MS, 'NX')) === null)
       await delay(LOCK_RETRY_MS)
+    await hold?.()
     await redis.evalsha(unlock, 1, key, token)
   }
 }

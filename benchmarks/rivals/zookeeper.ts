@@ -2,7 +2,7 @@
  * Apache ZooKeeper as a contender: three servers with the settings of production, on the same disk,
  * and for each server a process with ZooKeeper's own Java client.
  */
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import {
@@ -14,7 +14,7 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Interface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -25,9 +25,10 @@ import { freePorts } from '../../test/support.js'
 import type { Run, RunResult } from '../harness/run.js'
 
 const JAR = '/usr/share/java/zookeeper.jar'
-const CLIENT = fileURLToPath(
-  new URL('../../../benchmarks/rivals/ZooKeeperClient.java', import.meta.url),
+const CURATOR_JARS = ['curator-client', 'curator-framework', 'curator-recipes', 'guava'].map(
+  (name) => `/usr/share/java/${name}.jar`,
 )
+const SOURCES = fileURLToPath(new URL('../../../benchmarks/rivals/', import.meta.url))
 const SIZE = 3
 const START_TIMEOUT_MS = 180_000
 
@@ -39,6 +40,14 @@ export function comparisonMissing(): string | undefined {
   const hasCompiler = directories.some((directory) => existsSync(join(directory, 'javac')))
   return hasCompiler ? undefined : 'no javac on the path: install default-jdk-headless'
 }
+
+export function hasCurator(): boolean {
+  return CURATOR_JARS.every((jar) => existsSync(jar))
+}
+
+/** @param dir Has the compiled clients. */
+const classPathOf = (dir: string): string => [JAR, ...CURATOR_JARS, dir].join(':')
+const clientClass = (): string => (hasCurator() ? 'CachingClient' : 'ZooKeeperClient')
 
 interface Place {
   readonly dir: string
@@ -60,7 +69,16 @@ export class ZooKeeperMember {
   constructor(place: Place, server: ChildProcess, isLeader: boolean) {
     this.#place = place
     this.#server = server
-    this.#client = startJava([CLIENT, `127.0.0.1:${place.port}`, String(place.id)], 'pipe')
+    this.#client = startJava(
+      [
+        '-cp',
+        classPathOf(dirname(place.dir)),
+        clientClass(),
+        `127.0.0.1:${place.port}`,
+        String(place.id),
+      ],
+      'pipe',
+    )
     this.#lines = createInterface({ input: this.#client.stdout! })
     this.ready = once(this.#lines, 'line')
     this.isLeader = isLeader
@@ -102,8 +120,17 @@ export class ZooKeeperMember {
   }
 
   async run(run: Run): Promise<RunResult> {
-    const { outstanding, bytes, durationMs, isRead = false, readsPerWrite = 0 } = run
-    this.#client.stdin?.write(`${outstanding} ${bytes} ${durationMs} ${isRead} ${readsPerWrite}\n`)
+    const {
+      outstanding,
+      bytes,
+      durationMs,
+      isRead = false,
+      readsPerWrite = 0,
+      isCached = false,
+    } = run
+    this.#client.stdin?.write(
+      `${outstanding} ${bytes} ${durationMs} ${isRead} ${readsPerWrite} ${isCached}\n`,
+    )
     const [line] = (await once(this.#lines, 'line')) as [string]
     const [requests = 0, tookMs = 0, medianMs = 0, p99Ms = 0, longestMs = 0] = line
       .split(' ')
@@ -123,6 +150,10 @@ export class ZooKeeperMember {
 
 /** Resolves when all three serve. */
 export async function startZooKeepers(dir: string): Promise<ZooKeeperMember[]> {
+  const source = join(SOURCES, `${clientClass()}.java`)
+  execFileSync('javac', ['-cp', classPathOf(dir), '-sourcepath', SOURCES, '-d', dir, source], {
+    stdio: 'pipe',
+  })
   const ids = Array.from({ length: SIZE }, (_, index) => index + 1)
   const first = await freePorts(3 * SIZE)
   const portOf = (id: number): number => first + id - 1
@@ -158,11 +189,11 @@ function startServer({ dir, id, members }: Place): ChildProcess {
   writeFileSync(configuration, `${lines.join('\n')}\n`)
   const log = openSync(join(dir, 'log'), 'a')
   const main = 'org.apache.zookeeper.server.quorum.QuorumPeerMain'
-  return startJava(['-Dzookeeper.jmx.log4j.disable=true', main, configuration], log)
+  return startJava(['-cp', JAR, '-Dzookeeper.jmx.log4j.disable=true', main, configuration], log)
 }
 
 function startJava(more: readonly string[], output: 'pipe' | number): ChildProcess {
-  return spawn('java', ['-Xmx1g', '-cp', JAR, ...more], {
+  return spawn('java', ['-Xmx1g', ...more], {
     stdio: ['pipe', output, typeof output === 'number' ? output : 'ignore'],
   })
 }

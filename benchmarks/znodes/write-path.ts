@@ -4,9 +4,6 @@
  *
  * Each replica has its own process. All contenders take turns, round after round. Ratios are taken
  * within a round, and the table shows their median and range.
- *
- * `--short` measures only the lines of the headline run, in fewer rounds, and only beside
- * ZooKeeper.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -15,16 +12,15 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { startEtcds } from '../rivals/etcd.js'
 import { startFloor } from '../rivals/floor.js'
 import { Member } from '../harness/member.js'
-import { machineLine, median, printTable, record, spread } from '../harness/report.js'
+import { machineLine, median, printTable, spread } from '../harness/report.js'
 import { perSecondOf } from '../harness/run.js'
 import type { Run, RunResult, Writer } from '../harness/run.js'
 import { comparisonMissing, startZooKeepers } from '../rivals/zookeeper.js'
 
-const IS_SHORT = process.argv.includes('--short')
-const ROUNDS = IS_SHORT ? 3 : 7
+const ROUNDS = 7
 /** The compilers of Java and Node need some ten thousand requests. */
-const WARM_UPS = IS_SHORT ? 5 : 4
-const RUN_MS = IS_SHORT ? 600 : 800
+const WARM_UPS = 4
+const RUN_MS = 800
 const PAUSE_MS = 400
 const MANY = 1000
 
@@ -57,13 +53,6 @@ function linesOf({ one, three, zooKeeper, etcd, floor }: Ensembles): Line[] {
     run: { bytes, outstanding, isRead, durationMs: RUN_MS },
     contenders: all.map(PLACES[place]),
   })
-  if (IS_SHORT) {
-    return [
-      line(1024, 1, 'a follower', [three, zooKeeper]),
-      line(1024, 1, 'a follower', [three, zooKeeper], true),
-      line(1024, MANY, 'a follower', [three, zooKeeper]),
-    ]
-  }
   return [
     line(1024, 1, 'each', [one]),
     line(1024, 1, 'the leader', [three, zooKeeper, etcd, floor]),
@@ -102,7 +91,6 @@ function rowOf(name: string, rounds: readonly Round[]): string[] {
     rate(rival) && spread(rates(rival).map((perSecond, at) => rates(0)[at]! / perSecond))
   const latency = (which: keyof RunResult): string =>
     median(rounds.map(([own]) => own![0]![which])).toFixed(2)
-  record({ title: name, ours: rates(0), rival: rate(1) === '' ? [] : rates(1) })
   return [name, rate(0), latency('medianMs'), latency('p99Ms'), rate(1), ...[1, 2, 3].map(ratio)]
 }
 
@@ -162,19 +150,17 @@ try {
   const missing = comparisonMissing()
   if (missing !== undefined) console.log(`\nWithout ZooKeeper: ${missing}`)
   const all: Ensembles = {
-    one: IS_SHORT ? [] : keep(await startEnsemble(join(dir, 'one'), 1)),
+    one: keep(await startEnsemble(join(dir, 'one'), 1)),
     three: keep(await startEnsemble(join(dir, 'three'), 3)),
     zooKeeper: missing === undefined ? keep(await startZooKeepers(join(dir, 'zookeeper'))) : [],
-    etcd: IS_SHORT ? [] : keep(await startEtcds(join(dir, 'etcd'))),
-    floor: IS_SHORT ? [] : keep(await startFloor(dir)),
+    etcd: keep(await startEtcds(join(dir, 'etcd'))),
+    floor: keep(await startFloor(dir)),
   }
-  if (!IS_SHORT && all.etcd.length === 0) console.log('\nWithout etcd: it is not on the path')
+  if (all.etcd.length === 0) console.log('\nWithout etcd: it is not on the path')
   await compare(linesOf(all))
-  if (!IS_SHORT) {
-    console.log()
-    await printLongestWrites('Vivarium', all.three)
-    await printLongestWrites('ZooKeeper', all.zooKeeper)
-  }
+  console.log()
+  await printLongestWrites('Vivarium', all.three)
+  await printLongestWrites('ZooKeeper', all.zooKeeper)
 } finally {
   await Promise.all(started.map((writer) => writer.close()))
   await rm(dir, { recursive: true, force: true })

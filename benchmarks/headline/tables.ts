@@ -1,0 +1,108 @@
+/** The tables of docs/performance.md that are made from the published run. */
+import { median } from '../harness/report.js'
+import type { LocalRead, Rates } from '../harness/report.js'
+import { READS_PER_WRITE } from '../harness/run.js'
+import { CONSISTENCIES, LOCK, SETUPS, WEB, mixesOf } from './parts.js'
+import type { Results } from './results.js'
+import { HEADLINE, besideOf, figuresOf, ratioWithRange, rounded, rowOf } from './rows.js'
+import type { Against, HeadlineRow } from './rows.js'
+
+/** The titles, and then the rows. */
+export type Table = readonly [string[], ...string[][]]
+
+const MIXES = READS_PER_WRITE.map((reads) => `${reads} reads per write`)
+
+function ratesOf(results: Results, title: string): Rates {
+  return Object.values(results)
+    .flatMap(({ rows }) => rows)
+    .find((row) => row.title === title)!
+}
+
+export function headlineOf(results: Results): HeadlineRow[] {
+  return HEADLINE.map((labels) => rowOf(labels, ratesOf(results, labels.title)))
+}
+
+function mixTables(results: Results): Table[] {
+  const cellsOf = (titles: string[], against?: Against): string[] =>
+    titles.map((title) => {
+      const rates = ratesOf(results, title)
+      return `${rounded(median(rates.ours))} (${rounded(besideOf(rates, against).ratio, 2)} ×)`
+    })
+  const stores = Object.entries(SETUPS).flatMap(([setup, name]) => [
+    ...CONSISTENCIES.map((each) => [
+      name,
+      each === 'default' ? each : `\`'${each}'\``,
+      'Redis',
+      ...cellsOf(mixesOf(setup, each)),
+    ]),
+    [name, "`'local'`", 'Redis client cache', ...cellsOf(mixesOf(setup, 'local'), 'cached')],
+  ])
+  const znodes = Object.entries(SETUPS).flatMap(([setup, name]) => [
+    [name, 'ZooKeeper', ...cellsOf(mixesOf(setup))],
+    [name, 'CuratorCache', ...cellsOf(mixesOf(setup), 'cached')],
+  ])
+  return [
+    [['Store in', '`consistency`', 'Rival', ...MIXES], ...stores],
+    [['Znodes in', 'Rival', ...MIXES], ...znodes],
+  ]
+}
+
+function lockTables(results: Results): Table[] {
+  const [empty, held] = [ratesOf(results, LOCK.empty), ratesOf(results, LOCK.held)]
+  const waitsOf = ({ longestWaitMs: waitMs }: Rates): string[] =>
+    [waitMs!.ours, waitMs!.rival].map((ms) => `${rounded(ms, 2)} ms`)
+  return [
+    [
+      ['Longest wait for the lock', 'Vivarium', 'Redis'],
+      ['no work', ...waitsOf(empty)],
+      ['held for 5 ms', ...waitsOf(held)],
+    ],
+    [
+      ['Locks per second, no work', 'Vivarium', 'Redis'],
+      ['in the first second', rounded(empty.cold!.ours), rounded(empty.cold!.rival)],
+      ['warm', rounded(median(empty.ours)), rounded(median(empty.rival))],
+    ],
+  ]
+}
+
+function webTable(results: Results): Table {
+  const rows = Object.entries({
+    '`get` of the session store, 150 callers': WEB.read,
+    '`set` of the session store, 150 callers': WEB.save,
+    'an HTTP request with a session, 30 browsers': WEB.page,
+    'the same request with a rate limit': WEB.limitedPage,
+  }).map(([name, title]) => {
+    const rates = ratesOf(results, title)
+    const beside = besideOf(rates)
+    return [name, rounded(median(rates.ours)), rounded(beside.perSecond), ratioWithRange(beside)]
+  })
+  return [['In Express', 'Per second', 'With Redis', 'Ratio (range)'], ...rows]
+}
+
+function readTable(reads: readonly LocalRead[]): Table {
+  const sizes = [...new Set(reads.map(({ znodes }) => znodes))]
+  const calls = [...new Set(reads.map(({ call }) => call))]
+  const rows = calls.map((call) => [
+    call.replace(/^(await )?[\w.]+/, '`$&`'),
+    ...reads
+      .filter((cell) => cell.call === call)
+      .map(({ ns, ratio }) => `${ns.toFixed(0)} ns (${ratio.toFixed(2)})`),
+  ])
+  return [['Local read', ...sizes.map((size) => `${rounded(size)} znodes`)], ...rows]
+}
+
+export function tablesOf(results: Results): Table[] {
+  const { machine, reads } = results['reads']!
+  const headline = headlineOf(results).map((row) => [
+    `\`${row.call}\`, ${row.load}`,
+    ...figuresOf(row),
+  ])
+  return [
+    [['Call and load', 'Per second', 'Rival', 'Per second', 'Ratio (range)'], ...headline],
+    [['Machine', 'Software'], machine.split('\n')],
+    ...mixTables(results),
+    ...lockTables(results),
+    webTable(results),
+    readTable(reads),
+  ]
+}
