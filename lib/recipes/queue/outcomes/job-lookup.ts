@@ -1,10 +1,13 @@
 /** Finds a job by its id, in the queue or among the jobs that have ended. */
+import { joinPath } from '../../../core/protocol/path.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
+import { fetchStat } from '../../common/reads.js'
 import { locate, scanDeadLetters } from '../index/item-scan.js'
 import type { ScannedItem } from '../index/item-scan.js'
 import { findItem } from '../index/name-lookups.js'
 import { fetchDetails } from '../management/item-details.js'
 import type { ListedItem } from '../management/item-details.js'
+import { DEAD_LETTERS, TEMPORARY_ITEMS, pathIn } from '../znodes/queue-format.js'
 import { fetchCompleted, scanCompleted } from './completed-jobs.js'
 import type { CompletedItem, ScannedCompletion } from './completed-jobs.js'
 
@@ -16,14 +19,37 @@ export async function fetchById(
   queue: string,
   idMarker: string,
 ): Promise<ListedItem | CompletedItem | undefined> {
-  for (;;) {
+  for (let seenZxid; ;) {
     const item = await findItem(session, queue, idMarker)
-    const found = await (item ? locate(session, queue, item) : findEnded(session, queue, idMarker))
-    if (found === undefined) return undefined
-    const details = await fetchScanned(session, queue, found)
+    const [found, markerZxid] = item
+      ? [await locate(session, queue, item)]
+      : await findEndedOrMarker(session, queue, idMarker)
+    // A marker that stays without its item must not cause an endless loop.
+    if (found === undefined && (markerZxid ?? seenZxid) === seenZxid) return undefined
+    seenZxid = markerZxid
+    const details = found && (await fetchScanned(session, queue, found))
     if (details !== undefined) return details
     await session.patient.sync(queue)
   }
+}
+
+/**
+ * A dead letter can return to the queue between two reads. So this also returns the czxid of the
+ * id's marker, which costs a round trip only if there are dead letters.
+ */
+async function findEndedOrMarker(
+  session: Coordinator,
+  queue: string,
+  idMarker: string,
+): Promise<[ScannedJob | undefined, number | undefined]> {
+  const path = pathIn(queue, TEMPORARY_ITEMS, idMarker)
+  const [found, letters, marker] = await Promise.all([
+    findEnded(session, queue, idMarker),
+    fetchStat(session, joinPath(queue, DEAD_LETTERS)),
+    fetchStat(session, path),
+  ])
+  const mayBeOutdated = !found && !marker && (letters?.numChildren ?? 0) > 0
+  return [found, (mayBeOutdated ? await fetchStat(session, path) : marker)?.czxid]
 }
 
 /** Returns the newest dead letter or completed job with that id. */
