@@ -34,8 +34,12 @@ export function joinOptionsFor(
 ): Omit<JoinOptions, 'dir'> {
   const { ensemble, access } = statuses.find((status) => status.ensemble !== undefined) ?? {}
   // An instance usually runs in a container, which has its secret in an environment variable and
-  // not in a file.
-  const env = ensemble?.kind === 'instance' && access?.hasSecret === true ? process.env : {}
+  // not in a file. A stopped service cannot tell whether it has one.
+  const isInstance = ensemble?.kind === 'instance' && access?.hasSecret === true
+  const env =
+    isInstance || (flags['start-replica'] === true && access?.hasSecret !== false)
+      ? process.env
+      : {}
   const { secret = env['VIVARIUM_SECRET'] || undefined } = readSecret(
     flagValue(flags, 'secret-file'),
   )

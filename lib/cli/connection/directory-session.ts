@@ -11,6 +11,7 @@
  * never does that.
  */
 import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { CONFIG_PATH, votersIn } from '../../core/protocol/voter-list.js'
 import { joinWith } from '../../app/join/join.js'
 import type { JoinInternals } from '../../app/join/join.js'
@@ -21,13 +22,14 @@ import type { LiveState } from '../../app/tools/live-state.js'
 import { storedSizeOf } from '../../app/tools/stored-size.js'
 import { flagValue } from '../command.js'
 import type { Flags } from '../command.js'
-import { EXIT, Failure } from '../failure.js'
+import { EXIT, Failure, usageFailure } from '../failure.js'
 import { connectToReplicas } from '../commands/member-table.js'
 import { isSecretRefused } from './refused-secret.js'
 import { actAsServiceUser } from './service-user.js'
 import { joinOptionsFor } from '../directory-join-options.js'
 import { DIRECTORY_TIMEOUT_MS, NOTE_AFTER_MS, waitOptionsOf } from '../timeouts.js'
 import type { WaitOptions } from '../timeouts.js'
+import { archiveOptionsIn } from '../serve/environment.js'
 
 const CHECK_MS = 100
 
@@ -74,15 +76,21 @@ export async function joinWithoutVote(
  */
 export async function joinOrStart(dir: string, flags: Flags): Promise<Session> {
   const wait = waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS)
+  const { archive } = archiveOptionsIn(process.env)
+  // The leader saves the backups, and this process may lead while the service runs.
+  if (archive === undefined && existsSync(join(dir, 'archiving-state.json')))
+    throw usageFailure(
+      `the service in ${dir} saves to an archive, so --start-replica needs VIVARIUM_ARCHIVE, which is not set`,
+    )
   const live = existsSync(dir) ? await openLiveState(dir, undefined, wait) : undefined
-  if (live !== undefined) return joinRunningService(dir, live, flags, false)
+  if (live !== undefined) return joinRunningService(dir, live, flags, false, { archive })
   // In a mistyped directory, `join` would found a new ensemble, whose locks exclude nobody.
   const size = storedSizeOf(dir)
   if (size === undefined) {
     const message = `no replica runs in ${dir}, and --start-replica needs the data of a service on one machine: 1.db or ensemble.json is missing there`
     throw new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
   }
-  const options = { ...joinOptionsFor(dir, size, [], [], flags), observer: false }
+  const options = { ...joinOptionsFor(dir, size, [], [], flags), observer: false, archive }
   actAsServiceUser(dir, 1)
   const ended = new AbortController()
   const timer = setTimeout(() => ended.abort(noLeader(dir, wait)), wait.timeout)
@@ -98,7 +106,7 @@ async function joinRunningService(
   live: LiveState,
   flags: Flags,
   neverVotes: boolean,
-  sessionOptions?: SessionOptions,
+  further?: SessionOptions | Pick<JoinOptions, 'archive'>,
 ): Promise<Session> {
   const wait = waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS)
   const ended = new AbortController()
@@ -122,7 +130,7 @@ async function joinRunningService(
     actAsServiceUser(dir, live.id)
     timer = setTimeout(() => ended.abort(noLeader(dir, wait)), wait.timeout)
     const internals = { isVisitor, isSecretFromFile: true, onStart }
-    return await joinWith({ dir, ...options, ...sessionOptions, signal: ended.signal }, internals)
+    return await joinWith({ dir, ...options, ...further, signal: ended.signal }, internals)
   } finally {
     clearTimeout(timer)
     ended.abort()

@@ -195,6 +195,14 @@ test('only --start-replica locks a stopped service, which waits for the lock whe
   await new Lock(zk, '/jobs/a').acquire()
 })
 
+test('--start-replica does not lead a service without its archive', async (t) => {
+  const dir = temporaryDirectory(t)
+  await (await join({ dir, archive: temporaryDirectory(t) })).close()
+  const { code, stderr } = await lock(t, ['--dir', dir, '--start-replica'], 'true').end()
+  t.is(code, 2)
+  t.regex(stderr, /needs VIVARIUM_ARCHIVE/)
+})
+
 test('--start-replica founds no ensemble in a mistyped directory', async (t) => {
   const empty = temporaryDirectory(t)
   for (const dir of [empty, `${empty}/missing`]) {
