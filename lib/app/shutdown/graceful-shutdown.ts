@@ -203,6 +203,8 @@ class Shutdown implements InstalledShutdown {
   readonly #demanded = new Deferred<void>()
   readonly #requestsEnded = new Deferred<void>()
   readonly requestsEnded = this.#requestsEnded.promise
+  #hasBegun = false
+  /** The time of the first `start`, which may come after an early beginning. */
   #startedAt: number | undefined
   #isAccepting = true
   #hasFailed = false
@@ -221,7 +223,7 @@ class Shutdown implements InstalledShutdown {
     })
     if (this.#worker === undefined) return
     awaitOwnSignal(this.#worker, () => {
-      if (this.#startedAt === undefined) process.exit(0)
+      if (!this.#hasBegun) process.exit(0)
     })
   }
 
@@ -253,13 +255,14 @@ class Shutdown implements InstalledShutdown {
   }
 
   start(): void {
+    this.#startedAt ??= performance.now()
     this.#demanded.resolve()
     this.#begin(undefined)
   }
 
   #begin(signalled: Promise<unknown> | undefined): void {
-    if (this.#startedAt !== undefined) return
-    this.#startedAt = performance.now()
+    if (this.#hasBegun) return
+    this.#hasBegun = true
     // Code that was cut off may throw when it uses its closed session. That must not abort the last
     // save to the archive, or the cleanup.
     process.on('uncaughtException', this.#fail)
