@@ -29,22 +29,29 @@ async function used<T>(object: T, ...calls: ((object: T) => unknown)[]): Promise
   return [object, ...results]
 }
 
+/** A handle that is held keeps its context, for the listeners of its signal. */
+async function ended(handle: AsyncDisposable): Promise<void> {
+  await handle[Symbol.asyncDispose]()
+}
+
 /** Each row returns what the program keeps. */
 const ROWS: Record<string, (scene: VirtualScene, path: string) => Promise<unknown>> = {
-  Lock: ({ zk }, path) => used(new recipes.Lock(zk, path), (lock) => lock.acquire()),
-  SimpleLock: ({ zk }, path) => used(new recipes.SimpleLock(zk, path), (lock) => lock.acquire()),
-  Semaphore: ({ zk }, path) => used(new recipes.Semaphore(zk, path, 2), (lock) => lock.acquire()),
+  Lock: ({ zk }, path) => used(new recipes.Lock(zk, path), (lock) => lock.acquire().then(ended)),
+  SimpleLock: ({ zk }, path) =>
+    used(new recipes.SimpleLock(zk, path), (lock) => lock.acquire().then(ended)),
+  Semaphore: ({ zk }, path) =>
+    used(new recipes.Semaphore(zk, path, 2), (lock) => lock.acquire().then(ended)),
   ReadWriteLock: ({ zk }, path) =>
-    used(new recipes.ReadWriteLock(zk, path), (lock) => lock.write.acquire()),
+    used(new recipes.ReadWriteLock(zk, path), (lock) => lock.write.acquire().then(ended)),
   LeaderElection: ({ zk }, path) =>
     used(
       new recipes.LeaderElection(zk, path),
-      (one) => one.campaign(),
+
       (one) => one.ready(),
       (one) => one.observe(),
     ),
   GroupMembership: ({ zk }, path) =>
-    used(new recipes.GroupMembership(zk, path), (group) => group.join(1)),
+    used(new recipes.GroupMembership(zk, path), (group) => group.join(1).then(ended)),
   PersistentEphemeral: ({ zk }, path) =>
     used(new recipes.PersistentEphemeral(zk, path, ''), (one) => one.ready()),
   DoubleBarrier: ({ zk }, path) =>

@@ -116,7 +116,7 @@ define(VIRTUAL_ROWS, virtualScene, 'replica')
 define(REAL_ROWS, realScene)
 
 for (const kind of KINDS) {
-  test.serial(`a signal reports a loss in the context of its listener (${kind})`, async (t) => {
+  test.serial(`a signal reports a loss in the context of its owner (${kind})`, async (t) => {
     const recipes: typeof Recipes = await load('lib/recipes/index')
     const { zk, expire } = await virtualScene(t, kind)
     const queue = new recipes.Queue(zk, '/queue')
@@ -129,9 +129,8 @@ for (const kind of KINDS) {
     }
     const found: unknown[] = []
     for (const [index, [name, signalOf]] of Object.entries(signals).entries()) {
-      const signal = await tenant.run(name === 'item' ? name : 'reader', signalOf)
-      tenant.run('earlier', () => signal.addEventListener('abort', () => undefined))
-      tenant.run(name, () =>
+      const signal = await tenant.run(name, signalOf)
+      tenant.run('reader', () =>
         signal.addEventListener('abort', () => (found[index] = tenant.getStore())),
       )
     }

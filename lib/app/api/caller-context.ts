@@ -59,24 +59,3 @@ const OUTSIDE_CALLS = new CallerContext().emitDestroy()
 export function withoutContext<R>(run: () => R): R {
   return OUTSIDE_CALLS.run(run)
 }
-
-/** Makes each listener of the signal run in the context that adds it. */
-export function bindListeners(signal: AbortSignal): AbortSignal {
-  const prototype = Object.getPrototypeOf(signal) as EventTarget
-  const bound = new WeakMap<object, (event: Event) => void>()
-  const addEventListener: EventTarget['addEventListener'] = (type, listener, options) => {
-    if (typeof listener === 'function' && !bound.has(listener))
-      bound.set(
-        listener,
-        bindContext((event) => listener.call(signal, event)),
-      )
-    prototype.addEventListener.call(signal, type, bound.get(listener) ?? listener, options)
-  }
-  const removeEventListener: EventTarget['removeEventListener'] = (type, listener, options) => {
-    prototype.removeEventListener.call(signal, type, bound.get(listener) ?? listener, options)
-    bound.delete(listener)
-  }
-  for (const [name, value] of Object.entries({ addEventListener, removeEventListener }))
-    Object.defineProperty(signal, name, { value, configurable: true, writable: true })
-  return signal
-}

@@ -298,12 +298,7 @@ function leadership<S extends Coordinator>(
       return ownership.held
     },
     session,
-    get signal() {
-      return ownership.expose(ending.signal)
-    },
-    set signal(value) {
-      Object.defineProperty(this, 'signal', { value, writable: true })
-    },
+    signal: ending.signal,
     resign,
     [Symbol.asyncDispose]: resign,
   }

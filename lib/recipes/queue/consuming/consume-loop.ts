@@ -430,6 +430,7 @@ export class ConsumeLoop {
    * shares that round trip.
    */
   async #work(item: Item, isAlone: boolean): Promise<void> {
+    item.keepContext()
     let storing: Promise<unknown> | undefined
     try {
       const { rules, late } = this.#plan
