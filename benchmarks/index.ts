@@ -8,7 +8,7 @@ const PART_NAMES = PARTS.map(({ name }) => name)
 const HELP = `npm run bench [-- --json FILE]       the read path and the headline rows, within three minutes
 npm run bench -- all [options]       every benchmark, in about an hour
 npm run bench -- NAME … [options]    some of ${NAMES.join(', ')}
-npm run bench -- publish [PART …]    the manual's figures, within 15 minutes, or some of ${PART_NAMES.join(', ')}
+npm run bench -- publish [PART …]    the manual's figures, in about 15 minutes, or some of ${PART_NAMES.join(', ')}
 npm run bench -- charts              redraws the manual's charts and tables from benchmarks/headline/results.json`
 
 function refuse(message: string): never {

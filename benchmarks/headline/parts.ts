@@ -13,7 +13,7 @@ export interface Part {
 }
 
 export const PUBLISHED_ROUNDS = 5
-export const SHORT_WARM_UP_SECONDS = 4
+export const SHORT_WARM_UP_SECONDS = 3
 
 /** The titles that the benchmarks give their rows. */
 export const STORE = {
@@ -59,7 +59,7 @@ const argsOf = (options: Record<string, number>): string[] =>
   Object.entries(options).map(([name, value]) => `--${name}=${value}`)
 const published = (options: Record<string, number>): string[] =>
   argsOf({ rounds: PUBLISHED_ROUNDS, ...options })
-const SHORT = argsOf({ 'warm-up': SHORT_WARM_UP_SECONDS, seconds: 0.3, jobs: 3000 })
+const SHORT = argsOf({ 'warm-up': SHORT_WARM_UP_SECONDS, seconds: 0.3, jobs: 2100 })
 
 function partOf(
   name: string,
