@@ -49,7 +49,7 @@ function drawRow(
       ? ['faster', COLORS.ours]
       : beside.highest < 1
         ? ['slower', COLORS.slower]
-        : ['about equal', COLORS.muted]
+        : ['varies', COLORS.muted]
   const right = `text-anchor="end" fill="${color}"`
   return [
     `<path d="M${MARGIN} ${top}H${WIDTH - MARGIN}" stroke="${COLORS.rule}"/>`,
