@@ -63,7 +63,7 @@ test('items that await a retry have no watch, which the end of the session would
   queue.consume(() => Promise.reject(new Error('no')), options).catch(() => undefined)
   await world.advance(1000)
   t.like(await queue.counts(), { delayed: 10 })
-  t.is(watchesOf(one), 1)
+  t.is(watchesOf(one), 2, 'one for the items, and one for the schedules')
 })
 
 test('with `resume` every call goes on in the next session, and a locked item stays lost', async (t) => {

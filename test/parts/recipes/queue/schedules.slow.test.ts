@@ -3,13 +3,12 @@ import test from 'ava'
 import { acl, op } from '../../../../lib/index.js'
 import type { Coordinator, Session } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
+import { warningsLike } from '../../../support.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf, namesIn, scene, stepClock } from '../support.js'
 import { HOUR_MS, inBoth, valuesIn } from './support.js'
 
 const SECONDLY = { every: 1000 }
-const warnings: string[] = []
-process.removeAllListeners('warning').on('warning', ({ message }) => warnings.push(message))
 
 /** Returns a function that counts the txns since this call. */
 async function countTxns(zk: Session): Promise<() => Promise<number>> {
@@ -142,6 +141,7 @@ for (const [name, obstruct] of Object.entries(OBSTACLES)) {
       const { world, ...sessions } = await simulated(t)
       const queue = new Queue<Coordinator>(sessions[kind], `/${name} ${kind}`)
       await queue.schedule('a', SECONDLY, 'x'.repeat(1000))
+      const warnings = warningsLike(t, new RegExp(`a worker of ${queue.path}`))
       const repair = await obstruct(sessions.other, queue.path)
       const jobs = work(queue)
       const txns = await countTxns(sessions.other)
@@ -150,7 +150,7 @@ for (const [name, obstruct] of Object.entries(OBSTACLES)) {
       await queue.put('plain')
       await world.advance(500)
       t.deepEqual(jobs, ['plain'])
-      t.is(warnings.filter((text) => text.includes(`a worker of ${queue.path}`)).length, 1)
+      t.is((await warnings()).length, 1)
       await repair()
       await world.advance(6000)
       t.true(jobs.length > 4)
