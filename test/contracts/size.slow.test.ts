@@ -105,8 +105,13 @@ test('the largest text that a call accepts survives every later step', async (t)
         record(title, error)
       }
     }
-    for (const [title, error] of await move(samples, kind, temporaryDirectory(t)))
-      record(title, error)
+    // Some names have a counter of their session. After too many rows it has one more digit than
+    // in the search for the largest text, so the rows are moved in two groups.
+    for (const keepsJobs of [undefined, true]) {
+      const group = samples.filter(({ row }) => row.keepsJobs === keepsJobs)
+      for (const [title, error] of await move(group, kind, temporaryDirectory(t)))
+        record(title, error)
+    }
   }
   t.deepEqual(
     {

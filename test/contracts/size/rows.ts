@@ -25,6 +25,8 @@ export interface Place {
 type Step = (place: Place, text: string) => unknown
 
 export interface SizeRow {
+  /** Set for the rows with completed jobs. */
+  readonly keepsJobs?: true
   /** Throws if the text is too long. */
   readonly accept: Step
   readonly later?: Step
@@ -152,6 +154,7 @@ function outcomeRow(part: Part | 'result' | 'progress'): SizeRow {
     same(await queue.result(id), result)
   }
   return {
+    keepsJobs: true,
     accept: async (place, text) => {
       await put(place, text)
       if (part === 'progress') {
@@ -201,6 +204,7 @@ function scheduleRow(part: Part): SizeRow {
     return queueOf(place, text).schedule(id, { every }, value, { key })
   }
   return {
+    keepsJobs: true,
     accept: store,
     later: async (place, text) => {
       const [queue, { value, id }] = [queueOf(place, text), partsOf(text)]
