@@ -18,7 +18,7 @@ export type Message = { run: Run } | { call: number; result?: unknown }
 const [library, dir] = process.argv.slice(2)
 const { open } = (await import(`${library}index.js`)) as typeof Library
 const shared = await open({ dir: dir!, timeout: Infinity, onError: () => undefined })
-const queue = shared.queue<Job>('jobs').withResults<number>()
+const queue = shared.queue<Job>('jobs')
 const hasOutcomes = typeof queue.result === 'function'
 const events = new EventEmitter()
 const send = (message: Message): void => void process.send!(message)
