@@ -128,6 +128,28 @@ for (const [name, codeOf] of Object.entries(SHUTDOWNS)) {
   })
 }
 
+test.serial('a first SIGINT during `workers.close()` does not cut off a job', async (t) => {
+  const { worker, said, state } = await start(
+    t,
+    `${SHUTDOWNS.gracefulShutdown(HANG_MS)}
+     const interrupted = new Promise((resolve) => process.once('SIGINT', resolve))
+     await new Promise((onStart) => shared.queue('q').put('job').then(() =>
+       shared.queue('q').work(async () => {
+         onStart()
+         await interrupted.then(() => delay(300))
+         process.send('done')
+       })))`,
+  )
+  // The worker stops taking work, but gets no SIGTERM while those before it are still running.
+  worker.send(CLOSING)
+  await eventually('it drains', async () => (await state()) === 'connected, draining')
+  // A SIGINT counts as repeated only after a second.
+  await pause(1100)
+  worker.process.kill('SIGINT')
+  await eventually('it has exited', () => worker.isDead() && !worker.isConnected())
+  t.deepEqual([worker.process.exitCode, said], [0, ['done']])
+})
+
 test.serial('a program with its own listener keeps working until SIGTERM', async (t) => {
   const { worker, port } = await start(t, `gracefulShutdown(zk); process.on('SIGTERM', () => {})`)
   worker.send(CLOSING)
