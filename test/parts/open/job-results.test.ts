@@ -322,3 +322,41 @@ inBoth(
     t.is(await result, 1)
   },
 )
+
+inBoth(
+  test,
+  '`get` and `result` find a dead letter while it is retried',
+  async (t, { one, two, world }) => {
+    const [queue, other] = [one.queue<boolean>('q'), two.queue<boolean>('q')]
+    other.work((fails) => (fails ? Promise.reject(new Error('down')) : 'earlier'), {
+      attempts: 1,
+      ...KEEP,
+    })
+    const ids = ['a', 'b', 'c', 'd']
+    for (const id of ids.slice(2)) await queue.put(false, { id }).then(() => queue.result(id))
+    for (const id of ids) {
+      await queue.put(true, { id })
+      await t.throwsAsync(queue.result(id), { code: 'JOB_FAILED' })
+    }
+    await queue.pause()
+    const calls = []
+    for (const [index, letter] of (await other.deadLetters()).entries()) {
+      const retried = world.advance(30).then(() => letter.retry())
+      for (let ms = 0; ms < 50; ms += 1) {
+        calls.push(
+          queue.get(ids[index]!).then((job) => job?.state),
+          queue
+            .result(ids[index]!, { timeout: 2000 })
+            .catch(({ name, code }) => (name === 'TimeoutError' ? 'waiting' : code)),
+        )
+        await world.advance(1)
+      }
+      await retried
+    }
+    t.deepEqual([...new Set((await Promise.all(calls)).map(String))].sort(), [
+      'JOB_FAILED',
+      'dead',
+      'waiting',
+    ])
+  },
+)

@@ -1,5 +1,6 @@
 /** Finds a job by its id, in the queue or among the jobs that have ended. */
 import { joinPath } from '../../../core/protocol/path.js'
+import type { Stat } from '../../common/persistent-watch.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { fetchStat } from '../../common/reads.js'
 import { locate, scanDeadLetters } from '../index/item-scan.js'
@@ -7,6 +8,7 @@ import type { ScannedItem } from '../index/item-scan.js'
 import { findItem } from '../index/name-lookups.js'
 import { fetchDetails } from '../management/item-details.js'
 import type { ListedItem } from '../management/item-details.js'
+import type { JobIdentity } from '../znodes/outcome-format.js'
 import { DEAD_LETTERS, TEMPORARY_ITEMS, pathIn } from '../znodes/queue-format.js'
 import { fetchCompleted, scanCompleted } from './completed-jobs.js'
 import type { CompletedItem, ScannedCompletion } from './completed-jobs.js'
@@ -21,39 +23,41 @@ export async function fetchById(
 ): Promise<ListedItem | CompletedItem | undefined> {
   for (let seenZxid; ;) {
     const item = await findItem(session, queue, idMarker)
-    const [found, markerZxid] = item
+    const [found, marker] = item
       ? [await locate(session, queue, item)]
       : await findEndedOrMarker(session, queue, idMarker)
     // A marker that stays without its item must not cause an endless loop.
-    if (found === undefined && (markerZxid ?? seenZxid) === seenZxid) return undefined
-    seenZxid = markerZxid
-    const details = found && (await fetchScanned(session, queue, found))
-    if (details !== undefined) return details
+    if (marker === undefined || marker.czxid === seenZxid) {
+      if (found === undefined) return undefined
+      const details = await fetchScanned(session, queue, found)
+      if (details !== undefined) return details
+    }
+    seenZxid = marker?.czxid
     await session.patient.sync(queue)
   }
 }
 
 /**
- * A dead letter can return to the queue between two reads. So this also returns the czxid of the
- * id's marker, which costs a round trip only if there are dead letters.
+ * A dead letter can return to the queue between two reads. So unless it finds one, this also
+ * returns the id's marker after a retry. That costs a round trip only in a queue with dead letters.
  */
-async function findEndedOrMarker(
+export async function findEndedOrMarker(
   session: Coordinator,
   queue: string,
   idMarker: string,
-): Promise<[ScannedJob | undefined, number | undefined]> {
-  const path = pathIn(queue, TEMPORARY_ITEMS, idMarker)
-  const [found, letters, marker] = await Promise.all([
-    findEnded(session, queue, idMarker),
-    fetchStat(session, joinPath(queue, DEAD_LETTERS)),
-    fetchStat(session, path),
-  ])
-  const mayBeOutdated = !found && !marker && (letters?.numChildren ?? 0) > 0
-  return [found, (mayBeOutdated ? await fetchStat(session, path) : marker)?.czxid]
+): Promise<[ended: ScannedJob | undefined, marker: JobIdentity | undefined]> {
+  const paths = [pathIn(queue, TEMPORARY_ITEMS, idMarker), joinPath(queue, DEAD_LETTERS)]
+  const fetchStats = (): Promise<(Stat | null)[]> =>
+    Promise.all(paths.map((path) => fetchStat(session, path)))
+  const [found, stats] = await Promise.all([findEnded(session, queue, idMarker), fetchStats()])
+  if (found?.state === 'dead') return [found, undefined]
+  const [marker, letters] = !stats[0] && stats[1] ? await fetchStats() : stats
+  // The txn of a retry also deletes a letter. Any other marker is that of a later put.
+  return [found, marker && letters && letters.pzxid >= marker.czxid ? marker : undefined]
 }
 
 /** Returns the newest dead letter or completed job with that id. */
-export async function findEnded(
+async function findEnded(
   session: Coordinator,
   queue: string,
   idMarker: string,

@@ -20,7 +20,7 @@ import type { JobIdentity } from '../znodes/outcome-format.js'
 import { TEMPORARY_ITEMS, idMarkerOf, pathIn } from '../znodes/queue-format.js'
 import { fetchCompleted } from './completed-jobs.js'
 import type { CompletedItem } from './completed-jobs.js'
-import { fetchScanned, findEnded } from './job-lookup.js'
+import { fetchScanned, findEndedOrMarker } from './job-lookup.js'
 
 export async function awaitResult(target: Target, id: string): Promise<unknown> {
   const { queue, signal } = target
@@ -31,7 +31,9 @@ export async function awaitResult(target: Target, id: string): Promise<unknown> 
   const job = await readInOrder(target, idMarker, () =>
     inSessions(target.session, { signal }, async (session) => {
       const stat = await fetchFreshStat(session, marker, signal)
-      return stat ?? findEnded(session, queue, idMarker)
+      if (stat !== null) return stat
+      const [found, retried] = await findEndedOrMarker(session, queue, idMarker)
+      return retried ?? found
     }),
   )
   const ended = await inSessions(target.session, { signal }, async (session) => {
@@ -44,7 +46,8 @@ export async function awaitResult(target: Target, id: string): Promise<unknown> 
       fetchDeadLetterOf(session, queue, idMarker, job)
     )
   })
-  return resultOf(ended, id, queue)
+  const wasRemoved = ended === undefined && job !== undefined && 'state' in job
+  return wasRemoved ? awaitResult(target, id) : resultOf(ended, id, queue)
 }
 
 /** Sends the read together with its sync, so that it precedes the session's later writes. */

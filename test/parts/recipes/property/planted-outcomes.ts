@@ -68,7 +68,10 @@ export const OUTCOMES_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue',
     bug: '`result` prefers a job that has ended to the one in the queue',
     file: 'queue/outcomes/results.js',
-    edits: [['return stat ??', 'return (await findEnded(session, queue, idMarker)) ?? stat ??']],
+    edits: [
+      ['if (stat !== null)', 'if (false)'],
+      ['retried ?? found', 'found ?? stat ?? retried'],
+    ],
   },
   {
     name: 'result-changes-job',
@@ -78,7 +81,7 @@ export const OUTCOMES_PLANTED: readonly PlantedBug[] = [
     edits: [
       [
         'completedPath(queue, idMarker, job)',
-        "(await findEnded(session, queue, idMarker).then((one) => one?.state === 'completed' && one.path)) || '/none'",
+        "(await findEndedOrMarker(session, queue, idMarker).then(([one]) => one?.state === 'completed' && one.path)) || '/none'",
       ],
     ],
   },
