@@ -150,11 +150,13 @@ for (const [name, obstruct] of Object.entries(OBSTACLES)) {
       await queue.put('plain')
       await world.advance(500)
       t.deepEqual(jobs, ['plain'])
-      t.is((await warnings()).length, 1)
       await repair()
       await world.advance(6000)
       t.true(jobs.length > 4)
       t.is(namesIn(sessions.other, `${queue.path}/timers`).length, 1)
+      // A client's schedule keeps virtual time running, so the event loop would never get a turn.
+      await queue.unschedule('a')
+      t.is((await warnings()).length, 1)
     })
   }
 }
