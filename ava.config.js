@@ -16,5 +16,7 @@ export default {
   sortTestFiles: (left, right) => rankOf(left) - rankOf(right) || left.localeCompare(right),
   workerThreads: false,
   concurrency: 4,
-  timeout: '120s',
+  // This must exceed every `t.timeout`. AVA drops an idle timeout that expires within one of those,
+  // and then waits for a hanging test forever.
+  timeout: '16m',
 }
