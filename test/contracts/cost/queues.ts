@@ -110,6 +110,7 @@ export async function queue(bench: Bench): Promise<void> {
   // A process without a consumer lists a long folder once, and then follows it.
   for (const state of ['waiting', 'failed', 'dead'])
     await all(`Queue.get: the first ${state} id of a producer`, () => jobs.get(idIn(state)))
+  const firstDelayAt = world.now
   await aboutOne('in a producer')
   for (const [owner, calls] of both) {
     await all(`${owner}.counts`, () => calls.counts())
@@ -119,8 +120,8 @@ export async function queue(bench: Bench): Promise<void> {
 
   // A process that takes items loads an index once.
   const held = await all('Queue.takeLocked: the first', () => jobs.takeLocked())
-  // Its next tick looks at each delayed item that it has loaded.
-  await world.advance(2 * TICK_MS)
+  // Each tick looks up some delayed items, so the next rows begin a second after one.
+  await world.advance(3 * TICK_MS - ((world.now - firstDelayAt) % TICK_MS) + 1000)
   await all('Queue.get: the first dead id of a consumer', () => jobs.get(idIn('dead')))
   await aboutOne('in a consumer')
   await one('QueueItem.progress', () => held.progress(1))
