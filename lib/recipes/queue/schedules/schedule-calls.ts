@@ -40,6 +40,7 @@ interface Target {
 /** A record that exists. A manual edit may have made it invalid, or have deleted its timer. */
 interface Found {
   readonly schedule: StoredSchedule | undefined
+  readonly mzxid: number
   readonly hasTimer: boolean
   /** Deletes the timer, and fails if the record has changed. */
   readonly guard: readonly Op[]
@@ -58,6 +59,17 @@ export async function storeSchedule(
   if (typeof when === 'string')
     for (const warning of new Cron(when, timeZone).warnings)
       warnOnce(`the schedule ${describe(id)} of ${queue}: ${warning}`, warning)
+  let reading: { readonly revision: string | undefined; readonly now: number } | undefined
+  const fetchFirstTime = async (old: StoredSchedule | undefined): Promise<number> => {
+    // Refuses an expression without a further time before the write that reads the clock.
+    firstTime(definition, session.clock.wall())
+    // If only workers have written since the last attempt, `lastAt` covers their jobs.
+    if (old === undefined || reading?.revision !== old.revision) {
+      const now = await abortable(fetchSharedNow(session, queue), signal)
+      reading = { revision: old?.revision, now }
+    }
+    return firstTime(definition, Math.max(reading.now, old?.lastAt ?? 0))
+  }
   const isChanged = await change(target, id, async (found) => {
     const old = found?.schedule
     if (old && found.hasTimer && isSame(old.definition, definition) && old.data.equals(data))
@@ -65,14 +77,7 @@ export async function storeSchedule(
     const lastAt = old?.lastAt
     const keepsTimes =
       old && isSame(old.definition.when, when) && old.definition.timeZone === timeZone
-    // Refuses an expression without a further time before the write that reads the clock.
-    if (!keepsTimes) firstTime(definition, session.clock.wall())
-    const nextAt = keepsTimes
-      ? old.nextAt
-      : firstTime(
-          definition,
-          Math.max(await abortable(fetchSharedNow(session, queue), signal), lastAt ?? 0),
-        )
+    const nextAt = keepsTimes ? old.nextAt : await fetchFirstTime(old)
     const revision = session.uniqueId().join('-')
     const schedule = { definition, data, isTemporary, revision, nextAt, lastAt }
     return scheduleWrites(queue, schedule, found ? 'setData' : 'create')
@@ -114,7 +119,8 @@ export async function fetchSchedules(
 }
 
 /**
- * Compare-and-set, after the session's earlier calls for that id.
+ * Compare-and-set, after the session's earlier calls for that id. Workers may write the record every
+ * second, so a retry has only one read and one write. Otherwise a distant client would always lose.
  *
  * @param writesFor Resolves with `undefined` if there is nothing to change.
  */
@@ -125,9 +131,9 @@ function change(
 ): Promise<boolean> {
   const path = recordPath(queue, id)
   return serialized(session, path, signal, async () => {
-    for (;;) {
-      await session.patient.sync(queue, { signal })
-      const found = await abortable(fetchRecord(session, queue, path), signal)
+    await session.patient.sync(queue, { signal })
+    for (let found: Found | undefined; ;) {
+      found = await abortable(fetchRecord(session, queue, path, found?.mzxid), signal)
       const writes = await writesFor(found)
       if (writes === undefined) return false
       const ops = [...(found?.guard ?? []), ...writes]
@@ -167,21 +173,24 @@ function sendCreation(
   return sending
 }
 
+/** @param seenZxid The record's mzxid at the previous read. A later write has created a timer. */
 async function fetchRecord(
   session: Coordinator,
   queue: string,
   path: string,
+  seenZxid: number | undefined,
 ): Promise<Found | undefined> {
-  for (;;) {
-    const found = await fetchZnode(session, path)
-    if (found === undefined) return undefined
-    const [schedule, check] = [parseSchedule(found.data), checkUnchanged(path, found.stat)]
-    const timer = schedule && timerPath(queue, schedule)
-    if (timer !== undefined && (await fetchStat(session, timer)) !== null)
-      return { schedule, hasTimer: true, guard: [check, op.delete(timer)] }
-    if ((await fetchStat(session, path))?.mzxid === found.stat.mzxid)
-      return { schedule, hasTimer: false, guard: [check] }
-  }
+  const found = await fetchZnode(session, path)
+  if (found === undefined) return undefined
+  const { mzxid } = found.stat
+  const [schedule, check] = [parseSchedule(found.data), checkUnchanged(path, found.stat)]
+  const timer = schedule && timerPath(queue, schedule)
+  const wasWritten = seenZxid !== undefined && seenZxid !== mzxid
+  if (timer !== undefined && (wasWritten || (await fetchStat(session, timer)) !== null))
+    return { schedule, mzxid, hasTimer: true, guard: [check, op.delete(timer)] }
+  if ((await fetchStat(session, path))?.mzxid === mzxid)
+    return { schedule, mzxid, hasTimer: false, guard: [check] }
+  return fetchRecord(session, queue, path, mzxid)
 }
 
 function checkData(session: Coordinator, given: Data): Buffer {
