@@ -13,16 +13,15 @@ class ClockComparison {
   skewMs: Promise<number> | number = 0
 }
 
-/** Resolves with whole ms since 1970; by the session's own clock if it cannot read the leader's. */
-export async function estimateLeaderTime(session: Coordinator, queue: string): Promise<number> {
+/** Resolves with how far the leader's clock is ahead of the session's; 0 if it cannot be read. */
+export async function estimateSkewMs(session: Coordinator, queue: string): Promise<number> {
   const { clock } = session
   const comparison = session.context.of(ClockComparison)
   if (Math.abs(clock.wall() - comparison.madeAt) >= RECHECK_MS) {
     comparison.madeAt = clock.wall()
     comparison.skewMs = fetchSkewMs(session, queue)
   }
-  const skewMs = await comparison.skewMs
-  return Math.floor(clock.wall() + skewMs)
+  return comparison.skewMs
 }
 
 /** Resolves with how far the leader's clock is ahead, beyond what the round trip can explain. */

@@ -16,7 +16,7 @@ import { fetchStat, fetchZnode } from '../../common/reads.js'
 import { abortable } from '../../common/requests.js'
 import { fetchNamesOf, findItem } from '../index/name-lookups.js'
 import { forgetDelay } from '../index/delay-scheduler.js'
-import { estimateLeaderTime } from '../index/leader-clock.js'
+import { estimateSkewMs } from '../index/leader-clock.js'
 import {
   createFolder,
   fetchMetadata,
@@ -218,11 +218,12 @@ async function replacementOf(
   fresh: NewItem,
 ): Promise<Op[]> {
   const [path, lock] = [itemPath(queue, item), pathIn(queue, LOCKS, item.name)]
-  const [stat, lockStat, { metadata, marker }, deliveryNames] = await Promise.all([
+  const [stat, lockStat, { metadata, marker }, deliveryNames, skewMs] = await Promise.all([
     fetchStat(session, path),
     fetchStat(session, lock),
     fetchMetadata(session, queue, item),
     fetchNamesOf(session, queue, DELIVERIES, [item.name]),
+    item.delayMs > 0 && !fresh.hasDelay ? estimateSkewMs(session, queue) : 0,
   ])
   if (stat === null || marker === undefined)
     throw new ZooKeeperError('NO_NODE', `no znode ${path}`, { path })
@@ -236,7 +237,7 @@ async function replacementOf(
     const restMs =
       fresh.hasDelay || metadata.requeued
         ? fresh.delayMs
-        : Math.max(stat.ctime + item.delayMs - (await estimateLeaderTime(session, queue)), 0)
+        : Math.max(stat.ctime + item.delayMs - Math.floor(session.clock.wall() + skewMs), 0)
     return [
       op.delete(path),
       metadataWrite(),

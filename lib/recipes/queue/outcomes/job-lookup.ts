@@ -45,15 +45,22 @@ export async function findEndedOrMarker(
   session: Coordinator,
   queue: string,
   idMarker: string,
+  isRepeat = false,
 ): Promise<[ended: ScannedJob | undefined, marker: JobIdentity | undefined]> {
   const paths = [pathIn(queue, TEMPORARY_ITEMS, idMarker), joinPath(queue, DEAD_LETTERS)]
   const fetchStats = (): Promise<(Stat | null)[]> =>
     Promise.all(paths.map((path) => fetchStat(session, path)))
-  const [found, stats] = await Promise.all([findEnded(session, queue, idMarker), fetchStats()])
+  const [found, first] = await Promise.all([findEnded(session, queue, idMarker), fetchStats()])
   if (found?.state === 'dead') return [found, undefined]
-  const [marker, letters] = !stats[0] && stats[1] ? await fetchStats() : stats
+  const [markerBefore, lettersBefore] = first
+  const [marker, letters] = !markerBefore && lettersBefore ? await fetchStats() : first
+  const haveLettersChanged = letters?.pzxid !== lettersBefore?.pzxid
+  // The retried job may have ended already. Only one repeat, because other jobs may keep failing.
+  if (!marker && haveLettersChanged && !isRepeat)
+    return findEndedOrMarker(session, queue, idMarker, true)
   // The txn of a retry also deletes a letter. Any other marker is that of a later put.
-  return [found, marker && letters && letters.pzxid >= marker.czxid ? marker : undefined]
+  const isRetried = marker && (letters ? letters.pzxid >= marker.czxid : haveLettersChanged)
+  return [found, isRetried ? marker : undefined]
 }
 
 /** Returns the newest dead letter or completed job with that id. */

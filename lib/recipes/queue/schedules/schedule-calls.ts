@@ -119,8 +119,9 @@ export async function fetchSchedules(
 }
 
 /**
- * Compare-and-set, after the session's earlier calls for that id. Workers may write the record every
- * second, so a retry has only one read and one write. Otherwise a distant client would always lose.
+ * Compare-and-set, after the session's earlier calls for that id. Workers may write the record
+ * every second, so a retry has only one read and one write. Otherwise a distant client could never
+ * win.
  *
  * @param writesFor Resolves with `undefined` if there is nothing to change.
  */

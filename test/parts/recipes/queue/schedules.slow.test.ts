@@ -172,16 +172,3 @@ test('a new expression repeats no time after the clock was set back', async (t) 
   const { nextAt, lastAt } = (await queue.schedules())[0]!
   t.is(Number(nextAt) - Number(lastAt), 1000)
 })
-
-test('a distant client changes and removes a schedule that a worker advances every second', async (t) => {
-  const { world, machine, client, other } = await simulated(t)
-  const [near, far] = [new Queue<Coordinator>(other, '/jobs'), new Queue(client, '/jobs')]
-  work(near)
-  await near.schedule('a', SECONDLY, '')
-  machine.distanceMs = 200
-  const results: boolean[] = []
-  for (const call of [far.schedule('a', '* * * * * *', ''), far.unschedule('a')])
-    void call.then((result) => results.push(result))
-  await world.until(() => results.length === 2, { timeout: 30_000 })
-  t.deepEqual(results, [true, true])
-})

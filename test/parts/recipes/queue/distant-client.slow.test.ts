@@ -1,0 +1,51 @@
+// A client with long round trips, while a replica keeps changing the same job or schedule.
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { Queue } from '../../../../lib/recipes/index.js'
+import { finished } from '../../../contracts/stage.js'
+import { simulated } from '../../client/simulated.js'
+import { codeOf } from '../support.js'
+
+async function queues(t: ExecutionContext, distanceMs: number) {
+  const { world, machine, client, other } = await simulated(t)
+  machine.distanceMs = distanceMs
+  return { world, near: new Queue(other, '/jobs'), far: new Queue(client, '/jobs') }
+}
+
+test('a distant client changes and removes a schedule that is due every second', async (t) => {
+  const { world, near, far } = await queues(t, 200)
+  void near.consume(() => undefined)
+  await near.schedule('a', { every: 1000 }, '')
+  const calls = [far.schedule('a', '* * * * * *', ''), far.unschedule('a')]
+  t.deepEqual(await finished(world, Promise.all(calls)), [true, true])
+})
+
+test('a distant client replaces a job that another process keeps debouncing', async (t) => {
+  const { world, near, far } = await queues(t, 100)
+  let isDone = false
+  for (let round = 0; round < 40; round += 1) {
+    await near.put('near', { id: 'a', replace: true, delay: 5000 })
+    if (round === 0) void far.put('far', { id: 'a', replace: true }).then(() => (isDone = true))
+    await world.advance(600)
+  }
+  t.true(isDone)
+})
+
+test('a distant client gets no earlier result while a retried letter completes', async (t) => {
+  const { world, near, far } = await queues(t, 100)
+  const results = ['earlier', undefined, 'retried']
+  const options = { attempts: 1, keepCompleted: { count: 9 }, onError() {} }
+  void near
+    .withResults<string>()
+    .consume(() => results.shift() ?? Promise.reject(new Error('down')), options)
+  await near.put('', { id: 'a' }).then(() => near.result('a'))
+  await codeOf(near.put('', { id: 'a' }).then(() => near.result('a')))
+  const [letter] = await near.deadLetters()
+  const calls = []
+  for (let round = 0; round < 32; round += 1) {
+    if (round === 28) void letter!.retry()
+    calls.push(far.result('a').then(String, ({ code }) => String(code)))
+    await world.advance(50)
+  }
+  t.deepEqual([...new Set(await Promise.all(calls))].sort(), ['JOB_FAILED', 'retried'])
+})
