@@ -18,6 +18,8 @@ const REPAIR_MS = 2000
 interface Attempt {
   /** By the leader's clock. */
   readonly lockedAt: number
+  /** The next report is sent only after the previous one was stored, at this time. */
+  storedAt: number
   /** The index of its newest stored report, and the number of stored ones. */
   newest: number
   writes: number
@@ -80,7 +82,7 @@ export class Outcomes {
   }
 
   onLock(run: Run, lockedAt: number): void {
-    this.#attempts.set(run, { lockedAt, newest: -1, writes: 0, cancelledAt: Infinity })
+    this.#attempts.set(run, { lockedAt, storedAt: 0, newest: -1, writes: 0, cancelledAt: Infinity })
   }
 
   #modelAt(time: number): QueueModel {
@@ -141,7 +143,9 @@ export class Outcomes {
     // One scan finds a new job, and the next deletes it.
     const checkedAt = this.#at - RETENTION_INTERVAL_MS - 2 * lagMs
     if (keepCompleted && oldest && checkedAt > since) {
-      const models = [this.#modelAt(checkedAt), this.#model]
+      // A `clear` may have kept the jobs within their bound at the time of a scan.
+      const between = this.#states.filter(({ at }) => at > checkedAt).map(({ model }) => model)
+      const models = [this.#modelAt(checkedAt), this.#model, ...between]
       ensure(
         models.some((model) => model.expiryOf(oldest, keepCompleted) > earliestClock + checkedAt),
         () => `retention: ${oldest.data} is still kept despite ${show(keepCompleted)}`,
@@ -204,14 +208,14 @@ export class Outcomes {
 
   /** A job soon hears of its cancellation. Until then, its reports are soon stored. */
   #checkRun(run: Run): void {
-    const { newest, cancelledAt } = this.#attempts.get(run)!
+    const { newest, storedAt, cancelledAt } = this.#attempts.get(run)!
     const dueAt = Math.min(this.#at, endOf(run)) - this.#timing.lagMs
     const isUnaware = cancelledAt < dueAt && (run.cancelledAt ?? 0) > this.#at
     ensure(!isUnaware, () => `cancellation: the signal of ${run.data} was not aborted`)
     const report = run.reports[newest + 1]
     if (report !== undefined && cancelledAt === Infinity)
       ensure(
-        report.at + (newest < 0 ? 0 : REPORT_INTERVAL_MS) >= dueAt,
+        Math.max(report.at, storedAt) + (newest < 0 ? 0 : REPORT_INTERVAL_MS) >= dueAt,
         () => `item.progress: ${run.data} has not stored ${report.value}`,
       )
     if (endOf(run) <= this.#at) this.#active.delete(run)
@@ -242,6 +246,7 @@ export class Outcomes {
       () => `item.progress: ${item.data} writes too often`,
     )
     attempt.newest = at
+    attempt.storedAt = this.#at
     attempt.writes += 1
     this.#model.report(item, value)
   }
