@@ -8,6 +8,7 @@ import type { ScannedItem } from '../index/item-scan.js'
 import { findItem } from '../index/name-lookups.js'
 import { fetchDetails } from '../management/item-details.js'
 import type { ListedItem } from '../management/item-details.js'
+import { COMPLETED } from '../znodes/outcome-format.js'
 import type { JobIdentity } from '../znodes/outcome-format.js'
 import { DEAD_LETTERS, TEMPORARY_ITEMS, pathIn } from '../znodes/queue-format.js'
 import { fetchCompleted, scanCompleted } from './completed-jobs.js'
@@ -38,8 +39,9 @@ export async function fetchById(
 }
 
 /**
- * A dead letter can return to the queue between two reads. So unless it finds one, this also
- * returns the id's marker after a retry. That costs a round trip only in a queue with dead letters.
+ * Between two reads, a dead letter can return to the queue, or a completed job can be deleted after
+ * a new put of its id. So this also returns the id's marker if that may have happened. It costs a
+ * round trip only in a queue that has such jobs.
  */
 export async function findEndedOrMarker(
   session: Coordinator,
@@ -47,20 +49,39 @@ export async function findEndedOrMarker(
   idMarker: string,
   isRepeat = false,
 ): Promise<[ended: ScannedJob | undefined, marker: JobIdentity | undefined]> {
-  const paths = [pathIn(queue, TEMPORARY_ITEMS, idMarker), joinPath(queue, DEAD_LETTERS)]
-  const fetchStats = (): Promise<(Stat | null)[]> =>
-    Promise.all(paths.map((path) => fetchStat(session, path)))
-  const [found, first] = await Promise.all([findEnded(session, queue, idMarker), fetchStats()])
+  const [found, before] = await Promise.all([
+    findEnded(session, queue, idMarker),
+    fetchStats(session, queue, idMarker),
+  ])
   if (found?.state === 'dead') return [found, undefined]
-  const [markerBefore, lettersBefore] = first
-  const [marker, letters] = !markerBefore && lettersBefore ? await fetchStats() : first
-  const haveLettersChanged = letters?.pzxid !== lettersBefore?.pzxid
-  // The retried job may have ended already. Only one repeat, because other jobs may keep failing.
-  if (!marker && haveLettersChanged && !isRepeat)
+  const folders = (found ? (['dead'] as const) : (['dead', 'completed'] as const)).filter(
+    (folder) => before[folder],
+  )
+  const isCurrent = (found !== undefined && before.marker !== null) || folders.length === 0
+  const after = isCurrent ? before : await fetchStats(session, queue, idMarker)
+  const { marker } = after
+  if (marker !== null) {
+    // If these folders have not changed since, the marker is that of a put after this call.
+    const counts = folders.some((folder) => (after[folder]?.pzxid ?? Infinity) >= marker.czxid)
+    return [found, counts ? marker : undefined]
+  }
+  // The new job may have ended already. Only one repeat, because other jobs may keep ending.
+  if (!isRepeat && folders.some((folder) => after[folder]?.pzxid !== before[folder]?.pzxid))
     return findEndedOrMarker(session, queue, idMarker, true)
-  // The txn of a retry also deletes a letter. Any other marker is that of a later put.
-  const isRetried = marker && (letters ? letters.pzxid >= marker.czxid : haveLettersChanged)
-  return [found, isRetried ? marker : undefined]
+  return [found, undefined]
+}
+
+async function fetchStats(
+  session: Coordinator,
+  queue: string,
+  idMarker: string,
+): Promise<Record<'marker' | 'dead' | 'completed', Stat | null>> {
+  const [marker, dead, completed] = await Promise.all([
+    fetchStat(session, pathIn(queue, TEMPORARY_ITEMS, idMarker)),
+    fetchStat(session, joinPath(queue, DEAD_LETTERS)),
+    fetchStat(session, joinPath(queue, COMPLETED)),
+  ])
+  return { marker, dead, completed }
 }
 
 /** Returns the newest dead letter or completed job with that id. */

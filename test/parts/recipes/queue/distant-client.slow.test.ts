@@ -49,3 +49,17 @@ test('a distant client gets no earlier result while a retried letter completes',
   }
   t.deepEqual([...new Set(await Promise.all(calls))].sort(), ['JOB_FAILED', 'retried'])
 })
+
+test('a distant client finds an id that is put again before its old job is deleted', async (t) => {
+  const { world, near, far } = await queues(t, 40)
+  void near.consume(() => undefined, { keepCompleted: { count: 9 } })
+  await near.put('', { id: 'a' }).then(() => near.result('a'))
+  const calls = []
+  for (let round = 0; round < 36; round += 1) {
+    if (round === 28) void near.put('', { id: 'a', delay: 60_000 })
+    if (round === 32) void near.withResults().clear('completed')
+    calls.push(far.get('a').then((job) => String(job?.state)))
+    await world.advance(20)
+  }
+  t.deepEqual([...new Set(await Promise.all(calls))].sort(), ['completed', 'delayed'])
+})
