@@ -13,6 +13,8 @@ import type * as HistoryModule from '../../../lib/core/zab/history.js'
 import type * as JournalModule from '../../../lib/core/zab/journal.js'
 import type * as LeadingModule from '../../../lib/core/zab/leading.js'
 import type * as MemberModule from '../../../lib/core/zab/member.js'
+import { plant } from '../plant.js'
+import type { Change } from '../plant.js'
 
 type Modules = typeof FollowingModule &
   typeof HistoryModule &
@@ -26,14 +28,6 @@ export type Library = Pick<
   Modules,
   'ZabMember' | 'History' | 'Journal' | 'Leading' | 'Following' | 'Replica' | 'VoterChanges'
 >
-
-/** A change of the text that the compiler wrote. */
-export interface Change {
-  /** Below `lib`, e.g. `core/zab/member.js`. */
-  readonly file: string
-  /** Each edit has a text that occurs once in the file, and its replacement. */
-  readonly edits: readonly (readonly [from: string, to: string])[]
-}
 
 /** Replaces the `#` of private names, so that `#role` and a getter `role` stay distinct. */
 export const LAID_OPEN = '_own_'
@@ -60,17 +54,6 @@ export async function openLibrary(changes: readonly Change[] = []): Promise<Libr
   } finally {
     rmSync(folder, { recursive: true })
   }
-}
-
-function plant({ file, edits }: Change, folder: string): void {
-  const path = join(folder, file)
-  let text = readFileSync(path, 'utf8')
-  for (const [from, to] of edits) {
-    if (text.split(from).length !== 2)
-      throw new Error(`the text to change is not there once: ${from}`)
-    text = text.replace(from, () => to)
-  }
-  writeFileSync(path, text)
 }
 
 function layOpen(folder: string): void {

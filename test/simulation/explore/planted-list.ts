@@ -1,5 +1,5 @@
 /** Bugs to plant in the core (planted.ts), each with a space in which it must be found. */
-import type { Change } from './library.js'
+import type { Change } from '../plant.js'
 import type { Budget } from './row.js'
 
 export interface Planted {

@@ -9,13 +9,11 @@
  * A change whose text is no longer found is an error: the list must follow the code.
  */
 import { spawn } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { MUTANTS } from './mutant-list.js'
 import type { Mutant } from './mutant-list.js'
-import { plantAll } from './plant.js'
+import { BuildCopy } from '../../plant.js'
 import { checkerOf } from '../report.js'
 
 const MINUTES = 3
@@ -33,29 +31,27 @@ const { values, positionals } = parseArgs({
   options: { shrink: { type: 'boolean', default: false } },
 })
 const [wanted] = positionals
+const copy = new BuildCopy()
 
 console.log('| planted bug | caught by | seeds | s |\n|---|---|---|---|')
 for (const mutant of MUTANTS) {
   if (wanted !== undefined && mutant.name !== wanted) continue
-  const folder = mkdtempSync(join(tmpdir(), 'vivarium-mutant-'))
   try {
-    plantAll(mutant, folder)
-    const verdict = await hunt(mutant, folder)
-    const { violation, seed, seeds, seconds } = verdict
-    const checker = violation === undefined ? 'NOBODY' : checkerOf(violation)
-    console.log(
-      `| ${mutant.bug} (${mutant.name}) | ${checker} | ${seeds} | ${seconds.toFixed(1)} |`,
-    )
-    if (violation === undefined) process.exitCode = 1
-    else if (wanted !== undefined) console.log(`seed ${seed}: ${violation}`)
-    if (values.shrink && violation !== undefined)
-      await run(folder, ['--shrink', String(seed)], print)
+    await copy.withBug(mutant, (folder) => huntAndReport(mutant, folder))
   } catch (error) {
     process.exitCode = 1
     console.log(`| ${mutant.bug} (${mutant.name}) | STALE: ${String(error)} | | |`)
-  } finally {
-    rmSync(folder, { recursive: true })
   }
+}
+
+async function huntAndReport(mutant: Mutant, folder: string): Promise<void> {
+  const verdict = await hunt(mutant, folder)
+  const { violation, seed, seeds, seconds } = verdict
+  const checker = violation === undefined ? 'NOBODY' : checkerOf(violation)
+  console.log(`| ${mutant.bug} (${mutant.name}) | ${checker} | ${seeds} | ${seconds.toFixed(1)} |`)
+  if (violation === undefined) process.exitCode = 1
+  else if (wanted !== undefined) console.log(`seed ${seed}: ${violation}`)
+  if (values.shrink && violation !== undefined) await run(folder, ['--shrink', String(seed)], print)
 }
 
 /** Runs brisk seeds from 1 on all cores, until one fails or the time is up. */

@@ -1,0 +1,75 @@
+/** Plants bugs in a copy of the build. */
+import {
+  cpSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
+
+/** A change of the text that the compiler wrote. */
+export interface Change {
+  /** Below `lib`, e.g. `core/zab/member.js`. */
+  readonly file: string
+  /** Each edit has a text that occurs once in the file, and its replacement. */
+  readonly edits: readonly (readonly [from: string, to: string])[]
+}
+
+/** Applies a change to a copy of `dist/lib`. */
+export function plant({ file, edits }: Change, library: string): void {
+  const path = join(library, file)
+  let text = readFileSync(path, 'utf8')
+  for (const [from, to] of edits) {
+    if (text.split(from).length !== 2) throw new Error(`expected once in ${file}: ${from}`)
+    text = text.replace(from, () => to)
+  }
+  writeFileSync(path, text)
+}
+
+/**
+ * A temporary copy of the build, which has one bug at a time. All bugs of a run share it, because
+ * copying takes longer than finding most of them.
+ */
+export class BuildCopy {
+  readonly #parent = mkdtempSync(join(tmpdir(), 'vivarium-planted-'))
+  #bugs = 0
+
+  constructor() {
+    process.once('exit', () => rmSync(this.#parent, { recursive: true }))
+    for (const part of ['dist/lib', 'dist/test', 'test/simulation/golden/scripts'])
+      cpSync(join(ROOT, part), join(this.#folder, part), { recursive: true })
+    writeFileSync(join(this.#folder, 'package.json'), '{ "type": "module" }')
+    symlinkSync(join(ROOT, 'node_modules'), join(this.#folder, 'node_modules'))
+  }
+
+  get #folder(): string {
+    return join(this.#parent, String(this.#bugs))
+  }
+
+  /** Plants the bug, calls `use` with the root of the copy, and removes the bug again. */
+  async withBug<T>(
+    bug: Change & { readonly also?: Change },
+    use: (folder: string) => T | Promise<T>,
+  ): Promise<T> {
+    // Under a new path, `import` cannot return the cached modules of the previous bug.
+    const previous = this.#folder
+    this.#bugs += 1
+    renameSync(previous, this.#folder)
+    const library = join(this.#folder, 'dist/lib')
+    const changes = bug.also === undefined ? [bug] : [bug, bug.also]
+    const originals = new Map(changes.map(({ file }) => [file, readFileSync(join(library, file))]))
+    try {
+      for (const change of changes) plant(change, library)
+      return await use(this.#folder)
+    } finally {
+      for (const [file, original] of originals) writeFileSync(join(library, file), original)
+    }
+  }
+}
