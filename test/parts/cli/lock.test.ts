@@ -1,7 +1,7 @@
 // `vivarium lock`, with real processes. Its command must never run while another process has the
 // lock.
 import { execFileSync } from 'node:child_process'
-import { readdirSync } from 'node:fs'
+import { readdirSync, rmSync } from 'node:fs'
 import type { ExecutionContext } from 'ava'
 import { LockContender } from '../../../lib/cli/lock/lock-contender.js'
 import type { ServerSession } from '../../../lib/cli/connection/server-session.js'
@@ -201,6 +201,19 @@ test('--start-replica does not lead a service without its archive', async (t) =>
   const { code, stderr } = await lock(t, ['--dir', dir, '--start-replica'], 'true').end()
   t.is(code, 2)
   t.regex(stderr, /needs VIVARIUM_ARCHIVE/)
+})
+
+test('--start-replica keeps the data of a service that has given up its archive', async (t) => {
+  const dir = temporaryDirectory(t)
+  const before = await join({ dir, archive: temporaryDirectory(t) })
+  await before.create('/kept')
+  await before.close()
+  rmSync(`${dir}/archiving-state.json`)
+  const { code, stderr } = await lock(t, ['--dir', dir, '--start-replica'], 'true').end()
+  t.is(code, 0, stderr)
+  const after = await join({ dir })
+  t.teardown(() => after.close())
+  t.truthy(await after.exists('/kept'))
 })
 
 test('--start-replica founds no ensemble in a mistyped directory', async (t) => {
