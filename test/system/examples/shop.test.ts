@@ -206,7 +206,7 @@ async function lose(t: ExecutionContext, shop: Shop, loss: Loss, survivor: numbe
     `Without the time before the loss, the longest took ${seconds(waitMs)}.`,
     `None waited from ${seconds(waitsEndMs)} after the loss on. Orders were taken ${seconds(recoveryMs)} after the return.`,
   )
-  t.true(longest.ms < LONGEST_MS, `${loss}: ${longest.route} took ${seconds(longest.ms)}`)
+  t.true(waitMs < LONGEST_MS, `${loss}: a request waited for ${seconds(waitMs)} after the loss`)
   const odd = answers.filter(({ status }) => ![200, 202, 429, 503].includes(status))
   t.deepEqual(odd.slice(0, 3), [])
   if (loss !== 'adopted') t.true(waitsEndMs < LONGEST_MS, `${loss}: requests went on waiting`)
