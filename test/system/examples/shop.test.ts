@@ -19,7 +19,7 @@ import {
 import type { Shop } from './shop-deployments.js'
 
 const TIMEOUT_MS = 5000
-/** Two timeouts in a row exceed it. */
+/** Two timeouts in a row after the loss exceed it. */
 const LONGEST_MS = 1.9 * TIMEOUT_MS
 const AT_ONCE_MS = TIMEOUT_MS / 5
 /**
@@ -194,19 +194,20 @@ async function lose(t: ExecutionContext, shop: Shop, loss: Loss, survivor: numbe
   await load.end(ports)
 
   const { answers } = load
-  const longest = answers.reduce((one, other) => (other.ms > one.ms ? other : one))
+  // A request that was under way has spent some of its time before the loss.
+  const waitOf = ({ sentAt, ms }: Answer): number => ms - Math.max(lostAt - sentAt, 0)
+  const longest = answers.reduce((one, other) => (waitOf(other) > waitOf(one) ? other : one))
   const during = answers.filter(({ sentAt }) => sentAt > lostAt && sentAt < backAt - AT_ONCE_MS)
   const lastWait = during.filter(({ ms }) => ms >= WAITED_MS).map(({ sentAt }) => sentAt - lostAt)
   const waitsEndMs = Math.max(0, ...lastWait)
   const failed = answers.filter(({ status }) => status === 503).length
-  // A request that was under way has spent some of its time before the loss.
-  const waitMs = Math.max(...answers.map(({ sentAt, ms }) => ms - Math.max(lostAt - sentAt, 0)))
+  const waitMs = waitOf(longest)
   t.log(
     `${loss}: ${failed} of ${answers.length} requests failed. The longest took ${seconds(longest.ms)} (${longest.route}, sent at ${seconds(longest.sentAt - lostAt)}).`,
-    `Without the time before the loss, the longest took ${seconds(waitMs)}.`,
+    `Without the time before the loss, it took ${seconds(waitMs)}.`,
     `None waited from ${seconds(waitsEndMs)} after the loss on. Orders were taken ${seconds(recoveryMs)} after the return.`,
   )
-  t.true(waitMs < LONGEST_MS, `${loss}: a request waited for ${seconds(waitMs)} after the loss`)
+  t.true(waitMs < LONGEST_MS, `${loss}: ${longest.route} waited for ${seconds(waitMs)}`)
   const odd = answers.filter(({ status }) => ![200, 202, 429, 503].includes(status))
   t.deepEqual(odd.slice(0, 3), [])
   if (loss !== 'adopted') t.true(waitsEndMs < LONGEST_MS, `${loss}: requests went on waiting`)
