@@ -26,8 +26,8 @@ function redraw(): void {
 }
 
 const given = process.argv.slice(2)
-const firstOption = given.findIndex((word) => word.startsWith('--'))
-/** The options follow the names, and each benchmark gets them. */
+const firstOption = given.findIndex((word) => /^(--|\d+$)/.test(word))
+/** Options and sizes follow the names, and each benchmark gets them. */
 const options = firstOption < 0 ? [] : given.splice(firstOption)
 
 if (options.includes('--help')) console.log(HELP)
