@@ -6,7 +6,7 @@ import type { Limits, Outcome } from './search.js'
 import type { States } from './states.js'
 import { NOTHING } from './spaces.js'
 import type { Space } from './spaces.js'
-import type { Budget } from './row.js'
+import type { Budget, Row } from './row.js'
 import type { World } from './world.js'
 
 export interface Explored {
@@ -55,7 +55,7 @@ export function explore(
 }
 
 /** Describes each action of the path, and the members' states after it. */
-function narrate(world: World, start: Int32Array | undefined, path: readonly number[]): string[] {
+function narrate(world: World, start: Row | undefined, path: readonly number[]): string[] {
   if (start === undefined) return []
   const lines = [`        ${world.describe(start)}`]
   let row = start

@@ -38,7 +38,7 @@ export class Progress {
     let row = end
     for (let wait = 0; wait < WAITS_MAX; wait += 1) {
       row = arriveAll(this.#world, row)
-      const key = row.subarray(0, PAST).join()
+      const key = row.slice(0, PAST).join()
       keys.push(key)
       if (this.#good.has(key) || isSettled(this.#world, row)) {
         for (const each of keys) this.#good.add(each)

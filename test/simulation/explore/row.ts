@@ -38,8 +38,10 @@ export const NO_IMAGE = -1
 
 /**
  * The members, their disks, their write queues, their links (pair.ts), the history and the budget.
+ * It is a plain array, because V8 allocates a typed array of over 64 bytes slowly, outside its
+ * heap.
  */
-export type Row = Int32Array
+export type Row = number[]
 export const IMAGE: number = MEMBERS
 export const QUEUE: number = 2 * MEMBERS
 export const PAIR: number = 3 * MEMBERS

@@ -137,7 +137,10 @@ export class Rows {
   count = 0
 
   at(index: number): Row {
-    return this.#data.slice(index * WIDTH, (index + 1) * WIDTH)
+    const row: Row = []
+    for (let offset = 0; offset < WIDTH; offset += 1)
+      row.push(this.#data[index * WIDTH + offset] ?? 0)
+    return row
   }
 
   /** Returns false if the set already contains the row. */

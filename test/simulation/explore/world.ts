@@ -42,14 +42,17 @@ interface Order {
 
 export class World extends Moves {
   readonly #written = new Memo<number>()
+  readonly #opened = new Memo<number>()
   readonly #queued = new Memo<number>()
+  readonly #dequeued = new Memo<number>()
+  readonly #greetings = new Memo<number>()
   readonly #changed = new Memo<number>()
   readonly #messages = new Memo<number>()
   readonly #compiled = new Map<Step, readonly Order[]>()
 
   /** The initial state: all members have started, and dial each other. */
   begin(images: readonly Image[], decided: readonly Entry<unknown>[], budget: Budget): Row {
-    const row = new Int32Array(WIDTH)
+    const row = Array.from({ length: WIDTH }, () => 0)
     row.fill(NO_IMAGE, IMAGE, IMAGE + MEMBERS)
     row[PAST] = this.checks.begin(decided)
     row[BUDGET] = this.budgets.putData(budget)
@@ -175,7 +178,9 @@ export class World extends Moves {
         )
       })
     }
-    row[QUEUE + member] = this.queues.putData(queue.slice(count))
+    row[QUEUE + member] = this.#dequeued.get(at(row, QUEUE + member), count, () => {
+      return this.queues.putData(queue.slice(count))
+    })
   }
 
   #die(row: Row, member: number, kept: number): void {
@@ -190,9 +195,11 @@ export class World extends Moves {
   }
 
   #start(row: Row, member: number): void {
-    const before = this.image(row, member)
-    const image = { ...before, incarnation: before.incarnation + 1 }
-    const number = this.images.putData(image)
+    const number = this.#opened.get(member, at(row, IMAGE + member), () => {
+      const before = this.image(row, member)
+      return this.images.putData({ ...before, incarnation: before.incarnation + 1 })
+    })
+    const image = this.images.at(number)
     row[IMAGE + member] = number
     this.#follow(row, member, this.states.start(member + 1, image, number), undefined)
   }
@@ -306,7 +313,11 @@ export class World extends Moves {
   }
 
   #upOf(row: Row, member: number): number {
-    const { meta, incarnation } = this.image(row, member)
+    const image = at(row, IMAGE + member)
+    return this.#greetings.get(member, image, () => this.#greeting(member, this.images.at(image)))
+  }
+
+  #greeting(member: number, { meta, incarnation }: Image): number {
     const replicaId = member + 1
     const opening = {
       databaseId: meta.databaseId,
