@@ -5,9 +5,11 @@ import { PARTS } from './headline/parts.js'
 import { runPublished, runShort } from './headline/run.js'
 
 const PART_NAMES = PARTS.map(({ name }) => name)
+const SIZED = ['restart', 'large-store']
 const HELP = `npm run bench [-- --json FILE]       the read path and the headline rows, within three minutes
 npm run bench -- all [options]       every benchmark, in about an hour
 npm run bench -- NAME … [options]    some of ${NAMES.join(', ')}
+npm run bench -- NAME SIZE           ${SIZED.join(' or ')}, with that many znodes or keys
 npm run bench -- publish [PART …]    the manual's figures, in about 15 minutes, or some of ${PART_NAMES.join(', ')}
 npm run bench -- charts              redraws the manual's charts and tables from benchmarks/headline/results.json`
 
@@ -26,7 +28,8 @@ function redraw(): void {
 }
 
 const given = process.argv.slice(2)
-const firstOption = given.findIndex((word) => /^(--|\d+$)/.test(word))
+const hasSizes = SIZED.includes(given[0] ?? '') && /^\d+$/.test(given[1] ?? '')
+const firstOption = hasSizes ? 1 : given.findIndex((word) => word.startsWith('--'))
 /** Options and sizes follow the names, and each benchmark gets them. */
 const options = firstOption < 0 ? [] : given.splice(firstOption)
 
