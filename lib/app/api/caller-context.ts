@@ -46,11 +46,10 @@ export function bindContext<Args extends unknown[], R>(
   return (...args) => context.run(callback, ...args)
 }
 
-/**
- * The context in which this thread has loaded the library. Without `emitDestroy`, tools would
- * report it as an open handle.
- */
-const OUTSIDE_CALLS = new CallerContext().emitDestroy()
+/** The context in which this thread has loaded the library. */
+const OUTSIDE_CALLS = new CallerContext()
+// Tools would otherwise report an open handle. In Bun, this call does not return the resource.
+OUTSIDE_CALLS.emitDestroy()
 
 /**
  * Calls `run` outside the caller's context. A program's callback that `run` leads to needs a
