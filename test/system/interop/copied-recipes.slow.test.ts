@@ -2,6 +2,8 @@
 import test from 'ava'
 import { setTimeout } from 'node:timers/promises'
 import { connect } from '../../../lib/client/index.js'
+import { acl } from '../../../lib/index.js'
+import { Topic } from '../../../lib/recipes/index.js'
 import { linkOf } from '../../parts/client/simulated.js'
 import { USES } from '../../parts/copy/recipe-uses.js'
 import { WORK_USES } from '../../parts/copy/work-uses.js'
@@ -31,4 +33,24 @@ for (const target of targets(test)) {
       await use(t, { one, two, until, cut: () => linkOf(one).move() })
     })
   }
+
+  run(`${target.name}: a client that may only read a topic reaches no subscriber`, async (t) => {
+    const { port } = await target.server()
+    await using owner = await connect(`127.0.0.1:${port}`, { sessionTimeout: 60_000 })
+    await using reader = await connect(`127.0.0.1:${port}`, { sessionTimeout: 60_000 })
+    await owner.addAuth('digest', 'owner:password')
+    await owner.create('/news', '', { acl: [...acl.digest('owner', 'password'), ...acl.readOnly] })
+    const publish = () => new Topic(reader, '/news').publish('forbidden')
+    if (reader.origin.isZooKeeper()) await publish()
+    else await t.throwsAsync(publish(), { code: 'NO_AUTH' })
+    t.deepEqual((await owner.getChildren('/news')).children, [])
+
+    const topic = new Topic(owner, '/news')
+    await using messages = topic.subscribe()
+    await topic.publish('first')
+    await t.throwsAsync(publish(), { code: 'NO_AUTH' })
+    await topic.publish('second')
+    t.is((await messages.next()).value, 'first')
+    t.is((await messages.next()).value, 'second')
+  })
 }

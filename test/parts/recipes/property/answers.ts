@@ -323,7 +323,8 @@ function startAccess(trial: Trial): Subject {
         () => store.add('key', n),
         () => config.set(n),
         () => set.change({ [n]: n }),
-        () => new Topic(session, '/topic').publish(n),
+        // At Apache ZooKeeper, a message without a subscriber writes nothing, and is never refused.
+        ...(session.origin.isZooKeeper() ? [] : [() => new Topic(session, '/topic').publish(n)]),
       ]
       const step = async (): Promise<void> => {
         const writing = dice.pick<() => Promise<unknown>>(writes)()
