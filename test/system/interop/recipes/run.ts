@@ -1,12 +1,12 @@
 /**
- * Runs the properties of all recipes at once, on clients of three Apache servers. Proxies cut the
+ * Runs the properties of all recipes in groups, on clients of three Apache servers. Proxies cut the
  * connections of each recipe several times a second, sessions expire, and one server after the
  * other is killed. Afterwards each recipe must make progress, and leave no ephemeral and no watch.
  *
  *   npm run long -- apache-recipes [--seconds 30] [--recipe lock,store] [--seed 1]
  *
- * `--seconds` is the time with faults. The seed decides only the choices of users and faults, so a
- * run does not repeat. The exit code is 1 after a violation.
+ * `--seconds` is each group's time with faults. The seed decides only the choices of users and
+ * faults, so a run does not repeat. The exit code is 1 after a violation.
  */
 import { parseArgs } from 'node:util'
 import { connect } from '../../../../lib/client/index.js'
@@ -19,13 +19,15 @@ import { zooKeeperMissing } from '../apache-zookeeper.js'
 import { Quorum } from './quorum.js'
 import { RealTrial } from './real-trial.js'
 
+/** With many more properties at once, each has too few steps on two cores to find anything. */
+const GROUP_SIZE = 8
 /** The time between the return of a server and the next kill. */
 const WHOLE_MS = 3000
 /** A client drops the copy of an unused recipe within this time. */
 const WATCHES_MS = 20_000
 const PROBE_MS = 200
 const PROBES = 9
-/** The run ends this long after its faults at the latest. */
+/** A group ends this long after its faults at the latest. */
 const REST_MS_MAX = 400_000
 
 const { values } = parseArgs({
@@ -56,21 +58,26 @@ const onError = (error: unknown): number =>
 process.on('uncaughtException', onError).on('unhandledRejection', onError)
 
 const quorum = await Quorum.create()
-const overdue = pause(faultMs + REST_MS_MAX).then(() => failures.push('the run has not ended'))
-await Promise.race([run().catch(onError), overdue])
+// The users of a failed group may leave watches, which would fail the next group too.
+for (let first = 0; first < wanted.length && failures.length === 0; first += GROUP_SIZE) {
+  const overdue = pause(faultMs + REST_MS_MAX).then(() => {
+    throw new Error('the run has not ended')
+  })
+  await Promise.race([run(wanted.slice(first, first + GROUP_SIZE)), overdue]).catch(onError)
+}
 await quorum.stop()
 for (const failure of failures) console.log(failure)
 console.log(failures.length === 0 ? 'no violation' : `${failures.length} violations`)
 // After a violation, users may still wait.
 process.exit(failures.length === 0 ? 0 : 1)
 
-async function run(): Promise<void> {
+async function run(group: typeof wanted): Promise<void> {
   const dice = new Random(seed)
   await quorum.whenWhole()
   const servers = quorum.ports.map((port) => `127.0.0.1:${port}`).join()
   const direct = await connect(servers, { resume: true })
-  await Promise.all(wanted.map(({ name }) => direct.create(`/${name}`)))
-  const trials = wanted.map((each) => new RealTrial(each, quorum.ports, seed, dice.fork(each.name)))
+  await Promise.all(group.map(({ name }) => direct.create(`/${name}`)))
+  const trials = group.map((each) => new RealTrial(each, quorum.ports, seed, dice.fork(each.name)))
   await Promise.all(trials.map((trial) => trial.start()))
   void measureWrites(direct, trials)
   const kills = await killOften(dice)
