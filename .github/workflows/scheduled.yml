@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [thorough, planted, seeds, long]
+        stage: [thorough, install, planted, seeds, long]
     runs-on: ubuntu-latest
     timeout-minutes: 300
     steps:
