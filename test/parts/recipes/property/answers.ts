@@ -316,18 +316,19 @@ function startAccess(trial: Trial): Subject {
       const config = new Config(session, '/config', { validate: Number })
       const set = new ConfigSet(session, '/set')
       const add = (): Promise<number> => new Counter(session, '/counter').add(n)
-      const writes = [
+      const writes: (() => Promise<unknown>)[] = [
         add,
         add,
         add,
         () => store.add('key', n),
         () => config.set(n),
         () => set.change({ [n]: n }),
-        // At Apache ZooKeeper, a message without a subscriber writes nothing, and is never refused.
-        ...(session.origin.isZooKeeper() ? [] : [() => new Topic(session, '/topic').publish(n)]),
       ]
+      // At Apache ZooKeeper, a message without a subscriber writes nothing, and is not refused.
+      if (isOwner || !session.origin.isZooKeeper())
+        writes.push(() => new Topic(session, '/topic').publish(n))
       const step = async (): Promise<void> => {
-        const writing = dice.pick<() => Promise<unknown>>(writes)()
+        const writing = dice.pick(writes)()
         if (isOwner) return void (await writing)
         await writing.then(
           () => trial.fail('a session that may only read has written'),
