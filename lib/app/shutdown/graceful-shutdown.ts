@@ -266,6 +266,9 @@ class Shutdown implements InstalledShutdown {
     // Code that was cut off may throw when it uses its closed session. That must not abort the last
     // save to the archive, or the cleanup.
     process.on('uncaughtException', this.#fail)
+    // Unlike Node, Bun does not pass a rejection without a listener on to that event.
+    if ('bun' in process.versions && process.listenerCount('unhandledRejection') === 0)
+      process.on('unhandledRejection', this.#fail)
     tolerateBrokenOutput()
     if (this.#worker) outlivePrimary(this.#worker)
     // Without this timer, Node could exit with 0 between two steps.
