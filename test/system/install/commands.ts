@@ -84,7 +84,12 @@ export class Command {
   /** Signals the whole process group, and waits for the end. */
   stop(signal: NodeJS.Signals): Promise<number | string> {
     const { pid = 0 } = this.#child
-    if (running.has(pid)) process.kill(-pid, signal)
+    try {
+      if (running.has(pid)) process.kill(-pid, signal)
+    } catch (error) {
+      // The command may have just exited by itself.
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error
+    }
     return this.ended
   }
 }

@@ -68,6 +68,15 @@ const { startWorkers } = require('vivarium/cluster')
 const { schedule } = require('vivarium/recipes')
 ${PARTS}`
 
+export const REJECTION_IN_SHUTDOWN: string = `
+import { gracefulShutdown, open } from 'vivarium'
+gracefulShutdown(await open('./rejection'), {
+  server: () => void Promise.reject(new Error('planned')),
+  cleanup: () => console.log('cleaned up'),
+})
+process.kill(process.pid, 'SIGTERM')
+`
+
 /**
  * Loads each adapter by `import` and by `require`, and prints its exports or the code of its error.
  */

@@ -1,5 +1,6 @@
 /**
  * The README's programs on each Node, on Bun and on Deno, after an installation without a compiler.
+ * Bun and Deno also run the manual's programs.
  */
 import {
   existsSync,
@@ -11,17 +12,23 @@ import {
 } from 'node:fs'
 import { basename, delimiter, dirname, join } from 'node:path'
 import { rootPath } from '../../support.js'
+import { PROGRAMS as MANUAL_PROGRAMS, patternOf } from '../examples/manual.js'
 import { NEEDS_ADDON, lendAddon } from './addon.js'
 import { Command, base, project, row, said } from './commands.js'
 import type { Place } from './commands.js'
-import { MODULE_PARTS } from './programs.js'
+import { MODULE_PARTS, REJECTION_IN_SHUTDOWN } from './programs.js'
 
 /** The start of a command line that runs a program. */
 export type Runtime = readonly [string, ...string[]]
 
 /** In order: a job, and znodes with a recipe. */
 const PROGRAMS = [...readFileSync(rootPath('README.md'), 'utf8').matchAll(/```ts\n([^]*?)```/g)]
+const RUNTIME_ENV = { DENO_DIR: join(base, 'deno') }
 const ALL_RUN = /^\/member-\d+ [^]*fencing token \d+ taken over/
+/** Bun and Deno print objects differently from the manual. */
+const LOG_AS_NODE = `import { format as formatAsNode } from 'node:util'
+console.log = (...values) => process.stdout.write(formatAsNode(...values) + '\\n')
+`
 
 export async function checkRuntimes(
   nodes: readonly string[],
@@ -65,6 +72,16 @@ async function checkMixed(dir: string, node: string): Promise<void> {
     [binaryIn(join(runtimes, 'node_modules/@oven'), 'bin/bun')],
     [binaryIn(join(runtimes, 'node_modules/@deno'), 'deno'), 'run', '--allow-all'],
   ]
+  writeFileSync(join(dir, 'rejection.mjs'), REJECTION_IN_SHUTDOWN)
+  for (const other of others) {
+    const name = basename(other[0])
+    await row(`${name}: the manual's programs`, () => runManual(dir, other), /^ran$/)
+    await row(
+      `${name}: a shutdown goes on after an unhandled rejection`,
+      () => said({ cwd: dir, env: RUNTIME_ENV }, ...other, 'rejection.mjs'),
+      /ended with 1$[^]*^cleaned up$/m,
+    )
+  }
   if (NEEDS_ADDON) others.push([process.execPath])
   lendAddon(dir)
   for (const other of others) {
@@ -79,6 +96,22 @@ async function checkMixed(dir: string, node: string): Promise<void> {
     () => said(dir, bun, 'parts.mjs', 'parts'),
     /^200 true true$/,
   )
+}
+
+async function runManual(dir: string, runtime: Runtime): Promise<string> {
+  for (const { title, code, prints } of MANUAL_PROGRAMS) {
+    const cwd = mkdtempSync(join(dir, 'manual-'))
+    writeFileSync(join(cwd, 'try.mjs'), LOG_AS_NODE + code)
+    const program = new Command({ cwd, env: RUNTIME_ENV }, ...runtime, 'try.mjs')
+    const hasPrinted = (): boolean =>
+      program.stdout.split('\n').some((line) => patternOf(prints).test(line))
+    try {
+      await program.until(`${title} prints ${prints}`, hasPrinted)
+    } finally {
+      await program.stop('SIGKILL')
+    }
+  }
+  return 'ran'
 }
 
 /** The package of a runtime has a package for each system, and installs those that fit. */
@@ -98,7 +131,7 @@ export function writePrograms(dir: string): void {
  */
 async function runPrograms(cwd: string, first: Runtime, second: Runtime): Promise<string> {
   writePrograms(cwd)
-  const place: Place = { cwd, env: { DENO_DIR: join(base, 'deno') } }
+  const place: Place = { cwd, env: RUNTIME_ENV }
   return `${await said(place, ...first, '1.mjs')} ${await takeOver(place, [first, second, first])}`
 }
 
