@@ -32,6 +32,7 @@ import {
   outlivePrimary,
   ownWorker,
   tolerateBrokenOutput,
+  tolerateUncaughtErrors,
 } from './process-guards.js'
 import { Requests } from './requests.js'
 import type { Closable } from './requests.js'
@@ -265,10 +266,7 @@ class Shutdown implements InstalledShutdown {
     this.#hasBegun = true
     // Code that was cut off may throw when it uses its closed session. That must not abort the last
     // save to the archive, or the cleanup.
-    process.on('uncaughtException', this.#fail)
-    // Unlike Node, Bun does not pass a rejection without a listener on to that event.
-    if ('bun' in process.versions && process.listenerCount('unhandledRejection') === 0)
-      process.on('unhandledRejection', this.#fail)
+    tolerateUncaughtErrors(this.#fail)
     tolerateBrokenOutput()
     if (this.#worker) outlivePrimary(this.#worker)
     // Without this timer, Node could exit with 0 between two steps.

@@ -1,5 +1,6 @@
 /**
- * Keeps a shutdown going when the same signal has ended the log's reader or a cluster's primary.
+ * Keeps a shutdown going after uncaught errors, and when the same signal has ended the log's reader
+ * or a cluster's primary.
  */
 import type { Worker } from 'node:cluster'
 import { codeOf } from '../../core/base/kind.js'
@@ -10,6 +11,18 @@ import { setImmediate, setTimeout } from '../../shell/time/real-time.js'
  * A terminal and systemd signal all processes, but a worker may notice its primary's exit first.
  */
 const OWN_SIGNAL_MS = 100
+
+/** Passes the exceptions and rejections that would end the process to `onError` instead. */
+export function tolerateUncaughtErrors(onError: (error: unknown) => void): void {
+  process.on('uncaughtException', onError)
+  // Without this flag, Bun exits at an unhandled rejection, and does not emit that event.
+  const hasFlag = process.execArgv.some((flag) => flag.startsWith('--unhandled-rejections'))
+  if (!('bun' in process.versions) || hasFlag) return
+  // This listener runs first, so that it still counts one that was added with `once`.
+  process.prependListener('unhandledRejection', (error) => {
+    if (process.listenerCount('unhandledRejection') === 1) onError(error)
+  })
+}
 
 /** Without a listener, each write to a broken pipe is an uncaught exception, even a warning. */
 export function tolerateBrokenOutput(): void {

@@ -71,7 +71,10 @@ ${PARTS}`
 export const REJECTION_IN_SHUTDOWN: string = `
 import { gracefulShutdown, open } from 'vivarium'
 gracefulShutdown(await open('./rejection'), {
-  server: () => void Promise.reject(new Error('planned')),
+  server: () => {
+    if (process.argv[2] === 'listens') process.once('unhandledRejection', () => undefined)
+    void Promise.reject(new Error('planned'))
+  },
   cleanup: () => console.log('cleaned up'),
 })
 process.kill(process.pid, 'SIGTERM')

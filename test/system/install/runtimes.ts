@@ -96,6 +96,11 @@ async function checkMixed(dir: string, node: string): Promise<void> {
     () => said(dir, bun, 'parts.mjs', 'parts'),
     /^200 true true$/,
   )
+  for (const args of [
+    ['rejection.mjs', 'listens'],
+    ['--unhandled-rejections=none', 'rejection.mjs'],
+  ])
+    await row(`bun: ${args.join(' ')} exits with 0`, () => said(dir, bun, ...args), /^cleaned up$/)
 }
 
 async function runManual(dir: string, runtime: Runtime): Promise<string> {
