@@ -14,9 +14,13 @@ export function lockCommand(common: OptionTable): Command {
 ended if the lock is lost. Exit codes: that of the command; 1 the lock is not free; 75 it was lost.`,
     options: {
       nonblock: { short: 'n', help: 'fail if the lock is not free' },
-      wait: { short: 'w', value: 'SECONDS', help: 'fail if it is not free within this time' },
+      wait: {
+        short: 'w',
+        value: 'TIME',
+        help: 'longest wait for the lock; here a bare number means seconds',
+      },
       'conflict-exit-code': { short: 'E', value: 'N', help: 'the exit code of that failure (1)' },
-      'session-timeout': { value: 'MS', help: 'how long the lock outlasts a crash (20000)' },
+      'session-timeout': { value: 'TIME', help: 'how long the lock outlasts a crash (20s)' },
       'start-replica': { help: 'with --dir: work even while the service is stopped' },
       ...common,
     },

@@ -65,7 +65,7 @@ const ENTRIES: readonly Entry[] = [
   delete KEY      delete one key
   clear           delete all keys`,
     options: {
-      ttl: { value: 'MS', help: 'with set: the time to live (as before; none for a new key)' },
+      ttl: { value: 'TIME', help: 'with set: the time to live (as before; none for a new key)' },
       ...COUNT,
       ...YES,
       ...CREATE,

@@ -6,7 +6,7 @@ import type { Command, OptionTable } from './command.js'
 
 const CONTROL: OptionTable = {
   dir: { value: 'DIR', help: 'data directory of the service (VIVARIUM_DIR, or ./data)' },
-  timeout: { value: 'MS', help: 'longest wait for the first answer of vivarium start (5000)' },
+  timeout: { value: 'TIME', help: 'longest wait for the first answer of vivarium start (5s)' },
   ...JSON_OPTION,
 }
 
@@ -23,12 +23,12 @@ folders, start it in the symbolic link to the current release, with the data out
       dir: { value: 'DIR', help: 'data directory, which the program gets in VIVARIUM_DIR' },
       'max-memory': { value: 'SIZE', help: 'replace a worker that uses more, as in 500M or 2G' },
       'min-uptime': {
-        value: 'MS',
-        help: 'how long a new process runs before the old one stops (3000)',
+        value: 'TIME',
+        help: 'how long a new process runs before the old one stops (3s)',
       },
-      'max-restart-delay': { value: 'MS', help: 'longest backoff after a crash (50)' },
-      'ready-timeout': { value: 'MS', help: 'longest wait for a new process of a reload (60000)' },
-      'stop-timeout': { value: 'MS', help: 'time from SIGTERM to SIGKILL for a worker (10000)' },
+      'max-restart-delay': { value: 'TIME', help: 'longest backoff after a crash (50ms)' },
+      'ready-timeout': { value: 'TIME', help: 'longest wait for a new process of a reload (60s)' },
+      'stop-timeout': { value: 'TIME', help: 'time from SIGTERM to SIGKILL for a worker (10s)' },
       json: { help: 'write its own messages as JSON lines' },
     },
     positionals: [1, Infinity],

@@ -166,6 +166,8 @@ export function commandHelp(command: Command): string {
   const parts = [`vivarium ${name}: ${summary}`, `Usage: vivarium ${name} ${usage}`.trimEnd()]
   if (details !== undefined) parts.push(details.trim())
   parts.push(`Options:\n${indented(formatFields(options)).trimEnd()}`)
+  if (Object.values(command.options).some(({ value }) => value === 'TIME'))
+    parts.push('TIME is a duration such as 500ms, 30s, 1.5m, 2h or 7d. A bare number means ms.')
   return `${parts.join('\n\n')}\n`
 }
 

@@ -1,10 +1,44 @@
 /** Parses and formats times. */
 import { usageFailure } from './failure.js'
 
-/** Parses the value of the flag `name` as a positive number of ms. */
-export function parseDuration(name: string, text: string): number {
-  if (/^\d{1,9}$/.test(text) && Number(text) > 0) return Number(text)
-  throw usageFailure(`${name} ${text}: expected a number of ms`)
+const DAY_MS = 86_400_000
+const UNITS_MS: Readonly<Record<string, number>> = {
+  ms: 1,
+  s: 1000,
+  m: 60_000,
+  h: 3_600_000,
+  d: DAY_MS,
+}
+/** A timer holds 24.8 days. The rest is left for margins that are added to a timeout. */
+const TIMER_MS_MAX = 24 * DAY_MS
+
+interface DurationOptions {
+  /** The limit of a duration for which no timer is set. */
+  readonly maxMs?: number
+  /** The unit of a number without one. The default is ms. */
+  readonly bareUnit?: 'ms' | 's'
+}
+
+/** Parses the value of the flag `name`, such as `30s`, `1.5m` or a bare number. Returns whole ms. */
+export function parseDuration(
+  name: string,
+  text: string,
+  minMs: number = 1,
+  { maxMs = TIMER_MS_MAX, bareUnit = 'ms' }: DurationOptions = {},
+): number {
+  const [, number = '', unit = bareUnit] =
+    /^(\d+(?:\.\d+)?|\.\d+)\s*(ms|[smhd])?$/.exec(text.trim().toLowerCase()) ?? []
+  const refusal = (expected: string): Error =>
+    usageFailure(
+      `${name} ${text}: expected ${expected}; a number without a unit means ${bareUnit === 's' ? 'seconds' : 'ms'}`,
+    )
+  // Whoever types `1.5` does not mean ms.
+  if (number === '' || (unit === 'ms' && number.includes('.')))
+    throw refusal('a duration such as 500ms, 30s, 1.5m, 2h or 7d')
+  const ms = Math.round(Number(number) * (UNITS_MS[unit] ?? 1))
+  if (ms < minMs) throw refusal(`at least ${minMs}ms`)
+  if (ms > maxMs) throw refusal(`at most ${Math.floor(maxMs / DAY_MS)}d`)
+  return ms
 }
 
 /** Formats ms since 1970 as a date. A number outside the range of dates is printed as a number. */

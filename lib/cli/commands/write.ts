@@ -3,6 +3,7 @@
  * with `--dir`, to a gateway in this process. `Remote.toServer` and `toUser` add and remove the
  * chroot of `--connect`.
  */
+import { TTL_MS_MAX } from '../../core/protocol/retention.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { CREATE_FLAGS } from '../../shell/jute/opcodes.js'
 import type { WireAcl } from '../../shell/jute/records.js'
@@ -90,7 +91,8 @@ function createFlagsOf(cliFlags: Flags): CreateFlags {
   if (ttl !== undefined) {
     const { persistentTTL, persistentSequentialTTL } = CREATE_FLAGS
     const flags = isSequential ? persistentSequentialTTL : persistentTTL
-    return { kind: 'createTTL', flags, ttlMs: parseDuration('--ttl', ttl), acl }
+    const ttlMs = parseDuration('--ttl', ttl, 1, { maxMs: TTL_MS_MAX })
+    return { kind: 'createTTL', flags, ttlMs, acl }
   }
   const { ephemeral, persistentSequential } = CREATE_FLAGS
   const flags = (isEphemeral ? ephemeral : 0) | (isSequential ? persistentSequential : 0)

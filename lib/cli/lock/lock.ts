@@ -251,13 +251,12 @@ function stopThisProcess(): void {
   process.kill(process.pid, 'SIGSTOP')
 }
 
-/** Returns the longest wait for the lock in ms. `--wait` is given in seconds, as in flock(1). */
+/** Returns the longest wait for the lock in ms. A bare number means seconds, as in flock(1). */
 function lockWaitMsOf(flags: Flags): number {
   const text = flagValue(flags, 'wait')
   if (text === undefined) return isSet(flags, 'nonblock') ? 0 : Infinity
   if (isSet(flags, 'nonblock')) throw usageFailure('--nonblock does not go with --wait')
-  if (/^(\d{1,9}(\.\d+)?|\.\d+)$/.test(text)) return Number(text) * 1000
-  throw usageFailure(`--wait ${text}: expected a number of seconds, as in 30 or 0.5`)
+  return parseDuration('--wait', text, 0, { maxMs: Infinity, bareUnit: 's' })
 }
 
 function conflictExitCodeOf(flags: Flags): number {

@@ -4,10 +4,11 @@
  * these actions.
  */
 import { storedTextOf } from '../../admin/shown-text.js'
+import { TTL_MS_MAX } from '../../core/protocol/retention.js'
 import { Store } from '../../recipes/store/store.js'
 import type { StoreEntry } from '../../recipes/store/store.js'
 import { flagValue } from '../command.js'
-import { usageFailure } from '../failure.js'
+import { parseDuration } from '../times.js'
 import { confirmDeletion } from './confirm.js'
 import { notFound } from './dispatch.js'
 import type { ResourceType, Resource } from './dispatch.js'
@@ -64,13 +65,13 @@ async function get(resource: Resource, shown: string): Promise<void> {
 async function set(resource: Resource, key: string, value: unknown): Promise<void> {
   const { name, flags, output } = resource
   const text = flagValue(flags, 'ttl')
-  if (text !== undefined && !/^\d+$/.test(text))
-    throw usageFailure(`--ttl ${text}: expected a number of ms`)
+  const ttl =
+    text === undefined ? undefined : parseDuration('--ttl', text, 1, { maxMs: TTL_MS_MAX })
   const store = await storeOf(resource)
   const isNew = !store.has(key)
   // Unlike `set`, `update` keeps the key's expiry. The store's default `ttl` is an option of the
   // program, and is unknown here.
-  await store.update(key, () => value, { ttl: text === undefined ? undefined : Number(text) })
+  await store.update(key, () => value, { ttl })
   output.result({ name, key, created: isNew }, () => `${isNew ? 'created' : 'changed'} 1 key\n`)
   if (isNew && text === undefined) output.note('without --ttl, a new key never expires')
 }

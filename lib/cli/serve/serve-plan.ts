@@ -24,6 +24,7 @@ import {
 } from './config-files.js'
 import { parseInteger } from '../command.js'
 import { Failure, failureOf, usageFailure } from '../failure.js'
+import { parseDuration } from '../times.js'
 import { parsePort } from './server-line.js'
 import type { ServerLine } from './server-line.js'
 import { clientTls, memberTls, mergeTlsWithZooCfg } from './tls-flags.js'
@@ -409,13 +410,11 @@ function timeoutsOf(
   text: string | undefined,
 ): Pick<GatewayOptions, 'minSessionTimeout' | 'maxSessionTimeout'> {
   if (text === undefined) return {}
-  const match = /^(?:(\d{1,9})-)?(\d{1,9})$/.exec(text)
-  if (match === null)
-    throw usageFailure(`--session-timeout ${text}: expected MIN-MAX or MAX, in ms`)
-  const [, least, most] = match
-  const maxSessionTimeout = Number(most)
+  const [, least, most = text] = /^([^-]+)-([^-]+)$/.exec(text) ?? []
+  const parse = (part: string): number => parseDuration('--session-timeout', part, 0)
+  const maxSessionTimeout = parse(most)
   return {
-    minSessionTimeout: least === undefined ? Math.min(4000, maxSessionTimeout) : Number(least),
+    minSessionTimeout: least === undefined ? Math.min(4000, maxSessionTimeout) : parse(least),
     maxSessionTimeout,
   }
 }

@@ -8,7 +8,7 @@ import type { OpenWorkersOptions, Workers } from '../../cluster/index.js'
 import { sizeIn } from '../../cluster/options.js'
 import { isInside, namedWorkingDirectory, realPathOf } from '../../cluster/release-links.js'
 import { Variables } from '../../open/variables.js'
-import { flagValue, parseInteger } from '../command.js'
+import { flagValue } from '../command.js'
 import type { Flags } from '../command.js'
 import { EXIT, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
@@ -73,10 +73,14 @@ function programPathOf(cwd: string, file: string): string {
 }
 
 function optionsOf(flags: Flags): Omit<OpenWorkersOptions, 'exec'> {
-  const read = (name: string, parse: typeof parseInteger): number | undefined => {
+  const read = (
+    name: string,
+    parse: (name: string, text: string) => number,
+  ): number | undefined => {
     const text = flagValue(flags, name)
     return text === undefined ? undefined : parse(`--${name}`, text)
   }
+  const durationOrZero = (name: string, text: string): number => parseDuration(name, text, 0)
   const cores = Math.min(availableParallelism(), DEFAULT_WORKERS_MAX)
   // Without the flag, the variable stays unset, because it would override the program's env file.
   // For clients, the directory has only the control socket.
@@ -85,11 +89,11 @@ function optionsOf(flags: Flags): Omit<OpenWorkersOptions, 'exec'> {
     workers: read('workers', parseWorkerCount) ?? Math.max(cores, sizeIn(process.env)),
     env: { VIVARIUM_SIGHUP: 'ignore', ...(setsDir && { VIVARIUM_DIR: directoryOf(flags) }) },
     overlap: true,
-    minUptime: read('min-uptime', parseInteger) ?? UPTIME_MS_MIN,
-    maxRestartDelay: read('max-restart-delay', parseInteger) ?? RESTART_DELAY_MS_MAX,
+    minUptime: read('min-uptime', durationOrZero) ?? UPTIME_MS_MIN,
+    maxRestartDelay: read('max-restart-delay', durationOrZero) ?? RESTART_DELAY_MS_MAX,
     maxMemory: read('max-memory', parseMemory),
     readyTimeout: read('ready-timeout', parseDuration),
-    stopTimeout: read('stop-timeout', parseInteger),
+    stopTimeout: read('stop-timeout', durationOrZero),
   }
 }
 

@@ -136,7 +136,7 @@ test('a lock that is taken, a missing program and wrong arguments have their exi
   t.is(await codeOf('/free', '--', '/no/such/program'), 127)
   t.is(await codeOf('/free', 'true', '-n'), 2)
   t.is(await codeOf('free', '--', 'true'), 2)
-  t.is(await codeOf('-w', '5s', '/free', '--', 'true'), 2)
+  t.is(await codeOf('-w', 'soon', '/free', '--', 'true'), 2)
 })
 
 test('a signal goes to the command, and the lock is held until its last process has ended', async (t) => {
