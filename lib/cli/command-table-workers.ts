@@ -1,13 +1,20 @@
-/**
- * The entries of `start`, `reload` and `scale` in the table of commands. The code is in workers/.
- */
+/** The entries of the commands in workers/ in the table of commands. */
 import { JSON_OPTION } from './command.js'
 import type { Command, OptionTable } from './command.js'
 
 const CONTROL: OptionTable = {
   dir: { value: 'DIR', help: 'data directory of the service (VIVARIUM_DIR, or ./data)' },
+  name: { value: 'NAME', help: 'only this program, if several share the directory' },
   timeout: { value: 'TIME', help: 'longest wait for the first answer of vivarium start (5s)' },
   ...JSON_OPTION,
+}
+
+const CHANGE: OptionTable = {
+  'drain-timeout': {
+    value: 'TIME',
+    help: 'overrides that of vivarium start, and also limits drains that are under way',
+  },
+  ...CONTROL,
 }
 
 export const WORKER_COMMANDS: readonly Command[] = [
@@ -21,6 +28,20 @@ folders, start it in the symbolic link to the current release, with the data out
     options: {
       workers: { value: 'N', help: 'number of processes (one for each available core)' },
       dir: { value: 'DIR', help: 'data directory, which the program gets in VIVARIUM_DIR' },
+      name: { value: 'NAME', help: 'for reload, scale and workers (FILE without its extension)' },
+      dotenv: {
+        value: 'FILE',
+        help: 'env file that each new process reads; use it for --env-file',
+      },
+      'wait-ready': { help: "a process is ready only after ready() or process.send('ready')" },
+      'drain-timeout': {
+        value: 'TIME',
+        help: 'extra time for the jobs of a replaced or surplus worker (0)',
+      },
+      'hang-timeout': {
+        value: 'TIME',
+        help: 'kill and restart a worker whose event loop is blocked this long (never)',
+      },
       'max-memory': { value: 'SIZE', help: 'replace a worker that uses more, as in 500M or 2G' },
       'min-uptime': {
         value: 'TIME',
@@ -42,8 +63,9 @@ folders, start it in the symbolic link to the current release, with the data out
     summary: 'replace the workers of vivarium start without downtime',
     details: `Each old process stops when its replacement is ready and has run for --min-uptime. The command
 waits for all, and fails with the error of a new process that crashes. It needs permission to write
-to the data directory. If the command is interrupted, the reload goes on.`,
-    options: CONTROL,
+to the data directory. If the command is interrupted, the reload goes on. Work that an old process had
+to cut off is named on standard error, and in cutOff with --json; the exit code is still 0.`,
+    options: CHANGE,
     positionals: [0, 0],
     run: async (flags, _positionals, output) =>
       (await import('./workers/control-client.js')).reload(flags, output),
@@ -53,10 +75,25 @@ to the data directory. If the command is interrupted, the reload goes on.`,
     usage: 'N [options]',
     summary: 'change the number of workers of vivarium start',
     details: `It waits until new workers are ready, or surplus ones have finished their requests and jobs. The
-number lasts until vivarium start ends.`,
-    options: CONTROL,
+number lasts until vivarium start ends. Work that is cut off is named, as by reload.`,
+    options: CHANGE,
     positionals: [1, 1],
     run: async (flags, positionals, output) =>
       (await import('./workers/control-client.js')).scale(flags, positionals, output),
+  },
+  {
+    name: 'workers',
+    usage: '[options]',
+    summary: 'list the workers of vivarium start, and fail if one is sick',
+    details: `MEMORY is the resident memory, and GROWTH its change since the process became ready. LOOP DELAY is
+the longest delay of the event loop in the last 10 s. RESTARTS does not count reloads.
+
+The exit code is 1 if a worker is sick: it has been blocked or without a leader for 10 s, is not
+ready after a crash or after --ready-timeout, was restarted three times in five minutes, or has
+exceeded --max-memory.`,
+    options: CONTROL,
+    positionals: [0, 0],
+    run: async (flags, _positionals, output) =>
+      (await import('./workers/list.js')).listWorkers(flags, output),
   },
 ]

@@ -2,7 +2,7 @@
 import { usageFailure } from './failure.js'
 
 const DAY_MS = 86_400_000
-const UNITS_MS: Readonly<Record<string, number>> = {
+export const UNITS_MS: Readonly<Record<string, number>> = {
   ms: 1,
   s: 1000,
   m: 60_000,

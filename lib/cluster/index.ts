@@ -2,6 +2,6 @@
 /** The entry point of `vivarium/cluster`: several processes on one machine. */
 export type { OpenWorkersOptions, WorkersOptions } from './options.js'
 export { ready } from './ready.js'
-export type { Death, WorkerState, WorkerStatus } from './supervised-worker.js'
+export type { Death, WorkerState, WorkerStatus } from './worker-status.js'
 export type { RestartOptions, Workers, WorkersEvents } from './workers.js'
 export { startWorkers } from './workers.js'

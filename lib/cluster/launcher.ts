@@ -5,13 +5,16 @@
 import cluster from 'node:cluster'
 import type { Worker } from 'node:cluster'
 import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ownFile } from '../shell/thread/own-file.js'
+import { ClusterProcess } from './cluster-process.js'
 import { trackHandoffs } from './handoffs.js'
 import type { Program } from './options.js'
 import type { PinnedDirectories } from './pinned-directories.js'
-import { realPathOf, withAncestors } from './release-links.js'
+import { isInside, realPathOf, withAncestors } from './release-links.js'
+import type { Report } from './report.js'
+import type { ProcessEvents, WorkerProcess } from './supervisor/machine.js'
 
 /**
  * The part of the time between SIGTERM and SIGKILL in which connections may finish. The rest is for
@@ -30,13 +33,27 @@ export class Launcher {
     this.program = program
   }
 
+  launch(number: number, events: ProcessEvents): WorkerProcess {
+    let openedCount = 0
+    const onReport = (report: Report): void => {
+      const { directories = [] } = report
+      const hasJoined = directories.length > openedCount
+      const objection = hasJoined ? this.pinned?.objectionTo(number, directories) : undefined
+      if (objection !== undefined) return events.onObjection(objection)
+      openedCount = directories.length
+      events.onReport(report)
+    }
+    const exec = mainPathOf(this.program)
+    return new ClusterProcess(this.#fork(number, exec), realPathOf(exec), { ...events, onReport })
+  }
+
   /**
    * Starts a process. As under pm2, the program gets the number of its worker, so that it can use a
    * port of its own. Restores the settings of node:cluster afterwards, because the application may
    * use them too.
    */
-  fork(number: number): Worker {
-    const { exec, args, execArgv, cwd, env, stopMs, memoryBytesMax } = this.program
+  #fork(number: number, exec: string): Worker {
+    const { args, execArgv, cwd, env, readEnvFile, stopMs, memoryBytesMax } = this.program
     // Node's own error would name its executable as the missing file.
     if (cwd !== undefined && !existsSync(cwd))
       throw new Error(`the working directory ${cwd} does not exist`)
@@ -54,6 +71,7 @@ export class Launcher {
     })
     try {
       const worker = cluster.fork({
+        ...readEnvFile?.(),
         NODE_APP_INSTANCE: String(number - 1),
         ...(cwd !== undefined && { PWD: cwd }),
         ...env,
@@ -67,6 +85,15 @@ export class Launcher {
       cluster.setupPrimary(cwd === undefined ? before : { ...before, cwd: before.cwd })
     }
   }
+}
+
+/**
+ * Returns the `process.argv[1]` that `node` would give the program. It resolves a relative path in
+ * the real working directory, and programs compare the result with `import.meta.filename`.
+ */
+function mainPathOf({ exec, cwd, isRelative }: Program): string {
+  if (cwd === undefined || !isRelative || !isInside(cwd, exec)) return exec
+  return join(realPathOf(cwd), relative(cwd, exec))
 }
 
 /**

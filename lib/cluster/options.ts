@@ -1,5 +1,5 @@
 /** The options of `startWorkers`, and their checks. */
-import { resolve } from 'node:path'
+import { isAbsolute, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import {
   badArguments,
@@ -135,9 +135,13 @@ export interface OpenWorkersOptions extends Omit<WorkersOptions, 'dir'> {
 /** The settings with which every worker is started. */
 export interface Program {
   readonly exec: string
+  /** True if `exec` was given relative to `cwd`. */
+  readonly isRelative: boolean
   readonly args: readonly string[]
   readonly execArgv: readonly string[]
   readonly env: Readonly<Record<string, string | undefined>>
+  /** Returns the variables that an env file adds, for one new process. It may throw. */
+  readonly readEnvFile?: (() => Program['env']) | undefined
   readonly cwd: string | undefined
   readonly stopMs: number
   readonly uptimeMsMin: number | undefined
@@ -151,6 +155,10 @@ export interface CheckedWorkers {
   readonly readyMs: number
   readonly stallMs: number
   readonly overlaps: boolean
+  /** This and the next two are set only by the flags of `vivarium start`. */
+  readonly waitsForReady: boolean
+  readonly drainMs: number
+  readonly hangMs: number
   readonly signal: AbortSignal | undefined
 }
 
@@ -176,6 +184,7 @@ export const WORKERS_MAX = 1024
 /** A smaller limit is a number of megabytes or kilobytes by mistake. */
 export const MEMORY_BYTES_MIN: number = 16 * 2 ** 20
 const RESTART_DELAY_MS_MAX = 30_000
+const FILE_URL = /^file:\/\//i
 const SIZE_MAX = 99
 const STOP_MS = 10_000
 const READY_MS = 60_000
@@ -214,9 +223,14 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
     readyMs: Number(readyMs),
     stallMs: Number(stallMs),
     overlaps: overlap === true,
+    waitsForReady: false,
+    drainMs: 0,
+    hangMs: Infinity,
     signal: given.signal,
     program: {
       exec: checkExec(given.exec, cwd),
+      isRelative:
+        typeof given.exec === 'string' && !isAbsolute(given.exec) && !FILE_URL.test(given.exec),
       cwd,
       args: checkStrings('args', given.args ?? []),
       execArgv: checkStrings('execArgv', given.execArgv ?? withoutInlineCode(process.execArgv)),
@@ -263,7 +277,7 @@ function checkExec(exec: unknown, cwd = ''): string {
     if (typeof href === 'string' && href.startsWith('file:')) return pathOfExecUrl(href)
   }
   const text = checkText('exec', exec)
-  return /^file:\/\//i.test(text) ? pathOfExecUrl(text) : resolve(cwd, text)
+  return FILE_URL.test(text) ? pathOfExecUrl(text) : resolve(cwd, text)
 }
 
 function pathOfExecUrl(url: string): string {

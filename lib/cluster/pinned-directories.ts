@@ -19,11 +19,11 @@ export class PinnedDirectories {
   readonly #common: readonly string[]
 
   /** @param reports Those of the first workers, in the order of their numbers. */
-  constructor({ cwd = '', env }: Program, reports: readonly Report[]) {
+  constructor({ cwd = '', env, readEnvFile }: Program, reports: readonly Report[]) {
     const opened = reports.map(({ directories = [] }) => directories.map(realPathOf))
     this.#opened = opened
     this.#common = (opened[0] ?? []).filter((dir) => opened.every((each) => each.includes(dir)))
-    const variable = { ...process.env, ...env }['VIVARIUM_DIR'] || 'data'
+    const variable = { ...process.env, ...readEnvFile?.(), ...env }['VIVARIUM_DIR'] || 'data'
     const path = realPathOf(resolve(realPathOf(cwd), variable))
     this.ofVariable = this.#common.includes(path) ? path : undefined
     if (reports.some(({ replica, directories }) => replica !== 0 && directories === undefined)) {

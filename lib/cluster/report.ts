@@ -32,9 +32,12 @@ export interface Report {
   readonly serves?: boolean | undefined
   /** The data directories that the program has joined. Workers of 0.5.0 report none. */
   readonly directories?: readonly string[] | undefined
-  /** True once the worker has got a `PING`. Workers of 0.5.0 ignore that, and lack this field. */
+  /**
+   * True once the worker has got the order `ping`. Workers of 0.5.0 ignore that, and lack this
+   * field.
+   */
   readonly isPinged?: boolean | undefined
-  /** True once a shutdown has closed the servers, and no request runs. */
+  /** True once a shutdown has finished the requests that were running. */
   readonly haveRequestsEnded?: boolean | undefined
   /** The resident memory with which the process has exceeded `maxMemory`. */
   readonly excessiveBytes?: number | undefined
@@ -45,14 +48,6 @@ export interface Report {
 interface ReportMessage {
   readonly vivarium: Report
 }
-
-/**
- * The primary's message that a worker must take no more work. Node emits a message with such a
- * `cmd` as `internalMessage`, so the program's listeners do not get it.
- */
-export const CLOSING = { cmd: 'NODE_VIVARIUM', act: 'closing' } as const
-/** Asks a worker to show that its event loop is not blocked. */
-export const PING = { cmd: 'NODE_VIVARIUM', act: 'ping' } as const
 
 export const NO_REPLICA: Report = {
   replica: 0,

@@ -1,20 +1,28 @@
-/** Shuts down a worker whose program does not handle SIGTERM. */
+/**
+ * Carries out the primary's orders to stop, and shuts down a worker whose program does not handle
+ * SIGTERM.
+ */
 import type { Worker } from 'node:cluster'
 import { Deferred } from '../app/api/deferred.js'
 import { warn, warningsDelivered } from '../app/api/warning.js'
 import type { OpenReplica } from '../app/join/replica-handle.js'
+import type { RunningWork, Supervision } from '../app/session/lifecycle/supervision.js'
 import { installedShutdown } from '../app/shutdown/installed.js'
 import { finishWork, settlesWithin } from '../app/shutdown/phases.js'
 import { outlivePrimary, tolerateBrokenOutput } from '../app/shutdown/process-guards.js'
+import { terminateSelf } from '../shell/platform/processes.js'
+import { setTimeout } from '../shell/time/real-time.js'
+import type { WorkerHeartbeat } from './worker-heartbeat.js'
 import type { WorkerReporter } from './worker-reporter.js'
 import { WorkerServers } from './worker-servers.js'
 
 /** After SIGTERM, the worker waits at most this long for its pending writes. */
 const SETTLE_MS_MAX = 2000
 
-export class WorkerShutdown {
+export class WorkerShutdown implements Supervision {
   readonly #worker: Worker
   readonly #reporter: WorkerReporter
+  readonly #heartbeat: WorkerHeartbeat
   readonly #drainMs: number
   readonly #servers = new WorkerServers()
   /** Resolves at SIGTERM, or when the primary, which would send it, is gone. */
@@ -22,28 +30,71 @@ export class WorkerShutdown {
   /** Who ends the process. The listeners at the first SIGTERM decide. */
   #owner: 'library' | 'program' | undefined
   #isLeaving = false
+  #extension: Deferred<void> | undefined
   readonly #disconnectListenersOfNode = process.listenerCount('disconnect')
 
   /** @param drainMs  How long connections may stay open after SIGTERM. */
-  constructor(worker: Worker, reporter: WorkerReporter, drainMs: number) {
+  constructor(
+    worker: Worker,
+    reporter: WorkerReporter,
+    heartbeat: WorkerHeartbeat,
+    drainMs: number,
+  ) {
     this.#worker = worker
     this.#reporter = reporter
+    this.#heartbeat = heartbeat
     this.#drainMs = drainMs
+  }
+
+  get extension(): Promise<void> | undefined {
+    return this.#extension?.promise
+  }
+
+  cutOff(work: RunningWork): void {
+    this.#heartbeat.cutOff(work)
+  }
+
+  onDrain(drainMs: number): void {
+    this.#extension = new Deferred()
+    // The primary cannot end this time if it dies, or if the channel is closed.
+    setTimeout(() => this.endDrain(), drainMs).unref()
+    terminateSelf()
+  }
+
+  endDrain(): void {
+    this.#extension?.resolve()
+    this.#extension = undefined
+  }
+
+  readonly #running = (): RunningWork => {
+    const sessions = [...this.#reporter.sessions, ...this.#reporter.clients]
+    // A session of an older version of this package lacks the property.
+    const jobs = new Set(sessions.flatMap((session) => session.jobs?.all.busyNames ?? []))
+    return { requests: this.#servers.size, jobs: [...jobs] }
+  }
+
+  /** The primary then decides by the remaining jobs whether later workers keep their ports. */
+  readonly #onRequestsEnded = (): void => {
+    this.#heartbeat.send()
+    this.#reporter.requestsEnded()
   }
 
   /**
    * The primary is closing all workers, and those before this one have no requests left. It stops
    * taking work, but keeps its replica until its own SIGTERM, because the others may need its vote.
+   *
+   * @param keepsPorts True if they still run jobs, which may send requests to this worker.
    */
-  onClosing(): void {
-    void installedShutdown()?.requestsEnded?.then(() => this.#reporter.requestsEnded())
+  onClosing(keepsPorts = false): void {
+    this.#heartbeat.beginShutdown(this.#running)
+    void installedShutdown()?.requestsEnded?.then(this.#onRequestsEnded)
     // A program that has removed all listeners has taken over, and SIGTERM would go unnoticed here.
     if (!process.listeners('SIGTERM').includes(this.onTerminate)) return
     if (this.#isOnlyListener && this.#awaitsDisconnect) return
-    if (this.#isOnlyListener) void this.#leave()
+    if (this.#isOnlyListener) void this.#leave(keepsPorts)
     // A further listener is the program's own, which must run at the beginning of the shutdown.
     else if (process.listenerCount('SIGTERM') === 2)
-      installedShutdown()?.startEarly?.(this.#signalled.promise)
+      installedShutdown()?.startEarly?.(this.#signalled.promise, keepsPorts)
     this.#worker.once('disconnect', () => this.#signalled.resolve())
   }
 
@@ -66,6 +117,7 @@ export class WorkerShutdown {
    * process.
    */
   readonly onTerminate = (): void => {
+    this.#heartbeat.beginShutdown(this.#running)
     this.#signalled.resolve()
     if (this.#decideOwner() === 'library') return void this.#leave()
     // Remove this listener before the other SIGTERM listeners run. Some libraries, such as
@@ -85,7 +137,7 @@ export class WorkerShutdown {
    * end with the process, whose exit the other members notice at once. A server would not notice
    * the exit of a client, so a client's session is closed last.
    */
-  async #leave(): Promise<void> {
+  async #leave(keepsPorts = false): Promise<void> {
     if (this.#isLeaving) return
     this.#isLeaving = true
     tolerateBrokenOutput()
@@ -105,12 +157,13 @@ export class WorkerShutdown {
       servers: () => [this.#servers],
       jobs: () => drained,
       signalled: this.#signalled.promise,
+      keepsPorts,
       timeoutMs: this.#drainMs,
       limitMs: this.#drainMs,
       // The promise never resolves, so that the program's calls, such as `consume`, do not reject.
       drained: new Promise(() => undefined),
       onRequestsEnded: () => {
-        if (!hasHiddenServers) this.#reporter.requestsEnded()
+        if (!hasHiddenServers) this.#onRequestsEnded()
       },
       onError: (error) => warn(`an error during the shutdown: ${String(error)}`),
     })
@@ -118,6 +171,8 @@ export class WorkerShutdown {
     if (this.#decideOwner() === 'program') return
     // The program may have taken a lock meanwhile.
     const isIdle = await settlesWithin(restMs(), Promise.all(drained.map((jobs) => jobs.idle())))
+    // No heartbeat can follow the disconnect.
+    this.#heartbeat.onExit()
     await settlesWithin(restMs(), this.#disconnect())
     if (!isIdle) {
       warn(

@@ -10,18 +10,16 @@ import cluster from 'node:cluster'
 import { channel } from 'node:diagnostics_channel'
 import type { Channel } from 'node:diagnostics_channel'
 import type { ReplicaMessage } from '../app/join/join.js'
+import { SUPERVISION } from '../app/session/lifecycle/supervision.js'
 import { setInterval } from '../shell/time/real-time.js'
 import { acceptTermination } from '../shell/platform/processes.js'
-import { CLOSING, PING } from './report.js'
+import { COMMAND } from './messages.js'
+import type { Message } from './messages.js'
+import { TICK_MS, WorkerHeartbeat } from './worker-heartbeat.js'
 import { WorkerReporter } from './worker-reporter.js'
 import type { ClientMessage } from './worker-reporter.js'
 import { WorkerShutdown } from './worker-shutdown.js'
 
-/**
- * How often the worker polls its replica's status to report it to the primary. Some changes cause
- * no event.
- */
-const REPORT_MS = 200
 const MEMORY_CHECK_MS = 1000
 
 /**
@@ -39,18 +37,29 @@ if (cluster.worker !== undefined) {
   const inUrl = new URL(import.meta.url).searchParams.get('drainMs')
   const drainMs = Number(inUrl ?? process.env['VIVARIUM_DRAIN_MS'])
   const reporter = new WorkerReporter()
-  const shutdown = new WorkerShutdown(cluster.worker, reporter, drainMs)
+  const heartbeat = new WorkerHeartbeat()
+  const shutdown = new WorkerShutdown(cluster.worker, reporter, heartbeat, drainMs)
+  Reflect.defineProperty(globalThis, SUPERVISION, { value: shutdown })
   channels.replica.subscribe((message) => reporter.joined(message as ReplicaMessage))
   channels.client.subscribe((message) => reporter.connected(message as ClientMessage))
   channels.ready.subscribe(() => reporter.serves())
   process.on('uncaughtExceptionMonitor', reporter.onException)
   const bytesMax = Number(process.env['VIVARIUM_RSS_BYTES_MAX'])
   if (bytesMax > 0) setInterval(() => reporter.checkMemory(bytesMax), MEMORY_CHECK_MS).unref()
-  setInterval(() => reporter.report(), REPORT_MS).unref()
+  setInterval(() => {
+    // Some changes of a replica's status cause no event.
+    reporter.report()
+    heartbeat.tick()
+  }, TICK_MS).unref()
+  heartbeat.send()
+  process.on('exit', heartbeat.onExit)
   process.on('SIGTERM', shutdown.onTerminate)
-  process.on('internalMessage', ({ cmd, act }: { cmd?: unknown; act?: unknown }) => {
-    if (cmd === CLOSING.cmd && act === CLOSING.act) shutdown.onClosing()
-    if (cmd === PING.cmd && act === PING.act) reporter.pinged()
+  process.on('internalMessage', (message: Message) => {
+    if (message.cmd !== COMMAND) return
+    if (message.act === 'closing') shutdown.onClosing(message.keepsPorts)
+    if (message.act === 'ping') reporter.pinged()
+    if (message.act === 'drain') shutdown.onDrain(message.drainMs)
+    if (message.act === 'endDrain') shutdown.endDrain()
   })
   acceptTermination(cluster.worker)
   // Workers ignore SIGINT. Ctrl-C in a terminal also signals the primary process, which can then

@@ -3,21 +3,14 @@ import cluster from 'node:cluster'
 import { badArguments, checkOptions, checkSignal, describe } from '../app/api/arguments.js'
 import { Listeners } from '../app/api/listeners.js'
 import { warn, warningsDelivered } from '../app/api/warning.js'
-import { clearInterval, clearTimeout, setInterval, setTimeout } from '../shell/time/real-time.js'
-import type { Timer } from '../shell/time/real-time.js'
 import { Launcher } from './launcher.js'
 import { checkWorkersOptions, WORKERS_MAX } from './options.js'
 import type { CheckedWorkers, OpenWorkersOptions, WorkersOptions } from './options.js'
 import { PinnedDirectories } from './pinned-directories.js'
-import { crashFaultOf, inOrderOfStopping, Pool, timeoutFaultOf } from './pool.js'
+import { realMachine } from './real-machine.js'
 import { watchReleaseLink } from './release-links.js'
-import { Replacements } from './replacements.js'
-import { STALL_CHECK_MS, Stalls } from './stalls.js'
-import { stoppedAmong } from './stopped-processes.js'
-import type { SupervisedWorker, WorkerStatus } from './supervised-worker.js'
-
-/** If the start takes longer than this, a warning names the workers that are not ready. */
-const WARN_AFTER_MS = 10_000
+import { Supervisor } from './supervisor/supervisor.js'
+import type { WorkerStatus } from './worker-status.js'
 
 /** The events of {@link Workers}, with the types of their listeners. */
 export type WorkersEvents = {
@@ -37,33 +30,25 @@ export interface RestartOptions {
 /**
  * The worker processes that {@link startWorkers} supervises. A worker that exits unexpectedly, or
  * whose replica has failed, is restarted with exponential backoff from 0.1 s up to
- * `maxRestartDelay`. Three such exits in a row cause a warning. If this process dies, the workers
- * exit too.
+ * `maxRestartDelay`. Three such exits in a row cause a warning, and so does an event loop that is
+ * blocked for ten seconds. If this process dies, the workers exit too.
  */
 export class Workers {
+  readonly #supervisor: Supervisor
   readonly #launcher: Launcher
-  readonly #pool: Pool
-  readonly #replacements: Replacements
   readonly #listeners = new Listeners<WorkersEvents>(['worker'])
-  readonly #readyMs: number
-  readonly #timer: Timer
   readonly #oldReleaseWarning: () => string | undefined
-  /** Resolves when the calls of `scale` so far have settled. */
-  #scaled: Promise<unknown> = Promise.resolve()
   #closed: Promise<void> | undefined
 
   private constructor(checked: CheckedWorkers) {
-    const { program, readyMs, stallMs } = checked
-    this.#readyMs = readyMs
-    this.#launcher = new Launcher(program)
-    this.#pool = new Pool(this.#launcher, (status) => this.#listeners.emit('worker', status))
-    this.#replacements = new Replacements(this.#pool, checked)
-    this.#oldReleaseWarning = watchReleaseLink(program.exec)
-    const stalls = new Stalls(stallMs, stoppedAmong)
-    this.#timer = setInterval(() => {
-      if (stallMs !== Infinity) this.#killStalled(stalls)
-      if (program.memoryBytesMax !== undefined) void this.#replacements.replaceOversized()
-    }, STALL_CHECK_MS).unref()
+    this.#launcher = new Launcher(checked.program)
+    this.#oldReleaseWarning = watchReleaseLink(checked.program.exec)
+    this.#supervisor = new Supervisor(realMachine(this.#launcher), checked, (status) =>
+      this.#listeners.emit('worker', status),
+    )
+    this.#supervisor.onNotice(({ kind, text }) => {
+      if (kind === 'warning') warn(text)
+    })
   }
 
   /**
@@ -71,27 +56,27 @@ export class Workers {
    * call {@link startWorkers} instead.
    */
   static async start(checked: CheckedWorkers): Promise<Workers> {
+    if (!cluster.isPrimary)
+      throw badArguments(
+        'startWorkers must be called in the primary process, not in a worker of node:cluster',
+      )
+    checked.signal?.throwIfAborted()
     const workers = new Workers(checked)
-    const timer = setTimeout(() => workers.#warnOfWaiting(), WARN_AFTER_MS)
-    const pool = workers.#pool
-    const hasStarted = ({ state, serves, hasPassedProbation }: SupervisedWorker): boolean =>
-      state === 'ready' &&
-      (checked.program.uptimeMsMin === undefined || serves || hasPassedProbation)
     try {
-      workers.#grow(checked.workers)
-      const wait = { faultOf: crashFaultOf, signal: checked.signal }
-      await pool.until(() => pool.workers.every(hasStarted), wait)
-      if (checked.program.cwd !== undefined) {
-        const reports = pool.workers.map(({ report }) => report)
-        workers.#launcher.pinned = new PinnedDirectories(checked.program, reports)
-      }
+      const reports = await workers.#supervisor.start()
+      const launcher = workers.#launcher
+      if (checked.program.cwd !== undefined)
+        launcher.pinned = new PinnedDirectories(checked.program, reports)
       return workers
     } catch (error) {
       await workers.close()
       throw error
-    } finally {
-      clearTimeout(timer)
     }
+  }
+
+  /** @internal For `vivarium start`. */
+  get supervisor(): Supervisor {
+    return this.#supervisor
   }
 
   /** @internal With the option `cwd`, the data directory that all workers share. */
@@ -104,7 +89,7 @@ export class Workers {
    * worker that is being replaced has two entries, of which the first is the old process.
    */
   status(): WorkerStatus[] {
-    return this.#pool.workers.map((worker) => worker.status())
+    return this.#supervisor.status()
   }
 
   /**
@@ -147,7 +132,7 @@ export class Workers {
     checkSignal(signal)
     const warning = this.#oldReleaseWarning()
     if (warning !== undefined) warn(warning)
-    await this.#replacements.restart(signal)
+    await this.#supervisor.restart(signal)
   }
 
   /**
@@ -168,9 +153,7 @@ export class Workers {
         `the number of workers must be an integer from 1 to ${WORKERS_MAX}, not ${describe(count)}`,
       )
     }
-    const scaled = this.#scaled.then(() => this.#scale(count))
-    this.#scaled = Promise.allSettled([scaled])
-    await scaled
+    await this.#supervisor.scale(count)
   }
 
   /**
@@ -181,9 +164,11 @@ export class Workers {
    *
    * A worker stops taking requests and jobs as soon as those before it have finished their
    * requests, unless its program has a listener for SIGTERM other than that of `gracefulShutdown`.
+   * If those before it still run jobs, which may call the service, its ports stay open until they
+   * have exited.
    */
   close(): Promise<void> {
-    this.#closed ??= this.#close()
+    this.#closed ??= this.#supervisor.close().then(warningsDelivered)
     return this.#closed
   }
 
@@ -192,79 +177,13 @@ export class Workers {
    */
   closeAtOnce(): Promise<void> {
     const closed = this.close()
-    for (const worker of this.#pool.workers) void worker.stop()
+    this.#supervisor.stopAll()
     return closed
   }
 
   /** Calls {@link Workers.close}, for `await using`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
-  }
-
-  get #count(): number {
-    return this.#pool.workers.at(-1)?.number ?? 0
-  }
-
-  #grow(count: number): void {
-    while (this.#count < count && !this.#pool.isClosing) this.#pool.add(this.#count + 1).start()
-  }
-
-  async #scale(count: number): Promise<void> {
-    const pool = this.#pool
-    const before = this.#count
-    const isUp = (worker: SupervisedWorker): boolean =>
-      worker.number <= before || (worker.hasPassedProbation && !pool.mayStillServe(worker))
-    const faultOf = (worker: SupervisedWorker): string | undefined =>
-      worker.number <= before
-        ? undefined
-        : (crashFaultOf(worker) ?? timeoutFaultOf(worker, this.#readyMs))
-    try {
-      this.#grow(count)
-      await pool.until(() => pool.workers.every(isUp), { faultOf })
-    } catch (error) {
-      await pool.shrink(before)
-      throw error
-    }
-    await pool.shrink(count)
-  }
-
-  #killStalled(stalls: Stalls): void {
-    const running = this.#pool.workers.flatMap((worker) => {
-      const { pid } = worker.status()
-      return pid === undefined ? [] : [{ worker, pid, report: worker.report }]
-    })
-    const due = stalls.due(running)
-    for (const { worker, pid } of running) {
-      if (!due.includes(pid) || worker.state === 'stopping') continue
-      const reason = `process ${pid} was stopped, and the other workers had no leader`
-      warn(`worker ${worker.number} is replaced: ${reason}`)
-      worker.kill(reason)
-    }
-  }
-
-  async #close(): Promise<void> {
-    clearInterval(this.#timer)
-    this.#pool.beginClosing()
-    // The order is computed before the first worker is ended, because the leader changes meanwhile.
-    const groups = inOrderOfStopping(this.#pool.workers)
-    const inTurn = async (step: (worker: SupervisedWorker) => Promise<void>): Promise<void> => {
-      for (const group of groups) await Promise.all(group.map(step))
-    }
-    // A request may await a job that only a later group can still run.
-    void inTurn((worker) => worker.finishRequests())
-    await inTurn((worker) => worker.stop())
-    await warningsDelivered()
-  }
-
-  #warnOfWaiting(): void {
-    const waiting = this.#pool.workers.filter(({ state }) => state !== 'ready')
-    if (waiting.length === 0) return
-    const numbers = waiting.map(({ number }) => number).join(', ')
-    const haveJoined = waiting.some(({ report }) => report.replica !== 0)
-    const reason = haveJoined
-      ? ''
-      : ': their program has not called open or join, or that call waits'
-    warn(`workers ${numbers} are not ready yet${reason}`)
   }
 }
 
@@ -306,11 +225,5 @@ export function startWorkers(options: OpenWorkersOptions): Promise<Workers>
  */
 export function startWorkers(options: WorkersOptions): Promise<Workers>
 export async function startWorkers(options: OpenWorkersOptions): Promise<Workers> {
-  const checked = checkWorkersOptions(options)
-  if (!cluster.isPrimary)
-    throw badArguments(
-      'startWorkers must be called in the primary process, not in a worker of node:cluster',
-    )
-  checked.signal?.throwIfAborted()
-  return Workers.start(checked)
+  return Workers.start(checkWorkersOptions(options))
 }

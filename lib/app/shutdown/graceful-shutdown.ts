@@ -251,17 +251,17 @@ class Shutdown implements InstalledShutdown {
     if (!this.#isAccepting) session.jobs.all.drain(NEVER)
   }
 
-  startEarly(signalled: Promise<unknown>): void {
-    this.#begin(Promise.race([signalled, this.#demanded.promise]))
+  startEarly(signalled: Promise<unknown>, keepsPorts = false): void {
+    this.#begin(Promise.race([signalled, this.#demanded.promise]), keepsPorts)
   }
 
   start(): void {
     this.#startedAt ??= performance.now()
     this.#demanded.resolve()
-    this.#begin(undefined)
+    this.#begin(undefined, false)
   }
 
-  #begin(signalled: Promise<unknown> | undefined): void {
+  #begin(signalled: Promise<unknown> | undefined, keepsPorts: boolean): void {
     if (this.#hasBegun) return
     this.#hasBegun = true
     // Code that was cut off may throw when it uses its closed session. That must not abort the last
@@ -271,13 +271,13 @@ class Shutdown implements InstalledShutdown {
     if (this.#worker) outlivePrimary(this.#worker)
     // Without this timer, Node could exit with 0 between two steps.
     setInterval(() => undefined, CLEANUP_MS_MIN)
-    void this.#run(signalled)
+    void this.#run(signalled, keepsPorts)
       .catch(this.#fail)
       .then(warningsDelivered)
       .then(() => exitAfterOutput(this.#hasFailed ? 1 : process.exitCode))
   }
 
-  async #run(signalled: Promise<unknown> | undefined): Promise<void> {
+  async #run(signalled: Promise<unknown> | undefined, keepsPorts: boolean): Promise<void> {
     const registrations = [...this.#registrations]
     const { restMs } = await finishWork({
       servers: () => [...this.#registrations].map((each) => each.requests),
@@ -285,6 +285,7 @@ class Shutdown implements InstalledShutdown {
       delayMs: Math.max(...registrations.map((each) => each.delayMs ?? 0)),
       timeoutMs: Math.max(...registrations.map((each) => each.timeoutMs)),
       signalled,
+      keepsPorts,
       drained: NEVER,
       onRequestsEnded: () => this.#requestsEnded.resolve(),
       onStopAccepting: () => (this.#isAccepting = false),

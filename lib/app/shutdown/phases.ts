@@ -15,6 +15,7 @@ import { warn } from '../api/warning.js'
 import { handledElsewhere } from '../api/ignored-errors.js'
 import { Log } from '../api/log.js'
 import type { Jobs } from '../session/lifecycle/jobs.js'
+import { supervision } from '../session/lifecycle/supervision.js'
 import { clearTimeout, performance, setTimeout } from '../../shell/time/real-time.js'
 import type { Timer } from '../../shell/time/real-time.js'
 import type { Requests } from './requests.js'
@@ -26,6 +27,8 @@ const log = new Log('shutdown')
  * to hand over the vote.
  */
 const REQUESTS_SHARE = 0.8
+/** How often a process whose ports stay open looks for a moment without requests. */
+const IDLE_CHECK_MS = 20
 
 /** What the phases need of a group of servers. */
 export type Servers = Pick<Requests, 'size' | 'close' | 'idle' | 'destroy'>
@@ -37,6 +40,8 @@ export interface Work {
   readonly delayMs?: number
   /** For a shutdown that begins before its signal. Phase 4 and the timeout wait for it. */
   readonly signalled?: Promise<unknown> | undefined
+  /** The servers go on accepting connections until `signalled`. */
+  readonly keepsPorts?: boolean
   /** Counts from the end of the delay. */
   readonly timeoutMs: number
   /** When phase 4 ends at the latest. The default leaves a part of the timeout for phase 5. */
@@ -47,7 +52,7 @@ export interface Work {
   readonly drained: Promise<unknown>
   /** Called when phase 3 begins. Servers and jobs that are added later are the caller's to stop. */
   readonly onStopAccepting?: () => void
-  /** Called when the servers are closed, and no request runs. */
+  /** Called when no request runs any more. With `keepsPorts`, further ones may follow. */
   readonly onRequestsEnded?: () => void
   /** Gets the error of a function that closes a server. */
   readonly onError: (error: unknown) => void
@@ -76,13 +81,18 @@ export async function finishWork(work: Work): Promise<Progress> {
   log.debug('stops accepting connections and jobs')
   work.onStopAccepting?.()
   const [servers, jobs] = [work.servers(), work.jobs()]
-  const closed = Promise.all(servers.map((each) => each.close(work.onError)))
+  const closed = closeServers(servers, work)
   for (const each of jobs) {
     each.shutdown = shutdown
     each.drain(work.drained)
   }
   void closed.then(work.onRequestsEnded, handledElsewhere)
   if (work.signalled !== undefined) await work.signalled
+  const extension = supervision()?.extension
+  if (extension !== undefined) {
+    log.debug('waits for its jobs as long as the supervisor allows')
+    await Promise.race([extension, Promise.all(jobs.map(currentJobsEnded))])
+  }
 
   const [restMs, restOfLimitMs] = [countdown(timeoutMs), countdown(limitMs)]
   // An endless stream must leave the last calls of listeners enough time to finish.
@@ -102,16 +112,32 @@ export async function finishWork(work: Work): Promise<Progress> {
   else if (log.isEnabled) log.debug('the time is up for %s', describeWork(servers, jobs))
   if (servers.some(isBusy))
     warn(`the shutdown cuts off requests that are still running after ${limitMs} ms`)
+  supervision()?.cutOff({ requests: requestsOf(servers), jobs: [] })
   await settlesWithin(restMs(), Promise.all(servers.map((each) => each.destroy())))
   return { isFinished, restMs }
 }
 
+async function closeServers(servers: readonly Servers[], work: Work): Promise<void> {
+  const { keepsPorts, signalled } = work
+  if (keepsPorts === true && signalled !== undefined) {
+    log.debug('keeps its ports open for the jobs of other workers')
+    while (!(await settlesWithin(IDLE_CHECK_MS, signalled))) {
+      if (servers.some(isBusy)) continue
+      work.onRequestsEnded?.()
+      await signalled
+    }
+  }
+  await Promise.all(servers.map((each) => each.close(work.onError)))
+}
+
+const requestsOf = (servers: readonly Servers[]): number =>
+  servers.reduce((sum, { size }) => sum + size, 0)
+
 const isBusy = ({ size }: Servers | Jobs): boolean => size > 0
 
 function describeWork(servers: readonly Servers[], jobs: readonly Jobs[]): string {
-  const requests = servers.reduce((sum, { size }) => sum + size, 0)
   return [
-    `${requests} requests or connections`,
+    `${requestsOf(servers)} requests or connections`,
     ...new Set(jobs.flatMap(({ names }) => names)),
   ].join(', ')
 }

@@ -3,17 +3,33 @@
  * the two sides may be of different releases, and each ignores fields that it does not know.
  */
 import type { Socket } from 'node:net'
+import type { WorkerHealth } from '../../cluster/supervisor/health.js'
 
-const LINE_UNITS_MAX = 2 ** 20
+const LINE_UNITS_MAX = 2 ** 24
 
-export type ControlRequest =
+export type ChangeRequest = { readonly drainMs?: number | undefined } & (
   | { readonly command: 'reload' }
   | { readonly command: 'scale'; readonly workers: number }
+)
 
-/** Any number of notes, and then a result or an error. */
+/** A primary of 0.6.0 answers `workers` with an error, and ignores `drainMs`. */
+export type ControlRequest = ChangeRequest | { readonly command: 'workers' }
+
+export interface Listing {
+  readonly name: string
+  readonly workers: readonly WorkerHealth[]
+}
+
+/** Any number of notes, and then a result, a listing or an error. */
 export interface ControlReply {
   readonly note?: string
-  readonly result?: { readonly workers: number; readonly program: string }
+  readonly result?: {
+    readonly workers: number
+    readonly program: string
+    /** Repeats the notes about work that was cut off, if there are any. */
+    readonly cutOff?: readonly string[]
+  }
+  readonly listing?: Listing
   readonly error?: { readonly code: string; readonly message: string }
 }
 

@@ -1,4 +1,4 @@
-/** The side of `vivarium start` that carries out the requests of `reload` and `scale`. */
+/** The side of `vivarium start` that carries out the requests of the other commands. */
 import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { listenForControl } from '../../cluster/control-socket.js'
@@ -8,13 +8,14 @@ import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { Output } from '../output.js'
 import { messagesOf, send } from './control-messages.js'
-import type { ControlRequest } from './control-messages.js'
-import { describeResult, progressListener } from './progress.js'
+import type { ChangeRequest, ControlRequest } from './control-messages.js'
+import { describeResult, progressListener, showWaits } from './progress.js'
 
 const CHECK_MS = 1000
 
 export interface Service {
   readonly workers: Workers
+  readonly name: string
   readonly exec: string
   readonly dir: string
   /** Returns the warnings that each reload repeats. */
@@ -48,40 +49,53 @@ export async function serveControl(
 
 async function answer(socket: Socket, service: Service, output: Output): Promise<void> {
   try {
-    for await (const request of messagesOf<ControlRequest>(socket))
-      await carryOut(request, socket, service, output)
+    for await (const request of messagesOf<ControlRequest>(socket)) {
+      const { name, workers } = service
+      if (request.command !== 'workers') await carryOut(request, socket, service, output)
+      else send(socket, { listing: { name, workers: workers.supervisor.health() } })
+    }
   } catch (error) {
     output.note(`the connection of a reload or scale has ended: ${reasonOf(error)}`)
   }
 }
 
 async function carryOut(
-  request: ControlRequest,
+  request: ChangeRequest,
   socket: Socket,
   { workers, exec, warnings }: Service,
   output: Output,
 ): Promise<void> {
-  const { command } = request
+  const { command, drainMs } = request
+  const { supervisor } = workers
   const tell = (note: string): void => send(socket, { note })
   const onWorker = progressListener(() => workers.status(), tell)
   const program = realPathOf(exec)
+  const cutOff: string[] = []
   workers.on('worker', onWorker)
+  const stops = [
+    showWaits(supervisor, tell),
+    supervisor.onNotice(({ kind, text }) => {
+      tell(text)
+      if (kind === 'cutOff') cutOff.push(text)
+    }),
+  ]
   try {
     if (command === 'reload') {
       tell(`deploying ${program}`)
       warnings().forEach(tell)
-      await workers.restart()
+      await supervisor.withDrain(drainMs, () => workers.restart())
       if (realPathOf(exec) !== program) {
         const message = `${exec} was switched from ${program} to ${realPathOf(exec)} during the reload`
         throw new Failure(EXIT.refused, 'FAILED', message)
       }
     } else if (command === 'scale') {
       tell(`scaling to ${request.workers}`)
-      await workers.scale(request.workers)
+      await supervisor.withDrain(drainMs, () => workers.scale(request.workers))
     } else throw usageFailure('the running vivarium start does not know this command')
     const result = { workers: workers.status().at(-1)?.number ?? 0, program }
     output.note(describeResult(request, result))
-    send(socket, { result })
+    if (cutOff.length > 0) tell('to give running jobs more time, use --drain-timeout')
+    send(socket, { result: cutOff.length > 0 ? { ...result, cutOff } : result })
   } catch (error) {
     const { code, message } = failureOf(error)
     output.note(`the ${command} has failed: ${message.replace(/:?\n.*/s, '')}`)
@@ -96,5 +110,6 @@ async function carryOut(
     send(socket, { error: { code, message } })
   } finally {
     workers.off('worker', onWorker)
+    for (const stop of stops) stop()
   }
 }

@@ -1,4 +1,4 @@
-/** Parses the arguments of `start`, `reload` and `scale`. */
+/** Parses the arguments of `start`, `reload`, `scale` and `workers`. */
 import { resolve } from 'node:path'
 import { MEMORY_BYTES_MIN, WORKERS_MAX } from '../../cluster/options.js'
 import { DEFAULT_DIR } from '../../open/open-options.js'
@@ -6,12 +6,24 @@ import { Variables } from '../../open/variables.js'
 import { flagValue } from '../command.js'
 import type { Flags } from '../command.js'
 import { usageFailure } from '../failure.js'
+import { parseDuration } from '../times.js'
 
 /** Returns the absolute path of `--dir`, or else of the directory that `open` would use. */
 export function directoryOf(flags: Flags): string {
   const given = flagValue(flags, 'dir')
   if (given === '') throw usageFailure('--dir is empty: expected a directory')
   return resolve(given ?? new Variables(process.env).dir() ?? DEFAULT_DIR)
+}
+
+export function nameOf(flags: Flags): string | undefined {
+  const name = flagValue(flags, 'name')?.trim()
+  if (name === '') throw usageFailure('--name is empty: expected the name of a program')
+  return name
+}
+
+export function durationOf(flags: Flags, name: string, minMs: number): number | undefined {
+  const text = flagValue(flags, name)
+  return text === undefined ? undefined : parseDuration(`--${name}`, text, minMs)
 }
 
 export function parseWorkerCount(name: string, text: string): number {

@@ -1,21 +1,21 @@
-/** `vivarium start`: calls `startWorkers` with the settings that suit most services. */
+/** `vivarium start`: starts workers with the settings that suit most services. */
 import { once } from 'node:events'
 import { existsSync, lstatSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { resolve } from 'node:path'
-import { startWorkers } from '../../cluster/index.js'
-import type { OpenWorkersOptions, Workers } from '../../cluster/index.js'
-import { sizeIn } from '../../cluster/options.js'
+import { isAbsolute, parse, relative, resolve } from 'node:path'
+import { checkWorkersOptions, sizeIn } from '../../cluster/options.js'
+import type { CheckedWorkers, OpenWorkersOptions } from '../../cluster/options.js'
 import { isInside, namedWorkingDirectory, realPathOf } from '../../cluster/release-links.js'
+import { Workers } from '../../cluster/workers.js'
 import { Variables } from '../../open/variables.js'
-import { flagValue } from '../command.js'
+import { flagValue, isSet } from '../command.js'
 import type { Flags } from '../command.js'
 import { EXIT, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import type { Output } from '../output.js'
-import { parseDuration } from '../times.js'
 import { serveControl } from './control-server.js'
-import { directoryOf, parseMemory, parseWorkerCount } from './flags.js'
+import { EnvFile } from './env-file.js'
+import { directoryOf, durationOf, nameOf, parseMemory, parseWorkerCount } from './flags.js'
 import { progressListener, workerCountText } from './progress.js'
 import { stopSignal } from './stop-signal.js'
 
@@ -26,6 +26,8 @@ const UPTIME_MS_MIN = 3000
 const RESTART_DELAY_MS_MAX = 50
 /** A directory admits 255 processes. That leaves room for an overlap, and for commands. */
 const DEFAULT_WORKERS_MAX = 250
+/** A shorter time is a number of seconds by mistake, and would kill healthy workers. */
+const HANG_MS_MIN = 1000
 
 export async function start(
   flags: Flags,
@@ -40,16 +42,22 @@ export async function start(
     process.removeAllListeners('warning').on('warning', ({ message }) => output.note(message))
   const cwd = namedWorkingDirectory(file)
   const exec = programPathOf(cwd, file)
+  const name = nameOf(flags) ?? parse(exec).name
+  const envFile = new EnvFile(cwd, flagValue(flags, 'dotenv'))
+  const given = isAbsolute(file) ? exec : relative(cwd, exec) || '.'
   let workers: Workers
   try {
-    workers = await startWorkers({ ...optionsOf(flags), cwd, exec, args, signal })
+    workers = await Workers.start(settingsOf(flags, envFile, { cwd, exec: given, args, signal }))
   } catch (error) {
     if (signal.aborted) return EXIT.ok
     throw error
   }
   const dir = workers.directory ?? directoryOf(flags)
   const release = realPathOf(cwd)
-  const warnings = (): string[] => dataInReleaseWarnings(cwd, release, dir)
+  const warnings = (): string[] => [
+    ...dataInReleaseWarnings(cwd, release, dir),
+    ...envFile.warnings(),
+  ]
   const note = (line: string): void => output.note(line)
   note(
     `started ${realPathOf(exec)} in ${workerCountText(workers.status().length)}, with the directory ${dir}`,
@@ -59,7 +67,10 @@ export async function start(
     'worker',
     progressListener(() => workers.status(), note),
   )
-  await serveControl({ workers, exec, dir, warnings }, output, signal)
+  workers.supervisor.onNotice(({ kind, text }) => {
+    if (kind !== 'warning') note(text)
+  })
+  await serveControl({ workers, name, exec, dir, warnings }, output, signal)
   if (!signal.aborted) await once(signal, 'abort')
   await workers.closeAtOnce()
   return EXIT.ok
@@ -69,31 +80,42 @@ export async function start(
 function programPathOf(cwd: string, file: string): string {
   const exec = isInside(cwd, resolve(cwd, file)) ? resolve(cwd, file) : resolve(file)
   if (file !== '' && ['', '.js', '.ts'].some((end) => existsSync(exec + end))) return exec
-  throw usageFailure(`start: there is no program ${exec}`)
+  const advice = /^(npm|npx|pnpm|yarn)$/.test(file)
+    ? `. Workers cannot share a port through ${file}: name the file that its script runs`
+    : ''
+  throw usageFailure(`start: there is no program ${exec}${advice}`)
 }
 
-function optionsOf(flags: Flags): Omit<OpenWorkersOptions, 'exec'> {
-  const read = (
-    name: string,
-    parse: (name: string, text: string) => number,
-  ): number | undefined => {
-    const text = flagValue(flags, name)
-    return text === undefined ? undefined : parse(`--${name}`, text)
+function settingsOf(flags: Flags, envFile: EnvFile, options: OpenWorkersOptions): CheckedWorkers {
+  const env = { ...process.env, ...envFile.read() }
+  const checked = checkWorkersOptions({ ...optionsOf(flags, env), ...options })
+  return {
+    ...checked,
+    program: { ...checked.program, readEnvFile: () => envFile.read() },
+    waitsForReady: isSet(flags, 'wait-ready'),
+    drainMs: durationOf(flags, 'drain-timeout', 0) ?? checked.drainMs,
+    hangMs: durationOf(flags, 'hang-timeout', HANG_MS_MIN) ?? checked.hangMs,
   }
-  const durationOrZero = (name: string, text: string): number => parseDuration(name, text, 0)
+}
+
+function optionsOf(flags: Flags, env: NodeJS.ProcessEnv): Omit<OpenWorkersOptions, 'exec'> {
+  const read = (name: string, parseValue: typeof parseMemory): number | undefined => {
+    const text = flagValue(flags, name)
+    return text === undefined ? undefined : parseValue(`--${name}`, text)
+  }
   const cores = Math.min(availableParallelism(), DEFAULT_WORKERS_MAX)
   // Without the flag, the variable stays unset, because it would override the program's env file.
   // For clients, the directory has only the control socket.
-  const setsDir = 'dir' in flags && new Variables(process.env).connect() === undefined
+  const setsDir = 'dir' in flags && new Variables(env).connect() === undefined
   return {
-    workers: read('workers', parseWorkerCount) ?? Math.max(cores, sizeIn(process.env)),
+    workers: read('workers', parseWorkerCount) ?? Math.max(cores, sizeIn(env)),
     env: { VIVARIUM_SIGHUP: 'ignore', ...(setsDir && { VIVARIUM_DIR: directoryOf(flags) }) },
     overlap: true,
-    minUptime: read('min-uptime', durationOrZero) ?? UPTIME_MS_MIN,
-    maxRestartDelay: read('max-restart-delay', durationOrZero) ?? RESTART_DELAY_MS_MAX,
+    minUptime: durationOf(flags, 'min-uptime', 0) ?? UPTIME_MS_MIN,
+    maxRestartDelay: durationOf(flags, 'max-restart-delay', 0) ?? RESTART_DELAY_MS_MAX,
     maxMemory: read('max-memory', parseMemory),
-    readyTimeout: read('ready-timeout', parseDuration),
-    stopTimeout: read('stop-timeout', durationOrZero),
+    readyTimeout: durationOf(flags, 'ready-timeout', 1),
+    stopTimeout: durationOf(flags, 'stop-timeout', 0),
   }
 }
 

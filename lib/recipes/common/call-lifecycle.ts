@@ -124,7 +124,11 @@ export async function untilDrain<T>(
   if (signal?.aborted === true) stopping.abort(signal.reason)
   const stopListening = signal && onAbort(signal, () => stopping.abort(signal.reason))
   const { jobs } = session
-  const endJob = jobs.begin({ name, onDrain: () => stopping.abort(refusalError(DRAINED)) })
+  const endJob = jobs.begin({
+    name,
+    isStandby: true,
+    onDrain: () => stopping.abort(refusalError(DRAINED)),
+  })
   try {
     return await run(stopping.signal)
   } catch (error) {

@@ -171,12 +171,13 @@ export function schedule<S extends Coordinator = DefaultSession>(
   job: ScheduledJob<S>,
   options?: ScheduleOptions<S>,
 ): Promise<never> {
-  return longRunning(session, `the schedule ${describe(name)}`, options?.signal, async (stop) => {
+  const jobName = `the schedule ${describe(name)}`
+  return longRunning(session, jobName, options?.signal, async (stop) => {
     const checked = checkSchedule(session, name, expression, job, options)
     const { cron } = checked
-    for (const warning of cron.warnings) warn(`the schedule ${describe(name)}: ${warning}`)
+    for (const warning of cron.warnings) warn(`${jobName}: ${warning}`)
     const path = `/schedules/${name}`
-    const plan = { path, ...checked }
+    const plan = { path, jobName, ...checked }
     const times = `${cron.expression} ${cron.timeZone}`
     return usingName({ session, path, stop, times }, async () => {
       if (!session.hasWholeTree) await createState(session, path, stop)
@@ -198,7 +199,7 @@ export function checkSchedule<S extends Coordinator>(
   expression: string,
   job: ScheduledJob<S>,
   options: ScheduleOptions<S> | undefined,
-): Omit<Plan, 'path'> {
+): Omit<Plan, 'path' | 'jobName'> {
   checkOptions(options, SCHEDULE_OPTIONS)
   const { signal, timeZone = 'UTC', missed = 'once', onError = warnOfFailure } = options ?? {}
   checkJob("a schedule's name", name, job)
@@ -207,7 +208,7 @@ export function checkSchedule<S extends Coordinator>(
   checkTimeout(options?.timeout)
   const timeoutMs = options?.timeout ?? Infinity
   const cron = new Cron(expression, timeZone, session.clock.wall())
-  return { cron, job, missed, timeoutMs, onError, signal } as Omit<Plan, 'path'>
+  return { cron, job, missed, timeoutMs, onError, signal } as Omit<Plan, 'path' | 'jobName'>
 }
 
 export function checkMissed(missed: unknown): void {

@@ -54,6 +54,8 @@ export type ScheduledJob<S extends Coordinator = DefaultSession> = (
 
 export interface JobPlan {
   readonly path: string
+  /** Names a run that a shutdown waits for, or cuts off. */
+  readonly jobName: string
   readonly cron: Cron
   readonly job: ScheduledJob<Coordinator>
   readonly timeoutMs: number
@@ -108,12 +110,14 @@ export async function runJob(
     ending.abort(timeout)
     await delay(session, Math.min(timeoutMs, GRACE_MS_MAX), over.signal)
   }
+  const endJob = session.jobs.begin({ name: plan.jobName })
   const thrown = await new Promise<{ readonly error: unknown } | void>((resolve) => {
     if (timeoutMs !== Infinity)
       expire().then(resolve, ignoring('time a run', over.signal, SESSION_ENDED))
     const call = async (): Promise<void> => void (await job(ending.signal, thisRun))
     call().then(resolve, (error: unknown) => resolve({ error }))
   })
+  endJob()
   over.abort()
   for (const stop of stops) stop?.()
   const run = { ...started, duration: Math.round(session.clock.mono() - begunAt) }

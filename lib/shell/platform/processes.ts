@@ -42,7 +42,11 @@ export function terminate(worker: Worker): void {
 export function acceptTermination(own: Worker): void {
   if (HAS_SIGNALS) return
   own.on('message', (message: { readonly vivarium?: unknown } | null | undefined) => {
-    if (message?.vivarium !== TERMINATE) return
-    if (!process.emit('SIGTERM', 'SIGTERM')) process.kill(process.pid, 'SIGTERM')
+    if (message?.vivarium === TERMINATE) terminateSelf()
   })
+}
+
+/** Calls the listeners for `SIGTERM`. Without any, the process ends. */
+export function terminateSelf(): void {
+  if (!process.emit('SIGTERM', 'SIGTERM')) process.kill(process.pid, 'SIGTERM')
 }

@@ -4,72 +4,10 @@ import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import type { ExecutionContext } from 'ava'
-import { Child, eventually, freePorts, pause, rootPath, temporaryDirectory } from '../../support.js'
+import { eventually, pause, rootPath } from '../../support.js'
 import { COMMAND, vivarium } from '../cli/support.js'
+import { HANG_MS, service, site } from './site.js'
 import { isRunning, request } from './support.js'
-
-/** A limit only for tests that hang. */
-const HANG_MS = 240_000
-
-/** Answers with its version, the version in its working directory, and a stored count. */
-const service = (version: string, rest = '', dir = ''): string => `
-  import { existsSync, readFileSync } from 'node:fs'
-  import { createServer } from 'node:http'
-  import { setTimeout as delay } from 'node:timers/promises'
-  import { gracefulShutdown, open } from 'vivarium'
-  const shared = await open(${dir})
-  shared.queue('jobs').work(async () => {
-    console.log('the job begins')
-    while (!existsSync(process.env.RELEASE_JOB)) await delay(20)
-    console.log('the job is done')
-  })
-  const server = createServer(async ({ url }, response) => {
-    if (url === '/job') await shared.queue('jobs').put(1)
-    if (url === '/pid') response.end(String(process.pid))
-    else if (url === '/count') response.end(String(await shared.store('counts').add('all')))
-    else response.end('${version} ' + readFileSync('version'))
-  })
-  gracefulShutdown(shared, { server, timeout: ${HANG_MS} })
-  server.listen(process.env.PORT, '127.0.0.1', () => { ${rest} })`
-
-async function site(t: ExecutionContext) {
-  t.timeout(HANG_MS)
-  const root = fs.realpathSync(temporaryDirectory(t))
-  const [current, data] = [join(root, 'current'), join(root, 'data')]
-  const port = await freePorts(1)
-  const env = { PORT: String(port), PWD: current, RELEASE_JOB: join(root, 'release-job') }
-  fs.symlinkSync(rootPath('node_modules'), join(root, 'node_modules'))
-
-  function release(version: string, program = service(version)): void {
-    for (const part of ['package.json', 'dist/module'])
-      fs.cpSync(rootPath(part), join(root, version, 'node_modules/vivarium', part), {
-        recursive: true,
-      })
-    fs.writeFileSync(join(root, version, 'version'), version)
-    fs.writeFileSync(join(root, version, 'service.mjs'), program)
-    fs.symlinkSync(version, `${current}.next`)
-    fs.renameSync(`${current}.next`, current)
-  }
-
-  async function start(...flags: string[]): Promise<Child> {
-    const defaults = ['--workers', '1', '--min-uptime', '0', '--stop-timeout', String(HANG_MS)]
-    const args = ['start', 'service.mjs', ...defaults, ...flags]
-    const command = join(current, 'node_modules/vivarium/dist/module/cli.js')
-    const primary = Child.start(t, command, args, { cwd: current, env })
-    t.teardown(() => void (t.passed || t.log(primary.stderr)))
-    const isOver = () => primary.isEnded || primary.stderr.includes('started /')
-    await eventually('the start', isOver, HANG_MS)
-    if (!primary.isEnded) await answers()
-    return primary
-  }
-
-  const answers = () =>
-    eventually('an answer', () => request(port).then(Boolean, () => false), HANG_MS)
-  const run = (...args: string[]) => vivarium([...args, '--dir', data, '--timeout', '60000'])
-  const releaseJob = () => fs.writeFileSync(env.RELEASE_JOB, '')
-  return { root, current, data, port, env, release, start, answers, run, releaseJob }
-}
 
 /** Sends requests until the promise settles, and returns the distinct answers and errors. */
 async function answersDuring(port: number, promise: Promise<unknown>): Promise<string[]> {
@@ -96,7 +34,10 @@ test.serial(
     releaseJob()
     const { code, stdout, stderr } = await reloaded
     t.deepEqual([code, stdout], [0, `deployed ${root}/b/service.mjs to 1 worker\n`])
-    t.regex(stderr, /is starting\n.*is ready\n.*is stopping\n$/)
+    t.regex(
+      stderr.replaceAll(/.*: waits for .*\n/g, ''),
+      /is starting\n.*is ready\n.*is stopping\n$/,
+    )
     t.deepEqual(
       (await seen).filter((answer) => answer !== 'b b'),
       ['a a'],

@@ -8,12 +8,13 @@ import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { startWorkers } from '../../../lib/cluster/index.js'
-import { CLOSING } from '../../../lib/cluster/report.js'
+import { COMMAND } from '../../../lib/cluster/messages.js'
 import { eventually, freePorts, pause, rootPath, temporaryDirectory } from '../../support.js'
 import { request, writeProgram } from './support.js'
 
 /** A limit only for tests that hang. */
 const HANG_MS = 120_000
+const CLOSING = { cmd: COMMAND, act: 'closing' }
 
 const PRELUDE = `const { gracefulShutdown, open } = await import('${pathToFileURL(rootPath('dist/module/index.js')).href}')
   const { createServer } = await import('node:http')
@@ -125,6 +126,34 @@ for (const [name, codeOf] of Object.entries(SHUTDOWNS)) {
     other.on('message', (message) => message === 'asked' && void workers.close())
     t.is(await request(port), 'done')
     await eventually('the other worker has exited', () => other.isDead())
+  })
+
+  test.serial(`in ${name}, the leader answers the requests of the others’ jobs`, async (t) => {
+    t.timeout(HANG_MS)
+    const [dir, port] = [temporaryDirectory(t), await freePorts(1)]
+    const rest = `${PRELUDE}
+      const done = shared.store('done')
+      const until = async (key) => { while (!(await done.has(key))) await delay(10) }
+      const server = createServer((_, response) => response.end('the page'))
+      ${codeOf(HANG_MS)}
+      if (zk.replica.status().voter) {
+        server.listen(${port}, '127.0.0.1', () => done.set('listens', true))
+        void draining().then(() => delay(300)).then(() => done.set('leader', true))
+      } else void shared.lock('a', async () => {
+        await until('listens')
+        process.send('runs')
+        await until('leader')
+        process.send(await fetch('http://127.0.0.1:${port}').then((answer) => answer.text(), String))
+      })`
+    const said: unknown[] = []
+    const hear = (_: Worker, message: unknown) => typeof message === 'string' && said.push(message)
+    cluster.on('message', hear)
+    t.teardown(() => void cluster.off('message', hear))
+    const options = { dir: `${dir}/data`, workers: 2, size: 1, stopTimeout: HANG_MS }
+    await using workers = await startWorkers({ ...options, exec: writeProgram(dir, rest, true) })
+    await eventually('the job runs', () => said.length > 0, HANG_MS)
+    await workers.close()
+    t.deepEqual(said, ['runs', 'the page'])
   })
 }
 

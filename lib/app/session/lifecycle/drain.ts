@@ -12,6 +12,7 @@ import { ignoring, SESSION_ENDED } from '../../api/ignored-errors.js'
 import { Log } from '../../api/log.js'
 import { sessionName } from '../../api/session-name.js'
 import type { SessionState } from './session-events.js'
+import { supervision } from './supervision.js'
 
 const log = new Log('session')
 
@@ -77,6 +78,8 @@ async function closeAfterJobs(
   hasUnsettled: () => boolean,
 ): Promise<boolean> {
   const { clock } = session
+  const extension = supervision()?.extension
+  if (extension !== undefined) await Promise.race([extension, jobs.currentEnded()])
   let stop = (): void => undefined
   await new Promise<void>((resolve) => {
     const onState = (): void => {
@@ -93,6 +96,7 @@ async function closeAfterJobs(
   })
   stop()
   const { names } = jobs
+  supervision()?.cutOff({ requests: 0, jobs: jobs.busyNames })
   if (names.length > 0) {
     if (log.isEnabled)
       log.debug('%s no longer waits for %s', sessionName(session.id), names.join(', '))

@@ -2,6 +2,7 @@
  * Tracks the running work that `Session.drain` waits for, such as a queue's job or a held lock.
  * Recipes register it here.
  */
+import { supervision } from './supervision.js'
 
 export interface Job {
   /**
@@ -10,6 +11,8 @@ export interface Job {
   readonly name: string
   /** True if later writes join this job, so that it does not end while they keep coming. */
   readonly isPipeline?: boolean | undefined
+  /** True if this job also exists while it only waits for work, until a drain begins. */
+  readonly isStandby?: boolean | undefined
   /**
    * Called once when the session starts to drain, or at once if it is already draining. Must not
    * throw.
@@ -79,10 +82,16 @@ export class Jobs {
     return [...new Set([...this.#running].map(({ name }) => name))]
   }
 
+  /** The names of the jobs that an exit would cut off. Those of standby jobs come last. */
+  get busyNames(): string[] {
+    const busy = [...this.#running].flatMap(({ name, isStandby }) => (isStandby ? [] : name))
+    return [...new Set([...busy, ...(this.drained === undefined ? [] : this.names)])]
+  }
+
   /** @returns The function to call when the job has ended. Idempotent. */
-  begin({ name, isPipeline, onDrain, onClose }: Job): () => void {
+  begin({ name, isPipeline, isStandby, onDrain, onClose }: Job): () => void {
     // The parent may call a callback too, so each is wrapped to run only once.
-    const job = { name, isPipeline, onDrain: once(onDrain), onClose: once(onClose) }
+    const job = { name, isPipeline, isStandby, onDrain: once(onDrain), onClose: once(onClose) }
     const owners = this.#parent === undefined ? [this] : [this, this.#parent]
     for (const owner of owners) owner.#running.add(job)
     if (this.drained !== undefined) job.onDrain?.()
@@ -112,6 +121,7 @@ export class Jobs {
   }
 
   close(): void {
+    supervision()?.cutOff({ requests: 0, jobs: this.busyNames })
     for (const job of this.#running) job.onClose?.()
   }
 

@@ -164,7 +164,7 @@ export class ConsumeLoop {
     const stops = [
       ...signals.map((signal) => onAbort(signal, () => ending.abort(signal.reason))),
       ...(rules ? [index.retries.addConsumer(rules.delayMs)] : []),
-      session.jobs.begin({ name: `the consumer of ${queue}`, onClose }),
+      session.jobs.begin({ name: `the consumer of ${queue}`, isStandby: true, onClose }),
       this.#admission.calls.add(),
       index.use(),
     ]

@@ -2,13 +2,14 @@
  * The current workers of one call of `startWorkers`. Starts, restarts and changes of their number
  * wait here for conditions, which are checked after each change of a worker.
  */
-import { onAbort } from '../app/api/abort.js'
-import { refusalError } from '../app/api/refusal.js'
-import { warn } from '../app/api/warning.js'
-import { clearInterval, performance, setInterval } from '../shell/time/real-time.js'
-import type { Launcher } from './launcher.js'
+import { onAbort } from '../../app/api/abort.js'
+import { refusalError } from '../../app/api/refusal.js'
+import { assert } from '../../core/base/assert.js'
+import { causeOfDeath } from '../worker-status.js'
+import type { WorkerStatus } from '../worker-status.js'
+import { log } from './machine.js'
+import type { Context } from './machine.js'
 import { SupervisedWorker } from './supervised-worker.js'
-import type { WorkerStatus } from './supervised-worker.js'
 
 /**
  * After this many deaths of a worker in a row, calls that wait for it reject. It is still started
@@ -31,10 +32,19 @@ export interface Wait {
   readonly signal?: AbortSignal | undefined
 }
 
+export interface Awaited {
+  /** Completes the words "waits for". */
+  readonly what: string
+  readonly since: number
+}
+
 export class Pool {
-  readonly #launcher: Launcher
+  /** The time for running jobs that a replaced or surplus process gets, before `stopTimeout`. */
+  drainMs: number
+  readonly #context: Context
   readonly #onStatus: (status: WorkerStatus) => void
-  readonly #checks = new Set<() => void>()
+  /** The pending calls of `until`. */
+  readonly #checks = new Map<() => void, Awaited>()
   readonly #reported = new WeakMap<SupervisedWorker, string>()
   #workers: readonly SupervisedWorker[] = []
   /**
@@ -44,8 +54,9 @@ export class Pool {
   #servingPeak = 0
   #isClosing = false
 
-  constructor(launcher: Launcher, onStatus: (status: WorkerStatus) => void) {
-    this.#launcher = launcher
+  constructor(context: Context, onStatus: (status: WorkerStatus) => void) {
+    this.drainMs = context.settings.drainMs
+    this.#context = context
     this.#onStatus = onStatus
   }
 
@@ -58,17 +69,29 @@ export class Pool {
     return this.#isClosing
   }
 
+  /** What the pending calls and the stopping processes wait for. */
+  get awaited(): Awaited[] {
+    const stops = this.#workers.flatMap(({ termination }) => termination ?? [])
+    return [
+      ...this.#checks.values(),
+      ...stops.map(({ awaited, since }) => ({ what: awaited, since })),
+    ]
+  }
+
   /** Adds a worker without starting it. */
   add(number: number): SupervisedWorker {
-    const worker = new SupervisedWorker(number, this.#launcher, () => this.#onChange(worker))
+    assert(!this.#isClosing, 'no worker may be added after the close')
+    const twins = this.#workers.filter((each) => each.number === number)
+    assert(twins.length < 2, 'at most two processes may have the same number')
+    const worker = new SupervisedWorker(number, this.#context, () => this.#onChange(worker))
     this.#workers = [...this.#workers, worker].sort((a, b) => a.number - b.number)
     return worker
   }
 
   /** Stops a worker for good, and forgets it once its process has exited. */
-  async remove(worker: SupervisedWorker): Promise<void> {
+  async remove(worker: SupervisedWorker, drainMs: number = this.drainMs): Promise<void> {
     worker.retire()
-    await worker.stop()
+    await worker.stop(this.#isClosing ? 0 : drainMs)
     this.#workers = this.#workers.filter((each) => each !== worker)
   }
 
@@ -80,32 +103,50 @@ export class Pool {
     const [observers = [], ...voters] = inOrderOfStopping(surplus)
     await Promise.all(observers.map((worker) => this.remove(worker)))
     // Voters leave one at a time, so that the other workers can take over their votes.
-    for (const worker of voters.flat()) await this.remove(worker)
+    for (const worker of voters.flat()) {
+      for (let other; (other = this.stoppingVoterBeside(worker));) await other.ended
+      await this.remove(worker)
+    }
+  }
+
+  /** If the worker has a vote, returns another one that has a vote and is stopping. */
+  stoppingVoterBeside(worker: SupervisedWorker): SupervisedWorker | undefined {
+    if (rankOf(worker) === 0) return undefined
+    return this.#workers.find(
+      (other) => other !== worker && other.state === 'stopping' && rankOf(other) > 0,
+    )
+  }
+
+  /** Shortens the time for the jobs of the processes that are stopping already. */
+  limitDrains(drainMs: number): void {
+    for (const { termination } of this.#workers) termination?.limitDrain(drainMs)
   }
 
   /** Rejects all waits. No process is started from now on. */
   beginClosing(): void {
     this.#isClosing = true
-    for (const check of this.#checks) check()
+    for (const check of this.#checks.keys()) check()
     for (const worker of this.#workers) worker.retire()
+    this.limitDrains(0)
   }
 
   /** True if the worker became ready recently, and may still begin to serve as others have. */
   mayStillServe({ state, serves, since }: SupervisedWorker): boolean {
-    const isYoung = performance.now() - since < SERVE_WAIT_MS
+    const isYoung = this.#context.machine.now() - since < SERVE_WAIT_MS
     return this.#servingPeak > 0 && state === 'ready' && !serves && isYoung
   }
 
   /**
-   * Resolves when `isTrue` returns true.
+   * Resolves when `awaited`, which tells what the caller waits for, returns `undefined`.
    *
    * @throws ZooKeeperError `WORKER_FAILED` if a worker has a fault, or the workers are closed.
    */
-  until(isTrue: () => boolean, { faultOf, signal }: Wait): Promise<void> {
+  until(awaited: () => string | undefined, { faultOf, signal }: Wait): Promise<void> {
+    const { machine } = this.#context
     return new Promise((resolve, reject) => {
       const settle = (run: () => void): void => {
         this.#checks.delete(check)
-        clearInterval(timer)
+        cancelTimer()
         stopListening?.()
         run()
       }
@@ -115,10 +156,15 @@ export class Pool {
           : this.#workers.map((each) => (each.isRetired ? undefined : faultOf(each))).find(Boolean)
         if (signal?.aborted === true) settle(() => reject(signal.reason))
         else if (message) settle(() => reject(refusalError({ code: 'WORKER_FAILED', message })))
-        else if (isTrue()) settle(resolve)
+        else waitFor(awaited())
       }
-      this.#checks.add(check)
-      const timer = setInterval(check, CHECK_MS)
+      const waitFor = (what: string | undefined): void => {
+        if (what === undefined) return settle(resolve)
+        if (what === this.#checks.get(check)?.what) return
+        log.debug('waits for %s', what)
+        this.#checks.set(check, { what, since: machine.now() })
+      }
+      const cancelTimer = machine.every(CHECK_MS, check)
       const stopListening = signal === undefined ? undefined : onAbort(signal, check)
       check()
     })
@@ -132,12 +178,14 @@ export class Pool {
     const text = JSON.stringify(status)
     if (this.#reported.get(worker) !== text) {
       this.#reported.set(worker, text)
+      log.debug('worker %d is %s (process %s)', status.number, status.state, status.pid ?? 'none')
       const isCrashLoop = status.state === 'waiting' && status.failures === FAILURES_MAX
       // A pending start or restart rejects with the same text.
-      if (isCrashLoop && this.#checks.size === 0) warn(describeDeaths(worker))
+      if (isCrashLoop && this.#checks.size === 0)
+        this.#context.notify('warning', describeDeaths(worker))
       this.#onStatus(status)
     }
-    for (const check of this.#checks) check()
+    for (const check of this.#checks.keys()) check()
   }
 }
 
@@ -167,18 +215,16 @@ export function crashFaultOf(
   return `${describeDeaths(worker)}; see its output${exception === undefined ? '' : `:\n${exception}`}`
 }
 
-/** Returns the fault of a worker that has not been ready for `readyMs`. */
-export function timeoutFaultOf(worker: SupervisedWorker, readyMs: number): string | undefined {
-  if (worker.state !== 'starting' || performance.now() - worker.since < readyMs) return undefined
+/** Returns the fault of a worker that has not been ready for `readyTimeout`. */
+export function timeoutFaultOf(worker: SupervisedWorker, context: Context): string | undefined {
+  const { readyMs } = context.settings
+  if (worker.state !== 'starting' || context.machine.now() - worker.since < readyMs)
+    return undefined
   return `worker ${worker.number} was not ready within ${readyMs} ms: ${worker.missing}`
 }
 
 function describeDeaths(worker: SupervisedWorker): string {
   const status = worker.status()
   const times = status.failures <= 1 ? '' : ` ${status.failures} times in a row, the last time`
-  return `worker ${status.number} has died${times} with ${causeOfDeath(status)}`
-}
-
-export function causeOfDeath({ death }: WorkerStatus): string {
-  return death?.error?.message ?? death?.signal ?? `exit code ${death?.code ?? 'unknown'}`
+  return `worker ${status.number} has died${times} with ${causeOfDeath(status.death)}`
 }

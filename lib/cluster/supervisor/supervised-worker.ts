@@ -6,17 +6,18 @@
  * backoff. If the replica of a process has failed permanently, the process is terminated, which
  * also counts as a death.
  */
-import type { Worker } from 'node:cluster'
-import { randomInt } from 'node:crypto'
-import type { Status } from '../app/session/handle.js'
-import { warn } from '../app/api/warning.js'
-import { clearTimeout, performance, setTimeout } from '../shell/time/real-time.js'
-import type { Timer } from '../shell/time/real-time.js'
-import { terminate } from '../shell/platform/processes.js'
-import { portCountOf } from './handoffs.js'
-import type { Launcher } from './launcher.js'
-import { CLOSING, NO_REPLICA, reportIn } from './report.js'
-import type { PING, Report } from './report.js'
+import { Deferred } from '../../app/api/deferred.js'
+import { assert } from '../../core/base/assert.js'
+import type { Heartbeat } from '../messages.js'
+import { NO_REPLICA } from '../report.js'
+import type { Report } from '../report.js'
+import { causeOfDeath } from '../worker-status.js'
+import type { Death, WorkerState, WorkerStatus } from '../worker-status.js'
+import { log } from './machine.js'
+import type { Cancel, Context, WorkerProcess } from './machine.js'
+import { RestartHistory } from './restart-history.js'
+import { Termination } from './termination.js'
+import { HUNG_MS, Watchdog } from './watchdog.js'
 
 const RETRY_MS_MIN = 100
 /**
@@ -27,85 +28,32 @@ const STABLE_MS = 10_000
 /** How long each worker must be ready without interruption before a restart continues. */
 const STEADY_MS = 500
 
-/**
- * The state of a worker. A worker is ready when its replica is in sync. If earlier processes
- * listened on a port or called {@link ready}, the new one must do so too.
- *
- * - `starting`: the process runs, but is not ready. That includes a healthy process whose replica
- *   has lost its leader.
- * - `ready`: the process is ready.
- * - `stopping`: the process was told to exit.
- * - `waiting`: the process has exited unexpectedly, and will be restarted after a backoff delay.
- * - `stopped`: the process has exited, and will not be restarted.
- */
-export type WorkerState = 'starting' | 'ready' | 'stopping' | 'waiting' | 'stopped'
-
-/** The status of one worker, from {@link Workers.status} or the event `worker`. */
-export interface WorkerStatus {
-  /** The number of the worker, from 1 on. It stays the same when the process is replaced. */
-  readonly number: number
-  /** Where the worker is in its life cycle. */
-  readonly state: WorkerState
-  /** The id of the worker's process; `undefined` while it has none. */
-  readonly pid: number | undefined
-  /** The id of the worker's replica; `undefined` until the program has joined. */
-  readonly replica: number | undefined
-  /** The role of the worker's replica in the ensemble; `undefined` until the program has joined. */
-  readonly role: Status['role'] | undefined
-  /**
-   * True if the process hosts a voter: its own replica, or a voter that it took over from a process
-   * that is gone.
-   */
-  readonly votes: boolean
-  /** True if the ensemble's leader is in this process. */
-  readonly leads: boolean
-  /**
-   * The number of unexpected exits in a row. The count starts again after the worker was ready for
-   * ten seconds, or a longer `minUptime`, and at a `restart`.
-   */
-  readonly failures: number
-  /**
-   * The latest unexpected exit of this worker's process. An exit through `restart` or `close`
-   * neither sets nor clears it.
-   */
-  readonly death: Death | undefined
-}
-
-/** An unexpected exit of a worker's process. */
-export interface Death {
-  /**
-   * The exit code; `null` if a signal has terminated the process, or if it could not be started.
-   */
-  readonly code: number | null
-  /** The signal that has terminated the process, such as `SIGKILL`; otherwise `null`. */
-  readonly signal: string | null
-  /**
-   * Why the process could not be started, why its replica has failed, or why it was killed while it
-   * was suspended.
-   */
-  readonly error?: Error
-}
-
 export class SupervisedWorker {
   readonly number: number
-  readonly #launcher: Launcher
+  history: RestartHistory = new RestartHistory()
+  /** This and the next three belong to the current process. */
+  child: WorkerProcess | undefined
+  watchdog: Watchdog = new Watchdog()
+  termination: Termination | undefined
+  /** Its memory when it had become ready. */
+  firstResidentBytes: number | undefined
+  readonly #context: Context
   readonly #onChange: () => void
-  #worker: Worker | undefined
   #ended: Promise<void> = Promise.resolve()
   #onRequestsEnded: (() => void) | undefined
   #isStopping = false
   /**
-   * The reason why the process must exit: its replica has failed, or it is suspended and blocks the
-   * others.
+   * The reason why the process must exit: its replica has failed, it hangs, or it is suspended and
+   * blocks the others.
    */
   #failure: Error | undefined
-  #killing: Timer | undefined
   #isRetired = false
   /** What the process beside this one offers. It is set until this one has taken over. */
   #predecessor: { readonly serves: boolean; readonly portCount: number } | undefined
-  #retry: Timer | undefined
+  #cancelRetry: Cancel | undefined
   #report = NO_REPLICA
   #isListening = false
+  #hasSentReady = false
   /**
    * True if this worker need not listen on a port or call `ready` to be ready, because enough other
    * workers do.
@@ -120,9 +68,9 @@ export class SupervisedWorker {
   #failures = 0
   #death: Death | undefined
 
-  constructor(number: number, launcher: Launcher, onChange: () => void) {
+  constructor(number: number, context: Context, onChange: () => void) {
     this.number = number
-    this.#launcher = launcher
+    this.#context = context
     this.#onChange = onChange
   }
 
@@ -154,21 +102,31 @@ export class SupervisedWorker {
     return this.#exception
   }
 
+  /** True if the current process has been ready at some time. */
+  get wasReady(): boolean {
+    return this.child !== undefined && this.#firstReadyAt !== undefined
+  }
+
+  /** Resolves when the current process has exited. */
+  get ended(): Promise<void> {
+    return this.#ended
+  }
+
   /** True if the worker gets no further process. */
   get isRetired(): boolean {
     return this.#isRetired
   }
 
   get state(): WorkerState {
-    if (this.#worker === undefined) return this.#retry === undefined ? 'stopped' : 'waiting'
+    if (this.child === undefined) return this.#cancelRetry === undefined ? 'stopped' : 'waiting'
     if (this.#isStopping || this.#failure !== undefined) return 'stopping'
     return this.#isReady ? 'ready' : 'starting'
   }
 
   /** True if the worker has been ready during the last `STEADY_MS`, or a shorter `minUptime`. */
   get isSteady(): boolean {
-    const steadyMs = Math.min(STEADY_MS, this.#launcher.program.uptimeMsMin ?? STEADY_MS)
-    return this.state === 'ready' && performance.now() - this.#since >= steadyMs
+    const steadyMs = Math.min(STEADY_MS, this.#context.settings.program.uptimeMsMin ?? STEADY_MS)
+    return this.state === 'ready' && this.#context.machine.now() - this.#since >= steadyMs
   }
 
   /** True if a restart may go on to the next worker. An election does not reset the uptime. */
@@ -177,12 +135,12 @@ export class SupervisedWorker {
   }
 
   get #hasMinUptime(): boolean {
-    const uptimeMs = performance.now() - (this.#firstReadyAt ?? Infinity)
-    return uptimeMs >= (this.#launcher.program.uptimeMsMin ?? 0)
+    const uptimeMs = this.#context.machine.now() - (this.#firstReadyAt ?? Infinity)
+    return uptimeMs >= (this.#context.settings.program.uptimeMsMin ?? 0)
   }
 
   get #portCount(): number {
-    return this.#worker === undefined ? 0 : portCountOf(this.#worker.process)
+    return this.child?.portCount ?? 0
   }
 
   /** True if the process is running but has not been ready during the last `STABLE_MS`. */
@@ -192,16 +150,34 @@ export class SupervisedWorker {
 
   /** True if the process has listened on a port or called `ready`, and is not stopping. */
   get serves(): boolean {
-    return this.state !== 'stopping' && (this.#isListening || this.#report.serves === true)
+    if (this.state === 'stopping') return false
+    if (this.#context.settings.waitsForReady) return this.hasAnnounced
+    return this.#isListening || this.#report.serves === true
+  }
+
+  /** True if the program has said that it is ready, in our way or in pm2's. */
+  get hasAnnounced(): boolean {
+    return this.#hasSentReady || this.#report.serves === true
   }
 
   /** The reason why the worker is not ready. */
   get missing(): string {
     const { replica, inSync } = this.#report
     if (!inSync) return replica === 0 ? 'its program has not joined' : 'its replica is not in sync'
+    if (this.#context.settings.waitsForReady)
+      return "it has not called ready() or process.send('ready'), which --wait-ready requires"
     if (this.serves && this.#predecessor !== undefined)
       return `it listens on ${this.#portCount} of the ${this.#predecessor.portCount} ports of the former process, and has not called ready()`
     return 'it does not listen on a port as the former process did, and has not called ready()'
+  }
+
+  /** The worker's next step. Completes the words "waits for". */
+  get awaited(): string {
+    const name = `worker ${this.number}`
+    if (this.termination !== undefined) return this.termination.awaited
+    if (this.state === 'starting') return `${name} to become ready: ${this.missing}`
+    if (this.state !== 'ready') return `${name} to restart`
+    return `${name} to ${this.hasPassedProbation ? 'listen on a port' : 'reach its minimum uptime'}`
   }
 
   status(): WorkerStatus {
@@ -210,7 +186,7 @@ export class SupervisedWorker {
     return {
       number: this.number,
       state: this.state,
-      pid: this.#worker?.process.pid,
+      pid: this.child?.pid,
       replica: hasJoined ? replica : undefined,
       role: hasJoined ? role : undefined,
       votes: votes.length > 0,
@@ -222,15 +198,20 @@ export class SupervisedWorker {
 
   /** Starts a process, unless the worker is retired. If that fails, it counts as a death. */
   start(): void {
+    assert(this.child === undefined, 'a worker must have at most one process')
+    this.#launch()
+  }
+
+  #launch(): void {
     if (this.#isRetired) return
-    clearTimeout(this.#retry)
-    this.#retry = undefined
+    this.#cancelRetry?.()
+    this.#cancelRetry = undefined
     this.#isStopping = false
-    this.#startedAt = performance.now()
+    this.#startedAt = this.#context.machine.now()
     this.#since = this.#startedAt
     this.#firstReadyAt = undefined
     try {
-      this.#supervise(this.#launcher.fork(this.number))
+      this.#supervise()
     } catch (error) {
       this.#onEnd({ code: null, signal: null, error: error as Error })
     }
@@ -245,50 +226,70 @@ export class SupervisedWorker {
   }
 
   /** Ends the overlap. From now on, this worker is restarted like any other. */
-  takeOver(): void {
+  takeOver(other: SupervisedWorker): void {
+    assert(this.state === 'ready', 'a process must be ready when it takes over')
+    this.history = other.history
     this.#isServingWaived = true
     this.#predecessor = undefined
   }
 
-  #supervise(worker: Worker): void {
-    this.#worker = worker
-    worker.on('message', (message: unknown) => {
-      const report = reportIn(message)
-      if (report === undefined) passToWatcher(message)
-      // A message can arrive after the event `exit`.
-      else if (this.#worker === worker) this.#onReport(report)
-    })
-    worker.on('listening', () => {
-      if (this.#worker !== worker) return
-      this.#isListening = true
-      this.#changed()
-    })
-    this.#ended = new Promise((resolve) => {
-      const end = (death: Death): void => {
+  #supervise(): void {
+    const ended = new Deferred<void>()
+    this.child = this.#context.machine.launch(this.number, {
+      onReport: (report) => this.#onReport(report),
+      onHeartbeat: (heartbeat) => this.#onHeartbeat(heartbeat),
+      onListening: () => {
+        this.#isListening = true
+        this.#changed()
+      },
+      onReadyMessage: () => {
+        this.#hasSentReady = true
+        this.#changed()
+      },
+      onObjection: (reason) => this.kill(reason),
+      onExit: (death) => {
         this.#onEnd(death)
-        resolve()
-      }
-      worker.once('exit', (code: number | null, signal: string | null) => end({ code, signal }))
-      worker.on('error', (error) => {
-        // Usually an `exit` event follows. It does not if the process could not be started.
-        if (worker.process.pid === undefined) end({ code: null, signal: null, error })
-      })
+        ended.resolve()
+      },
     })
+    this.#ended = ended.promise
     this.#changed()
   }
 
+  #onHeartbeat(heartbeat: Heartbeat): void {
+    if (this.watchdog.hasWarned)
+      this.#context.notify('note', `worker ${this.number}: process ${this.child?.pid} runs again`)
+    this.watchdog.onHeartbeat(heartbeat)
+    if (this.wasReady) this.firstResidentBytes ??= heartbeat.residentBytes
+  }
+
+  /** Loading a program may block its process, so it gets at least `readyTimeout` for that. */
+  toleratedBlockMs(limitMs: number): number {
+    return this.wasReady ? limitMs : Math.max(limitMs, this.#context.settings.readyMs)
+  }
+
+  /** Warns of a process that hangs, or kills it. Must be called every `STALL_CHECK_MS`. */
+  checkForHang(): void {
+    const { child, watchdog, number } = this
+    if (child === undefined || this.#failure !== undefined) return
+    watchdog.check(child.isConnected)
+    const { blockedMs } = watchdog
+    const reason = `the event loop of process ${child.pid} has been blocked for ${blockedMs} ms`
+    if (blockedMs >= this.toleratedBlockMs(this.#context.settings.hangMs)) {
+      this.#context.notify('warning', `worker ${number} is killed: ${reason}`)
+      this.kill(`SIGKILL, because its event loop was blocked for ${blockedMs} ms`)
+    } else if (blockedMs >= this.toleratedBlockMs(HUNG_MS) && !watchdog.hasWarned) {
+      watchdog.hasWarned = true
+      this.#context.notify('warning', `worker ${number} hangs: ${reason}`)
+    }
+  }
+
   #onReport(report: Report): void {
-    const { directories = [] } = report
-    const hasJoined = directories.length > (this.#report.directories?.length ?? 0)
-    const objection = hasJoined
-      ? this.#launcher.pinned?.objectionTo(this.number, directories)
-      : undefined
-    if (objection !== undefined) return this.kill(objection)
     this.#report = report
     if (report.haveRequestsEnded === true) this.#onRequestsEnded?.()
     if (report.failure !== undefined && this.state !== 'stopping') {
       this.#failure = new Error(report.failure)
-      this.#terminate()
+      this.#terminate(0)
     }
     this.#changed()
   }
@@ -308,7 +309,7 @@ export class SupervisedWorker {
    */
   resetFailures(): void {
     this.#failures = 0
-    if (this.#retry !== undefined) this.start()
+    if (this.#cancelRetry !== undefined) this.start()
   }
 
   /** From now on, a process that has exited is not restarted. */
@@ -316,14 +317,9 @@ export class SupervisedWorker {
     this.#isRetired = true
   }
 
-  send(message: typeof CLOSING | typeof PING): void {
-    // The callback gets the error of a closed channel, whose process is exiting already.
-    if (this.#worker?.isConnected() === true) this.#worker.send(message, () => undefined)
-  }
-
   /** Asks the process to take no more work. Resolves when its requests have ended, or it exits. */
-  async finishRequests(): Promise<void> {
-    this.send(CLOSING)
+  async finishRequests(keepsPorts: boolean): Promise<void> {
+    this.child?.send({ act: 'closing', keepsPorts })
     if (this.#report.haveRequestsEnded === true) return
     const reported = new Promise<void>((resolve) => (this.#onRequestsEnded = resolve))
     await Promise.race([reported, this.#ended])
@@ -332,46 +328,46 @@ export class SupervisedWorker {
   /**
    * Sends SIGTERM, and SIGKILL after the timeout. Resolves when the process has exited. The process
    * is not restarted automatically.
+   *
+   * @param drainMs The time for running jobs, before that timeout begins.
    */
-  async stop(): Promise<void> {
-    clearTimeout(this.#retry)
-    this.#retry = undefined
-    const worker = this.#worker
-    if (worker === undefined) return this.#changed()
+  async stop(drainMs = 0): Promise<void> {
+    this.#cancelRetry?.()
+    this.#cancelRetry = undefined
+    if (this.child === undefined) return this.#changed()
     if (this.#isStopping) return this.#ended
     this.#isStopping = true
     this.#changed()
     // If the replica has failed, the process has got SIGTERM already. A program may take a second
     // SIGTERM as a demand to end at once.
-    if (this.#failure === undefined) this.#terminate()
+    if (this.#failure === undefined) this.#terminate(drainMs)
     await this.#ended
   }
 
   /**
-   * Sends SIGKILL to a process that is suspended, or must not serve. The exit counts as a death.
+   * Sends SIGKILL to a process that hangs, is suspended, or must not serve. The exit counts as a
+   * death.
    */
   kill(reason: string): void {
     this.#failure ??= new Error(reason)
-    this.#worker?.process.kill('SIGKILL')
+    this.child?.kill()
     this.#changed()
   }
 
-  #terminate(): void {
-    const worker = this.#worker
-    if (worker !== undefined) terminate(worker)
-    const { stopMs } = this.#launcher.program
-    this.#killing = setTimeout(() => {
-      warn(
-        `worker ${this.number} is killed: process ${worker?.process.pid} has not ended within ${stopMs} ms after SIGTERM. The option stopTimeout of startWorkers (--stop-timeout) must be longer than the program's shutdown, including the timeout of drain()`,
-      )
-      worker?.process.kill('SIGKILL')
-    }, stopMs)
+  #terminate(drainMs: number): void {
+    if (this.child === undefined) return
+    this.termination = new Termination(this.number, this.child, this.watchdog, this.#context)
+    this.termination.begin(drainMs)
   }
 
   #onEnd(death: Death): void {
-    clearTimeout(this.#killing)
+    this.termination?.onExit(death)
     const { exception } = this.#report
-    this.#worker = undefined
+    this.child = undefined
+    this.watchdog = new Watchdog()
+    this.termination = undefined
+    this.firstResidentBytes = undefined
+    this.#hasSentReady = false
     this.#report = NO_REPLICA
     this.#isListening = false
     this.#isServingWaived = false
@@ -383,26 +379,39 @@ export class SupervisedWorker {
       this.#deadProcessStartedAt = this.#startedAt
       this.#resetFailuresIfStable()
       this.#failures += 1
-      if (!this.#isRetired && this.#predecessor === undefined) {
-        const delayMs = retryMs(this.#failures, this.#launcher.program.restartDelayMsMax)
-        this.#retry = setTimeout(() => this.start(), delayMs)
-      }
+      if (!this.#isRetired && this.#predecessor === undefined) this.#restartLater()
     }
     this.#changed()
+  }
+
+  /**
+   * The delay doubles with each death, up to `maxRestartDelay`. Up to half of it is random, so that
+   * many workers do not start at the same moment.
+   */
+  #restartLater(): void {
+    const { machine, settings } = this.#context
+    const thrown = this.#exception === undefined ? '' : ` (${this.#exception.split('\n')[0]})`
+    this.history.add(machine.now(), causeOfDeath(this.#death) + thrown)
+    const limitMs = Math.ceil(settings.program.restartDelayMsMax)
+    const mostMs = Math.min(limitMs, RETRY_MS_MIN * 2 ** (this.#failures - 1))
+    const delayMs = machine.randomBetween(Math.ceil(mostMs / 2), mostMs)
+    log.debug('restarts worker %d in %d ms, after %d deaths', this.number, delayMs, this.#failures)
+    this.#cancelRetry = machine.after(delayMs, () => this.#launch())
   }
 
   #changed(): void {
     const isReady = this.#report.inSync && this.#servesEnough
     if (isReady !== this.#isReady) {
       this.#resetFailuresIfStable()
-      this.#since = performance.now()
+      this.#since = this.#context.machine.now()
     }
     this.#isReady = isReady
-    if (isReady) this.#firstReadyAt ??= performance.now()
+    if (isReady) this.#firstReadyAt ??= this.#context.machine.now()
     this.#onChange()
   }
 
   get #servesEnough(): boolean {
+    if (this.#context.settings.waitsForReady) return this.hasAnnounced
     if (this.#predecessor === undefined) return this.serves || this.#isServingWaived
     const { serves, portCount } = this.#predecessor
     if (!serves || this.#report.serves === true) return true
@@ -417,26 +426,6 @@ export class SupervisedWorker {
   }
 
   get #isLongUnchanged(): boolean {
-    return performance.now() - this.#since >= STABLE_MS
+    return this.#context.machine.now() - this.#since >= STABLE_MS
   }
-}
-
-/**
- * Under `node --watch`, each process reports the files that it loads to its parent. Forwards the
- * workers' reports to the watcher.
- */
-function passToWatcher(message: unknown): void {
-  if (process.env['WATCH_REPORT_DEPENDENCIES'] === undefined) return
-  if (!['watch:import', 'watch:require'].some((key) => key in Object(message))) return
-  // The empty callback swallows the error of a closed channel.
-  process.send?.(message, undefined, undefined, () => undefined)
-}
-
-/**
- * Returns the delay before the next start. It doubles with each death, up to `limitMs`. Up to half
- * of it is random, so that many workers do not start at the same moment.
- */
-function retryMs(failures: number, limitMs: number): number {
-  const most = Math.min(Math.ceil(limitMs), RETRY_MS_MIN * 2 ** (failures - 1))
-  return randomInt(Math.ceil(most / 2), most + 1)
 }

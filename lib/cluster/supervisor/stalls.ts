@@ -3,7 +3,7 @@
  * signal such as SIGSTOP has suspended a worker that may hold a vote, and no running worker is in
  * sync. A suspended worker that the others do not need is left alone.
  */
-import type { Report } from './report.js'
+import type { Report } from '../report.js'
 
 /** The interval in which `due` must be called. */
 export const STALL_CHECK_MS = 500

@@ -1,0 +1,25 @@
+/**
+ * Connects each kind of shutdown with the supervisor of a worker process. The worker's preload
+ * (cluster/worker.ts) installs the other end. It is a separate copy of this package.
+ */
+export const SUPERVISION: unique symbol = Symbol.for('vivarium.supervision')
+
+export interface RunningWork {
+  readonly requests: number
+  /** The names of jobs. */
+  readonly jobs: readonly string[]
+}
+
+export interface Supervision {
+  /**
+   * Set during the time of `--drain-timeout`, and resolves at its end. Meanwhile a shutdown waits
+   * for its jobs before its own timeout begins.
+   */
+  readonly extension: Promise<void> | undefined
+  /** Tells what a shutdown no longer waits for, which may be nothing. */
+  cutOff(work: RunningWork): void
+}
+
+export function supervision(): Supervision | undefined {
+  return (globalThis as { [SUPERVISION]?: Supervision })[SUPERVISION]
+}

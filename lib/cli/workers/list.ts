@@ -1,0 +1,66 @@
+/** `vivarium workers`: lists the workers, and says which are sick. */
+import type { WorkerHealth } from '../../cluster/supervisor/health.js'
+import { escaped } from '../../core/base/brief.js'
+import type { Flags } from '../command.js'
+import { EXIT } from '../failure.js'
+import type { ExitCode } from '../failure.js'
+import type { Output } from '../output.js'
+import { table } from '../table.js'
+import { UNITS_MS } from '../times.js'
+import { listAll, withPrimaries } from './primaries.js'
+
+type Row = WorkerHealth & { readonly name: string }
+
+const COLUMNS: Readonly<Record<string, (row: Row) => string | number | null>> = {
+  NAME: ({ name }) => escaped(name),
+  WORKER: ({ worker }) => worker,
+  PID: ({ pid }) => pid,
+  STATE: ({ state }) => state,
+  UPTIME: ({ uptimeMs }) => durationText(uptimeMs),
+  RESTARTS: ({ restarts }) => restarts,
+  MEMORY: ({ memoryBytes }) => sizeText(memoryBytes),
+  GROWTH: ({ memoryGrowthBytes }) => sizeText(memoryGrowthBytes)?.replace(/^\d/, '+$&') ?? null,
+  'LOOP DELAY': ({ eventLoopDelayMs }) => durationText(eventLoopDelayMs),
+  RELEASE: ({ release }) => release && escaped(release),
+}
+
+export function listWorkers(flags: Flags, output: Output): Promise<ExitCode> {
+  return withPrimaries(flags, output, async (primaries) => {
+    const { listings, failures } = await listAll(primaries)
+    const rows = listings.flatMap(
+      (listing) => listing?.workers.map((each) => ({ name: listing.name, ...each })) ?? [],
+    )
+    if (output.isJson) for (const row of rows) output.result(row, () => '')
+    else output.result(undefined, () => textOf(rows))
+    if (failures.length > 0) throw failures[0]
+    return rows.some(({ problem }) => problem !== null) ? EXIT.refused : EXIT.ok
+  })
+}
+
+function textOf(rows: readonly Row[]): string {
+  const cells = rows.map((row) => Object.values(COLUMNS).map((cell) => cell(row) ?? '-'))
+  // Two processes that overlap have one history.
+  const remarks = [...new Set(rows.flatMap(remarksOn))].map((line) => `${escaped(line)}\n`).join('')
+  return table(Object.keys(COLUMNS), cells) + (remarks && `\n${remarks}`)
+}
+
+function remarksOn({ name, worker, problem, lastRestart: last }: Row): string[] {
+  return [
+    problem && `is sick: ${problem}`,
+    last && `was last restarted ${durationText(last.agoMs)} ago, after ${last.cause}`,
+  ].flatMap((text) => (text ? `worker ${worker} of ${name} ${text}` : []))
+}
+
+function sizeText(bytes: number | null): string | null {
+  return bytes === null ? null : `${Math.round(bytes / 2 ** 20)}M`
+}
+
+/** Uses the largest unit of which there are at least two. */
+function durationText(ms: number | null): string | null {
+  if (ms === null) return null
+  const [unit, unitMs] = Object.entries(UNITS_MS).findLast(([, size]) => ms >= 2 * size) ?? [
+    'ms',
+    1,
+  ]
+  return `${Math.floor(ms / unitMs)}${unit}`
+}

@@ -1,0 +1,59 @@
+/** Describes a worker for `vivarium workers`, and decides whether it is sick. */
+import type { WorkerState } from '../worker-status.js'
+import type { Context } from './machine.js'
+import { FREQUENT_MS, FREQUENT_RESTARTS } from './restart-history.js'
+import type { SupervisedWorker } from './supervised-worker.js'
+import { HUNG_MS } from './watchdog.js'
+
+/** One line of `vivarium workers --json`. What is unknown is `null`. */
+export interface WorkerHealth {
+  readonly worker: number
+  readonly pid: number | null
+  readonly state: WorkerState | 'hung'
+  readonly release: string | null
+  readonly uptimeMs: number | null
+  readonly restarts: number
+  readonly lastRestart: { readonly cause: string; readonly agoMs: number } | null
+  readonly memoryBytes: number | null
+  /** Since the process became ready. */
+  readonly memoryGrowthBytes: number | null
+  readonly eventLoopDelayMs: number | null
+  /** Why the worker is sick. */
+  readonly problem: string | null
+}
+
+export function healthOf(worker: SupervisedWorker, { machine, settings }: Context): WorkerHealth {
+  const { child, history, firstResidentBytes } = worker
+  const { heartbeat, blockedMs } = worker.watchdog
+  const { last } = history
+  const now = machine.now()
+  const memoryBytes = heartbeat?.residentBytes ?? null
+  return {
+    worker: worker.number,
+    pid: child?.pid ?? null,
+    state: blockedMs >= worker.toleratedBlockMs(HUNG_MS) ? 'hung' : worker.state,
+    release: child?.release ?? null,
+    uptimeMs: child === undefined ? null : Math.round(now - worker.startedAt),
+    restarts: history.count,
+    lastRestart: last ? { cause: last.cause, agoMs: Math.round(now - last.at) } : null,
+    memoryBytes,
+    memoryGrowthBytes: memoryBytes && memoryBytes - (firstResidentBytes ?? memoryBytes),
+    eventLoopDelayMs: heartbeat ? Math.max(heartbeat.delayMs, blockedMs) : null,
+    problem: problemOf(worker, now, settings.readyMs) ?? null,
+  }
+}
+
+function problemOf(worker: SupervisedWorker, now: number, readyMs: number): string | undefined {
+  const { state, wasReady, report } = worker
+  const { blockedMs } = worker.watchdog
+  if (blockedMs >= worker.toleratedBlockMs(HUNG_MS))
+    return `its event loop has been blocked for ${Math.floor(blockedMs / 1000)} s`
+  if (worker.isRetired) return undefined
+  if (worker.history.isFrequent(now))
+    return `it was restarted at least ${FREQUENT_RESTARTS} times in the last ${FREQUENT_MS / 60_000} minutes`
+  if (wasReady ? worker.isStuck : state === 'starting' && now - worker.since >= readyMs)
+    return `it is not ready: ${worker.missing}`
+  if (worker.failures > 0 && !wasReady) return 'it has died, and is not ready again yet'
+  if (report.excessiveBytes !== undefined) return 'it has exceeded its memory limit'
+  return report.failure
+}

@@ -1,0 +1,216 @@
+/**
+ * Replaces running processes, one at a time: all of them in a rolling restart, or one that uses too
+ * much memory. With the option `overlap`, the new process (the *successor*) is a second entry of
+ * the pool with the same number, and only one of the two stays.
+ */
+import { reasonOf } from '../../core/base/kind.js'
+import { canSpare } from '../report.js'
+import type { Context } from './machine.js'
+import { crashFaultOf, inOrderOfStopping, timeoutFaultOf } from './pool.js'
+import type { Pool, Wait } from './pool.js'
+import type { SupervisedWorker } from './supervised-worker.js'
+
+/** How long to wait for another process to take over the vote of a voter whose process is gone. */
+const MISSING_MS = 10_000
+/**
+ * A process is replaced for its memory at the earliest this long after its start, or after a failed
+ * attempt. A limit that every process exceeds would otherwise keep the machine busy with starts.
+ */
+const MEMORY_PAUSE_MS = 10_000
+const MIB = 2 ** 20
+const VOTERS = 'enough voters to be in sync, so that a majority remains without the old process'
+
+export class Replacements {
+  readonly #pool: Pool
+  readonly #context: Context
+  /** The new process of an overlap, until it is decided which process stays. */
+  #successor: SupervisedWorker | undefined
+  #restarts = 0
+  #memoryPausedUntil = 0
+
+  constructor(pool: Pool, context: Context) {
+    this.#pool = pool
+    this.#context = context
+  }
+
+  /**
+   * Replaces the processes that were started before this call. If several calls overlap, all of
+   * them choose the same process next. So only one is replaced at a time.
+   */
+  async restart(signal: AbortSignal | undefined): Promise<void> {
+    const pool = this.#pool
+    const start = this.#context.machine.now()
+    // A successor of an earlier call may hang, and would have to be replaced anyway.
+    if (this.#successor !== undefined) void pool.remove(this.#successor, 0)
+    // Crashed workers skip their backoff delay, because their program may have been repaired.
+    for (const worker of pool.workers) worker.resetFailures()
+    const wait = { signal, faultOf: (worker: SupervisedWorker) => this.#faultOf(worker, start) }
+    const isDone = (): boolean =>
+      pool.workers.every(({ hasPassedProbation, startedAt }) => {
+        return hasPassedProbation && startedAt >= start
+      })
+    const awaited = (): string | undefined => {
+      const next = isDone() ? undefined : this.#next(start)
+      return typeof next === 'string' ? next : undefined
+    }
+    this.#restarts += 1
+    try {
+      for (;;) {
+        await pool.until(awaited, wait)
+        if (isDone()) break
+        // A concurrent call may have begun to replace that worker during the `await`.
+        const next = this.#next(start)
+        if (typeof next !== 'string') await this.#replace(next, wait)
+      }
+      for (const { history } of pool.workers) history.onReloaded()
+    } finally {
+      this.#restarts -= 1
+    }
+  }
+
+  /** Replaces the oldest process that has exceeded `maxMemory`, if no other is being replaced. */
+  async replaceOversized(): Promise<void> {
+    const start = this.#context.machine.now()
+    if (this.#restarts > 0 || this.#busy !== undefined || start < this.#memoryPausedUntil) return
+    const [worker] = this.#pool.workers
+      .filter(({ report, state }) => report.excessiveBytes !== undefined && state === 'ready')
+      .filter((each) => start - each.startedAt >= MEMORY_PAUSE_MS && this.#canSpare(each, 0))
+      .toSorted((a, b) => a.startedAt - b.startedAt)
+    // Without overlap, a broken program must not take one worker after the other.
+    const mayGoOn = this.#context.settings.overlaps || this.#unhealthy(0) === undefined
+    if (worker === undefined || !mayGoOn) return
+    const { number, pid } = worker.status()
+    const used = Math.ceil((worker.report.excessiveBytes ?? 0) / MIB)
+    this.#context.notify(
+      'warning',
+      `worker ${number} is replaced: process ${pid} has exceeded its memory limit with ${used} MiB`,
+    )
+    const faultOf: Wait['faultOf'] = (each) =>
+      each === this.#successor ? this.#faultOf(each, start) : undefined
+    try {
+      await this.#replace(worker, { faultOf }, `exceeding its memory limit with ${used} MiB`)
+    } catch (error) {
+      this.#memoryPausedUntil = this.#context.machine.now() + MEMORY_PAUSE_MS
+      if (this.#pool.isClosing) return
+      this.#context.notify(
+        'warning',
+        `process ${pid} keeps running above its memory limit: ${reasonOf(error)}`,
+      )
+    }
+  }
+
+  /** Returns the reason why a replacement that began at `start` fails because of that worker. */
+  #faultOf(worker: SupervisedWorker, start: number): string | undefined {
+    if (worker.startedAt < start) return undefined
+    const { overlaps } = this.#context.settings
+    // With overlap the old process still serves, and a further attempt would only fail requests.
+    const limit = overlaps && worker.deadProcessStartedAt >= start ? 0 : undefined
+    return crashFaultOf(worker, limit) ?? timeoutFaultOf(worker, this.#context)
+  }
+
+  /** Returns the worker that must be replaced next, or else what a restart must wait for. */
+  #next(start: number): SupervisedWorker | string {
+    const busy = this.#busy
+    if (busy !== undefined) return busy.awaited
+    const old = inOrderOfStopping(this.#pool.workers)
+      .flat()
+      .filter((worker) => worker.startedAt < start && this.#canSpare(worker, start))
+    // Wait to learn whether the replacement of such a worker must serve too.
+    const young = old.find((worker) => this.#pool.mayStillServe(worker))
+    if (young !== undefined) return young.awaited
+    // A stuck worker is replaced first, because the others may be waiting for it.
+    return old.find(({ isStuck }) => isStuck) ?? this.#unhealthy(start)?.awaited ?? old[0] ?? VOTERS
+  }
+
+  /** Returns a worker that is not ready, or was started since `start` and is on probation. */
+  #unhealthy(start: number): SupervisedWorker | undefined {
+    return this.#pool.workers.find((worker) =>
+      worker.startedAt < start ? !worker.isSteady : !worker.hasPassedProbation,
+    )
+  }
+
+  /** A worker that is taking over or leaving. */
+  get #busy(): SupervisedWorker | undefined {
+    const { workers } = this.#pool
+    const stopping = workers.find(({ state }) => state === 'stopping')
+    return this.#successor ?? stopping ?? workers.find(({ isRetired }) => isRetired)
+  }
+
+  #canSpare(worker: SupervisedWorker, start: number): boolean {
+    const { workers } = this.#pool
+    const changedAt = Math.max(start, ...workers.map(({ since }) => since))
+    const reports = workers.map(({ report }) => report)
+    return canSpare(worker.report, reports, this.#context.machine.now() - changedAt >= MISSING_MS)
+  }
+
+  /** @param cause Why the process is replaced, unless that is part of a rolling restart. */
+  async #replace(worker: SupervisedWorker, wait: Wait, cause?: string): Promise<void> {
+    // A process that is neither ready nor serving is of no use, and its successor may need its
+    // slot.
+    const isUseful = worker.state === 'ready' || worker.serves
+    if (this.#context.settings.overlaps && isUseful) return this.#overlap(worker, wait, cause)
+    this.#record(worker, cause)
+    await worker.stop(this.#pool.drainMs)
+    worker.start()
+  }
+
+  async #overlap(worker: SupervisedWorker, wait: Wait, cause: string | undefined): Promise<void> {
+    const pool = this.#pool
+    this.#warnOfMemory()
+    const successor = pool.add(worker.number)
+    this.#successor = successor
+    const awaited = (): string | undefined => {
+      if (successor.isRetired) return undefined
+      if (!successor.hasPassedProbation) return successor.awaited
+      const other = pool.stoppingVoterBeside(worker)
+      return other?.awaited ?? (this.#canSpare(worker, 0) ? undefined : VOTERS)
+    }
+    let hasTakenOver = false
+    try {
+      successor.startBeside(worker)
+      await pool.until(awaited, wait)
+      await this.#ping(successor, wait)
+      // The answer may have taken long, and another call may stop a voter during any `await`.
+      while (awaited() !== undefined) await pool.until(awaited, wait)
+      if (successor.isRetired) return
+      successor.takeOver(worker)
+      hasTakenOver = true
+      this.#record(worker, cause)
+      if (worker.hasAnnounced && !successor.hasAnnounced) {
+        this.#context.notify(
+          'note',
+          `worker ${worker.number}: the old process had announced that it was ready, but the new one takes over without having done so. To require that, use vivarium start --wait-ready`,
+        )
+      }
+    } finally {
+      this.#successor = undefined
+      // A failure is reported without waiting for the long jobs of the broken release.
+      await (hasTakenOver ? pool.remove(worker) : pool.remove(successor, 0))
+    }
+  }
+
+  #record({ history }: SupervisedWorker, cause: string | undefined): void {
+    if (cause !== undefined) history.add(this.#context.machine.now(), cause)
+  }
+
+  #warnOfMemory(): void {
+    const sizes = this.#pool.workers.flatMap((each) => each.watchdog.heartbeat?.residentBytes ?? [])
+    const warning = this.#context.machine.overlapWarning(sizes)
+    if (warning !== undefined) this.#context.notify('warning', warning)
+  }
+
+  /** A process in an endless loop does not die, and its last report says that it is ready. */
+  #ping(successor: SupervisedWorker, { faultOf, signal }: Wait): Promise<void> {
+    const { readyMs } = this.#context.settings
+    const deadline = this.#context.machine.now() + readyMs
+    const loop = `the event loop of worker ${successor.number}`
+    const blocked = `${loop} was blocked for ${readyMs} ms`
+    const hasAnswered = (): boolean => successor.isRetired || successor.report.isPinged !== false
+    successor.child?.send({ act: 'ping' })
+    return this.#pool.until(() => (hasAnswered() ? undefined : `${loop} to answer`), {
+      faultOf: (worker) =>
+        faultOf(worker) ?? (this.#context.machine.now() < deadline ? undefined : blocked),
+      signal,
+    })
+  }
+}

@@ -1,0 +1,200 @@
+/**
+ * Decides when the processes of workers start and stop. docs/internals/workers.md has its
+ * invariants.
+ */
+import { assert } from '../../core/base/assert.js'
+import type { CheckedWorkers } from '../options.js'
+import type { Report } from '../report.js'
+import type { WorkerStatus } from '../worker-status.js'
+import { healthOf } from './health.js'
+import type { WorkerHealth } from './health.js'
+import type { Cancel, Context, Machine, Notice } from './machine.js'
+import { crashFaultOf, inOrderOfStopping, Pool, timeoutFaultOf } from './pool.js'
+import { Replacements } from './replacements.js'
+import { STALL_CHECK_MS, Stalls } from './stalls.js'
+import type { SupervisedWorker } from './supervised-worker.js'
+
+/** If the start takes longer than this, a warning names the workers that are not ready. */
+const WARN_AFTER_MS = 10_000
+
+export class Supervisor {
+  readonly #context: Context
+  readonly #pool: Pool
+  readonly #replacements: Replacements
+  readonly #noticeListeners = new Set<(notice: Notice) => void>()
+  /** The pending calls of `withDrain`, oldest first. */
+  readonly #drains = new Set<{ readonly drainMs: number }>()
+  readonly #cancelChecks: Cancel
+  /** Resolves when the calls of `scale` so far have settled. */
+  #scaled: Promise<unknown> = Promise.resolve()
+
+  constructor(
+    machine: Machine,
+    settings: CheckedWorkers,
+    onStatus: (status: WorkerStatus) => void,
+  ) {
+    const notify: Context['notify'] = (kind, text) => {
+      for (const listener of this.#noticeListeners) listener({ kind, text })
+    }
+    this.#context = { machine, settings, notify }
+    this.#pool = new Pool(this.#context, onStatus)
+    this.#replacements = new Replacements(this.#pool, this.#context)
+    const stalls = new Stalls(settings.stallMs, (pids) => machine.stoppedAmong(pids))
+    this.#cancelChecks = machine.every(STALL_CHECK_MS, () => {
+      for (const worker of this.#pool.workers) worker.checkForHang()
+      if (settings.stallMs !== Infinity) this.#killStalled(stalls)
+      if (settings.program.memoryBytesMax !== undefined) void this.#replacements.replaceOversized()
+    })
+  }
+
+  onNotice(listener: (notice: Notice) => void): Cancel {
+    this.#noticeListeners.add(listener)
+    return () => this.#noticeListeners.delete(listener)
+  }
+
+  status(): WorkerStatus[] {
+    return this.#pool.workers.map((worker) => worker.status())
+  }
+
+  health(): WorkerHealth[] {
+    return this.#pool.workers.map((worker) => healthOf(worker, this.#context))
+  }
+
+  /** Returns what has been awaited for at least `minMs`. Each completes the words "waits for". */
+  awaited(minMs: number): string[] {
+    const now = this.#context.machine.now()
+    const long = this.#pool.awaited.filter(({ since }) => now - since >= minMs)
+    return [...new Set(long.map(({ what }) => what))]
+  }
+
+  /** Resolves with the reports of the workers when all are ready. After a failure, call `close`. */
+  async start(): Promise<Report[]> {
+    const { machine, settings } = this.#context
+    const pool = this.#pool
+    const cancelWarning = machine.after(WARN_AFTER_MS, () => this.#warnOfWaiting())
+    const hasStarted = ({ state, serves, hasPassedProbation }: SupervisedWorker): boolean =>
+      state === 'ready' &&
+      (settings.program.uptimeMsMin === undefined || serves || hasPassedProbation)
+    try {
+      this.#grow(settings.workers)
+      const wait = { faultOf: crashFaultOf, signal: settings.signal }
+      await pool.until(() => pool.workers.find((each) => !hasStarted(each))?.awaited, wait)
+      return pool.workers.map(({ report }) => report)
+    } finally {
+      cancelWarning()
+    }
+  }
+
+  restart(signal?: AbortSignal): Promise<void> {
+    return this.#replacements.restart(signal)
+  }
+
+  scale(count: number): Promise<void> {
+    const scaled = this.#scaled.then(() => this.#scale(count))
+    this.#scaled = Promise.allSettled([scaled])
+    return scaled
+  }
+
+  /**
+   * Runs a restart or a scaling with its own time for jobs. Concurrent calls share their steps, so
+   * the latest time holds for all. It also limits the processes that are stopping already, or else
+   * a rollback would have to wait for them.
+   */
+  async withDrain(drainMs: number | undefined, run: () => Promise<void>): Promise<void> {
+    if (drainMs === undefined) return run()
+    const own = { drainMs }
+    this.#drains.add(own)
+    this.#pool.drainMs = drainMs
+    this.#pool.limitDrains(drainMs)
+    try {
+      await run()
+    } finally {
+      this.#drains.delete(own)
+      this.#pool.drainMs = ([...this.#drains].at(-1) ?? this.#context.settings).drainMs
+    }
+  }
+
+  /** Stops all workers, the leader last. Must be called only once. */
+  async close(): Promise<void> {
+    this.#cancelChecks()
+    this.#pool.beginClosing()
+    // The order is computed before the first worker is ended, because the leader changes meanwhile.
+    const groups = inOrderOfStopping(this.#pool.workers)
+    void this.#finishRequests(groups)
+    for (const group of groups) await Promise.all(group.map((worker) => worker.stop()))
+    const isEmpty = this.#pool.workers.every(({ state }) => state === 'stopped')
+    assert(isEmpty, 'no process may outlive the close')
+  }
+
+  /** After `close`, signals the later groups too. */
+  stopAll(): void {
+    for (const worker of this.#pool.workers) void worker.stop()
+  }
+
+  /**
+   * Lets each group stop taking work before its SIGTERM. A request may await a job that only a
+   * later group can still run, and a job may send a request that only a later group can answer.
+   */
+  async #finishRequests(groups: readonly SupervisedWorker[][]): Promise<void> {
+    const runsJobs = ({ watchdog }: SupervisedWorker): boolean =>
+      (watchdog.heartbeat?.running?.jobs.length ?? 0) > 0
+    for (const [index, group] of groups.entries()) {
+      const keepsPorts = groups.slice(0, index).flat().some(runsJobs)
+      await Promise.all(group.map((worker) => worker.finishRequests(keepsPorts)))
+    }
+  }
+
+  get #count(): number {
+    return this.#pool.workers.at(-1)?.number ?? 0
+  }
+
+  #grow(count: number): void {
+    while (this.#count < count && !this.#pool.isClosing) this.#pool.add(this.#count + 1).start()
+  }
+
+  async #scale(count: number): Promise<void> {
+    const pool = this.#pool
+    const before = this.#count
+    const isUp = (worker: SupervisedWorker): boolean =>
+      worker.number <= before || (worker.hasPassedProbation && !pool.mayStillServe(worker))
+    const faultOf = (worker: SupervisedWorker): string | undefined =>
+      worker.number <= before
+        ? undefined
+        : (crashFaultOf(worker) ?? timeoutFaultOf(worker, this.#context))
+    try {
+      this.#grow(count)
+      await pool.until(() => pool.workers.find((each) => !isUp(each))?.awaited, { faultOf })
+    } catch (error) {
+      await pool.shrink(before)
+      throw error
+    }
+    await pool.shrink(count)
+    assert(this.#count === count, 'a scaling must end with the number of workers that it was given')
+  }
+
+  #killStalled(stalls: Stalls): void {
+    const running = this.#pool.workers.flatMap((worker) => {
+      const pid = worker.child?.pid
+      return pid === undefined ? [] : [{ worker, pid, report: worker.report }]
+    })
+    const due = stalls.due(running)
+    for (const { worker, pid } of running) {
+      if (!due.includes(pid) || worker.state === 'stopping') continue
+      const reason = `process ${pid} was stopped, and the other workers had no leader`
+      this.#context.notify('warning', `worker ${worker.number} is replaced: ${reason}`)
+      worker.kill(reason)
+    }
+  }
+
+  #warnOfWaiting(): void {
+    const waiting = this.#pool.workers.filter(({ state }) => state !== 'ready')
+    if (waiting.length === 0) return
+    const numbers = waiting.map(({ number }) => number).join(', ')
+    let reason = ''
+    if (this.#context.settings.waitsForReady && waiting.every(({ report }) => report.inSync))
+      reason = ": --wait-ready requires a call of ready() or process.send('ready')"
+    else if (waiting.every(({ report }) => report.replica === 0))
+      reason = ': their program has not called open or join, or that call waits'
+    this.#context.notify('warning', `workers ${numbers} are not ready yet${reason}`)
+  }
+}

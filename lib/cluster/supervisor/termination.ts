@@ -1,0 +1,96 @@
+/** Stops one process: first the time for its jobs, then `stopTimeout`, and then SIGKILL. */
+import type { RunningWork } from '../../app/session/lifecycle/supervision.js'
+import { causeOfDeath } from '../worker-status.js'
+import type { Death } from '../worker-status.js'
+import { log } from './machine.js'
+import type { Cancel, Context, WorkerProcess } from './machine.js'
+import type { Watchdog } from './watchdog.js'
+
+/** Programs such as Next.js end a graceful shutdown with this code, as a shell would. */
+const SIGTERM_CODE = 143
+
+export class Termination {
+  readonly since: number
+  readonly #number: number
+  readonly #child: WorkerProcess
+  readonly #watchdog: Watchdog
+  readonly #context: Context
+  #drainEnd = -Infinity
+  #cancel: Cancel | undefined
+
+  constructor(number: number, child: WorkerProcess, watchdog: Watchdog, context: Context) {
+    this.since = context.machine.now()
+    this.#number = number
+    this.#child = child
+    this.#watchdog = watchdog
+    this.#context = context
+  }
+
+  /** Completes the words "waits for". */
+  get awaited(): string {
+    const { heartbeat, blockedMs } = this.#watchdog
+    const work = describeWork(heartbeat?.running)
+    const blocked = blockedMs > 0 ? ', but its event loop is blocked' : ''
+    return `${this.#name} to ${work === '' ? 'exit' : `finish ${work}`}${blocked}`
+  }
+
+  get #name(): string {
+    return `process ${this.#child.pid} of worker ${this.#number}`
+  }
+
+  begin(drainMs: number): void {
+    const child = this.#child
+    log.debug('stops %s, with %d ms more for its jobs', this.#name, drainMs)
+    if (drainMs > 0 && this.#watchdog.heartbeat !== undefined && child.isConnected) {
+      // The process signals itself, because a signal from here could overtake this order.
+      child.send({ act: 'drain', drainMs })
+      return this.#endDrainAfter(drainMs)
+    }
+    child.terminate()
+    this.#killAfterTimeout()
+  }
+
+  /** Ends the time for the jobs after `drainMs`, unless it ends sooner anyway. */
+  limitDrain(drainMs: number): void {
+    if (this.#context.machine.now() + drainMs < this.#drainEnd) this.#endDrainAfter(drainMs)
+  }
+
+  /** Tells the operator what the exit has cut off. */
+  onExit(death: Death): void {
+    this.#cancel?.()
+    const { heartbeat } = this.#watchdog
+    const [lost, unknown] = [describeWork(heartbeat?.cutOff), describeWork(heartbeat?.running)]
+    const isClean = death.code === 0 || death.code === SIGTERM_CODE || death.signal === 'SIGTERM'
+    const tell = (text: string): void => this.#context.notify('cutOff', `${this.#name} ${text}`)
+    if (lost !== '') tell(`has cut off ${lost}`)
+    if (unknown !== '' || (lost === '' && !isClean))
+      tell(`has ended with ${causeOfDeath(death)}, which may have cut off ${unknown || 'its work'}`)
+  }
+
+  #endDrainAfter(drainMs: number): void {
+    const { machine } = this.#context
+    this.#cancel?.()
+    this.#drainEnd = machine.now() + drainMs
+    this.#cancel = machine.after(drainMs, () => {
+      this.#child.send({ act: 'endDrain' })
+      this.#killAfterTimeout()
+    })
+  }
+
+  #killAfterTimeout(): void {
+    const { stopMs } = this.#context.settings.program
+    this.#cancel = this.#context.machine.after(stopMs, () => {
+      this.#context.notify(
+        'warning',
+        `worker ${this.#number} is killed: process ${this.#child.pid} has not ended within ${stopMs} ms after SIGTERM. The option stopTimeout of startWorkers (--stop-timeout) must be longer than the program's shutdown, including the timeout of drain()`,
+      )
+      this.#child.kill()
+    })
+  }
+}
+
+function describeWork(work: RunningWork | undefined): string {
+  const { requests = 0, jobs = [] } = work ?? {}
+  const count = requests === 1 ? '1 request' : `${requests} requests`
+  return [...jobs, ...(requests > 0 ? [count] : [])].join(', ')
+}

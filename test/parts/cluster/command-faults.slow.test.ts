@@ -1,0 +1,134 @@
+/**
+ * What the commands say about long jobs, broken releases and sick workers. The simulation has the
+ * rules, and these tests show that real processes follow them.
+ */
+import { writeFileSync } from 'node:fs'
+import test from 'ava'
+import { Child, eventually, pause } from '../../support.js'
+import { COMMAND } from '../cli/support.js'
+import { HANG_MS, service, site } from './site.js'
+import { request } from './support.js'
+
+const SHUTDOWNS = {
+  gracefulShutdown: 'gracefulShutdown(shared, { server, timeout: 1000 })',
+  'the default shutdown': '',
+  'a drain of its own': `process.on('SIGTERM', async () => {
+    server.close()
+    await shared.zk.drain({ timeout: 1000 })
+    process.exit()
+  })`,
+}
+const withShutdown = (code: string): string => service('a').replace(/gracefulShutdown\(.*/, code)
+
+for (const [name, code] of Object.entries(SHUTDOWNS)) {
+  test.serial(`with ${name}, a reload names a lost job, or waits for it`, async (t) => {
+    const { data, port, release, start, run, releaseJob } = await site(t)
+    release('a', withShutdown(code))
+    const primary = await start('--dir', data, '--stop-timeout', '8s', '--drain-timeout', '30m')
+    await request(port, '/job')
+    await primary.said('the job begins')
+    const cut = await run('reload', '--drain-timeout', '0', '--json')
+    t.is(cut.code, 0)
+    t.regex(JSON.parse(cut.stdout).cutOff.join(), /of worker 1 .*cut off the item \/queues\/jobs\//)
+
+    await eventually('the job runs again', () => primary.lines.length === 2, HANG_MS)
+    const reload = Child.start(t, COMMAND, ['reload', '--dir', data, '--timeout', '1m'])
+    await eventually(
+      'it says so',
+      () => /waits for .* to finish the item/.test(reload.stderr),
+      HANG_MS,
+    )
+    // Together with the delay of that message, this outlasts every other timeout.
+    await pause(4500)
+    releaseJob()
+    t.notRegex((await reload.end()).stderr, /cut off/)
+    t.deepEqual(primary.lines.slice(2), ['the job is done'])
+  })
+}
+
+for (const call of ['process.exit()', 'shared.zk.close().then(() => process.exit())']) {
+  test.serial(`a reload names the job that ${call} ends, but no idle consumer`, async (t) => {
+    const { data, port, release, start, run } = await site(t)
+    const idle = "shared.schedule('yearly', '0 0 29 2 *', () => {})"
+    release('a', withShutdown(`${idle}; process.on('SIGTERM', () => ${call})`))
+    const primary = await start('--dir', data)
+    t.notRegex((await run('reload')).stderr, /cut off/)
+    await request(port, '/job')
+    await primary.said('the job begins')
+    t.regex((await run('reload')).stderr, /has cut off the item \/queues\/jobs\//)
+  })
+}
+
+test.serial(
+  '--wait-ready accepts both announcements, and keeps the old process without one',
+  async (t) => {
+    const { data, port, release, start, run } = await site(t)
+    release('a', service('a', "process.send('ready')"))
+    await start('--dir', data, '--wait-ready')
+    release('b', service('b', "import('vivarium/cluster').then(({ ready }) => ready())"))
+    t.is((await run('reload')).code, 0)
+    release('c', service('c', 'setTimeout(() => process.exit(3), 2000)'))
+    t.is((await run('reload')).code, 1)
+    t.is(await request(port), 'b b')
+  },
+)
+
+test.serial(
+  'behind a link, each process is the main module and has its release’s env file',
+  async (t) => {
+    const { current, data, release, start, run } = await site(t)
+    const program = service(
+      'a',
+      'console.log([process.argv[1] === import.meta.filename, process.env.A_1, process.env.B_1].join())',
+    )
+    release('a', program)
+    writeFileSync(`${current}/.env`, 'A_1=old\nB_1=old')
+    const primary = await start('--dir', data, '--dotenv', '.env')
+    release('b', program)
+    t.regex((await run('reload')).stderr, /WORKER_FAILED.*\.env cannot be read/)
+    writeFileSync(`${current}/.env`, 'A_1=new')
+    t.is((await run('reload')).code, 0)
+    t.deepEqual(primary.lines, ['true,old,old', 'true,new,'])
+  },
+)
+
+test.serial('`workers` shows a hung worker, and --name chooses among programs', async (t) => {
+  const { root, data, release, start, run } = await site(t)
+  const hangs =
+    "process.on('SIGUSR2', () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0))"
+  release(
+    'a',
+    service('a').replace(
+      'server.listen(process.env.PORT',
+      `${hangs}; server.listen(process.argv[2] ?? process.env.PORT`,
+    ),
+  )
+  const web = await start('--dir', data)
+  await start('--dir', data, '--name', 'mail', '--hang-timeout', '8s', '--', '0')
+  const list = async (...flags: string[]) => {
+    const { stdout } = await run('workers', '--json', ...flags)
+    return stdout
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line))
+  }
+  t.is((await run('scale', '2', '--name', ' Mail')).code, 0)
+  t.regex((await run('scale', '2')).stderr, /cannot choose one.*--name/)
+  const [first, second, third] = await list()
+  t.like(first, { name: 'service', state: 'ready', release: `${root}/a/service.mjs`, restarts: 0 })
+  t.like(third, { name: 'mail', worker: 2 })
+  t.true(first.memoryBytes > 2 ** 24 && first.uptimeMs > third.uptimeMs)
+  for (const { pid } of [first, second]) process.kill(pid, 'SIGUSR2')
+  t.teardown(() => void process.kill(first.pid, 'SIGKILL'))
+  await eventually('the warning', () => web.stderr.includes('worker 1 hangs'), HANG_MS)
+  const isHealed = async () =>
+    (await list('--name', 'mail')).some((row) => row.restarts === 1 && !row.problem)
+  await eventually('the replacement', isHealed, HANG_MS)
+  t.is((await run('workers', '--name', 'mail')).code, 0)
+  const { code, stdout } = await run('workers')
+  t.is(code, 1)
+  t.regex(
+    stdout,
+    /^service +1 +\d+ +hung [^]*1 of service is sick.*\n.*1 of mail was last restarted .*blocked/m,
+  )
+})

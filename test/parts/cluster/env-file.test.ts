@@ -1,0 +1,34 @@
+/** The file of `vivarium start --dotenv`. */
+import { writeFileSync } from 'node:fs'
+import test from 'ava'
+import { EnvFile } from '../../../lib/cli/workers/env-file.js'
+import { temporaryDirectory } from '../../support.js'
+
+const TEXT = 'A_1=ä\n \t\n  # OFF=1\nEMPTY= \nexport B_1 = "x y" # why\n  # a note\nC_1="1\n2"'
+
+test('an env file gives the same variables however it was saved, or names the cause', (t) => {
+  const dir = temporaryDirectory(t)
+  const windows = `\ufeff${TEXT.replaceAll('\n', '\r\n')}`
+  for (const saved of [TEXT, windows, Buffer.from(windows, 'utf16le')]) {
+    writeFileSync(`${dir}/.env`, saved)
+    t.deepEqual(new EnvFile(dir, '.env').read(), { A_1: 'ä', EMPTY: '', B_1: 'x y', C_1: '1\n2' })
+  }
+  writeFileSync(`${dir}/.env`, TEXT, 'latin1')
+  t.throws(() => new EnvFile(dir, '.env').read(), { message: /^A_1 in .* is not UTF-8/ })
+})
+
+test('the environment overrides the file, with a warning that shows no value', (t) => {
+  const dir = temporaryDirectory(t)
+  Object.assign(process.env, { SAME: '1', OTHER: '1' })
+  writeFileSync(`${dir}/.env`, 'SAME=1\nOTHER=secret\nNEW_1=2')
+  const file = new EnvFile(dir, '.env')
+  t.deepEqual(file.read(), { NEW_1: '2' })
+  t.regex(file.warnings().join(), /^the environment of vivarium start overrides OTHER of .*\.env$/)
+})
+
+test('Node’s own flag causes a warning that names ours', (t) => {
+  t.deepEqual(new EnvFile('/', undefined).warnings(), [])
+  process.execArgv.push('--env-file=.env')
+  t.regex(new EnvFile('/', undefined).warnings().join(), /--dotenv/)
+  process.execArgv.pop()
+})
