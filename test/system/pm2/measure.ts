@@ -10,7 +10,7 @@ import type { Side } from './supervisors.js'
 
 /** The time under load before and after a scenario. */
 const CALM_MS = 1500
-const PROBE_ROUNDS = 100
+const PROBE_MS = 30_000
 
 export interface Result {
   readonly sent: number
@@ -33,7 +33,7 @@ export async function measure(
   const site = new Site(temporaryDirectory(scope), await freePorts(1))
   await site.switchTo({ version: 'old' })
   const supervisor = SUPERVISORS[side](scope, site)
-  await supervisor.start(workers)
+  await supervisor.start(workers, scenario.hasLongJobs)
   await untilRunning(site, workers)
   const load = new Load(site.port)
   scope.teardown(() => load.stop())
@@ -53,7 +53,7 @@ export async function measure(
 
 /** Asks often enough to reach every worker, and tries again while none answers. */
 async function servingVersions(port: number, workers: number): Promise<string> {
-  for (let round = 0; round < PROBE_ROUNDS; round += 1) {
+  for (const end = performance.now() + PROBE_MS; performance.now() < end;) {
     const answers = await Promise.allSettled(Array.from({ length: 4 * workers }, () => ask(port)))
     const versions = answers.flatMap((each) => ('value' in each ? each.value.version : []))
     if (versions.length > 0) return [...new Set(versions)].sort().join(' and ')

@@ -8,6 +8,8 @@ import type { Supervisor } from './supervisors.js'
 /** Crashes may go on indefinitely, so both sides are observed for the same time. */
 const LATE_CRASH_WINDOW_MS = 12_000
 const POISON_WINDOW_MS = 30_000
+const HANG_WINDOW_MS = 20_000
+const UNREADY_WINDOW_MS = 50_000
 
 interface Trial {
   readonly site: Site
@@ -20,14 +22,27 @@ export interface Scenario {
   readonly title: string
   /** The version that must serve at the end. */
   readonly version: Release['version']
-  /** Workers die, so some requests and jobs must fail. */
+  /** Workers die or are broken, so some requests and jobs must fail. */
   readonly hasCrashes?: boolean
   /** The port closes, which resets the connections that no worker has taken yet. */
   readonly closesPort?: boolean
+  /** Each side is configured to wait for them. */
+  readonly hasLongJobs?: boolean
   play(trial: Trial): Promise<void>
 }
 
-type Name = 'release' | 'crash' | 'link' | 'kill' | 'scale' | 'leak' | 'stop' | 'poison'
+type Name =
+  | 'release'
+  | 'crash'
+  | 'link'
+  | 'kill'
+  | 'scale'
+  | 'leak'
+  | 'stop'
+  | 'poison'
+  | 'long'
+  | 'hang'
+  | 'unready'
 
 export const SCENARIOS: Record<Name, Scenario> = {
   release: {
@@ -102,6 +117,34 @@ export const SCENARIOS: Record<Name, Scenario> = {
     async play({ site }) {
       await ask(site.port, '/poison')
       await pause(POISON_WINDOW_MS)
+    },
+  },
+  long: {
+    title: 'a release during a job of a minute',
+    version: 'new',
+    hasLongJobs: true,
+    async play(trial) {
+      await ask(trial.site.port, '/jobs/long')
+      await eventually('the job runs', () => trial.site.journal('started').includes('/jobs/long'))
+      await switchLink(trial)
+    },
+  },
+  hang: {
+    title: 'a hung worker',
+    version: 'old',
+    hasCrashes: true,
+    async play({ site }) {
+      await ask(site.port, '/hang')
+      await pause(HANG_WINDOW_MS)
+    },
+  },
+  unready: {
+    title: 'a release that never gets ready',
+    version: 'old',
+    hasCrashes: true,
+    async play({ site, supervisor }) {
+      await site.switchTo({ version: 'new', isNeverReady: true })
+      await Promise.allSettled([supervisor.reload(), pause(UNREADY_WINDOW_MS)])
     },
   },
 }

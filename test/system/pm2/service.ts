@@ -7,6 +7,7 @@ import type { JournalEvent, Release } from './site.js'
 
 const REQUEST_MS = 50
 const JOB_MS = 1000
+const LONG_JOB_MS = 60_000
 const LATE_CRASH_MS = 1000
 const POISON_JOBS = 10
 const LEAK_MIB = 300
@@ -23,17 +24,19 @@ process.on('unhandledRejection', (error) => {
 
 const opening = open()
 const server = createServer((request, response) => {
+  if (release.isNeverReady) return void response.writeHead(503).end()
   handle(request.url ?? '').then(
     () => response.end(JSON.stringify({ version: release.version, pid: process.pid })),
     () => response.writeHead(500).end(),
   )
 })
-gracefulShutdown(opening, { server })
+const { SHUTDOWN_MS } = process.env
+gracefulShutdown(opening, { server, timeout: SHUTDOWN_MS ? Number(SHUTDOWN_MS) : undefined })
 const jobs = (await opening).queue<string>('jobs')
 
 server.listen(Number(port), '127.0.0.1', () => {
   note('listening', process.pid)
-  if ('pm_id' in process.env) process.send?.('ready')
+  if (!release.isNeverReady) process.send?.('ready')
   if (release.crashesLate) setTimeout(crash, LATE_CRASH_MS)
 })
 jobs.work(runJob, { concurrency: 8 })
@@ -41,6 +44,8 @@ jobs.work(runJob, { concurrency: 8 })
 async function handle(path: string): Promise<void> {
   await delay(REQUEST_MS)
   if (path === '/leak') void leak()
+  if (path === '/hang')
+    setTimeout(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0))
   if (path === '/poison')
     await Promise.all(Array.from({ length: POISON_JOBS }, () => jobs.put('poison', { delay: 200 })))
   if (path.startsWith('/jobs/')) {
@@ -55,7 +60,7 @@ async function runJob(name: string): Promise<void> {
     process.exit(1)
   }
   note('started', name)
-  await delay(JOB_MS)
+  await delay(name === '/jobs/long' ? LONG_JOB_MS : JOB_MS)
   note('finished', name)
 }
 

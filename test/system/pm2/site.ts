@@ -7,6 +7,8 @@ import { rootPath } from '../../support.js'
 export interface Release {
   readonly version: 'old' | 'new'
   readonly crashesLate?: boolean
+  /** It listens, but answers 503 and never says that it is ready. */
+  readonly isNeverReady?: boolean
 }
 
 export type JournalEvent = 'listening' | 'crashing' | 'put' | 'started' | 'finished'

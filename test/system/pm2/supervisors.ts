@@ -10,13 +10,15 @@ import type { Site } from './site.js'
 export const PM2_VERSION = '7.0.4'
 const PM2_FOLDER = rootPath(`node_modules/.cache/vivarium-pm2-${PM2_VERSION}`)
 const MAX_MEMORY = '300M'
-const COMMAND_TIMEOUT_MS = 120_000
+const COMMAND_TIMEOUT_MS = 240_000
+const READY_MS = 10_000
+const DRAIN_MS = 90_000
 
 const execute = promisify(execFile)
 
 /** Each method rejects if its command fails. */
 export interface Supervisor {
-  start(workers: number): Promise<unknown>
+  start(workers: number, hasLongJobs?: boolean): Promise<unknown>
   reload(): Promise<unknown>
   scale(workers: number): Promise<unknown>
   stop(): Promise<unknown>
@@ -37,8 +39,10 @@ function vivarium(scope: Scope, site: Site): Supervisor {
   const run = command(cli, site)
   let primary: Child | undefined
   return {
-    async start(workers) {
+    async start(workers, hasLongJobs) {
       const flags = ['--workers', `${workers}`, '--max-memory', MAX_MEMORY]
+      flags.push('--wait-ready', '--ready-timeout', `${READY_MS}`, '--hang-timeout', '5s')
+      if (hasLongJobs) flags.push('--drain-timeout', `${DRAIN_MS}`)
       const args = ['start', join(site.current, 'service.mjs'), ...flags]
       primary = Child.start(scope, cli, args, { cwd: site.root, env: site.env })
     },
@@ -71,7 +75,7 @@ function pm2(scope: Scope, site: Site): Supervisor {
     await pause(2000)
   })
   return {
-    start(workers) {
+    start(workers, hasLongJobs) {
       const app = {
         name: 'service',
         cwd: site.current,
@@ -79,8 +83,9 @@ function pm2(scope: Scope, site: Site): Supervisor {
         exec_mode: 'cluster',
         instances: workers,
         wait_ready: true,
-        listen_timeout: 30_000,
-        kill_timeout: 10_000,
+        listen_timeout: READY_MS,
+        kill_timeout: 10_000 + (hasLongJobs ? DRAIN_MS : 0),
+        env: hasLongJobs ? { SHUTDOWN_MS: DRAIN_MS } : {},
         min_uptime: 5000,
         // By default, pm2 gives a worker up after 16 early crashes.
         max_restarts: 1000,
