@@ -13,6 +13,11 @@ const RUNS = {
     'plants bugs that this platform must catch',
     'simulation/platform/planted.js',
   ],
+  supervisor: ['workers under reloads, crashes, hangs and stops', 'simulation/supervisor/run.js'],
+  'planted-supervisor': [
+    'plants a bug for each of its invariants',
+    'simulation/supervisor/planted.js',
+  ],
   explore: ['every interleaving of small state spaces', 'simulation/explore/run.js'],
   scripts: ['rewrites the traces of the golden scripts', 'simulation/golden/rewrite.js'],
   mutants: ['plants bugs that the simulator must catch', 'simulation/sim/mutants/mutants.js'],
@@ -91,5 +96,5 @@ if (Object.hasOwn(RUNS, name)) {
   if (name !== undefined) process.exitCode = 2
   console.log('npm run long -- NAME [arguments]\n')
   for (const [each, [description]] of Object.entries(RUNS))
-    console.log(`  ${each.padEnd(17)}${description}`)
+    console.log(`  ${each.padEnd(20)}${description}`)
 }

@@ -16,7 +16,7 @@ import { AVA, root, slashed } from './shared.js'
  * top-level `await`, and their titles are unique in the folder.
  */
 const PURE =
-  /^test\/(parts\/(api|base|copy|link|logging|open|protocol|recipes|replica|session|tree|view|wire|zab)|simulation\/(golden|model|sim\/checkers))\//
+  /^test\/(parts\/(api|base|copy|link|logging|open|protocol|recipes|replica|session|tree|view|wire|zab)|simulation\/(golden|model|supervisor|sim\/checkers))\//
 const FLAG_WITH_VALUE = /^(--(match|timeout|concurrency|config)|-[mTc])$/
 
 const isRest = process.argv.includes('--rest')

@@ -14,6 +14,7 @@ import { PLANTED as IN_SCRIPTS } from '../simulation/golden/planted-list.js'
 import { PLANTED as IN_PLATFORM } from '../simulation/platform/planted-list.js'
 import { MUTANTS } from '../simulation/sim/mutants/mutant-list.js'
 import type { Mutant } from '../simulation/sim/mutants/mutant-list.js'
+import { PLANTED as IN_SUPERVISOR } from '../simulation/supervisor/planted-list.js'
 import { rootPath, temporaryDirectory } from '../support.js'
 import { withCompiler } from '../systems.js'
 
@@ -28,6 +29,7 @@ function plantedBugs(): { name: string; changes: readonly Pick<Mutant, 'file' | 
       return { name, changes: [{ file: `recipes/${file}`, edits }] }
     }),
     ...IN_EXPLORER,
+    ...IN_SUPERVISOR.map((each) => ({ name: each.bug, changes: [each] })),
   ]
 }
 
