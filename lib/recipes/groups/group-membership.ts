@@ -86,6 +86,17 @@ export interface JoinGroupOptions extends RequestOptions {
    * @default false
    */
   readonly waitForName?: boolean | undefined
+  /**
+   * Leave the group as soon as a graceful shutdown or a `drain` begins, so that callers stop
+   * choosing this process during the shutdown's `delay`, before its ports close. Otherwise the
+   * process stays a member until its jobs have finished and its session is closed.
+   *
+   * The effect is that of `leave()`: `held` turns false, and `update` rejects. A member that joins
+   * during the shutdown leaves again at once.
+   *
+   * @default false
+   */
+  readonly leaveOnShutdown?: boolean | undefined
 }
 
 /** The events of a {@link GroupMembership}, with the types of their listeners. */
@@ -229,10 +240,16 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
   }
 
   async #join(metadata: unknown, options?: JoinGroupOptions): Promise<Membership<S>> {
-    checkOptions(options, { name: true, waitForName: true, signal: true })
-    const { name, waitForName, signal } = options ?? {}
+    checkOptions(options, { name: true, waitForName: true, leaveOnShutdown: true, signal: true })
+    const { name, waitForName, leaveOnShutdown = false, signal } = options ?? {}
     if (name !== undefined) checkName("option 'name'", name)
     checkBoolean('waitForName', waitForName)
+    checkBoolean('leaveOnShutdown', leaveOnShutdown)
+    if (leaveOnShutdown && !('onShutdown' in this.#session.jobs))
+      throw new ZooKeeperError(
+        'INSTALLATION',
+        "the session comes from an older version of Vivarium than the option 'leaveOnShutdown'. `npm ls vivarium` shows the installed versions",
+      )
     if (waitForName === true && name === undefined)
       throw badArguments("option 'waitForName' needs the option 'name'")
     const data = toJson(metadata)
@@ -244,7 +261,8 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
         void deleteOwn(session, path, czxid).catch(ignoring('undo an aborted join'))
       const entering = this.#enter(session, identity, data, { name, waitForName, signal })
       const own = await abortable(entering, signal, undo)
-      return this.#keepMember(identity, name, data).adopt(session, own) as Membership<S>
+      const persistent = this.#keepMember(identity, name, data, leaveOnShutdown)
+      return persistent.adopt(session, own) as Membership<S>
     })
   }
 
@@ -339,9 +357,11 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
     identity: RecipeIdentity,
     name: string | undefined,
     data: string,
+    leaveOnShutdown: boolean,
   ): PersistentMembership {
     const persistent: PersistentMembership = new PersistentMembership(data, {
       identity,
+      leaveOnShutdown,
       create: (session, metadata, before, signal) =>
         this.#renew(session, name, metadata, before, signal),
       onRenewal: (membership, session) =>

@@ -132,6 +132,7 @@ export interface OwnZnode {
 
 export interface PersistentMembershipOptions {
   readonly identity: RecipeIdentity
+  readonly leaveOnShutdown: boolean
   /** Creates the member's znode again. `before` is the znode of the lost membership. */
   readonly create: (
     session: Coordinator,
@@ -172,8 +173,10 @@ export class PersistentMembership {
 
   /** Makes a `Membership` for a znode that was created, and renews it after a loss. */
   adopt(session: Coordinator, own: OwnZnode): Membership<Coordinator> {
-    const ownership = new Ownership(session, own)
+    let stopListening: (() => void) | undefined = undefined
+    const ownership = new Ownership(session, own, () => stopListening?.())
     this.#ownership = ownership
+    stopListening = this.#endOnShutdown(session)
     const membership = new Membership<Coordinator>(ownership, this)
     ownership.onLost(() => this.#onLost(session, own))
     ownership.check()
@@ -202,6 +205,12 @@ export class PersistentMembership {
     await Promise.all([this.#ownership?.release(), this.#renewing])
   }
 
+  /** @returns A function that cancels this; `undefined` without the option `leaveOnShutdown`. */
+  #endOnShutdown({ jobs }: Coordinator): (() => void) | undefined {
+    if (!this.#options.leaveOnShutdown) return undefined
+    return jobs.onShutdown(() => void this.end().catch(ignoring('leave a group', INTERRUPTED)))
+  }
+
   /** Ends the renewal: the process does not join again. */
   #endRenewal(): void {
     this.#ending.abort()
@@ -227,6 +236,7 @@ export class PersistentMembership {
   /** Joins the group again after the membership was lost. Never rejects. */
   async #renew(lost: Coordinator, before: OwnZnode): Promise<void> {
     const { signal } = this.#ending
+    const stopListening = this.#endOnShutdown(lost)
     try {
       await inSessions(lost, { signal, resume: true }, async (session) => {
         // The sync adds a delay, in which an application that handles the expiry itself can join
@@ -246,6 +256,8 @@ export class PersistentMembership {
       if (isExpectedError(undefined, signal, error) || codeOf(error) === 'OUTCOME_UNKNOWN')
         return ignore(error, 'join a group again', INTERRUPTED, signal)
       warn(`this process has not become a member again, at ${before.path}: ${reasonOf(error)}`)
+    } finally {
+      stopListening?.()
     }
   }
 }

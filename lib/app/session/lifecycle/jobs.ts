@@ -25,6 +25,10 @@ export interface Job {
   readonly onClose?: (() => void) | undefined
 }
 
+interface Shutdown {
+  needsListeners(callMs: number): boolean
+}
+
 export class Jobs {
   /**
    * Counts background work, such as a queue's worker, that the program has not stopped and cannot
@@ -33,10 +37,6 @@ export class Jobs {
    */
   unawaitedWork = 0
   /**
-   * Set from the first phase of a shutdown on (app/shutdown/phases.ts), which precedes the drain.
-   */
-  shutdown: { needsListeners(callMs: number): boolean } | undefined
-  /**
    * Keeps the session object for a shutdown (open-sessions.ts), even if the program has dropped it.
    */
   owner: object | undefined
@@ -44,7 +44,10 @@ export class Jobs {
   readonly #running = new Set<Job>()
   readonly #onIdle: (() => void)[] = []
   readonly #onEnd = new Set<(job: Job) => void>()
+  readonly #onShutdown = new Set<() => void>()
   #drained: Promise<unknown> | undefined
+  #shutdown: Shutdown | undefined
+  #isAnnounced = false
 
   /** @param parent The jobs of all sessions of the thread. They include these jobs. */
   constructor(parent?: Jobs) {
@@ -59,6 +62,18 @@ export class Jobs {
   /** Resolves when the drain is over; `undefined` if no drain has started. */
   get drained(): Promise<unknown> | undefined {
     return this.#drained ?? this.#parent?.drained
+  }
+
+  /**
+   * Set from the first phase of a shutdown on (app/shutdown/phases.ts), which precedes the drain.
+   */
+  get shutdown(): Shutdown | undefined {
+    return this.#shutdown
+  }
+
+  set shutdown(shutdown: Shutdown) {
+    this.#shutdown = shutdown
+    this.announceShutdown()
   }
 
   get isShuttingDown(): boolean {
@@ -100,9 +115,36 @@ export class Jobs {
     }
   }
 
+  /**
+   * Calls `listener` once when a shutdown or a drain begins, or at once if it has begun. The
+   * listener must not throw.
+   *
+   * @returns A function that removes the listener.
+   */
+  onShutdown(listener: () => void): () => void {
+    const owners = [this, this.all]
+    const remove = (): void => {
+      for (const owner of owners) owner.#onShutdown.delete(call)
+    }
+    const call = (): void => {
+      remove()
+      listener()
+    }
+    if (owners.some((owner) => owner.#isAnnounced)) listener()
+    else for (const owner of owners) owner.#onShutdown.add(call)
+    return remove
+  }
+
+  /** Calls the listeners of `onShutdown`, and leaves the jobs as they are. */
+  announceShutdown(): void {
+    this.#isAnnounced = true
+    for (const call of this.#onShutdown) call()
+  }
+
   /** Tells all jobs, also later ones, to accept no new work. */
   drain(drained: Promise<unknown>): void {
     this.#drained = drained
+    this.announceShutdown()
     for (const job of this.#running) job.onDrain?.()
   }
 
