@@ -24,6 +24,12 @@ export const MOVED: Refusal = {
 
 export const CLOSED: Refusal = { code: 'SESSION_CLOSED', message: 'the session is closed' }
 
+/** Ends a call that waits for new work, such as `campaign` or `take`. */
+export const DRAINED: Refusal = {
+  code: 'SESSION_CLOSED',
+  message: 'the session is closed by drain()',
+}
+
 export const DIVERGED: Refusal = {
   code: 'CONNECTION_LOSS',
   message: 'the state of this replica differs from its leader’s and is being repaired',

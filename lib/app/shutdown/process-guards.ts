@@ -3,7 +3,8 @@
  * or a cluster's primary.
  */
 import type { Worker } from 'node:cluster'
-import { codeOf } from '../../core/base/kind.js'
+import { codeOf, reasonOf } from '../../core/base/kind.js'
+import { DRAINED } from '../api/refusal.js'
 import { warnOnce } from '../api/warning.js'
 import { setImmediate, setTimeout } from '../../shell/time/real-time.js'
 
@@ -12,8 +13,16 @@ import { setImmediate, setTimeout } from '../../shell/time/real-time.js'
  */
 const OWN_SIGNAL_MS = 100
 
-/** Passes the exceptions and rejections that would end the process to `onError` instead. */
-export function tolerateUncaughtErrors(onError: (error: unknown) => void): void {
+/**
+ * Passes the exceptions and rejections that would end the process to `onFailure` instead. It is no
+ * failure if the drain ends a loop that asks for new work, such as one around `campaign`.
+ */
+export function tolerateUncaughtErrors(onFailure: (error: unknown) => void): void {
+  const onError = (error: unknown): void => {
+    // The error may come from another copy of this package, so its text identifies it.
+    const isDrained = codeOf(error) === DRAINED.code && reasonOf(error).includes(DRAINED.message)
+    if (!isDrained) onFailure(error)
+  }
   process.on('uncaughtException', onError)
   // Without this flag, Bun exits at an unhandled rejection, and does not emit that event.
   const hasFlag = process.execArgv.some((flag) => flag.startsWith('--unhandled-rejections'))

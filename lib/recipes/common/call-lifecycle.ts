@@ -14,7 +14,7 @@ import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
 import { badArguments, checkPath, checkSignal, describe } from '../../app/api/arguments.js'
 import { handled } from '../../app/api/deferred.js'
-import { refusalError } from '../../app/api/refusal.js'
+import { DRAINED, refusalError } from '../../app/api/refusal.js'
 import { isCoordinator } from '../../app/session/coordinator.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
@@ -25,8 +25,6 @@ const SESSION_END_CODES: readonly (string | undefined)[] = [
   'SESSION_EXPIRED',
   'REPLICA_FAILED',
 ]
-
-const DRAINED = { code: 'SESSION_CLOSED', message: 'the session is closed by drain()' } as const
 
 /** @throws TypeError (`BAD_ARGUMENTS`) if the value is not a session. */
 export function checkSession(session: unknown): void {

@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { IS_WINDOWS } from '../../../lib/shell/platform/system.js'
 import { PROGRAMS, patternOf, project } from './manual.js'
 import { Program } from './program.js'
 
@@ -40,6 +41,28 @@ for (const { title, code, prints } of PROGRAMS) {
     await t.notThrowsAsync(program.line(patternOf(prints)))
     if (/await (zk|shared)\.(close|drain)\(\)/.test(code))
       t.is((await program.ended).code, 0, program.output)
+    t.notRegex(program.output, /Warning/)
+  })
+}
+
+/** A shutdown covers all sessions of its thread. The timer keeps a script alive for the signal. */
+const SHUTDOWN = `
+import { gracefulShutdown as installShutdown } from 'vivarium'
+installShutdown(new Promise(() => {}), { cleanup: () => new Promise((resolve) => setTimeout(resolve, 100)) })
+setInterval(() => {}, 1000)
+`
+
+for (const { title, code, prints } of PROGRAMS) {
+  if (IS_WINDOWS || !title.startsWith('docs/guide/')) continue
+  test.serial(`the program of ${title} exits with 0 under gracefulShutdown`, async (t) => {
+    t.timeout(180_000)
+    const dir = project(t)
+    writeFileSync(join(dir, 'try.mjs'), SHUTDOWN + code)
+    const program = new Program('try.mjs', [], dir)
+    t.teardown(() => program.kill('SIGKILL'))
+    await program.line(patternOf(prints))
+    program.kill('SIGTERM')
+    t.is((await program.ended).code, 0, program.output)
     t.notRegex(program.output, /Warning/)
   })
 }

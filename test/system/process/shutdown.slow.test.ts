@@ -388,6 +388,18 @@ test.serial('a call that takes work does not reject during the cleanup', async (
   t.deepEqual([await stop(child), withoutSlowWarnings(child.stderr)], [[0], ''])
 })
 
+test.serial('a leader that campaigns again can catch the end of its session', async (t) => {
+  const { child } = await start(
+    t,
+    `const election = new (await import('vivarium/recipes')).LeaderElection(shared.zk, '/election')
+    const { signal } = await election.campaign()
+    const next = new Promise((resolve) => (signal.onabort = resolve)).then(() => election.campaign())
+    const ended = next.catch((error) => log(error.code))
+    gracefulShutdown(shared, { cleanup: () => ended })`,
+  )
+  t.deepEqual(await stop(child), [0, 'SESSION_CLOSED'])
+})
+
 test('a wrong argument is refused before a listener is installed', (t) => {
   const listeners = process.listenerCount('SIGTERM')
   const opening = new Promise<never>(() => undefined)
