@@ -4,8 +4,11 @@
  */
 import type { ServerResponse } from 'node:http'
 
-export function endKeepAlive(response: ServerResponse): void {
-  if (response.headersSent) return
+/** @returns A function that undoes this, unless the headers have been sent by then. */
+export function endKeepAlive(response: ServerResponse): (() => void) | undefined {
+  if (response.headersSent) return undefined
+  const { shouldKeepAlive } = response
+  let isUndone = false
   // After a `setHeader`, Node's `writeHead` would refuse an array of pairs, and drop repeated
   // headers such as cookies.
   if ('bun' in process.versions) response.setHeader('Connection', 'close')
@@ -14,9 +17,14 @@ export function endKeepAlive(response: ServerResponse): void {
   // server.
   const writeHead = response.writeHead.bind(response)
   response.writeHead = (...args: unknown[]): ServerResponse => {
+    if (isUndone) return Reflect.apply(writeHead, undefined, args) as ServerResponse
     if (!response.headersSent && response.hasHeader('Connection'))
       response.setHeader('Connection', 'close')
     return Reflect.apply(writeHead, undefined, args.map(withClose)) as ServerResponse
+  }
+  return () => {
+    isUndone = true
+    if (!response.headersSent) response.shouldKeepAlive = shouldKeepAlive
   }
 }
 

@@ -11,6 +11,7 @@ import { badArguments, describe } from '../api/arguments.js'
 import { bindContext } from '../api/caller-context.js'
 import { clearTimeout, setImmediate, setTimeout } from '../../shell/time/real-time.js'
 import type { Timer } from '../../shell/time/real-time.js'
+import { Connections, FIRST_BYTE_MS } from './connections.js'
 import { endKeepAlive } from './keep-alive.js'
 import { Sockets } from './sockets.js'
 
@@ -53,7 +54,9 @@ export class Requests {
   readonly #closers: (() => unknown)[] = []
   /** The newest unfinished response of each HTTP/1 connection. */
   readonly #responses = new Map<Socket, ServerResponse>()
-  readonly #knownSockets = new WeakSet<Socket>()
+  /** Undoes `endKeepAlive` for the newest response of a connection. */
+  readonly #restoreKeepAlive = new WeakMap<Socket, (() => void) | undefined>()
+  readonly #connections: Connections
   /**
    * HTTP/2 sessions, and from `close` on also the functions and the plain TCP servers that have not
    * finished.
@@ -76,6 +79,11 @@ export class Requests {
     all.forEach(checkClosable)
     this.#coversAll = given === undefined
     this.#onlyAdded = options.onlyAdded === true
+    this.#connections = new Connections(
+      (server) => isHttp1(server) && this.#covers(server),
+      // A pipelined response that waits behind another one emits nothing if its connection breaks.
+      (socket) => this.#finishResponse(socket),
+    )
     for (const one of all) {
       if (typeof one === 'function') this.#closers.push(bindContext(one))
       else this.add(one)
@@ -94,15 +102,15 @@ export class Requests {
 
   /**
    * Stops listening, and tells clients not to reuse their connections. Resolves when all requests
-   * have finished. It does not wait for upgraded connections such as WebSockets, because they do
-   * not end by themselves.
+   * have finished, including those that are still arriving. It does not wait for upgraded
+   * connections such as WebSockets, because they do not end by themselves.
    *
    * @param onError Gets the error of a function that closes a server.
    */
   close(onError: (error: unknown) => void): Promise<void> {
     return new Promise((resolve) => {
       this.#onFinished = resolve
-      for (const response of this.#responses.values()) endKeepAlive(response)
+      for (const [socket, response] of this.#responses) this.#endKeepAlive(socket, response)
       for (const session of this.#others) (session as Http2Session).close()
       for (const server of this.#servers) this.#stopListening(server)
       for (const closer of this.#closers) {
@@ -143,6 +151,7 @@ export class Requests {
     clearTimeout(this.#idleTimer)
     this.#onFinished = undefined
     this.#sockets?.stopTracking()
+    this.#connections.stopTracking()
     unsubscribe(REQUEST_START, this.#onRequestStart)
     for (const server of this.#servers)
       server.off('request', this.#onRequest).off('session', this.#onSession)
@@ -151,6 +160,7 @@ export class Requests {
   add(server: Server): void {
     if (this.#servers.has(server)) return
     this.#servers.add(server)
+    if (isHttp(server)) this.#connections.watch(server)
     if (isHttp2(server)) server.on('session', this.#onSession)
     if (this.#onFinished !== undefined) this.#stopListening(server)
   }
@@ -184,26 +194,35 @@ export class Requests {
     )
   }
 
-  readonly #onRequest = ({ socket }: IncomingMessage, response: ServerResponse): void => {
+  readonly #onRequest = (request: IncomingMessage, response: ServerResponse): void => {
+    const { socket } = request
     if (this.#responses.get(socket) === response) return
     this.#responses.set(socket, response)
     response.once('close', () => {
-      if (this.#responses.get(socket) === response) this.#finishResponse(socket)
+      if (this.#responses.get(socket) !== response) return
+      this.#connections.answered(socket, request)
+      this.#finishResponse(socket)
     })
-    // A pipelined response that waits behind another one emits nothing if its connection breaks.
-    if (!this.#knownSockets.has(socket)) {
-      this.#knownSockets.add(socket)
-      socket.once('close', this.#finishResponse.bind(this, socket))
-    }
+    this.#connections.track(socket)
     if (this.#onFinished === undefined) return
-    endKeepAlive(response)
+    this.#endKeepAlive(socket, response)
     this.#check()
+  }
+
+  /** Only the last of several pipelined responses may close their connection. */
+  #endKeepAlive(socket: Socket, response: ServerResponse): void {
+    this.#restoreKeepAlive.get(socket)?.()
+    this.#restoreKeepAlive.set(socket, endKeepAlive(response))
   }
 
   readonly #onSession = (session: Http2Session): void => {
     this.#others.add(session)
     session.once('close', () => this.#finish(session))
-    if (this.#onFinished !== undefined) session.close()
+    if (this.#onFinished === undefined) return
+    // The client connected before the shutdown. An immediate GOAWAY would refuse its request.
+    const close = (): void => session.close()
+    session.once('stream', () => setTimeout(close, IDLE_MS).unref())
+    setTimeout(close, FIRST_BYTE_MS).unref()
   }
 
   #stopListening(server: Server): void {
@@ -232,11 +251,17 @@ export class Requests {
     if (onFinished === undefined) return
     clearTimeout(this.#idleTimer)
     if (this.size > 0) return
-    if (this.#closing.size === 0) return onFinished()
+    if (this.#closing.size === 0 && !this.#connections.isReceiving) return onFinished()
     // If the thread was blocked, requests may be waiting in their sockets. Node reads them before
     // it runs an immediate.
-    const finishIfIdle = (): void => void (this.size === 0 && onFinished())
-    this.#idleTimer = setTimeout(() => setImmediate(finishIfIdle), IDLE_MS)
+    this.#idleTimer = setTimeout(() => setImmediate(() => void this.#finishIfIdle()), IDLE_MS)
+  }
+
+  async #finishIfIdle(): Promise<void> {
+    if (this.size > 0) return
+    if (this.#connections.isReceiving || (await this.#connections.hasEarlierRequests()))
+      this.#check()
+    else this.#onFinished?.()
   }
 }
 

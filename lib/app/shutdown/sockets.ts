@@ -4,7 +4,7 @@ import type { Server, Socket } from 'node:net'
 import { setTimeout } from '../../shell/time/real-time.js'
 
 /** Node publishes each connection here that a server of the thread has accepted. */
-const ACCEPTED = 'net.server.socket'
+export const ACCEPTED = 'net.server.socket'
 
 /** The time in which `close` listeners can begin their writes. Nobody can await a listener. */
 const LISTENERS_MS = 250
