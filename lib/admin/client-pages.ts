@@ -1,7 +1,7 @@
 /**
  * The HTTP routes of a process that `open` has connected as a client. A client has no local copy of
  * the znodes, so it has no console, and each metrics scrape asks the server about the queues below
- * `/queues`, where `open` keeps them.
+ * `/queues` and the schedules below `/schedules`, where `open` keeps them.
  */
 import { joinPath } from '../core/protocol/path.js'
 import type { Coordinator } from '../app/session/coordinator.js'
@@ -19,13 +19,15 @@ import { fetchExtras } from './queue-extras.js'
 import { queueLines, summarize } from './queue-metrics.js'
 import type { QueueSummary } from './queue-metrics.js'
 import type { QueueFigures } from './queue-tally.js'
+import { SCHEDULES, fetchSchedule, scheduleLines } from './schedule-metrics.js'
+import type { ScheduleFigures } from './schedule-metrics.js'
 
 const QUEUES = '/queues'
 /**
- * A scrape omits the queue metrics if reading them takes longer than this. Prometheus's default
- * scrape timeout is 10 s.
+ * A scrape omits the metrics of queues or schedules if reading them takes longer than this.
+ * Prometheus's default scrape timeout is 10 s.
  */
-const QUEUES_TIMEOUT_MS = 5000
+const READ_TIMEOUT_MS = 5000
 /**
  * The number of queues that are read concurrently. It is small, so that a scrape does not delay the
  * application's requests.
@@ -35,9 +37,7 @@ const NO_CONSOLE = 'this process is a client, and only a replica has the console
 
 export function clientPages(session: Coordinator, token: string | undefined): Pages {
   const jobs = new JobMetrics(session.scope.prefix)
-  let counting: Promise<QueueSummary | undefined> | undefined
-  const queues = (): Promise<QueueSummary | undefined> =>
-    (counting ??= summaryOf(session).finally(() => (counting = undefined)))
+  let reading: Promise<[QueueSummary | undefined, ScheduleFigures[] | undefined]> | undefined
   return {
     open: {
       '/livez': () => health(session.state === 'failed' ? session.endReason?.message : undefined),
@@ -47,12 +47,17 @@ export function clientPages(session: Coordinator, token: string | undefined): Pa
           session.state === 'suspended' && !session.draining ? undefined : notReadyReason(session),
         ),
       '/metrics': async (request) => {
-        const summary = await queues()
+        reading ??= Promise.all([
+          fetchAll(session, QUEUES, fetchQueue).then((queues) => queues && summarize(queues)),
+          fetchAll(session, SCHEDULES, fetchSchedule),
+        ]).finally(() => (reading = undefined))
+        const [summary, schedules = []] = await reading
         const withPaths = refusedClient(request, token) === undefined
         const metrics = { established: Number(session.state === 'connected') }
         return metricsAnswer([
           ...metricsLines([{ metrics, jobs: jobs.figures() }], withPaths),
           ...(summary === undefined ? [] : queueLines(summary, withPaths)),
+          ...scheduleLines(schedules, withPaths),
         ])
       },
     },
@@ -75,30 +80,34 @@ function notReadyReason(session: Coordinator): string | undefined {
 }
 
 /** @returns `undefined` if the client is not connected, or if the reads fail or time out. */
-async function summaryOf(session: Coordinator): Promise<QueueSummary | undefined> {
+async function fetchAll<T>(
+  session: Coordinator,
+  folder: string,
+  fetchOne: (session: Coordinator, path: string) => Promise<T[]>,
+): Promise<T[] | undefined> {
   if (session.state !== 'connected') return undefined
-  const reading = withTimeout({ session, path: QUEUES }, { timeout: QUEUES_TIMEOUT_MS }, (signal) =>
-    abortable(figuresOf(session, signal), signal),
-  )
-  return reading.then(summarize, () => undefined)
+  const read = async (signal: AbortSignal | undefined): Promise<T[]> => {
+    const paths = (await fetchChildren(session, folder, signal)).map((name) =>
+      joinPath(folder, name),
+    )
+    const all: T[] = []
+    while (paths.length > 0 && signal?.aborted !== true) {
+      const batch = paths.splice(-READ_CONCURRENCY).map((path) => fetchOne(session, path))
+      all.push(...(await Promise.all(batch)).flat())
+    }
+    return all
+  }
+  return withTimeout({ session, path: folder }, { timeout: READ_TIMEOUT_MS }, (signal) =>
+    abortable(read(signal), signal),
+  ).catch(() => undefined)
 }
 
-async function figuresOf(
-  session: Coordinator,
-  signal: AbortSignal | undefined,
-): Promise<QueueFigures[]> {
-  const names = [...(await fetchChildren(session, QUEUES, signal))]
-  const all: QueueFigures[] = []
-  const read = async (name: string): Promise<void> => {
-    const path = joinPath(QUEUES, name)
-    const [counts, extras] = await Promise.all([
-      fetchCounts(session, path),
-      fetchExtras(session, path),
-    ])
-    if (Object.values({ ...counts, ...extras }).some((count) => count > 0))
-      all.push({ path, counts, ...extras, oldestAgeMs: await fetchOldestAgeMs(session, path) })
-  }
-  while (names.length > 0 && signal?.aborted !== true)
-    await Promise.all(names.splice(-READ_CONCURRENCY).map(read))
-  return all
+/** The result is empty if the queue stores nothing. */
+async function fetchQueue(session: Coordinator, path: string): Promise<QueueFigures[]> {
+  const [counts, extras] = await Promise.all([
+    fetchCounts(session, path),
+    fetchExtras(session, path),
+  ])
+  if (!Object.values({ ...counts, ...extras }).some((count) => count > 0)) return []
+  return [{ path, counts, ...extras, oldestAgeMs: await fetchOldestAgeMs(session, path) }]
 }

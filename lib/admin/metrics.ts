@@ -26,6 +26,8 @@ import type { Figures } from './metrics-text.js'
 import { queueLines, summarize } from './queue-metrics.js'
 import type { QueueSummary } from './queue-metrics.js'
 import { countQueues } from './queue-tally.js'
+import { isSchedulePath, readSchedules, scheduleLines } from './schedule-metrics.js'
+import type { ScheduleFigures } from './schedule-metrics.js'
 
 const NOTE_INTERVAL_MS = 1000
 
@@ -74,7 +76,7 @@ export class Metrics {
    * would change whenever a worker restarts.
    */
   readonly #shared = new Set<string>()
-  #counting: Promise<QueueSummary> | undefined
+  #scanning: Promise<[QueueSummary, ScheduleFigures[]]> | undefined
 
   constructor(replica: ReplicaHandle, directory: Directory) {
     this.#replica = replica
@@ -98,16 +100,25 @@ export class Metrics {
     if (scope !== null && scope !== 'directory') {
       return { status: 400, body: "the parameter 'scope' must be 'directory', or be left out\n" }
     }
-    const [figures, queues] = await Promise.all([this.#figures(request, scope), this.#queues()])
-    return metricsAnswer([...metricsLines(figures, withPaths), ...queueLines(queues, withPaths)])
+    // Concurrent scrapes share one scan of the tree.
+    this.#scanning ??= this.#scan().finally(() => (this.#scanning = undefined))
+    const [figures, [queues, schedules]] = await Promise.all([
+      this.#figures(request, scope),
+      this.#scanning,
+    ])
+    return metricsAnswer([
+      ...metricsLines(figures, withPaths),
+      ...queueLines(queues, withPaths),
+      ...scheduleLines(schedules, withPaths),
+    ])
   }
 
-  /** Counts the items of all queues. Concurrent scrapes share one scan of the tree. */
-  #queues(): Promise<QueueSummary> {
-    this.#counting ??= countQueues(this.#replica)
-      .then(summarize)
-      .finally(() => (this.#counting = undefined))
-    return this.#counting
+  async #scan(): Promise<[QueueSummary, ScheduleFigures[]]> {
+    const paths: string[] = []
+    const queues = await countQueues(this.#replica, (path) => {
+      if (isSchedulePath(path)) paths.push(path)
+    })
+    return [await summarize(queues), await readSchedules(this.#replica, paths)]
   }
 
   async #figures(request: IncomingMessage, scope: 'directory' | null): Promise<readonly Figures[]> {

@@ -100,11 +100,11 @@ function sizeOf({ waiting, running, delayed, dead }: QueueCounts): number {
   return waiting + running + delayed + dead
 }
 
-function line(name: string, labels: readonly string[], value: number): string {
+export function line(name: string, labels: readonly string[], value: number): string {
   return labels.length === 0 ? `${name} ${value}` : `${name}{${labels.join()}} ${value}`
 }
 
 /** A path contains no line feed, so only these two characters need an escape. */
-function escaped(path: string): string {
+export function escaped(path: string): string {
   return path.replace(/["\\]/g, '\\$&')
 }

@@ -52,13 +52,21 @@ interface Tally extends QueueFigures {
 
 /**
  * Returns the figures of each queue that stores something. It needs no session and no leader.
+ *
+ * @param onPath Gets each path of the tree, so that other metrics need no scan of their own.
  */
-export async function countQueues(replica: ReplicaHandle): Promise<Iterable<QueueFigures>> {
+export async function countQueues(
+  replica: ReplicaHandle,
+  onPath: (path: string) => void,
+): Promise<Iterable<QueueFigures>> {
   const view = viewOf(replica)
   if (view === undefined) return []
   const { znodes } = view.localState.tree
   const tally = new QueueTally(znodes, view.clock.wall())
-  await inSlices(znodes, ([path, znode]) => tally.add(path, znode))
+  await inSlices(znodes, ([path, znode]) => {
+    tally.add(path, znode)
+    onPath(path)
+  })
   return tally.all()
 }
 

@@ -61,6 +61,8 @@ export interface EndedRun extends StartedRun {
   readonly stack?: string | undefined
 }
 
+type LossReason = 'failed' | 'interrupted' | 'missed'
+
 export interface ScheduleRecord {
   readonly expression: string | undefined
   readonly timeZone: string | undefined
@@ -71,6 +73,11 @@ export interface ScheduleRecord {
   readonly isRequested?: true | undefined
   readonly lastRun?: EndedRun | undefined
   readonly failures?: number | undefined
+  /**
+   * Counts the runs without a success, for the metrics. The other fields forget such a run at the
+   * next one, which may come before a scrape. A write by 0.6.0 or older resets the counts.
+   */
+  readonly lost?: Partial<Record<LossReason, number | undefined>> | undefined
 }
 
 /**
@@ -92,6 +99,7 @@ export function parseRecord(data: string, ownerToken: number | undefined): Sched
     isRequested: (isPresent && fields['isRequested'] === true) || undefined,
     lastRun: parseEndedRun(fields['lastRun']),
     failures: asNumber(fields['failures']),
+    lost: parseLost(fields['lost']),
   }
   if (isPresent || running === undefined) return record
   return withEnd(record, { ...running, error: INTERRUPTED })
@@ -100,7 +108,18 @@ export function parseRecord(data: string, ownerToken: number | undefined): Sched
 export function withEnd(record: ScheduleRecord, run: EndedRun): ScheduleRecord {
   const [error, stack] = [run.error, run.stack].map((text) => text?.slice(0, TEXT_UNITS_MAX))
   const failures = error === undefined ? 0 : (record.failures ?? 0) + 1
-  return { ...record, running: undefined, lastRun: { ...run, error, stack }, failures }
+  const ended = { ...record, running: undefined, lastRun: { ...run, error, stack }, failures }
+  if (error === undefined) return ended
+  return withLost(ended, run.duration === undefined ? 'interrupted' : 'failed', 1)
+}
+
+export function withLost(
+  record: ScheduleRecord,
+  reason: LossReason,
+  count: number,
+): ScheduleRecord {
+  if (count === 0) return record
+  return { ...record, lost: { ...record.lost, [reason]: (record.lost?.[reason] ?? 0) + count } }
 }
 
 /** Returns `undefined` if the record has no valid expression. */
@@ -168,6 +187,12 @@ function parseEndedRun(value: unknown): EndedRun | undefined {
   if (run === undefined) return undefined
   const { duration, error, stack } = value as Fields
   return { ...run, duration: asNumber(duration), error: asString(error), stack: asString(stack) }
+}
+
+function parseLost(value: unknown): ScheduleRecord['lost'] {
+  if (value === undefined || value === null) return undefined
+  const { failed, interrupted, missed } = value as Fields
+  return { failed: asNumber(failed), interrupted: asNumber(interrupted), missed: asNumber(missed) }
 }
 
 function asString(value: unknown): string | undefined {

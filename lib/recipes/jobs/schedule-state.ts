@@ -216,7 +216,7 @@ interface Snapshot {
 }
 
 /** Reads the record and the election znode of the schedule's owner as of one moment. */
-async function fetchSnapshot(
+export async function fetchSnapshot(
   session: Coordinator,
   path: string,
   signal?: AbortSignal,

@@ -19,7 +19,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { fetchTexts, mirrored, peekStat } from '../common/reads.js'
 import { abortable } from '../common/requests.js'
 import { Cron } from './cron.js'
-import { stepOf } from './settled-times.js'
+import { countMissed, stepOf } from './settled-times.js'
 import { longRunning } from '../common/call-lifecycle.js'
 import { inSessions } from '../common/session-lifecycle.js'
 import { checkJob, runWhenElected } from './singleton.js'
@@ -27,7 +27,14 @@ import type { JobOwnership } from './singleton.js'
 import { usingName } from './duplicate-names.js'
 import { onChange, sleep, waitFor } from '../common/wait-for.js'
 import { checkTimeout } from '../common/timeouts.js'
-import { ACCEPTS_REQUESTS, cronOf, parseRecord, withEnd, writeRecord } from './schedule-record.js'
+import {
+  ACCEPTS_REQUESTS,
+  cronOf,
+  parseRecord,
+  withEnd,
+  withLost,
+  writeRecord,
+} from './schedule-record.js'
 import type { EndedRun, ScheduleRecord } from './schedule-record.js'
 import { runJob } from './scheduled-run.js'
 import type { JobPlan, ScheduledJob, ScheduledRun } from './scheduled-run.js'
@@ -269,14 +276,19 @@ async function runAsOwner(
     }
     const now = session.clock.wall()
     const isSame = record.expression === expression && record.timeZone === timeZone
-    const step = stepOf(cron, isSame ? cron : cronOf(record), record.settled, now)
+    const former = isSame ? cron : cronOf(record)
+    const step = stepOf(cron, former, record.settled, now)
     let { settled } = record
     let time: number | undefined
+    let missedCount = 0
     if ('settledUntil' in step) {
       settled = settled.with(step.settledUntil, (ms) => cron.after(ms))
       time = step.time
       if (missed === 'skip' && time !== undefined && isMissed(time, busyUntil, now))
         time = undefined
+      if (step.time !== undefined)
+        missedCount =
+          countMissed(cron, former, record.settled, step.time) + Number(time === undefined)
     } else if (record.isRequested === undefined) {
       if (log.isEnabled && step.wakeAt !== loggedWakeAt)
         log.debug('%s: the next run is at %s', path, timeText(step.wakeAt))
@@ -291,7 +303,8 @@ async function runAsOwner(
     const byHand = time === undefined && record.isRequested === true
     if (byHand) time = manualRunTime(now, record.lastRun?.time)
     const running = time === undefined ? undefined : { time, startedAt: now, byHand }
-    const next = { ...record, expression, timeZone, settled, running, isRequested: undefined }
+    const counted = withLost(record, 'missed', missedCount)
+    const next = { ...counted, expression, timeZone, settled, running, isRequested: undefined }
     const written = await writeRecord(session, path, next, found.stat)
     if (log.isEnabled && written !== undefined && 'time' in step)
       logSettled(plan, record, step.time, time === step.time)

@@ -78,6 +78,8 @@ const SKEW_MS = 5000
  * a limit, two dense expressions that share no time would block the thread after a long outage.
  */
 const STEPS_MAX = 500
+/** Counting all missed times of a long outage would block the thread too. */
+const MISSED_MAX = 100
 
 /**
  * What the process that runs the schedule does next: sleep until `wakeAt`, or settle times and then
@@ -113,6 +115,23 @@ export function stepOf(
   if (isCaughtUp) return { settledUntil, time: undefined }
   const time = cron.until(now)
   return { settledUntil: time, time }
+}
+
+/**
+ * Counts the unsettled times before `due`, up to `MISSED_MAX`. After a change of the expression,
+ * only times that both expressions have count.
+ */
+export function countMissed(
+  cron: Cron,
+  former: Cron | undefined,
+  settled: SettledTimes,
+  due: number,
+): number {
+  let count = 0
+  let time = settled.at(due)?.[1] ?? due
+  for (let step = 0; step < MISSED_MAX && (time = cron.after(time)) < due; step += 1)
+    if (former === cron || former?.after(time - 1) === time) count += 1
+  return count
 }
 
 /** Returns the latest time that both expressions have, after `since` and not after `now`. */

@@ -236,12 +236,18 @@ for (const build of [FOURTH, FIFTH, LAST]) {
     const [oldZk, zk] = [await start(t, build, base, 1), await start(t, TODAY, base, 2)]
     const path = '/schedules/job'
     const times: number[] = []
-    const job: recipes.ScheduledJob = (_, { time }) => times.push(time.getTime())
+    const job: recipes.ScheduledJob = (_, { time }) => {
+      // The failure adds the field `lost` to the record, which 0.6.0 does not know.
+      if (times.push(time.getTime()) === 1) throw new Error('the first run fails')
+    }
     for (const isOld of [false, true, false]) {
       const stopping = new AbortController()
       const { signal } = stopping
       const { schedule } = isOld ? old : recipes
-      const running = schedule(isOld ? oldZk : zk, 'job', '* * * * * *', job, { signal })
+      const running = schedule(isOld ? oldZk : zk, 'job', '* * * * * *', job, {
+        signal,
+        onError: () => undefined,
+      })
       const count = times.length + 2
       await eventually('it runs twice', () => times.length >= count)
       const isRecorded = !isOld || build !== FOURTH
