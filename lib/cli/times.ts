@@ -19,7 +19,7 @@ interface DurationOptions {
   readonly bareUnit?: 'ms' | 's'
 }
 
-/** Parses the value of the flag `name`, such as `30s`, `1.5m` or a bare number. Returns whole ms. */
+/** Parses the value of the flag `name`, such as `30s`, `1.5m` or a bare number, as whole ms. */
 export function parseDuration(
   name: string,
   text: string,
