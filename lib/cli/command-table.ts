@@ -76,10 +76,7 @@ const GATEWAY: OptionTable = {
 }
 
 const SERVE: OptionTable = {
-  dir: {
-    value: 'DIR',
-    help: 'directory of its files; processes that share it form an ensemble',
-  },
+  dir: { value: 'DIR', help: 'directory of its files (VIVARIUM_DIR, or ./data)' },
   size: { value: 'N', help: 'how many processes of the directory vote (1)' },
   'max-state-mib': { value: 'N', help: 'limit on the state (what fits into the memory)' },
   id: { value: 'N', help: 'with --listen and --peers: the id of this member' },
@@ -112,10 +109,11 @@ export const COMMANDS: readonly Command[] = [
   ...WORKER_COMMANDS,
   {
     name: 'serve',
-    usage: '--dir DIR [--size N] [options]\n       vivarium serve zoo.cfg [options]',
+    usage: '[--dir DIR] [--size N] [options]\n       vivarium serve zoo.cfg [options]',
     summary: 'run a replica that ZooKeeper’s clients can connect to',
     details: `It stays in the foreground, and prints a line when it serves clients. SIGTERM and SIGINT end it
 cleanly. The sessions of clients continue at other members. Options for clients override a zoo.cfg.
+Processes that share a directory form an ensemble.
 The variable VIVARIUM_ARCHIVE names an existing directory for automatic backups.`,
     options: SERVE,
     positionals: [0, 1],
@@ -166,14 +164,14 @@ with permission to write /zookeeper/config, and users with access to a member’
   },
   {
     name: 'recover',
-    usage: '--dir DIR --id N --lost ID,ID,…',
+    usage: '[--dir DIR] --id N --lost ID,ID,…',
     summary: 'make a new ensemble from one member, if a majority is lost for good',
     details: `LAST RESORT: acknowledged writes may be lost. The member must be stopped. It becomes the only
 voter of a new ensemble, which has all its znodes except ephemerals. Use the survivor with the
 newest log (vivarium inspect). If a majority of the members is left, start them instead: nothing
 is lost then.`,
     options: {
-      dir: { value: 'DIR', help: 'directory of the member that is left' },
+      dir: { value: 'DIR', help: 'directory of the member that is left (VIVARIUM_DIR, or ./data)' },
       id: { value: 'N', help: 'its id' },
       lost: { value: 'ID,…', help: 'all members whose disks are lost for good' },
       ...AFTER_TOKEN,
@@ -187,13 +185,13 @@ is lost then.`,
   },
   {
     name: 'revive',
-    usage: '--dir DIR',
+    usage: '[--dir DIR]',
     summary: 'revive the ensemble of identical instances, if a majority is lost for good',
     details: `LAST RESORT: acknowledged writes may be lost. The instance must be running. Only the survivor
 with the newest state accepts, so the command may be run in all of them. If the other voters
 are only cut off, there are two ensembles afterwards.`,
     options: {
-      dir: { value: 'DIR', help: 'directory of a running instance' },
+      dir: { value: 'DIR', help: 'directory of a running instance (VIVARIUM_DIR, or ./data)' },
       timeout: { value: 'TIME', help: 'longest wait for its answer (30s)' },
       ...JSON_OPTION,
     },
@@ -350,11 +348,14 @@ are only cut off, there are two ensembles afterwards.`,
   ...migrationCommands(CLIENT, READ_DIRECTORY),
   {
     name: 'backup',
-    usage: '--dir DIR [options] FILE',
+    usage: '[--dir DIR] [options] FILE',
     summary: 'write the whole state into a file, while writes go on',
     details: `The replicas of DIR may run or not. FILE appears when it is complete, and replaces an older one.`,
     options: {
-      dir: { value: 'DIR', help: 'directory of the replicas, on their machine' },
+      dir: {
+        value: 'DIR',
+        help: 'directory of the replicas, on their machine (VIVARIUM_DIR, or ./data)',
+      },
       id: { value: 'N', help: 'read this replica (else one that does not lead)' },
       timeout: { value: 'TIME', help: 'longest wait for a replica (30s)' },
       connect: { value: 'HOST:PORT', help: 'refused: a server has no consistent snapshot' },
@@ -368,11 +369,11 @@ are only cut off, there are two ensembles afterwards.`,
   },
   {
     name: 'restore',
-    usage: '--dir DIR [options] FILE\n       vivarium restore --check FILE',
+    usage: '[--dir DIR] [options] FILE\n       vivarium restore --check FILE',
     summary: 'make a new ensemble from a backup',
     details: `DIR gets a database for each voter, and must not hold an ensemble. Start the replicas afterwards.`,
     options: {
-      dir: { value: 'DIR', help: 'directory of the new ensemble' },
+      dir: { value: 'DIR', help: 'directory of the new ensemble (VIVARIUM_DIR, or ./data)' },
       size: { value: 'N', help: 'number of voters (as in the backup)' },
       voters: { value: 'ID,…', help: 'or the ids of its members, if they are listed' },
       ...AFTER_TOKEN,
@@ -387,12 +388,12 @@ are only cut off, there are two ensembles afterwards.`,
   },
   {
     name: 'inspect',
-    usage: '--dir DIR [options]',
+    usage: '[--dir DIR] [options]',
     summary: 'inspect the files of stopped replicas',
     details: `Nothing is changed: the files are copied (to where temporary files go), and the copy is read. The
 database of a running replica is not read.`,
     options: {
-      dir: { value: 'DIR', help: 'directory of the files' },
+      dir: { value: 'DIR', help: 'directory of the files (VIVARIUM_DIR, or ./data)' },
       id: { value: 'N', help: 'this replica only' },
       deep: { help: 'load the snapshot, apply the log, and compare the digest at each txn' },
       ...JSON_OPTION,

@@ -8,6 +8,7 @@ import { backup, checkBackup, restore } from '../../app/tools/backup.js'
 import { afterTokenOf } from '../after-token.js'
 import { parseInteger, isSet, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
+import { dataDirectoryOf } from '../data-directory.js'
 import { Interruption } from '../interruption.js'
 import { EXIT, Failure, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
@@ -33,8 +34,7 @@ export async function writeBackup(
   output: Output,
 ): Promise<ExitCode> {
   if (flags['connect'] !== undefined) throw usageFailure(NO_SERVER)
-  const dir = flagValue(flags, 'dir')
-  if (dir === undefined) throw usageFailure('backup needs --dir DIRECTORY')
+  const dir = dataDirectoryOf(flags, output)
   const idText = flagValue(flags, 'id')
   const id = idText === undefined ? undefined : parseInteger('--id', idText)
   const wait = waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS)
@@ -87,10 +87,9 @@ export async function restoreBackup(
   [file = '']: readonly string[],
   output: Output,
 ): Promise<ExitCode> {
-  const dir = flagValue(flags, 'dir')
   const isCheck = isSet(flags, 'check')
-  if ((dir === undefined) !== isCheck)
-    throw usageFailure('restore needs --dir DIRECTORY, or --check')
+  if (isCheck && 'dir' in flags) throw usageFailure('--check cannot be used with --dir')
+  const dir = isCheck ? undefined : dataDirectoryOf(flags, output)
   const voterIds = votersIn(flags)
   const afterToken = afterTokenOf(flags)
   return unlessInterrupted(async (signal, progress) => {

@@ -6,15 +6,15 @@
 import type { DatabaseInspection } from '../../app/tools/inspect.js'
 import { indented, parseInteger, isSet, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
-import { EXIT, usageFailure } from '../failure.js'
+import { dataDirectoryOf } from '../data-directory.js'
+import { EXIT } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import type { Output } from '../output.js'
 import { formatFields, table } from '../table.js'
 import { hexText } from '../znode-text.js'
 
 export async function inspect(flags: Flags, output: Output): Promise<ExitCode> {
-  const dir = flagValue(flags, 'dir')
-  if (dir === undefined) throw usageFailure('inspect needs --dir DIRECTORY')
+  const dir = dataDirectoryOf(flags, output)
   const id = flagValue(flags, 'id')
   // This import is not at the top, because it loads SQLite, which most commands do not need.
   const { inspect: look } = await import('../../app/tools/read-state.js')

@@ -6,6 +6,7 @@ import { recover } from '../../app/tools/recover.js'
 import { afterTokenOf } from '../after-token.js'
 import { isId, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
+import { dataDirectoryOf } from '../data-directory.js'
 import { EXIT, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import type { Output } from '../output.js'
@@ -21,8 +22,7 @@ export async function recoverMember(
   _positionals: readonly string[],
   output: Output,
 ): Promise<ExitCode> {
-  const dir = flagValue(flags, 'dir')
-  if (dir === undefined) throw usageFailure('recover needs --dir and --id')
+  const dir = dataDirectoryOf(flags, output)
   const id = idOf(flagValue(flags, 'id') ?? '', '--id with one id, as in --id 1')
   const lostTexts = (flagValue(flags, 'lost') ?? '').split(',')
   const lost = lostTexts.map((text) => idOf(text, '--lost with ids, as in --lost 2,3'))

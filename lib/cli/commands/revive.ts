@@ -5,17 +5,19 @@
  */
 import { existsSync } from 'node:fs'
 import { revive } from '../../app/tools/revive.js'
-import { flagValue } from '../command.js'
 import type { Flags } from '../command.js'
+import { dataDirectoryOf } from '../data-directory.js'
 import { EXIT, Failure, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import type { Output } from '../output.js'
 import { DIRECTORY_TIMEOUT_MS, waitOptionsOf } from '../timeouts.js'
 
 export async function reviveInstance(flags: Flags, output: Output): Promise<ExitCode> {
-  const dir = flagValue(flags, 'dir')
-  if (dir === undefined || !existsSync(dir))
-    throw usageFailure('revive needs --dir with the directory of a running instance')
+  const dir = dataDirectoryOf(flags, output)
+  if (!existsSync(dir))
+    throw usageFailure(
+      `revive needs the directory of a running instance, but ${dir} does not exist`,
+    )
   const { id, refusals } = await revive(dir, waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS))
   if (id === undefined)
     throw new Failure(EXIT.refused, 'BAD_ARGUMENTS', `nothing was changed: ${refusals.join('; ')}`)

@@ -6,7 +6,7 @@ import { onAbort } from '../../app/api/abort.js'
 import { isSet, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
 import { Interruption } from '../interruption.js'
-import { EXIT, Failure } from '../failure.js'
+import { EXIT, NoServerFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import { memberTable, membersOf, connectToReplicas } from './member-table.js'
 import type { MemberState } from './member-table.js'
@@ -58,11 +58,7 @@ export async function top(flags: Flags, output: Output): Promise<ExitCode> {
     }
     if (hasAnswered || interruption.signal.aborted) return EXIT.ok
     const names = before.members.map(({ member }) => member).join(', ')
-    throw new Failure(
-      EXIT.unreachable,
-      'CONNECTION_LOSS',
-      `no member answers${names && `: ${names}`}`,
-    )
+    throw new NoServerFailure(`no member answers${names && `: ${names}`}`)
   } finally {
     interruption.stop()
     source.close()

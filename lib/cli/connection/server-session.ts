@@ -14,7 +14,7 @@ import { ADD_WATCH_MODE } from '../../shell/jute/opcodes.js'
 import type { Notification, ReplyBodyOf, ReplyHeader } from '../../shell/jute/replies.js'
 import type { RequestKind } from '../../shell/jute/requests.js'
 import type { Moment } from '../../app/api/lease.js'
-import { EXIT, Failure } from '../failure.js'
+import { NoServerFailure } from '../failure.js'
 import { now } from '../lock/lock-lease.js'
 
 /** The delay between two rounds of connection attempts. */
@@ -209,10 +209,10 @@ export class ServerSession {
   }
 }
 
-function unreachable(servers: readonly Server[], errors: readonly ClientError[]): Failure {
+function unreachable(servers: readonly Server[], errors: readonly ClientError[]): NoServerFailure {
   const reasons = servers.map(({ name }, index) => {
     const message = errors[index]?.message ?? ''
     return message.includes(name) ? message : `${name}: ${message}`
   })
-  return new Failure(EXIT.unreachable, 'CONNECTION_LOSS', reasons.join('; '))
+  return new NoServerFailure(reasons.join('; '))
 }

@@ -82,10 +82,7 @@ export interface ServeFlags extends TlsFlags {
 }
 
 /** @throws Failure if an option is missing or invalid, or names a file that cannot be used. */
-export function planFromFlags(flags: ServeFlags): ServePlan {
-  if (flags.dir === undefined) {
-    throw usageFailure('serve needs --dir DIRECTORY, or the path of a zoo.cfg')
-  }
+export function planFromFlags(flags: ServeFlags & { readonly dir: string }): ServePlan {
   const { notes, ...secrets } = secretsOf(flags)
   const { servers, ...members } = membersFromFlags(flags)
   const logins = readLogins(flags['login-file'], 'Server')

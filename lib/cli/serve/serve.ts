@@ -15,13 +15,14 @@ import type { Session } from '../../app/session/session.js'
 import type { AdminServer } from './admin-server.js'
 import { flagValue } from '../command.js'
 import type { Flags } from '../command.js'
+import { dataDirectoryOf } from '../data-directory.js'
 import { Interruption } from '../interruption.js'
 import { EXIT, Failure, failureOf } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import type { Output } from '../output.js'
 import { bracketed, planFromFlags, planFromZooCfg } from './serve-plan.js'
 import type { ServeFlags, ServePlan } from './serve-plan.js'
-import { archiveOptionsIn, notesOnVariables } from './environment.js'
+import { archiveOptionsIn, checkNoIgnoredVariables, notesOnVariables } from './environment.js'
 import { checkPorts } from './port-check.js'
 import { parseDuration } from '../times.js'
 
@@ -40,12 +41,18 @@ export async function serve(
   output: Output,
 ): Promise<ExitCode> {
   const flags = parsedFlags as ServeFlags
-  const plan = file === undefined ? planFromFlags(flags) : planFromZooCfg(file, flags)
+  const findsDir = file === undefined && flags.dir === undefined
+  if (findsDir) checkNoIgnoredVariables(process.env)
+  const plan =
+    file === undefined
+      ? planFromFlags({ ...flags, dir: dataDirectoryOf(parsedFlags, output) })
+      : planFromZooCfg(file, flags)
   // The options of the gateway are checked before anything is created or opened.
   const gateways = [plan.gateway, plan.secureGateway].map((each) => each && checkOptions(each))
   const text = flagValue(parsedFlags, 'timeout')
   const timeoutMs = text === undefined ? undefined : parseDuration('--timeout', text)
-  for (const note of [...plan.notes, ...notesOnVariables(process.env)]) output.note(note)
+  for (const note of [...plan.notes, ...(findsDir ? [] : notesOnVariables(process.env))])
+    output.note(note)
   const interruption = new Interruption()
   try {
     // A single voter founds an ensemble as soon as it opens a new directory. If the command failed

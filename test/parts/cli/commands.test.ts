@@ -270,8 +270,7 @@ const MISUSES: readonly (readonly [readonly string[], RegExp])[] = [
   [['watch', '/a', '--count', 'many'], /--count many/],
   [['ls', '--dir', '/x', '--auth', 'a:b'], /excludes/],
   [['ls', '--id', '1'], /--id is for --dir/],
-  [['inspect'], /needs --dir/],
-  [['serve'], /needs --dir/],
+  [['inspect', '--dir', ''], /--dir is empty/],
 ]
 
 for (const [args, message] of MISUSES) {
