@@ -1,5 +1,5 @@
 /** Under the flags that harden Node, `join` works, or its error names the flag. */
-import { writeFileSync } from 'node:fs'
+import { realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import test from 'ava'
@@ -38,6 +38,18 @@ test('a replica works without generated code, with frozen built-ins and without 
 
 test('a replica works with the permissions that its errors name', async (t) => {
   t.is(await outcome(t, PERMISSION, ...ALLOWED), 'stored')
+})
+
+test('a replica needs no permission for the folders above its working directory', async (t) => {
+  const cwd = realpathSync(temporaryDirectory(t))
+  const readable = [cwd, rootPath(), realpathSync(rootPath('node_modules'))]
+  const execArgv = [
+    PERMISSION,
+    ...ALLOWED.slice(1),
+    ...readable.map((path) => `--allow-fs-read=${path}`),
+  ]
+  writeFileSync(join(cwd, 'program.mjs'), PROGRAM)
+  t.like(await Child.start(t, 'program.mjs', [], { cwd, execArgv }).end(), { stdout: 'stored\n' })
 })
 
 for (const [missing, expected] of [

@@ -1,0 +1,58 @@
+// A relative data directory in the output of a build causes a warning.
+import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { start } from '../../../lib/open/start.js'
+import { rootPath, temporaryDirectory, warningsLike } from '../../support.js'
+
+/** Counts a start of a program that has changed to the directory `cwd`. */
+async function countStart(
+  t: ExecutionContext,
+  cwd: string,
+  dir?: string,
+): Promise<{ starts: number; warns: boolean }> {
+  const warnings = warningsLike(t, /inside the build output .* VIVARIUM_DIR/)
+  mkdirSync(cwd, { recursive: true })
+  process.chdir(cwd)
+  await using shared = await start({}, { VIVARIUM_DIR: dir }).finally(() =>
+    process.chdir(rootPath()),
+  )
+  return {
+    starts: await shared.store<number>('starts').add('all'),
+    warns: (await warnings()).length > 0,
+  }
+}
+
+test.serial('data that is moved as the warning says survives the next build', async (t) => {
+  const project = temporaryDirectory(t)
+  const [cwd, moved] = [join(project, '.next/standalone'), join(project, 'moved')]
+  t.deepEqual(await countStart(t, cwd), { starts: 1, warns: true })
+  renameSync(join(cwd, 'data'), moved)
+  rmSync(join(project, '.next'), { recursive: true })
+  t.deepEqual(await countStart(t, cwd, moved), { starts: 2, warns: false })
+})
+
+test.serial(
+  'only data that the working directory puts into a build causes the warning',
+  async (t) => {
+    const project = temporaryDirectory(t)
+    for (const folder of ['custom', '.next']) mkdirSync(join(project, folder))
+    for (const file of ['package.json', 'custom/required-server-files.json'])
+      writeFileSync(join(project, file), '{}')
+    symlinkSync(temporaryDirectory(t), join(project, '.next/link'), 'junction')
+    const rows: [warns: boolean, cwd: string, dir?: string][] = [
+      [true, 'dist'],
+      [true, 'custom/standalone'],
+      [true, '.output/server', 'state'],
+      [false, '.'],
+      [false, '.cache/build/app'],
+      [false, '.', 'build/test-data'],
+      [false, 'dist', '../data'],
+      [false, '.next', 'link'],
+      [false, '.next', join(project, '.next/volume')],
+    ]
+    for (const [warns, cwd, dir] of rows)
+      t.like(await countStart(t, join(project, cwd), dir), { warns }, `${cwd} ${dir}`)
+  },
+)
