@@ -6,12 +6,7 @@ interface Known {
   readonly matches: (difference: Difference) => boolean
 }
 
-export const KNOWN: readonly Known[] = [
-  {
-    reason: "a store's read no longer shows a write that was called after it",
-    matches: ({ label }) => label.endsWith(' before a write'),
-  },
-]
+export const KNOWN: readonly Known[] = []
 
 export function reasonFor(difference: Difference): string | undefined {
   return KNOWN.find(({ matches }) => matches(difference))?.reason

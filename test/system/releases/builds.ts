@@ -4,7 +4,7 @@
  */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { copyFile, mkdir, mkdtemp, readFile, rename, rm, symlink } from 'node:fs/promises'
+import { copyFile, mkdir, mkdtemp, realpath, rename, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
@@ -28,6 +28,19 @@ const RELEASED: readonly string[] = [
   '7ed7f3d0ea648364d45c5d0f67297c87d76d23f3',
   'cbbba14cebc3c855dcaddb6fee896fed7d9a4508',
   '54c9cc10194dd383523254a53a691d4d4c4788e3',
+  '747f5b728df6c1297e3e2ab7634555f574f679d9',
+]
+
+/**
+ * The files that releases start as threads or processes, in their places of all releases. From
+ * `9143eb1` on, they are bundles.
+ */
+const PROGRAMS: readonly string[] = [
+  'host/replica-thread',
+  'shell/thread/replica-thread',
+  'app/archive/last-backup-thread',
+  'cluster/worker',
+  'cli/lock/lock-guard',
 ]
 
 const run = promisify(execFile)
@@ -79,7 +92,8 @@ async function releasedBuild(commit: string): Promise<Build> {
  */
 async function compile(commit: string, folder: string): Promise<void> {
   await mkdir(CACHE, { recursive: true })
-  const output = await mkdtemp(`${folder}-`)
+  // esbuild compares `outbase` with real paths, and node_modules may be a link.
+  const output = await realpath(await mkdtemp(`${folder}-`))
   const source = join(output, 'source')
   try {
     await mkdir(source)
@@ -94,8 +108,7 @@ async function compile(commit: string, folder: string): Promise<void> {
       tsconfig: join(source, 'tsconfig.json'),
       format: 'esm',
     })
-    const folders = ['shell/thread', 'host'].map((place) => join(output, 'dist/lib', place))
-    await bundleThread(folders.find((each) => existsSync(each))!)
+    for (const program of PROGRAMS) await bundle(join(output, 'dist/lib', program))
     await copyFile(join(source, 'package.json'), join(output, 'package.json'))
     // Releases know only this name, and the package of that name has no binary on a newer Node.
     await mkdir(join(output, 'node_modules'))
@@ -109,16 +122,12 @@ async function compile(commit: string, folder: string): Promise<void> {
   }
 }
 
-/**
- * From `9143eb1` on, the replica's thread runs one CommonJS file. This makes it as
- * `.build/bundle.js` of that release does.
- */
-async function bundleThread(host: string): Promise<void> {
-  const name = 'replica-thread.bundle.cjs'
-  if (!(await readFile(join(host, 'thread.js'), 'utf8')).includes(name)) return
+/** Makes one CommonJS file of a program that the release has, as its `.build/bundle.js` does. */
+async function bundle(program: string): Promise<void> {
+  if (!existsSync(`${program}.js`)) return
   await build({
-    entryPoints: [join(host, 'replica-thread.js')],
-    outfile: join(host, name),
+    entryPoints: [`${program}.js`],
+    outfile: `${program}.bundle.cjs`,
     bundle: true,
     packages: 'external',
     platform: 'node',

@@ -11,7 +11,7 @@ import { eventually, temporaryDirectory } from '../../support.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { HANG_MS } from './member.js'
-import { FIFTH, FOURTH, LAST, RELEASED, SECOND, THIRD, UP_TO_THIRD, test } from './test.js'
+import { FIFTH, FOURTH, LAST, RELEASED, SECOND, SIXTH, THIRD, UP_TO_THIRD, test } from './test.js'
 
 async function start(
   t: ExecutionContext,
@@ -144,7 +144,7 @@ test('0.2.0 lists and deletes a dead letter with an id and a key, but cannot put
   t.deepEqual(await queue.deadLetters(), [])
 })
 
-for (const build of [FOURTH, FIFTH, LAST]) {
+for (const build of [FOURTH, FIFTH, SIXTH, LAST]) {
   test(`${build.name} puts a dead letter back with its id, and takes it`, async (t) => {
     const [old, queue] = await withDeadLetter(t, build)
     await (await old.deadLetters())[0]!.retry()
@@ -229,7 +229,7 @@ for (const builds of [
   })
 }
 
-for (const build of [FOURTH, FIFTH, LAST]) {
+for (const build of [FOURTH, FIFTH, SIXTH, LAST]) {
   test(`a schedule moves to ${build.name} and back, and no time has two runs`, async (t) => {
     const base = temporaryDirectory(t)
     const old = (await import(`${build.library}recipes/index.js`)) as typeof recipes
@@ -263,7 +263,7 @@ for (const build of [FOURTH, FIFTH, LAST]) {
   })
 }
 
-for (const build of [FOURTH, FIFTH, LAST]) {
+for (const build of [FOURTH, FIFTH, SIXTH, LAST]) {
   test(`a consumer of ${build.name} runs items with their own options, and the replacement of its running one`, async (t) => {
     const [old, queue] = await withDeadLetter(t, build)
     await queue.put('own options', { attempts: 9 })
