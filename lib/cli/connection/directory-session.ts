@@ -129,7 +129,7 @@ async function joinRunningService(
     // If this process is root, it continues as the owner of the replica's files.
     actAsServiceUser(dir, live.id)
     timer = setTimeout(() => ended.abort(noLeader(dir, wait)), wait.timeout)
-    const internals = { isVisitor, isSecretFromFile: true, onStart }
+    const internals = { isVisitor, isCommand: true, isSecretFromFile: true, onStart }
     return await joinWith({ dir, ...options, ...further, signal: ended.signal }, internals)
   } finally {
     clearTimeout(timer)

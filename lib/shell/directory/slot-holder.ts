@@ -1,9 +1,10 @@
 /**
  * The file `N.pid` names the process that holds a slot. A stopped process cannot answer, and a lock
  * does not tell its owner. The lock alone decides which process has the slot. The file is used for
- * messages, and as a part of the proof that the holder has exited (slot-death.ts).
+ * messages, for the limit on the state (memory-use.ts), and as a part of the proof that the holder
+ * has exited (slot-death.ts).
  */
-import { closeSync, statSync, writeSync } from 'node:fs'
+import { closeSync, existsSync, statSync, writeSync } from 'node:fs'
 import { hostname } from 'node:os'
 import createDebug from 'debug'
 import type { ProcessIdentity } from '../../core/protocol/member.js'
@@ -11,6 +12,7 @@ import { openNewFile } from '../storage/file-access.js'
 import { readText, rmSync } from '../platform/files.js'
 import { isKnownPid } from '../platform/processes.js'
 import { HAS_PROC } from '../platform/system.js'
+import type { MemoryUse } from './memory-use.js'
 import { isGone, isStopped, ownProcess } from './process-identity.js'
 import type { Slot } from './slots.js'
 
@@ -21,7 +23,7 @@ const FIRST_HOST = hostname()
 
 type HeldSlot = Pick<Slot, 'lockPath'>
 
-interface HolderFile {
+interface HolderFile extends MemoryUse {
   readonly pid: number
   readonly host: string
   /** Only Linux provides it. */
@@ -48,10 +50,10 @@ const UNKNOWN: Holder = { pid: undefined, name: 'a process with an unknown pid',
  * Writes the pid file for this process. Call it while this process holds the lock. If the file
  * cannot be written, the replica works without it.
  */
-export function recordHolder(slot: HeldSlot, incarnationKey?: number): void {
+export function recordHolder(slot: HeldSlot, incarnationKey?: number, use?: MemoryUse): void {
   try {
     const own = { pid: process.pid, host: hostname(), identity: ownProcess() }
-    const holder: HolderFile = { ...own, lock: lockOf(slot), incarnationKey }
+    const holder: HolderFile = { ...own, lock: lockOf(slot), incarnationKey, ...use }
     rmSync(pathOf(slot), { force: true })
     // The liveness socket of an earlier holder must not count as proof that this process has exited
     // (liveness-socket.ts).
@@ -65,6 +67,16 @@ export function recordHolder(slot: HeldSlot, incarnationKey?: number): void {
   } catch (error) {
     log('the pid cannot be recorded: %o', error)
   }
+}
+
+/**
+ * Returns what the process `pid` has recorded about its replica in the slot; `undefined` if it has
+ * closed that replica. The result is empty if the slot is not in this directory.
+ */
+export function memoryUseOf(slot: HeldSlot, pid: number): MemoryUse | undefined {
+  const file = read(pathOf(slot))
+  if (file?.pid === pid) return file
+  return existsSync(slot.lockPath) ? undefined : {}
 }
 
 /** True if the file names this process. */

@@ -14,6 +14,7 @@ import { ZNODE_BYTES } from '../../core/tree/size.js'
 import type { StateLimit, StateSize } from '../../core/tree/size.js'
 import { mono } from './clock.js'
 import { heapCapacityBytes, memoryBytes } from '../memory/heap-capacity.js'
+import type { MemoryUse } from '../directory/memory-use.js'
 import { isRunningHere } from '../directory/process-identity.js'
 import { FIRST_BACKUP_VIEW } from './view-batches.js'
 
@@ -35,6 +36,7 @@ const HEAP_SLACK_SHARE = 0.35
 const ROW_SAVING_SHARE = 0.22
 /** The processes are counted again after this time, because some may have exited unnoticed. */
 const RECOUNT_MS = 10_000
+const ALONE = { processes: 1, copies: 2 }
 
 type Tree = LoadedReplica['tree']
 
@@ -69,14 +71,42 @@ export function fittingBytes(memory: Memory, { bytes, dataBytes }: StateSize): n
   return Math.floor(Math.max(STATE_BYTES_DEFAULT_MIN, Math.min(inMemory, inHeap)))
 }
 
+/** A replica that runs in the same container or machine. */
+export interface LocalReplica extends MemoryUse {
+  readonly pid: number
+}
+
+/**
+ * Counts the processes that stay, and their copies of the state: one for each main thread, and one
+ * for each replica with a tree of its own.
+ *
+ * A command does not count, and the overlapping processes of one worker count as one. A lower limit
+ * would free no memory for them. It would only refuse writes and evict keys until they have exited.
+ */
+export function countCopies(
+  replicas: readonly LocalReplica[],
+): Pick<Memory, 'processes' | 'copies'> {
+  const treesByWorker = new Map<string | number, number>()
+  for (const { pid, worker = pid, isCommand } of replicas) {
+    if (isCommand === true) continue
+    const trees = replicas.filter((each) => each.pid === pid && each.sharesTree !== true).length
+    treesByWorker.set(worker, Math.min(Math.max(1, trees), treesByWorker.get(worker) ?? Infinity))
+  }
+  const copies = [...treesByWorker.values()].reduce((sum, trees) => sum + 1 + trees, 0)
+  return copies === 0 ? ALONE : { processes: treesByWorker.size, copies }
+}
+
+/** Returns `undefined` if the process has closed that replica. */
+type UseOf = (replica: number, pid: number) => MemoryUse | undefined
+
 export class MemoryLimit {
+  readonly #own: LocalReplica
+  readonly #useOf: UseOf
   readonly #maxBytes: number | undefined
   /** The control groups of this process; `undefined` if they do not limit its memory. */
   readonly #groups: string | undefined
   #memory: Memory
-  /** The pid of each replica that another process in the same container or machine runs. */
-  #others: readonly number[] = []
-  #ownReplicas = 1
+  #local = ALONE
   /**
    * A fingerprint of the members at the last count. It changes when a member starts, or a link
    * comes up or goes down.
@@ -84,18 +114,24 @@ export class MemoryLimit {
   #counted = ''
   #countedAt = -Infinity
 
-  constructor({
-    maxStateBytes,
-    heapBytes,
-  }: {
-    readonly maxStateBytes?: number | undefined
-    readonly heapBytes?: number | undefined
-  }) {
+  constructor(
+    {
+      maxStateBytes,
+      heapBytes,
+    }: {
+      readonly maxStateBytes?: number | undefined
+      readonly heapBytes?: number | undefined
+    },
+    own: MemoryUse,
+    useOf: UseOf,
+  ) {
+    this.#own = { ...own, pid: process.pid }
+    this.#useOf = useOf
     this.#maxBytes = maxStateBytes
     const totalBytes = memoryBytes()
     this.#groups = totalBytes < totalmem() ? groupsOf(process.pid) : undefined
     const smallestHeap = Math.min(heapBytes ?? Infinity, heapCapacityBytes())
-    this.#memory = { totalBytes, heapBytes: smallestHeap, processes: 1, copies: 2 }
+    this.#memory = { totalBytes, heapBytes: smallestHeap, ...ALONE }
   }
 
   readonly of: StateLimit = (size) => this.#maxBytes ?? fittingBytes(this.#memory, size)
@@ -117,23 +153,25 @@ export class MemoryLimit {
   }
 
   /**
-   * Counts the processes that share this memory. Each has a copy of the state for each replica that
-   * it runs, and one for its main thread. Copies in worker threads are counted only for this
+   * Counts the processes that share this memory. Copies in worker threads are counted only for this
    * process.
    */
   #count(members: Tree['members'], links: number, views: number): void {
     const records = [...members.values()]
     const counted = [links, ...records.map(({ incarnation }) => incarnation.incarnationKey)].join()
     if (counted !== this.#counted || mono() > this.#countedAt + RECOUNT_MS) {
-      const pids = records.flatMap(({ process: each }) => (this.#shares(each) ? [each.pid] : []))
-      this.#others = pids.filter((pid) => pid !== process.pid)
-      this.#ownReplicas = Math.max(1, pids.length - this.#others.length)
+      const replicas = records.flatMap(({ replica, process: each }): LocalReplica[] => {
+        if (!this.#shares(each)) return []
+        const use = this.#useOf(replica, each.pid)
+        return use === undefined ? [] : [{ ...use, pid: each.pid }]
+      })
+      const isRegistered = replicas.some(({ pid }) => pid === process.pid)
+      this.#local = countCopies(isRegistered ? replicas : [...replicas, this.#own])
       this.#counted = counted
       this.#countedAt = mono()
     }
-    const others = new Set(this.#others).size
-    const copies = this.#ownReplicas + Math.max(1, views) + this.#others.length + others
-    this.#memory = { ...this.#memory, processes: 1 + others, copies }
+    const { processes, copies } = this.#local
+    this.#memory = { ...this.#memory, processes, copies: copies + Math.max(0, views - 1) }
   }
 
   #shares(other: ProcessIdentity | undefined): other is ProcessIdentity {

@@ -19,6 +19,7 @@ import {
   OPTIONAL_SETTINGS,
   SettingsFiles,
 } from '../directory/settings-files.js'
+import type { MemoryUse } from '../directory/memory-use.js'
 import { eraseHolder, holderOf, isRecordedHolder, recordHolder } from '../directory/slot-holder.js'
 import { databasePathOf, lockPathOf } from '../directory/slots.js'
 import type { Ensemble, Slot, Slots } from '../directory/slots.js'
@@ -73,6 +74,7 @@ export class SlotFiles {
   #permissions: Stats
   #directoryInode: string | undefined
   #incarnationKey: number | undefined
+  #memoryUse: MemoryUse = {}
   #isHeld = false
   #hasBackup = false
 
@@ -108,9 +110,18 @@ export class SlotFiles {
     recordHolder(this.#slot)
   }
 
-  recordIncarnation(incarnationKey: number): void {
+  recordIncarnation(incarnationKey: number, memoryUse: MemoryUse): void {
     this.#incarnationKey = incarnationKey
-    recordHolder(this.#slot, incarnationKey)
+    this.#memoryUse = memoryUse
+    recordHolder(this.#slot, incarnationKey, memoryUse)
+  }
+
+  /** Records that an adopted replica no longer shares a tree. Idempotent. */
+  recordOwnTree(): void {
+    if (this.#memoryUse.sharesTree !== true) return
+    this.#memoryUse = { ...this.#memoryUse, sharesTree: false }
+    if (isRecordedHolder(this.#slot))
+      recordHolder(this.#slot, this.#incarnationKey, this.#memoryUse)
   }
 
   /**
@@ -217,7 +228,8 @@ export class SlotFiles {
     this.#directoryInode = fileIdentityOf(dir)?.inode
     this.#lock.renewIn(dir)
     this.#settings.putBack(dir)
-    if (!isRecordedHolder(this.#slot)) recordHolder(this.#slot, this.#incarnationKey)
+    if (!isRecordedHolder(this.#slot))
+      recordHolder(this.#slot, this.#incarnationKey, this.#memoryUse)
   }
 
   /**

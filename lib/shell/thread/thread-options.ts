@@ -27,6 +27,8 @@ export interface ThreadOptions {
    * kill it at any time.
    */
   readonly isVisitor?: boolean | undefined
+  /** True for a CLI command that joins a running service. It does not lower the state's limit. */
+  readonly isCommand?: boolean | undefined
   /** The servers of a configuration file, with their ports for clients. */
   readonly servers?: readonly ListedServer[] | undefined
   readonly strictAddresses?: boolean | undefined

@@ -7,11 +7,13 @@ import { join as joinPath } from 'node:path'
 import test from 'ava'
 import { STATE_BYTES_DEFAULT_MIN } from '../../../lib/core/base/limits.js'
 import { MemoryLimit, fittingBytes } from '../../../lib/shell/host/memory-limit.js'
+import { WORKER_VARIABLE } from '../../../lib/shell/directory/memory-use.js'
 import { ownProcess } from '../../../lib/shell/directory/process-identity.js'
 import { join } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { Tree } from '../../../lib/core/tree/tree.js'
-import { temporaryDirectory } from '../../support.js'
+import { eventually, temporaryDirectory } from '../../support.js'
+import { Remote } from '../../system/remote.js'
 import { onLinux } from '../../systems.js'
 
 const MIB = 1024 * 1024
@@ -44,7 +46,7 @@ onLinux('another member on this machine lowers the default limit while it runs',
   const { pid = 0 } = child
   const startTime = Number(readFileSync(`/proc/${pid}/stat`, 'utf8').split(' ')[21])
   const tree = new Tree()
-  const limit = new MemoryLimit({})
+  const limit = new MemoryLimit({}, {}, () => ({}))
   const limitWith = (links: number): number => {
     limit.report(tree, { connected: Array.from({ length: links }, () => 2) }, [0])
     return limit.of({ bytes: 1e9, dataBytes: 1e9 - 1 })
@@ -57,6 +59,45 @@ onLinux('another member on this machine lowers the default limit while it runs',
   await once(child, 'exit')
   t.is(limitWith(0), alone)
 })
+
+onLinux(
+  'the limit survives an overlap, a handover and a command, but not a further process',
+  async (t) => {
+    t.timeout(180_000)
+    const dir = temporaryDirectory(t)
+    const env = { [WORKER_VARIABLE]: `${process.pid}:1` }
+    const old = await Remote.join(t, { dir }, { env })
+    // With that much data, the machine's memory decides the limit, and not the heap.
+    await old.call('create', '/data', '')
+    await old.call('createMany', '/data', 0, 4, 900_000)
+    const limitOf = async (remote: Remote): Promise<number> => {
+      const { mzxid } = await remote.call('setData', '/data', '')
+      const isReported = async (): Promise<boolean> =>
+        (await remote.call('status')).lastCommitted >= mzxid
+      await eventually('a new status', isReported)
+      return (await remote.call('status')).bytesLimit
+    }
+    const before = await limitOf(old)
+    const percentAt = async (remote: Remote): Promise<number> =>
+      Math.round((100 * (await limitOf(remote))) / before)
+
+    const successor = await Remote.join(t, { dir }, { env })
+    t.deepEqual([await percentAt(old), await percentAt(successor)], [100, 100])
+    // The old process still runs after its replica has closed.
+    await old.call('close')
+    t.is(await percentAt(successor), 100)
+    await Remote.join(t, { dir }, { internals: { isVisitor: true, isCommand: true } })
+    t.is(await percentAt(successor), 100)
+    // The adopted voter puts its database back, and loads a tree of its own from it.
+    rmSync(joinPath(dir, '1.db'))
+    await eventually('a third copy counts', async () => (await percentAt(successor)) === 67)
+    // Like the children of a worker, these two have only inherited a name.
+    for (const percent of [40, 29]) {
+      await Remote.join(t, { dir }, { env: { [WORKER_VARIABLE]: '0:1' } })
+      t.true((await percentAt(successor)) <= percent)
+    }
+  },
+)
 
 test('a process warns before the limit, and a refusal names the limit, the size and the remedy', async (t) => {
   const dir = mkdtempSync(joinPath(tmpdir(), 'vivarium-limit-'))
