@@ -63,6 +63,7 @@ export const LAYERS = {
       'shell/storage',
       'shell/transport',
       'shell/platform',
+      'shell/memory',
       'shell/time',
       ...COMMON,
     ],
@@ -90,7 +91,7 @@ export const LAYERS = {
   'app/join': { packages: [NODE], onlyTypes: REPLICA },
   'app/archive': { packages: [NODE] },
   'app/convert': { packages: [NODE] },
-  'app/tools': { packages: [NODE] },
+  'app/tools': { packages: [NODE, 'debug'] },
   'app/view': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
   'app/session': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
   'app/api': {
