@@ -62,6 +62,7 @@ const RUNS = {
   handover: ['kills processes at random moments of a handover', 'system/load/handover.js'],
   soak: ['a web service through pauses, kills and deployments', 'system/soak/run.js'],
   pm2: ['vivarium start beside pm2, through deployments and crashes', 'system/pm2/run.js'],
+  reloads: ['good and broken reloads in a state that is 70 % full', 'system/reloads/run.js'],
   night: [
     '100,000 jobs fail through a deployment and a kill, and then arrive',
     'system/night/run.js',

@@ -1,0 +1,46 @@
+/**
+ * A worker that fills the state once, and then replaces logins. It prints a line for each write.
+ * The file `release` says whether it is good, crashes, or is killed before it is ready.
+ */
+import { readFileSync } from 'node:fs'
+import { setTimeout as pause } from 'node:timers/promises'
+import { ready } from '../../../lib/cluster/index.js'
+import { gracefulShutdown, open } from '../../../lib/index.js'
+import type { Session } from '../../../lib/index.js'
+
+const FULL_SHARE = 0.7
+const LOGINS = 100
+
+const data = Buffer.alloc(Number(process.argv[2]), 1)
+const release = readFileSync('release', 'utf8')
+const shared = await open({ timeout: 300_000 })
+if (release === 'crashes') throw new Error('this release is broken')
+if (release === 'killed') process.kill(process.pid, 'SIGKILL')
+gracefulShutdown(shared)
+const zk = shared.zk as Session
+const status = (): { bytes: number; bytesLimit: number } => ({
+  bytesLimit: 0,
+  ...zk.replica.status(),
+})
+ready()
+
+// The limit is final only when all workers have joined.
+while (readFileSync('release', 'utf8') === 'first') await pause(100)
+if (release === 'first' && process.env['NODE_APP_INSTANCE'] === '0') {
+  for (let round = 0; status().bytes < FULL_SHARE * status().bytesLimit; round += 1)
+    await Promise.all(Array.from({ length: 100 }, (_, n) => zk.create(`/${round}-${n}`, data)))
+  await zk.create('/filled')
+}
+while (!(await zk.exists('/filled'))) await pause(100)
+
+const logins = shared.store('logins')
+for (let count = 0; !zk.draining; count += 1) {
+  const login = `${process.env['NODE_APP_INSTANCE']} ${count % LOGINS}`
+  try {
+    await Promise.all([logins.delete(login), logins.set(login, 'ann')])
+    console.log('stored', status().bytesLimit, status().bytes)
+  } catch (error) {
+    console.log('failed', String(error))
+  }
+  await pause(50)
+}
