@@ -4,9 +4,11 @@
  */
 import cluster from 'node:cluster'
 import type { Worker } from 'node:cluster'
+import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { WORKER_VARIABLE } from '../shell/directory/memory-use.js'
 import { ownFile } from '../shell/thread/own-file.js'
 import { ClusterProcess } from './cluster-process.js'
 import { trackHandoffs } from './handoffs.js'
@@ -28,6 +30,8 @@ export class Launcher {
   readonly program: Program
   /** Set after the first start, if the option `cwd` is given. */
   pinned: PinnedDirectories | undefined
+  /** One primary may run several programs, whose workers have the same numbers. */
+  readonly #id: string = randomUUID()
 
   constructor(program: Program) {
     this.program = program
@@ -77,6 +81,7 @@ export class Launcher {
         ...env,
         ...(this.pinned?.ofVariable !== undefined && { VIVARIUM_DIR: this.pinned.ofVariable }),
         ...(memoryBytesMax !== undefined && { VIVARIUM_RSS_BYTES_MAX: String(memoryBytesMax) }),
+        [WORKER_VARIABLE]: `${process.pid}:${this.#id}:${number}`,
         VIVARIUM_DRAIN_MS: String(Math.floor(stopMs * DRAIN_SHARE)),
       })
       trackHandoffs(worker.process)

@@ -3,6 +3,7 @@ import { randomInt } from 'node:crypto'
 import { clearTimeout, performance, setInterval, setTimeout } from '../shell/time/real-time.js'
 import type { Timer } from '../shell/time/real-time.js'
 import type { Launcher } from './launcher.js'
+import { overlapWarning } from './overlap-memory.js'
 import { stoppedAmong } from './stopped-processes.js'
 import type { Cancel, Machine } from './supervisor/machine.js'
 
@@ -14,7 +15,7 @@ export function realMachine(launcher: Launcher): Machine {
     randomBetween: (min, max) => randomInt(min, max + 1),
     launch: (number, events) => launcher.launch(number, events),
     stoppedAmong,
-    overlapWarning: () => undefined,
+    overlapWarning,
   }
 }
 

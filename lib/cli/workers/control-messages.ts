@@ -18,6 +18,8 @@ export type ControlRequest = ChangeRequest | { readonly command: 'workers' }
 export interface Listing {
   readonly name: string
   readonly workers: readonly WorkerHealth[]
+  /** Why the next reload is at risk. */
+  readonly warning?: string | undefined
 }
 
 /** Any number of notes, and then a result, a listing or an error. */

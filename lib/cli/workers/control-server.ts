@@ -1,6 +1,7 @@
 /** The side of `vivarium start` that carries out the requests of the other commands. */
 import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
+import { removeSpareDatabases } from '../../app/tools/spare-databases.js'
 import { listenForControl } from '../../cluster/control-socket.js'
 import type { Workers } from '../../cluster/index.js'
 import { realPathOf } from '../../cluster/release-links.js'
@@ -8,7 +9,7 @@ import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { Output } from '../output.js'
 import { messagesOf, send } from './control-messages.js'
-import type { ChangeRequest, ControlRequest } from './control-messages.js'
+import type { ChangeRequest, ControlRequest, Listing } from './control-messages.js'
 import { describeResult, progressListener, showWaits } from './progress.js'
 
 const CHECK_MS = 1000
@@ -50,12 +51,30 @@ export async function serveControl(
 async function answer(socket: Socket, service: Service, output: Output): Promise<void> {
   try {
     for await (const request of messagesOf<ControlRequest>(socket)) {
-      const { name, workers } = service
       if (request.command !== 'workers') await carryOut(request, socket, service, output)
-      else send(socket, { listing: { name, workers: workers.supervisor.health() } })
+      else send(socket, { listing: listingOf(service) })
     }
   } catch (error) {
     output.note(`the connection of a reload or scale has ended: ${reasonOf(error)}`)
+  }
+}
+
+function listingOf({ name, workers: { supervisor } }: Service): Listing {
+  return { name, workers: supervisor.health(), warning: supervisor.overlapWarning() }
+}
+
+/** Runs a change, and then deletes the databases of the processes that it has ended. */
+async function change(
+  { supervisor, directory }: Workers,
+  drainMs: number | undefined,
+  run: () => Promise<void>,
+): Promise<void> {
+  const since = Date.now()
+  try {
+    await supervisor.withDrain(drainMs, run)
+  } finally {
+    if (directory !== undefined && !supervisor.isClosing)
+      await removeSpareDatabases(directory, since)
   }
 }
 
@@ -83,14 +102,14 @@ async function carryOut(
     if (command === 'reload') {
       tell(`deploying ${program}`)
       warnings().forEach(tell)
-      await supervisor.withDrain(drainMs, () => workers.restart())
+      await change(workers, drainMs, () => workers.restart())
       if (realPathOf(exec) !== program) {
         const message = `${exec} was switched from ${program} to ${realPathOf(exec)} during the reload`
         throw new Failure(EXIT.refused, 'FAILED', message)
       }
     } else if (command === 'scale') {
       tell(`scaling to ${request.workers}`)
-      await supervisor.withDrain(drainMs, () => workers.scale(request.workers))
+      await change(workers, drainMs, () => workers.scale(request.workers))
     } else throw usageFailure('the running vivarium start does not know this command')
     const result = { workers: workers.status().at(-1)?.number ?? 0, program }
     output.note(describeResult(request, result))

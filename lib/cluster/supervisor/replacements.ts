@@ -99,6 +99,13 @@ export class Replacements {
     }
   }
 
+  /** Returns a warning if the next overlap does not fit into the memory. */
+  overlapWarning(): string | undefined {
+    if (this.#busy !== undefined) return undefined
+    const sizes = this.#pool.workers.flatMap((each) => each.watchdog.heartbeat?.residentBytes ?? [])
+    return this.#context.machine.overlapWarning(sizes)
+  }
+
   /** Returns the reason why a replacement that began at `start` fails because of that worker. */
   #faultOf(worker: SupervisedWorker, start: number): string | undefined {
     if (worker.startedAt < start) return undefined
@@ -156,7 +163,8 @@ export class Replacements {
 
   async #overlap(worker: SupervisedWorker, wait: Wait, cause: string | undefined): Promise<void> {
     const pool = this.#pool
-    this.#warnOfMemory()
+    const warning = this.overlapWarning()
+    if (warning !== undefined) this.#context.notify('warning', warning)
     const successor = pool.add(worker.number)
     this.#successor = successor
     const awaited = (): string | undefined => {
@@ -191,12 +199,6 @@ export class Replacements {
 
   #record({ history }: SupervisedWorker, cause: string | undefined): void {
     if (cause !== undefined) history.add(this.#context.machine.now(), cause)
-  }
-
-  #warnOfMemory(): void {
-    const sizes = this.#pool.workers.flatMap((each) => each.watchdog.heartbeat?.residentBytes ?? [])
-    const warning = this.#context.machine.overlapWarning(sizes)
-    if (warning !== undefined) this.#context.notify('warning', warning)
   }
 
   /** A process in an endless loop does not die, and its last report says that it is ready. */

@@ -47,6 +47,10 @@ export class Supervisor {
     })
   }
 
+  get isClosing(): boolean {
+    return this.#pool.isClosing
+  }
+
   onNotice(listener: (notice: Notice) => void): Cancel {
     this.#noticeListeners.add(listener)
     return () => this.#noticeListeners.delete(listener)
@@ -58,6 +62,10 @@ export class Supervisor {
 
   health(): WorkerHealth[] {
     return this.#pool.workers.map((worker) => healthOf(worker, this.#context))
+  }
+
+  overlapWarning(): string | undefined {
+    return this.#replacements.overlapWarning()
   }
 
   /** Returns what has been awaited for at least `minMs`. Each completes the words "waits for". */

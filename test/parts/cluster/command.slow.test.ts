@@ -68,6 +68,7 @@ test.serial(
       /WORKER_FAILED: worker 1 has died with exit code 1.*\nError: no \\u001b\[2Jdatabase\n +at .*b\/service/,
     )
     t.is(await request(port, '/pid'), pid)
+    t.false(fs.existsSync(join(data, '2.db')), 'the failed process has left its database')
     release('c')
     t.is((await run('reload')).code, 0)
     t.is(await request(port), 'c c')
