@@ -6,6 +6,7 @@ import type { Worker } from 'node:cluster'
 import { Deferred } from '../app/api/deferred.js'
 import { warn, warningsDelivered } from '../app/api/warning.js'
 import type { OpenReplica } from '../app/join/replica-handle.js'
+import type { Jobs } from '../app/session/lifecycle/jobs.js'
 import type { RunningWork, Supervision } from '../app/session/lifecycle/supervision.js'
 import { installedShutdown } from '../app/shutdown/installed.js'
 import { finishWork, settlesWithin } from '../app/shutdown/phases.js'
@@ -152,6 +153,7 @@ export class WorkerShutdown implements Supervision {
     for (const { replica } of this.#reporter.sessions)
       (replica as Partial<OpenReplica>).beginDrain?.()
     const sessions = [...this.#reporter.sessions, ...this.#reporter.clients]
+    for (const { jobs } of sessions) (jobs.all as Partial<Jobs>).announceShutdown?.()
     const drained = sessions.filter(({ resumes }) => resumes).map(({ jobs }) => jobs.all)
     const { restMs } = await finishWork({
       servers: () => [this.#servers],

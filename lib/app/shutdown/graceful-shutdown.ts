@@ -19,6 +19,7 @@ import { Log } from '../api/log.js'
 import { isCoordinator } from '../session/coordinator.js'
 import type { Coordinator } from '../session/coordinator.js'
 import { drainTimeoutMs } from '../session/lifecycle/drain.js'
+import type { Jobs } from '../session/lifecycle/jobs.js'
 import { openSessions } from '../session/open-sessions.js'
 import { serviceOf } from '../session/service.js'
 import type { SharedSource } from '../session/service.js'
@@ -235,7 +236,6 @@ class Shutdown implements InstalledShutdown {
   add(registration: Registration): void {
     if (!this.#isAccepting) {
       void registration.requests.close(this.#fail)
-      registration.session?.jobs.all.drain(NEVER)
     } else {
       for (const earlier of this.#registrations) {
         if (earlier.session?.state !== 'closed') continue
@@ -244,10 +244,12 @@ class Shutdown implements InstalledShutdown {
       }
     }
     this.#registrations.add(registration)
+    if (registration.session !== undefined) this.opened(registration, registration.session)
   }
 
   opened(registration: Registration, session: Coordinator): void {
     registration.session = session
+    if (this.#hasBegun) (session.jobs.all as Partial<Jobs>).announceShutdown?.()
     if (!this.#isAccepting) session.jobs.all.drain(NEVER)
   }
 
