@@ -75,7 +75,9 @@ const BUGS: Record<Invariant, readonly [Bug, ...Bug[]]> = {
   ports: [
     ['only the previous group counts', 'supervisor', 'slice(0, index)', 'slice(index - 1, index)'],
   ],
-  memory: [['an overlap does not check the memory', 'replacements', 'this.overlapWarning()', 'undefined']],
+  memory: [
+    ['an overlap does not check the memory', 'replacements', 'this.overlapWarning()', 'undefined'],
+  ],
 }
 
 export const PLANTED: readonly (Change & { invariant: string; bug: string })[] = Object.entries(
