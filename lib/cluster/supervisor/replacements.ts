@@ -9,6 +9,7 @@ import type { Context } from './machine.js'
 import { crashFaultOf, inOrderOfStopping, timeoutFaultOf } from './pool.js'
 import type { Pool, Wait } from './pool.js'
 import type { SupervisedWorker } from './supervised-worker.js'
+import { HUNG_MS } from './watchdog.js'
 
 /** How long to wait for another process to take over the vote of a voter whose process is gone. */
 const MISSING_MS = 10_000
@@ -146,7 +147,10 @@ export class Replacements {
   #canSpare(worker: SupervisedWorker, start: number): boolean {
     const { workers } = this.#pool
     const changedAt = Math.max(start, ...workers.map(({ since }) => since))
-    const reports = workers.map(({ report }) => report)
+    // A process that hangs goes on leading, but never reports that a voter has caught up.
+    const reports = workers.map(({ report, watchdog }) =>
+      watchdog.blockedMs < HUNG_MS ? report : { ...report, votersInSync: undefined },
+    )
     return canSpare(worker.report, reports, this.#context.machine.now() - changedAt >= MISSING_MS)
   }
 

@@ -121,6 +121,15 @@ test.serial('a rollback can cut a long drain short, and later reloads wait again
   t.deepEqual(said(), ['process 1 of worker 1 has cut off job 1'])
 })
 
+test.serial('the stale report of a hung leader does not hold up a reload', async (t) => {
+  const { world, supervisor } = await started({ size: 3 })
+  const leader = world.votes.leader!.holder!
+  world.processes.find((each) => each !== leader)!.block(1000, true)
+  await world.advance(500)
+  leader.block(Infinity)
+  await t.notThrowsAsync(world.finish(supervisor.restart()))
+})
+
 test.serial('with --wait-ready, the first start says which call it waits for', async (t) => {
   const world = new World(new Random(1), {}, { waitsForReady: true })
   world.release = 'never announces'
