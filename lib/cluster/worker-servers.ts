@@ -22,8 +22,11 @@ export class WorkerServers implements Servers {
   readonly closed: Deferred<void> = new Deferred()
   readonly #requests = new Requests([], { onlyAdded: true })
   readonly #open = new Set<Server>()
+  readonly #onClose: () => void
 
-  constructor() {
+  /** @param onClose Called when a server has closed, before the callback of its `close`. */
+  constructor(onClose: () => void) {
+    this.#onClose = onClose
     subscribe(LISTEN, (message) => {
       const { server, options } = message as Listen
       if (!options.exclusive && !options.reusePort)
@@ -68,6 +71,7 @@ export class WorkerServers implements Servers {
     server.once('close', () => {
       this.#open.delete(server)
       this.#requests.delete(server)
+      this.#onClose()
     })
     if (isHttp(server)) this.#requests.add(server)
   }

@@ -12,7 +12,8 @@ import { installedShutdown } from '../app/shutdown/installed.js'
 import { finishWork, settlesWithin } from '../app/shutdown/phases.js'
 import { outlivePrimary, tolerateBrokenOutput } from '../app/shutdown/process-guards.js'
 import { terminateSelf } from '../shell/platform/processes.js'
-import { setTimeout } from '../shell/time/real-time.js'
+import { setInterval, setTimeout } from '../shell/time/real-time.js'
+import { HEARTBEAT_MS } from './messages.js'
 import type { WorkerHeartbeat } from './worker-heartbeat.js'
 import type { WorkerReporter } from './worker-reporter.js'
 import { WorkerServers } from './worker-servers.js'
@@ -25,7 +26,8 @@ export class WorkerShutdown implements Supervision {
   readonly #reporter: WorkerReporter
   readonly #heartbeat: WorkerHeartbeat
   readonly #drainMs: number
-  readonly #servers = new WorkerServers()
+  /** A program may kill itself next, and its finished requests must not count as cut off. */
+  readonly #servers = new WorkerServers(() => this.#heartbeat.send())
   /** Resolves at SIGTERM, or when the primary, which would send it, is gone. */
   readonly #signalled = new Deferred<void>()
   /** Who ends the process. The listeners at the first SIGTERM decide. */
@@ -57,7 +59,9 @@ export class WorkerShutdown implements Supervision {
 
   onDrain(drainMs: number): void {
     this.#extension = new Deferred()
-    // The primary cannot end this time if it dies, or if the channel is closed.
+    // Without the primary, nobody could see this process or end its time.
+    const { ppid } = process
+    setInterval(() => process.ppid === ppid || this.endDrain(), HEARTBEAT_MS).unref()
     setTimeout(() => this.endDrain(), drainMs).unref()
     terminateSelf()
   }
@@ -118,6 +122,8 @@ export class WorkerShutdown implements Supervision {
    * process.
    */
   readonly onTerminate = (): void => {
+    // After a disconnect, a second signal replaces the primary's order.
+    if (this.#owner !== undefined) this.endDrain()
     this.#heartbeat.beginShutdown(this.#running)
     this.#signalled.resolve()
     if (this.#decideOwner() === 'library') return void this.#leave()
@@ -201,6 +207,7 @@ export class WorkerShutdown implements Supervision {
    */
   async #disconnect(): Promise<void> {
     if (!this.#worker.isConnected()) return
+    this.#heartbeat.send()
     await new Promise<void>((resolve) => this.#worker.once('disconnect', resolve).disconnect())
   }
 

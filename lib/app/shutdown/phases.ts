@@ -91,7 +91,11 @@ export async function finishWork(work: Work): Promise<Progress> {
   const extension = supervision()?.extension
   if (extension !== undefined) {
     log.debug('waits for its jobs as long as the supervisor allows')
-    await Promise.race([extension, Promise.all(jobs.map(currentJobsEnded))])
+    // A running request may still start a job, but a stream must not use up the whole time.
+    const ended = settlesWithin(requestsMs, closed).then(() =>
+      Promise.all(jobs.map(currentJobsEnded)),
+    )
+    await Promise.race([extension, ended])
   }
 
   const [restMs, restOfLimitMs] = [countdown(timeoutMs), countdown(limitMs)]

@@ -111,9 +111,10 @@ async function carryOut(
       tell(`scaling to ${request.workers}`)
       await change(workers, drainMs, () => workers.scale(request.workers))
     } else throw usageFailure('the running vivarium start does not know this command')
-    const result = { workers: workers.status().at(-1)?.number ?? 0, program }
+    // The next scaling may have begun already.
+    const count = command === 'scale' ? request.workers : workers.status().at(-1)?.number
+    const result = { workers: count ?? 0, program }
     output.note(describeResult(request, result))
-    if (cutOff.length > 0) tell('to give running jobs more time, use --drain-timeout')
     send(socket, { result: cutOff.length > 0 ? { ...result, cutOff } : result })
   } catch (error) {
     const { code, message } = failureOf(error)

@@ -3,7 +3,6 @@ import type { WorkerState } from '../worker-status.js'
 import type { Context } from './machine.js'
 import { FREQUENT_MS, FREQUENT_RESTARTS } from './restart-history.js'
 import type { SupervisedWorker } from './supervised-worker.js'
-import { HUNG_MS } from './watchdog.js'
 
 /** One line of `vivarium workers --json`. What is unknown is `null`. */
 export interface WorkerHealth {
@@ -31,7 +30,7 @@ export function healthOf(worker: SupervisedWorker, { machine, settings }: Contex
   return {
     worker: worker.number,
     pid: child?.pid ?? null,
-    state: blockedMs >= worker.toleratedBlockMs(HUNG_MS) ? 'hung' : worker.state,
+    state: worker.isHung ? 'hung' : worker.state,
     release: child?.release ?? null,
     uptimeMs: child === undefined ? null : Math.round(now - worker.startedAt),
     restarts: history.count,
@@ -46,8 +45,7 @@ export function healthOf(worker: SupervisedWorker, { machine, settings }: Contex
 function problemOf(worker: SupervisedWorker, now: number, readyMs: number): string | undefined {
   const { state, wasReady, report } = worker
   const { blockedMs } = worker.watchdog
-  if (blockedMs >= worker.toleratedBlockMs(HUNG_MS))
-    return `its event loop has been blocked for ${Math.floor(blockedMs / 1000)} s`
+  if (worker.isHung) return `its event loop has been blocked for ${Math.floor(blockedMs / 1000)} s`
   if (worker.isRetired) return undefined
   if (worker.history.isFrequent(now))
     return `it was restarted at least ${FREQUENT_RESTARTS} times in the last ${FREQUENT_MS / 60_000} minutes`

@@ -9,7 +9,6 @@ import type { Context } from './machine.js'
 import { crashFaultOf, inOrderOfStopping, timeoutFaultOf } from './pool.js'
 import type { Pool, Wait } from './pool.js'
 import type { SupervisedWorker } from './supervised-worker.js'
-import { HUNG_MS } from './watchdog.js'
 
 /** How long to wait for another process to take over the vote of a voter whose process is gone. */
 const MISSING_MS = 10_000
@@ -47,9 +46,7 @@ export class Replacements {
     for (const worker of pool.workers) worker.resetFailures()
     const wait = { signal, faultOf: (worker: SupervisedWorker) => this.#faultOf(worker, start) }
     const isDone = (): boolean =>
-      pool.workers.every(({ hasPassedProbation, startedAt }) => {
-        return hasPassedProbation && startedAt >= start
-      })
+      pool.workers.every((worker) => this.#isProven(worker) && worker.startedAt >= start)
     const awaited = (): string | undefined => {
       const next = isDone() ? undefined : this.#next(start)
       return typeof next === 'string' ? next : undefined
@@ -110,7 +107,9 @@ export class Replacements {
   /** Returns the reason why a replacement that began at `start` fails because of that worker. */
   #faultOf(worker: SupervisedWorker, start: number): string | undefined {
     if (worker.startedAt < start) return undefined
-    const { overlaps } = this.#context.settings
+    const { overlaps, readyMs } = this.#context.settings
+    if (overlaps && worker.watchdog.blockedMs >= readyMs && worker.isHung)
+      return blockedFault(worker, readyMs)
     // With overlap the old process still serves, and a further attempt would only fail requests.
     const limit = overlaps && worker.deadProcessStartedAt >= start ? 0 : undefined
     return crashFaultOf(worker, limit) ?? timeoutFaultOf(worker, this.#context)
@@ -133,8 +132,13 @@ export class Replacements {
   /** Returns a worker that is not ready, or was started since `start` and is on probation. */
   #unhealthy(start: number): SupervisedWorker | undefined {
     return this.#pool.workers.find((worker) =>
-      worker.startedAt < start ? !worker.isSteady : !worker.hasPassedProbation,
+      worker.startedAt < start ? !worker.isSteady : !this.#isProven(worker),
     )
+  }
+
+  /** Only a restart with overlap promises to stop at a new process that stays blocked. */
+  #isProven(worker: SupervisedWorker): boolean {
+    return worker.hasPassedProbation && !(this.#context.settings.overlaps && worker.isHung)
   }
 
   /** A worker that is taking over or leaving. */
@@ -148,8 +152,8 @@ export class Replacements {
     const { workers } = this.#pool
     const changedAt = Math.max(start, ...workers.map(({ since }) => since))
     // A process that hangs goes on leading, but never reports that a voter has caught up.
-    const reports = workers.map(({ report, watchdog }) =>
-      watchdog.blockedMs < HUNG_MS ? report : { ...report, votersInSync: undefined },
+    const reports = workers.map(({ report, isHung }) =>
+      isHung ? { ...report, votersInSync: undefined } : report,
     )
     return canSpare(worker.report, reports, this.#context.machine.now() - changedAt >= MISSING_MS)
   }
@@ -197,8 +201,13 @@ export class Replacements {
     } finally {
       this.#successor = undefined
       // A failure is reported without waiting for the long jobs of the broken release.
-      await (hasTakenOver ? pool.remove(worker) : pool.remove(successor, 0))
+      if (!hasTakenOver) await pool.remove(successor, 0)
     }
+    const removed = pool.remove(worker)
+    // If the new release fails during a long drain, the rollback must not have to wait for that.
+    if (pool.drainMs > 0 && cause === undefined)
+      await pool.until(() => worker.termination?.awaited, wait)
+    await removed
   }
 
   #record({ history }: SupervisedWorker, cause: string | undefined): void {
@@ -210,7 +219,7 @@ export class Replacements {
     const { readyMs } = this.#context.settings
     const deadline = this.#context.machine.now() + readyMs
     const loop = `the event loop of worker ${successor.number}`
-    const blocked = `${loop} was blocked for ${readyMs} ms`
+    const blocked = blockedFault(successor, readyMs)
     const hasAnswered = (): boolean => successor.isRetired || successor.report.isPinged !== false
     successor.child?.send({ act: 'ping' })
     return this.#pool.until(() => (hasAnswered() ? undefined : `${loop} to answer`), {
@@ -219,4 +228,8 @@ export class Replacements {
       signal,
     })
   }
+}
+
+function blockedFault({ number }: SupervisedWorker, readyMs: number): string {
+  return `the event loop of worker ${number} was blocked for ${readyMs} ms`
 }

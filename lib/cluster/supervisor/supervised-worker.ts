@@ -175,6 +175,7 @@ export class SupervisedWorker {
   get awaited(): string {
     const name = `worker ${this.number}`
     if (this.termination !== undefined) return this.termination.awaited
+    if (this.isHung) return `the event loop of ${name} to answer`
     if (this.state === 'starting') return `${name} to become ready: ${this.missing}`
     if (this.state !== 'ready') return `${name} to restart`
     return `${name} to ${this.hasPassedProbation ? 'listen on a port' : 'reach its minimum uptime'}`
@@ -263,8 +264,12 @@ export class SupervisedWorker {
     if (this.wasReady) this.firstResidentBytes ??= heartbeat.residentBytes
   }
 
+  get isHung(): boolean {
+    return this.watchdog.blockedMs >= this.#toleratedBlockMs(HUNG_MS)
+  }
+
   /** Loading a program may block its process, so it gets at least `readyTimeout` for that. */
-  toleratedBlockMs(limitMs: number): number {
+  #toleratedBlockMs(limitMs: number): number {
     return this.wasReady ? limitMs : Math.max(limitMs, this.#context.settings.readyMs)
   }
 
@@ -275,10 +280,10 @@ export class SupervisedWorker {
     watchdog.check(child.isConnected)
     const { blockedMs } = watchdog
     const reason = `the event loop of process ${child.pid} has been blocked for ${blockedMs} ms`
-    if (blockedMs >= this.toleratedBlockMs(this.#context.settings.hangMs)) {
+    if (blockedMs >= this.#toleratedBlockMs(this.#context.settings.hangMs)) {
       this.#context.notify('warning', `worker ${number} is killed: ${reason}`)
       this.kill(`SIGKILL, because its event loop was blocked for ${blockedMs} ms`)
-    } else if (blockedMs >= this.toleratedBlockMs(HUNG_MS) && !watchdog.hasWarned) {
+    } else if (this.isHung && !watchdog.hasWarned) {
       watchdog.hasWarned = true
       this.#context.notify('warning', `worker ${number} hangs: ${reason}`)
     }

@@ -46,6 +46,10 @@ export class Termination {
       child.send({ act: 'drain', drainMs })
       return this.#endDrainAfter(drainMs)
     }
+    if (drainMs > 0) {
+      const reason = 'it has an older version of vivarium, or no channel to its primary'
+      this.#context.notify('note', `--drain-timeout has no effect on ${this.#name}: ${reason}`)
+    }
     child.terminate()
     this.#killAfterTimeout()
   }
@@ -65,6 +69,8 @@ export class Termination {
     if (lost !== '') tell(`has cut off ${lost}`)
     if (unknown !== '' || (lost === '' && !isClean))
       tell(`has ended with ${causeOfDeath(death)}, which may have cut off ${unknown || 'its work'}`)
+    if (heartbeat?.cutOff?.jobs.length && this.#drainEnd === -Infinity)
+      this.#context.notify('note', 'to let the jobs finish in a reload, use --drain-timeout')
   }
 
   #endDrainAfter(drainMs: number): void {
@@ -72,7 +78,8 @@ export class Termination {
     this.#cancel?.()
     this.#drainEnd = machine.now() + drainMs
     this.#cancel = machine.after(drainMs, () => {
-      this.#child.send({ act: 'endDrain' })
+      if (this.#child.isConnected) this.#child.send({ act: 'endDrain' })
+      else this.#child.terminate()
       this.#killAfterTimeout()
     })
   }

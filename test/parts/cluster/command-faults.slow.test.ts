@@ -46,6 +46,28 @@ for (const [name, code] of Object.entries(SHUTDOWNS)) {
   })
 }
 
+test.serial(
+  'a drain covers a job that a request starts late, and ends with the primary',
+  async (t) => {
+    const { data, port, release, start, run } = await site(t)
+    const late = `server.removeAllListeners('request').on('request', async ({ url }, response) => {
+    if (url !== '/late') return response.end('ok')
+    console.log('asked')
+    while (!shared.zk.draining) await delay(20)
+    await shared.lock('a', () => delay(7000).then(() => response.end('done')).then(() => delay(1e9)))
+  })`
+    release('a', withShutdown(late))
+    const primary = await start('--dir', data, '--stop-timeout', '8s', '--drain-timeout', '30m')
+    const answer = request(port, '/late')
+    await primary.said('asked')
+    const reloaded = run('reload')
+    t.is(await answer, 'done')
+    primary.process.kill('SIGKILL')
+    await eventually('the end', () => primary.stderr.includes('unfinished jobs'), HANG_MS)
+    t.is((await reloaded).code, 3)
+  },
+)
+
 for (const call of ['process.exit()', 'shared.zk.close().then(() => process.exit())']) {
   test.serial(`a reload names the job that ${call} ends, but no idle consumer`, async (t) => {
     const { data, port, release, start, run } = await site(t)

@@ -105,6 +105,18 @@ export class Invariants implements Observer {
     this.check('drain', child.jobEnd > stop.at + this.drainMs, `${job} did not get its time`)
   }
 
+  onReloaded(): void {
+    const { processes, settings } = this.#world
+    const hung = processes.find(
+      (each) => each.hasHeartbeat && this.#blockedMs(each) > HUNG_MS + NOTICE_MS,
+    )
+    this.check(
+      'replaced',
+      !(settings.overlaps && hung),
+      `a reload succeeds while ${hung?.pid} hangs`,
+    )
+  }
+
   onStep(): void {
     const { processes, supervisor, settings } = this.#world
     if (this.isClosing) return

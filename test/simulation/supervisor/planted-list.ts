@@ -9,10 +9,16 @@ type Bug = readonly [bug: string, file: string, from: string, to: string]
 const BUGS: Record<Invariant, readonly [Bug, ...Bug[]]> = {
   replaced: [
     [
+      'a reload accepts hung processes',
+      'replacements',
+      'overlaps && worker.isHung',
+      'overlaps && false',
+    ],
+    [
       'a reload accepts recent processes',
       'replacements',
-      '&& startedAt >= start',
-      '&& startedAt >= start - 5000',
+      '&& worker.startedAt >= start',
+      '&& worker.startedAt >= start - 5000',
     ],
   ],
   count: [

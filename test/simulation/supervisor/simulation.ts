@@ -125,6 +125,7 @@ class Day {
     await this.#world.supervisor.restart()
     const old = this.#world.processes.find((each) => before.includes(each))
     this.invariants.check('replaced', old === undefined, `process ${old?.pid} survives a reload`)
+    this.invariants.onReloaded()
   }
 
   async #scale(count: number): Promise<void> {

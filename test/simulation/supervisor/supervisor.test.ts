@@ -130,6 +130,23 @@ test.serial('the stale report of a hung leader does not hold up a reload', async
   await t.notThrowsAsync(world.finish(supervisor.restart()))
 })
 
+test.serial('a release that crashes during a drain fails the reload before its end', async (t) => {
+  const { world, supervisor, first } = await started({}, { drainMs: 30 * MINUTE_MS })
+  first().jobEnd = Infinity
+  const reloaded = supervisor.restart()
+  await world.advance(MINUTE_MS)
+  world.processes[1]!.crash()
+  await t.throwsAsync(world.finish(reloaded, MINUTE_MS), { code: 'WORKER_FAILED' })
+  t.is(first().job, 'job 1')
+})
+
+test.serial('a reload says that a worker of 0.6.0 gets no time for its jobs', async (t) => {
+  const { world, supervisor, said } = await started({}, { drainMs: MINUTE_MS })
+  world.hasHeartbeats = false
+  await world.finish(supervisor.restart().then(() => supervisor.restart()))
+  t.regex(said().join(), /^--drain-timeout has no effect on process 2/)
+})
+
 test.serial('with --wait-ready, the first start says which call it waits for', async (t) => {
   const world = new World(new Random(1), {}, { waitsForReady: true })
   world.release = 'never announces'
