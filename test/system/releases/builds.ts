@@ -3,8 +3,8 @@
  * own history.
  */
 import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { copyFile, mkdir, mkdtemp, realpath, rename, rm, symlink } from 'node:fs/promises'
+import { existsSync, realpathSync } from 'node:fs'
+import { copyFile, mkdir, mkdtemp, rename, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
@@ -44,8 +44,8 @@ const PROGRAMS: readonly string[] = [
 ]
 
 const run = promisify(execFile)
-/** Shared by all processes of this checkout, and ignored by git. */
-const CACHE: string = rootPath('node_modules/.cache/vivarium-releases')
+/** Shared by all processes of this checkout, and ignored by git. esbuild needs its real path. */
+const CACHE: string = join(realpathSync(rootPath('node_modules')), '.cache/vivarium-releases')
 
 /** A compiled library that a process can load. */
 export interface Build {
@@ -92,8 +92,7 @@ async function releasedBuild(commit: string): Promise<Build> {
  */
 async function compile(commit: string, folder: string): Promise<void> {
   await mkdir(CACHE, { recursive: true })
-  // esbuild compares `outbase` with real paths, and node_modules may be a link.
-  const output = await realpath(await mkdtemp(`${folder}-`))
+  const output = await mkdtemp(`${folder}-`)
   const source = join(output, 'source')
   try {
     await mkdir(source)
