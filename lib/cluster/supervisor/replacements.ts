@@ -118,7 +118,8 @@ export class Replacements {
   /** Returns the worker that must be replaced next, or else what a restart must wait for. */
   #next(start: number): SupervisedWorker | string {
     const busy = this.#busy
-    if (busy !== undefined) return busy.awaited
+    if (busy !== undefined)
+      return busy.termination?.awaited ?? `the change of worker ${busy.number} that is under way`
     const old = inOrderOfStopping(this.#pool.workers)
       .flat()
       .filter((worker) => worker.startedAt < start && this.#canSpare(worker, start))

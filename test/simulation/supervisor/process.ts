@@ -114,6 +114,12 @@ export class SimulatedProcess implements WorkerProcess {
   step(replica: Report): void {
     const now = this.#around.now()
     if (this.death !== undefined || now < (this.blocked?.until ?? 0)) return
+    // As in Node, a timer that is due runs before the messages that have arrived.
+    if (now >= this.#breakAt && this.release === 'crashes late') return this.crash()
+    if (now >= this.#breakAt && this.release === 'blocks') {
+      this.blocked = { since: this.blocked?.since ?? now, until: Infinity, isSuspended: false }
+      return
+    }
     this.blocked = undefined
     if (this.#inbox.length > 0) this.#beatAt = 0
     for (const order of this.#inbox.splice(0)) this.#carryOut(order, now)
@@ -150,8 +156,6 @@ export class SimulatedProcess implements WorkerProcess {
       this.hasAnnounced = true
       this.events.onReadyMessage()
     }
-    if (now >= this.#breakAt && release === 'crashes late') this.crash()
-    if (now >= this.#breakAt && release === 'blocks') this.block(Infinity)
   }
 
   #report(replica: Report): void {
