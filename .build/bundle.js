@@ -9,6 +9,7 @@
  * - `cluster/worker.bundle.cjs`, in the same places: the file that `startWorkers` loads into its
  *   workers.
  * - `cli/lock/lock-guard.bundle.cjs`, in the same places: the program that `vivarium lock` starts.
+ * - `cli/workers/disk-cleanup-process.bundle.cjs`, likewise: it runs after a failed reload.
  * - `app/archive/last-backup-thread.bundle.cjs`, in the same places: the thread of the last backup.
  * - `dist/module/examples/s3-archive.mjs`: that example, for projects without TypeScript.
  * - The declaration files, in `dist/module` and `dist/commonjs` (types.js).
@@ -31,6 +32,7 @@ await writeModules()
 await writeBundle('shell/thread/replica-thread')
 await writeBundle('cluster/worker')
 await writeBundle('cli/lock/lock-guard')
+await writeBundle('cli/workers/disk-cleanup-process')
 await writeBundle('app/archive/last-backup-thread')
 await writeCommonjs(join(root, 'dist/commonjs'))
 await build({

@@ -14,7 +14,7 @@ import { ClusterProcess } from './cluster-process.js'
 import { trackHandoffs } from './handoffs.js'
 import type { Program } from './options.js'
 import type { PinnedDirectories } from './pinned-directories.js'
-import { isInside, realPathOf, withAncestors } from './release-links.js'
+import { installedFileOf, isInside, realPathOf } from './release-links.js'
 import type { Report } from './report.js'
 import type { ProcessEvents, WorkerProcess } from './supervisor/machine.js'
 
@@ -24,7 +24,7 @@ import type { ProcessEvents, WorkerProcess } from './supervisor/machine.js'
  */
 const DRAIN_SHARE = 0.7
 /** Primaries of earlier releases look for the file at this place in the package. */
-const PRELOAD = 'node_modules/vivarium/dist/module/cluster/worker.bundle.cjs'
+const PRELOAD = 'cluster/worker.bundle.cjs'
 
 export class Launcher {
   readonly program: Program
@@ -107,9 +107,7 @@ function mainPathOf({ exec, cwd, isRelative }: Program): string {
  * each later thread and child process of a worker loads the file again.
  */
 function preloadFor(exec: string): string {
-  // `require.resolve` would answer from its cache, also after an upgrade of the package.
-  const candidates = withAncestors(realPathOf(exec)).map((folder) => join(folder, PRELOAD))
-  const found = candidates.find((path) => existsSync(path))
-  if (found !== undefined) return realPathOf(found)
-  return fileURLToPath(ownFile('./worker.bundle.cjs', import.meta.url))
+  return (
+    installedFileOf(exec, PRELOAD) ?? fileURLToPath(ownFile('./worker.bundle.cjs', import.meta.url))
+  )
 }

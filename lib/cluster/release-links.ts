@@ -2,7 +2,7 @@
  * Finds the symbolic link, such as `current`, through which this process has entered its working
  * directory. The system remembers only the target, which is the old release after a deployment.
  */
-import { realpathSync } from 'node:fs'
+import { existsSync, realpathSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, relative, sep } from 'node:path'
 import { ignore } from '../app/api/ignored-errors.js'
 
@@ -43,11 +43,20 @@ export function watchReleaseLink(exec: string): () => string | undefined {
   }
 }
 
+/** Looks for a file of this package in the installation that the program `exec` uses. */
+export function installedFileOf(exec: string, name: string): string | undefined {
+  // `require.resolve` would answer from its cache, also after an upgrade of the package.
+  const found = withAncestors(realPathOf(exec))
+    .map((folder) => join(folder, 'node_modules/vivarium/dist/module', name))
+    .find((path) => existsSync(path))
+  return found && realPathOf(found)
+}
+
 export function isInside(folder: string, path: string): boolean {
   const way = relative(folder, path)
   return way.split(sep)[0] !== '..' && !isAbsolute(way)
 }
 
-export function withAncestors(path: string): string[] {
+function withAncestors(path: string): string[] {
   return dirname(path) === path ? [] : [path, ...withAncestors(dirname(path))]
 }

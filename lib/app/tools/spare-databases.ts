@@ -13,7 +13,6 @@ import { isThere, removeDatabase, walPathOf } from '../../shell/storage/database
 import { summaryOf } from '../../shell/storage/database-summary.js'
 import { ackedGenerationPathOf } from '../../shell/storage/generation.js'
 import { SlotLock } from '../../shell/storage/slot-lock.js'
-import { sqlite } from '../../shell/storage/sqlite.js'
 import { performance, setTimeout } from '../../shell/time/real-time.js'
 import { openLiveState } from './live-state.js'
 import type { LiveStatus } from './live-state.js'
@@ -32,8 +31,6 @@ const PAUSE_MS = 50
  */
 export async function removeSpareDatabases(dir: string, since: number): Promise<void> {
   try {
-    // Loads the addon now, because this process's release may be deleted before the next reload.
-    sqlite()
     const end = performance.now() + WAIT_MS
     while (!(await tryToRemove(dir, since)) && performance.now() < end)
       await new Promise<void>((resolve) => setTimeout(resolve, PAUSE_MS))

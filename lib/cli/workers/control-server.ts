@@ -1,7 +1,6 @@
 /** The side of `vivarium start` that carries out the requests of the other commands. */
 import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
-import { removeSpareDatabases } from '../../app/tools/spare-databases.js'
 import { listenForControl } from '../../cluster/control-socket.js'
 import type { Workers } from '../../cluster/index.js'
 import { realPathOf } from '../../cluster/release-links.js'
@@ -10,6 +9,7 @@ import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { Output } from '../output.js'
 import { messagesOf, send } from './control-messages.js'
 import type { ChangeRequest, ControlRequest, Listing } from './control-messages.js'
+import { cleanUpDisk } from './disk-cleanup.js'
 import { describeResult, progressListener, showWaits } from './progress.js'
 
 const CHECK_MS = 1000
@@ -63,21 +63,6 @@ function listingOf({ name, workers: { supervisor } }: Service): Listing {
   return { name, workers: supervisor.health(), warning: supervisor.overlapWarning() }
 }
 
-/** Runs a change, and then deletes the databases of the processes that it has ended. */
-async function change(
-  { supervisor, directory }: Workers,
-  drainMs: number | undefined,
-  run: () => Promise<void>,
-): Promise<void> {
-  const since = Date.now()
-  try {
-    await supervisor.withDrain(drainMs, run)
-  } finally {
-    if (directory !== undefined && !supervisor.isClosing)
-      await removeSpareDatabases(directory, since)
-  }
-}
-
 async function carryOut(
   request: ChangeRequest,
   socket: Socket,
@@ -85,7 +70,8 @@ async function carryOut(
   output: Output,
 ): Promise<void> {
   const { command, drainMs } = request
-  const { supervisor } = workers
+  const { supervisor, directory } = workers
+  const since = Date.now()
   const tell = (note: string): void => send(socket, { note })
   const onWorker = progressListener(() => workers.status(), tell)
   const program = realPathOf(exec)
@@ -102,14 +88,14 @@ async function carryOut(
     if (command === 'reload') {
       tell(`deploying ${program}`)
       warnings().forEach(tell)
-      await change(workers, drainMs, () => workers.restart())
+      await supervisor.withDrain(drainMs, () => workers.restart())
       if (realPathOf(exec) !== program) {
         const message = `${exec} was switched from ${program} to ${realPathOf(exec)} during the reload`
         throw new Failure(EXIT.refused, 'FAILED', message)
       }
     } else if (command === 'scale') {
       tell(`scaling to ${request.workers}`)
-      await change(workers, drainMs, () => workers.scale(request.workers))
+      await supervisor.withDrain(drainMs, () => workers.scale(request.workers))
     } else throw usageFailure('the running vivarium start does not know this command')
     // The next scaling may have begun already.
     const count = command === 'scale' ? request.workers : workers.status().at(-1)?.number
@@ -127,6 +113,11 @@ async function carryOut(
       tell(
         'the reload has stopped, and the log of vivarium start has the new process’s output. Repair or roll back the files and reload again, because a worker that crashes is restarted from them',
       )
+    if (code === 'WORKER_FAILED' && directory !== undefined && !supervisor.isClosing) {
+      await cleanUpDisk(directory, since, exec).catch((reason: unknown) =>
+        output.note(`the database of a failed process stays for the next one: ${reasonOf(reason)}`),
+      )
+    }
     send(socket, { error: { code, message } })
   } finally {
     workers.off('worker', onWorker)

@@ -129,8 +129,9 @@ for (let index = 0; index < Number(values.reloads); index += 1) {
   const fail = (text: string): unknown => faults.push(`reload ${index + 1} ${text}`)
   if (code !== (release === 'good' ? 0 : 1)) fail(`has exited with ${code}`)
   if (row.limit < LIMIT_SHARE_MIN * first.limit) fail('has lowered the limit')
-  // After the first good reload, one worker runs the voter beside its own replica.
-  const databasesMax = release === 'good' ? first.databases + 1 : rows.at(-1)!.databases
+  // After the first good reload, one worker runs the voter beside its own replica, and the
+  // database of the last old process waits for the next reload.
+  const databasesMax = release === 'good' ? first.databases + 2 : rows.at(-1)!.databases
   if (row.databases > databasesMax) fail('has left a database behind')
   rows.push(row)
 }
