@@ -19,7 +19,7 @@ import { fetchExtras } from './queue-extras.js'
 import { queueLines, summarize } from './queue-metrics.js'
 import type { QueueSummary } from './queue-metrics.js'
 import type { QueueFigures } from './queue-tally.js'
-import { SCHEDULES, fetchSchedule, scheduleLines } from './schedule-metrics.js'
+import { NAMED_MAX, SCHEDULES, fetchSchedule, scheduleLines } from './schedule-metrics.js'
 import type { ScheduleFigures } from './schedule-metrics.js'
 
 const QUEUES = '/queues'
@@ -49,7 +49,7 @@ export function clientPages(session: Coordinator, token: string | undefined): Pa
       '/metrics': async (request) => {
         reading ??= Promise.all([
           fetchAll(session, QUEUES, fetchQueue).then((queues) => queues && summarize(queues)),
-          fetchAll(session, SCHEDULES, fetchSchedule),
+          fetchAll(session, SCHEDULES, fetchSchedule, NAMED_MAX),
         ]).finally(() => (reading = undefined))
         const [summary, schedules = []] = await reading
         const withPaths = refusedClient(request, token) === undefined
@@ -84,12 +84,14 @@ async function fetchAll<T>(
   session: Coordinator,
   folder: string,
   fetchOne: (session: Coordinator, path: string) => Promise<T[]>,
+  countMax = Infinity,
 ): Promise<T[] | undefined> {
   if (session.state !== 'connected') return undefined
   const read = async (signal: AbortSignal | undefined): Promise<T[]> => {
-    const paths = (await fetchChildren(session, folder, signal)).map((name) =>
-      joinPath(folder, name),
-    )
+    const paths = (await fetchChildren(session, folder, signal))
+      .toSorted()
+      .slice(0, countMax)
+      .map((name) => joinPath(folder, name))
     const all: T[] = []
     while (paths.length > 0 && signal?.aborted !== true) {
       const batch = paths.splice(-READ_CONCURRENCY).map((path) => fetchOne(session, path))

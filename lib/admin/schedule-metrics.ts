@@ -17,7 +17,7 @@ import { inSlices } from './slices.js'
 
 export const SCHEDULES = '/schedules'
 /** The number of schedules that get their own time series. */
-const NAMED_MAX = 100
+export const NAMED_MAX = 100
 const REASONS = ['failed', 'interrupted', 'missed'] as const
 const LOST = 'vivarium_schedule_lost_runs_total'
 const OVERDUE = 'vivarium_schedule_overdue_seconds'
@@ -43,10 +43,12 @@ export async function readSchedules(
   const { znodes } = view.localState.tree
   const all: ScheduleFigures[] = []
   const read = (path: string): void => {
+    const data = Buffer.from(znodes.get(path)?.data ?? []).toString()
+    // An application may have many other znodes in a folder of that name.
+    if (!data.includes('"settled"')) return
     const election = joinPath(path, 'turns')
     const names = znodes.get(election)?.childNames ?? []
     const [owner] = contendersAmong(election, names, [LABEL.candidate])
-    const data = Buffer.from(znodes.get(path)?.data ?? []).toString()
     const record = parseRecord(data, owner && znodes.get(owner.path)?.czxid)
     all.push(...figuresOf(path, record, view.clock.wall()))
   }

@@ -1,5 +1,6 @@
 /** Finds the data directory of a command that works only on a directory, as `open` finds it. */
 import { resolve } from 'node:path'
+import { warnIfUnexpanded } from '../app/api/unexpanded-path.js'
 import { DEFAULT_DIR } from '../open/open-options.js'
 import { Variables } from '../open/variables.js'
 import { flagValue } from './command.js'
@@ -23,6 +24,7 @@ export function dataDirectoryOf(flags: Flags, output: Output): string {
     )
   }
   const named = variables.dir()
+  if (named !== undefined) warnIfUnexpanded(named)
   const dir = resolve(named ?? DEFAULT_DIR)
   output.note(`uses the directory ${dir} (${named === undefined ? 'the default' : 'VIVARIUM_DIR'})`)
   return dir

@@ -41,6 +41,7 @@ export class Connections {
   readonly #handshakes = new Map<string, { socket: Socket; openedAt: number }>()
   readonly #covers: (server: Server) => boolean
   readonly #onClose: (socket: Socket) => void
+  #pruneAtSize = 0
 
   /** @param covers Chooses further servers, which are watched from their next connection on. */
   constructor(covers: (server: Server) => boolean, onClose: (socket: Socket) => void) {
@@ -106,6 +107,7 @@ export class Connections {
   /** @param awaitsRequest True for a new connection of HTTP/1. */
   track(socket: Socket, awaitsRequest: boolean = false, onClose?: () => void): void {
     if (this.#counts.has(socket) || socket.destroyed) return onClose?.()
+    if (this.#counts.size >= this.#pruneAtSize) this.#prune()
     const counts = { bytesRead: 0, bytesWritten: 0, openedAt: performance.now() }
     this.#counts.set(socket, awaitsRequest ? counts : undefined)
     socket.once('close', () => {
@@ -127,6 +129,12 @@ export class Connections {
   stopTracking(): void {
     unsubscribe(ACCEPTED, this.#discover)
     for (const { stop } of this.#servers.values()) stop()
+  }
+
+  /** A socket that was sent to another process is no longer connected, but emits no `close`. */
+  #prune(): void {
+    for (const socket of this.#counts.keys()) if (socket.pending) this.#counts.delete(socket)
+    this.#pruneAtSize = 2 * this.#counts.size
   }
 
   /** Node publishes a connection after the server has emitted it. */
