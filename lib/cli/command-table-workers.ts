@@ -86,7 +86,8 @@ number lasts until vivarium start ends. Work that is cut off is named, as by rel
     usage: '[options]',
     summary: 'list the workers of vivarium start, and fail if one is sick',
     details: `MEMORY is the resident memory, and GROWTH its change since the process became ready. LOOP DELAY is
-the longest delay of the event loop in the last 10 s. RESTARTS does not count reloads.
+the longest delay of the event loop in the last 10 s, or the length of a block that still lasts.
+RESTARTS does not count reloads. A hung worker is replaced only with --hang-timeout.
 
 The exit code is 1 if a worker is sick: it has been blocked or without a leader for 10 s, is not
 ready after a crash or after --ready-timeout, was restarted three times in five minutes, or has

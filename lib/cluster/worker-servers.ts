@@ -56,6 +56,10 @@ export class WorkerServers implements Servers {
     this.closed.resolve()
   }
 
+  currentEnded(): Promise<void> {
+    return this.#requests.currentEnded()
+  }
+
   idle(): Promise<void> {
     return this.#requests.idle()
   }

@@ -6,6 +6,7 @@ import type { Worker } from 'node:cluster'
 import { Deferred } from '../app/api/deferred.js'
 import { warn, warningsDelivered } from '../app/api/warning.js'
 import type { OpenReplica } from '../app/join/replica-handle.js'
+import type { Coordinator } from '../app/session/coordinator.js'
 import type { Jobs } from '../app/session/lifecycle/jobs.js'
 import type { RunningWork, Supervision } from '../app/session/lifecycle/supervision.js'
 import { installedShutdown } from '../app/shutdown/installed.js'
@@ -20,6 +21,8 @@ import { WorkerServers } from './worker-servers.js'
 
 /** After SIGTERM, the worker waits at most this long for its pending writes. */
 const SETTLE_MS_MAX = 2000
+/** The time in which idle consumers and schedules sign off, so that they do not count as jobs. */
+const STANDBY_MS_MAX = 250
 
 export class WorkerShutdown implements Supervision {
   readonly #worker: Worker
@@ -71,15 +74,23 @@ export class WorkerShutdown implements Supervision {
     this.#extension = undefined
   }
 
+  get #sessions(): Coordinator[] {
+    return [...this.#reporter.sessions, ...this.#reporter.clients]
+  }
+
   readonly #running = (): RunningWork => {
-    const sessions = [...this.#reporter.sessions, ...this.#reporter.clients]
     // A session of an older version of this package lacks the property.
-    const jobs = new Set(sessions.flatMap((session) => session.jobs?.all.busyNames ?? []))
+    const jobs = new Set(this.#sessions.flatMap((session) => session.jobs?.all.busyNames ?? []))
     return { requests: this.#servers.size, jobs: [...jobs] }
   }
 
   /** The primary then decides by the remaining jobs whether later workers keep their ports. */
-  readonly #onRequestsEnded = (): void => {
+  async #reportRequestsEnded(keepsPorts: boolean): Promise<void> {
+    if (keepsPorts) await this.#servers.currentEnded()
+    await settlesWithin(
+      STANDBY_MS_MAX,
+      Promise.all(this.#sessions.map(async ({ jobs }) => jobs?.all.idle())),
+    )
     this.#heartbeat.send()
     this.#reporter.requestsEnded()
   }
@@ -92,7 +103,7 @@ export class WorkerShutdown implements Supervision {
    */
   onClosing(keepsPorts = false): void {
     this.#heartbeat.beginShutdown(this.#running)
-    void installedShutdown()?.requestsEnded?.then(this.#onRequestsEnded)
+    void installedShutdown()?.requestsEnded?.then(() => this.#reportRequestsEnded(keepsPorts))
     // A program that has removed all listeners has taken over, and SIGTERM would go unnoticed here.
     if (!process.listeners('SIGTERM').includes(this.onTerminate)) return
     if (this.#isOnlyListener && this.#awaitsDisconnect) return
@@ -122,8 +133,6 @@ export class WorkerShutdown implements Supervision {
    * process.
    */
   readonly onTerminate = (): void => {
-    // After a disconnect, a second signal replaces the primary's order.
-    if (this.#owner !== undefined) this.endDrain()
     this.#heartbeat.beginShutdown(this.#running)
     this.#signalled.resolve()
     if (this.#decideOwner() === 'library') return void this.#leave()
@@ -158,7 +167,7 @@ export class WorkerShutdown implements Supervision {
     // The program may have loaded an older version of this package, which lacks the method.
     for (const { replica } of this.#reporter.sessions)
       (replica as Partial<OpenReplica>).beginDrain?.()
-    const sessions = [...this.#reporter.sessions, ...this.#reporter.clients]
+    const sessions = this.#sessions
     for (const { jobs } of sessions) (jobs.all as Partial<Jobs>).announceShutdown?.()
     const drained = sessions.filter(({ resumes }) => resumes).map(({ jobs }) => jobs.all)
     const { restMs } = await finishWork({
@@ -171,7 +180,7 @@ export class WorkerShutdown implements Supervision {
       // The promise never resolves, so that the program's calls, such as `consume`, do not reject.
       drained: new Promise(() => undefined),
       onRequestsEnded: () => {
-        if (!hasHiddenServers) this.#onRequestsEnded()
+        if (!hasHiddenServers) void this.#reportRequestsEnded(keepsPorts)
       },
       onError: (error) => warn(`an error during the shutdown: ${String(error)}`),
     })

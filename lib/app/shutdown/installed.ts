@@ -5,7 +5,7 @@ export const SHUTDOWN: unique symbol = Symbol.for('vivarium.shutdown')
 
 /** Version 0.5.0 lacks these members. */
 export interface InstalledShutdown {
-  /** Resolves when the shutdown has finished the requests that were running. */
+  /** Resolves at the `onRequestsEnded` of phases.ts. */
   readonly requestsEnded?: Promise<void>
   /** Stops accepting work. The rest of the shutdown, and its timeout, wait for `signalled`. */
   startEarly?(signalled: Promise<unknown>, keepsPorts?: boolean): void

@@ -27,8 +27,6 @@ const log = new Log('shutdown')
  * to hand over the vote.
  */
 const REQUESTS_SHARE = 0.8
-/** How often a process whose ports stay open looks for a moment without requests. */
-const IDLE_CHECK_MS = 20
 
 /** What the phases need of a group of servers. */
 export type Servers = Pick<Requests, 'size' | 'close' | 'idle' | 'destroy'>
@@ -52,7 +50,7 @@ export interface Work {
   readonly drained: Promise<unknown>
   /** Called when phase 3 begins. Servers and jobs that are added later are the caller's to stop. */
   readonly onStopAccepting?: () => void
-  /** Called when no request runs any more. With `keepsPorts`, further ones may follow. */
+  /** Called when the servers are closed and idle, or with `keepsPorts`, when phase 3 begins. */
   readonly onRequestsEnded?: () => void
   /** Gets the error of a function that closes a server. */
   readonly onError: (error: unknown) => void
@@ -122,14 +120,10 @@ export async function finishWork(work: Work): Promise<Progress> {
 }
 
 async function closeServers(servers: readonly Servers[], work: Work): Promise<void> {
-  const { keepsPorts, signalled } = work
-  if (keepsPorts === true && signalled !== undefined) {
+  if (work.keepsPorts === true) {
     log.debug('keeps its ports open for the jobs of other workers')
-    while (!(await settlesWithin(IDLE_CHECK_MS, signalled))) {
-      if (servers.some(isBusy)) continue
-      work.onRequestsEnded?.()
-      await signalled
-    }
+    work.onRequestsEnded?.()
+    await work.signalled
   }
   await Promise.all(servers.map((each) => each.close(work.onError)))
 }

@@ -3,6 +3,7 @@
  * request.
  */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import type { EventEmitter } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Http2Session } from 'node:http2'
 import { Server } from 'node:net'
@@ -133,6 +134,16 @@ export class Requests {
       this.#onFinished = resolve
       this.#check()
     })
+  }
+
+  /** Before `close`: resolves when the present requests and HTTP/2 sessions have ended. */
+  async currentEnded(): Promise<void> {
+    const closed = (emitter: EventEmitter): Promise<unknown> =>
+      new Promise((resolve) => emitter.once('close', resolve))
+    await Promise.all([
+      ...Array.from(this.#responses, (pair) => Promise.race(pair.map(closed))),
+      ...Array.from(this.#others, (session) => closed(session as Http2Session)),
+    ])
   }
 
   /**

@@ -23,6 +23,15 @@ export class EnvFile {
     return Object.fromEntries(this.#entries().filter(([name]) => process.env[name] === undefined))
   }
 
+  /** Like `read`, but its error completes the words "has died with". */
+  readForProcess(): Record<string, string> {
+    try {
+      return this.read()
+    } catch (cause) {
+      throw new Error(`an unusable env file (${reasonOf(cause)})`, { cause })
+    }
+  }
+
   /** Returns the reasons why a new process may not get what its env file says. */
   warnings(): string[] {
     if (process.execArgv.some((flag) => flag.startsWith('--env-file'))) {

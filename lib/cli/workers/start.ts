@@ -91,7 +91,7 @@ function settingsOf(flags: Flags, envFile: EnvFile, options: OpenWorkersOptions)
   const checked = checkWorkersOptions({ ...optionsOf(flags, env), ...options })
   return {
     ...checked,
-    program: { ...checked.program, readEnvFile: () => envFile.read() },
+    program: { ...checked.program, readEnvFile: () => envFile.readForProcess() },
     waitsForReady: isSet(flags, 'wait-ready'),
     drainMs: durationOf(flags, 'drain-timeout', 0) ?? checked.drainMs,
     hangMs: durationOf(flags, 'hang-timeout', HANG_MS_MIN) ?? checked.hangMs,

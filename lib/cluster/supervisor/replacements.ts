@@ -205,7 +205,7 @@ export class Replacements {
       if (!hasTakenOver) await pool.remove(successor, 0)
     }
     const removed = pool.remove(worker)
-    // If the new release fails during a long drain, the rollback must not have to wait for that.
+    // If the new release fails during a long drain, the deployer must learn that at once.
     if (pool.drainMs > 0 && cause === undefined)
       await pool.until(() => worker.termination?.awaited, wait)
     await removed

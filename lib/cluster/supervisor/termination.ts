@@ -78,8 +78,7 @@ export class Termination {
     this.#cancel?.()
     this.#drainEnd = machine.now() + drainMs
     this.#cancel = machine.after(drainMs, () => {
-      if (this.#child.isConnected) this.#child.send({ act: 'endDrain' })
-      else this.#child.terminate()
+      this.#child.send({ act: 'endDrain' })
       this.#killAfterTimeout()
     })
   }

@@ -61,6 +61,25 @@ for (const [name, isReused, before, pauseMs, after, answers] of [
   }
 }
 
+test.serial(
+  'with open ports, later requests do not hold up the next group of workers',
+  async (t) => {
+    const server = createServer().unref()
+    const requests = new Requests(server)
+    const ask = async () => {
+      ;(await connectTo(t, server)).write(REQUEST)
+      return (await once(server, 'request'))[1]
+    }
+    const first = await ask()
+    const ended = requests.currentEnded()
+    t.truthy(await Promise.race([ended, ask()]), 'it waits for the first request')
+    first.end()
+    await ended
+    t.is(requests.size, 1)
+    await requests.destroy()
+  },
+)
+
 test.serial('a shutdown answers a request from before its installation', async (t) => {
   const server = createServer(answer)
   const socket = await connectTo(t, server)
