@@ -19,6 +19,8 @@ export function problemsOf(scenario: Scenario, ours: Result, pm2: Result | undef
   if (pm2 === undefined) return problems
   const dependsOnChance = scenario.hasCrashes || scenario.closesPort
   for (const [name, count] of Object.entries(COMPARED)) {
+    // A side that no longer answers at all need not refuse or repeat anything.
+    if (pm2.serving === 'none' && name !== 'refused or failed requests') continue
     // Two standard deviations of the difference of two Poisson counts.
     const margin = dependsOnChance ? 2 * Math.sqrt(count(ours) + count(pm2)) : 0
     if (count(ours) > count(pm2) + margin)
