@@ -12,7 +12,7 @@ const CONTROL: OptionTable = {
 const CHANGE: OptionTable = {
   'drain-timeout': {
     value: 'TIME',
-    help: 'overrides that of vivarium start, and also limits drains that are under way',
+    help: 'extra time for jobs; also limits running drains (as in vivarium start)',
   },
   ...CONTROL,
 }
@@ -40,7 +40,7 @@ folders, start it in the symbolic link to the current release, with the data out
       },
       'hang-timeout': {
         value: 'TIME',
-        help: 'kill and restart a worker whose event loop is blocked this long (never)',
+        help: 'kill and restart a worker that is blocked this long (never)',
       },
       'max-memory': { value: 'SIZE', help: 'replace a worker that uses more, as in 500M or 2G' },
       'min-uptime': {
@@ -63,8 +63,8 @@ folders, start it in the symbolic link to the current release, with the data out
     summary: 'replace the workers of vivarium start without downtime',
     details: `Each old process stops when its replacement is ready and has run for --min-uptime. The command
 waits for all, and fails with the error of a new process that crashes. It needs permission to write
-to the data directory. If the command is interrupted, the reload goes on. Work that an old process had
-to cut off is named on standard error, and in cutOff with --json; the exit code is still 0.`,
+to the data directory. If the command is interrupted, the reload goes on. Work that an old process
+had to cut off is named on standard error, and in cutOff with --json; the exit code is still 0.`,
     options: CHANGE,
     positionals: [0, 0],
     run: async (flags, _positionals, output) =>

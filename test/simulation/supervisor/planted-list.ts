@@ -57,7 +57,7 @@ const BUGS: Record<Invariant, readonly [Bug, ...Bug[]]> = {
     ],
   ],
   'cut-off': [
-    ['the last heartbeat is ignored', 'termination', 'heartbeat?.cutOff', 'undefined'],
+    ['the last heartbeat is ignored', 'termination', '(heartbeat?.cutOff)', '(undefined)'],
     ['a kill counts as a clean exit', 'termination', "death.signal === 'SIGTERM'", 'death.signal'],
   ],
   drain: [
