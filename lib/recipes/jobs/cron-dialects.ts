@@ -14,6 +14,8 @@ const FULL_NAME =
   /\b(january|february|march|april|june|july|august|september|october|november|december|(sun|mon|tues|wednes|thurs|fri|satur)day)\b/gi
 /** A step whose start is one value or is missing: `0/15`, `JAN/3`, `/5`. */
 const OPEN_STEP = /(?<=^|,)(\d*|[a-z]{3})\/(\d+)(?=,|$)/gi
+/** Three numbers that do not begin with a full year, and are no part of a time. */
+const NUMERIC_DATE = /(?<=^|[\s,])(\d\d?)[\s./-]+(\d\d?)[\s.,/-]+\d+(?![\d:])/
 
 /**
  * Writes the forms that croner refuses, and that have only one meaning, in croner's syntax. An
@@ -66,4 +68,12 @@ export function warningFor(expression: string): string | undefined {
     return `${subject} has a number for a weekday. Here 1 is Monday, as in cron and Spring. In Quartz 1 is Sunday. Write names, such as MON-FRI`
   }
   return undefined
+}
+
+/** Returns a warning if day and month of a date could be swapped, as in `01/06/2027 09:00`. */
+export function warningForDate(date: string): string | undefined {
+  const [, month, day] = (NUMERIC_DATE.exec(date) ?? []).map(Number)
+  if (month === undefined || day === undefined || month === day || Math.max(month, day) > 12)
+    return undefined
+  return `the date ${describe(date)} is ambiguous, and is read as day ${day} of month ${month}. Write it as YYYY-MM-DDTHH:mm`
 }

@@ -15,7 +15,7 @@ import type * as Croner from 'croner'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
-import { translate, warningFor } from './cron-dialects.js'
+import { translate, warningFor, warningForDate } from './cron-dialects.js'
 import { memoize } from './memoize.js'
 import { DAY_MS, TimeZone } from './time-zone.js'
 import { dateOf } from '../common/date.js'
@@ -73,7 +73,8 @@ export class Cron {
     } catch (error) {
       throw badArguments(`${problem}: ${reasonOf(error)}`)
     }
-    this.warnings = [warningFor(expression.trim()), this.#zone.warning].flatMap((one) => one ?? [])
+    const warningOf = this.#date === undefined ? warningFor : warningForDate
+    this.warnings = [warningOf(expression.trim()), this.#zone.warning].flatMap((one) => one ?? [])
     const fields = this.expression.split(/\s+/)
     this.#repeats = this.#isEveryHour || /^[*?]/.test(fields[fields.length > 5 ? 1 : 0] ?? '')
     if (now !== undefined && this.after(now) === Infinity)

@@ -133,6 +133,29 @@ test('an expression has a warning only if Quartz or AWS understands it otherwise
     t.is(warningOf(expression), '')
 })
 
+test('a date keeps its meaning, and has a warning if day and month could be swapped', (t) => {
+  for (const date of [
+    '01/06/2027 09:00',
+    'Tue, 1. 6. 2027 9:00',
+    '09:00 01-06-27',
+    '1 6 2027 9:00',
+  ]) {
+    const cron = new Cron(date, 'UTC')
+    t.is(cron.after(0), Date.UTC(2027, 0, 6, 9))
+    t.regex(cron.warnings.join(), /is read as day 6 of month 1/, date)
+  }
+  const clear = [
+    '06/13/2027',
+    '06/06/2027',
+    '2027/06/01',
+    '2027 06 01',
+    '2027-06-01',
+    '1 June 2027',
+  ]
+  for (const text of [...clear.map((date) => `${date} 09:10`), '1 6 12 * *'])
+    t.deepEqual(new Cron(text, 'UTC').warnings, [], text)
+})
+
 test('an abbreviation of a time zone keeps its meaning, and has a warning that names the zone', (t) => {
   for (const [abbreviation, zone] of [
     ['BST', 'Asia/Dhaka'],
