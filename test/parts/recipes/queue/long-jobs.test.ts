@@ -60,6 +60,14 @@ for (const kind of ['replica', 'client'] as const) {
     )
   }
 
+  test.serial(`a job runs on a ${kind} whose id is in an imported delivery record`, async (t) => {
+    const { world, other, session, consume, left, runs } = await start(t, kind)
+    await other.createPath(`/jobs/begun/${left()[0]}@${session.id}`, '')
+    void consume(() => Promise.resolve())
+    await world.advance(JOB_MS)
+    t.deepEqual([runs(), left()], [1, []])
+  })
+
   test.serial(`a long job keeps its result on a ${kind}`, async (t) => {
     const { other, session, compute } = await start(t, kind)
     let runs = 0
