@@ -9,6 +9,7 @@ import type { OpenReplica } from '../app/join/replica-handle.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import type { Jobs } from '../app/session/lifecycle/jobs.js'
 import type { RunningWork, Supervision } from '../app/session/lifecycle/supervision.js'
+import { replicasToSave } from '../app/session/last-saves.js'
 import { installedShutdown } from '../app/shutdown/installed.js'
 import { finishWork, settlesWithin } from '../app/shutdown/phases.js'
 import { outlivePrimary, tolerateBrokenOutput } from '../app/shutdown/process-guards.js'
@@ -225,14 +226,14 @@ export class WorkerShutdown implements Supervision {
    * Uncaught errors are therefore ignored, so that they cannot abort the save.
    */
   async #saveToArchives(): Promise<void> {
-    const archived = this.#reporter.sessions.filter(
-      ({ replica }) => 'archiveFailures' in replica.metrics(),
-    )
+    // Older versions of this package do not register their replicas.
+    const joined = this.#reporter.sessions
+      .map(({ replica }) => replica as OpenReplica)
+      .filter((replica) => 'archiveFailures' in replica.metrics())
+    const archived = [...new Set([...joined, ...replicasToSave()])]
     if (archived.length === 0) return
     for (const event of ['uncaughtException', 'unhandledRejection'])
       process.removeAllListeners(event).on(event, () => undefined)
-    await Promise.allSettled(
-      archived.map(({ replica }) => (replica as OpenReplica).saveBeforeExit()),
-    )
+    await Promise.allSettled(archived.map((replica) => replica.saveBeforeExit()))
   }
 }

@@ -20,6 +20,7 @@ import { isCoordinator } from '../session/coordinator.js'
 import type { Coordinator } from '../session/coordinator.js'
 import { drainTimeoutMs } from '../session/lifecycle/drain.js'
 import type { Jobs } from '../session/lifecycle/jobs.js'
+import { replicasToSave } from '../session/last-saves.js'
 import { openSessions } from '../session/open-sessions.js'
 import { serviceOf } from '../session/service.js'
 import type { SharedSource } from '../session/service.js'
@@ -275,6 +276,8 @@ class Shutdown implements InstalledShutdown {
     setInterval(() => undefined, CLEANUP_MS_MIN)
     void this.#run(signalled, keepsPorts)
       .catch(this.#fail)
+      // An `open` that was under way has gone on during the drain and the cleanup.
+      .then(() => Promise.allSettled([...replicasToSave()].map((each) => each.saveBeforeExit())))
       .then(warningsDelivered)
       .then(() => exitAfterOutput(this.#hasFailed ? 1 : process.exitCode))
   }

@@ -10,8 +10,14 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import express from 'express'
 import { fastify } from 'fastify'
-import { gracefulShutdown } from '../../../lib/index.js'
-import { Child, eventually, freePorts, withoutSlowWarnings } from '../../support.js'
+import { gracefulShutdown, open } from '../../../lib/index.js'
+import {
+  Child,
+  eventually,
+  freePorts,
+  temporaryDirectory,
+  withoutSlowWarnings,
+} from '../../support.js'
 import { project } from '../examples/manual.js'
 
 const START = `
@@ -419,4 +425,19 @@ test('a wrong argument is refused before a listener is installed', (t) => {
   for (const server of [express(), fastify()])
     refuses(opening, { server }, /not a framework's application/)
   t.is(process.listenerCount('SIGTERM'), listeners)
+})
+
+test.serial('a replica that opens during the cleanup makes its last save', async (t) => {
+  const [archive, dir] = [temporaryDirectory(t), temporaryDirectory(t)]
+  const { child } = await start(
+    t,
+    `const cleanup = async () => {
+      const late = await open({ dir: 'late', archive: ${JSON.stringify(archive)} })
+      await late.store('orders').set('a', 'paid')
+    }
+    gracefulShutdown(shared, { cleanup, timeout: 100_000 })`,
+  )
+  t.deepEqual(await stop(child), [0])
+  await using restored = await open({ dir, archive, autoRestore: true })
+  t.is(await restored.store('orders').get('a'), 'paid')
 })
