@@ -78,6 +78,22 @@ export function allowingChanges<T, Result, Name extends string>(
 }
 
 /**
+ * Wraps the function of an `update` that gets a mutable copy. Warns if it changes that copy and
+ * returns `undefined`, which deletes the key.
+ */
+export function checkingResult<T, Result>(change: (value: T) => Result): (value: T) => Result {
+  return (value) => {
+    // Here the draft stays as it is, and shows whether the original has changed.
+    const draft = new Draft(value)
+    const check = (result: unknown): unknown => {
+      if (result === undefined && draft.isChanged) warnOfMissingResult()
+      return result
+    }
+    return settle(() => change(value), check, raise) as Result
+  }
+}
+
+/**
  * Copies the arrays and plain objects in a result of `validate`, which may share them with other
  * results, as default values do.
  */

@@ -227,6 +227,29 @@ inBoth(
   },
 )
 
+inBoth(
+  test.serial,
+  'with clone, only a deletion that changes its copy warns, and once',
+  async (t, { one }) => {
+    const store = one.store<{ items: string[] }>('s', { clone: true })
+    const forget = (cart?: { items: string[] }): undefined => void cart!.items.push('secret')
+    for (const [change, count] of [
+      [() => undefined, 0],
+      [forget, 1],
+      [(cart?: { items: string[] }) => Promise.resolve(cart).then(forget), 1],
+    ] as const) {
+      forgetWarnings()
+      const warnings = warningsLike(t, /although it has changed its argument/)
+      for (const key of ['secret 1', 'secret 2']) {
+        await store.set(key, { items: [] })
+        await store.update<undefined>(key, change)
+      }
+      t.deepEqual([(await warnings()).length, await store.keys()], [count, []])
+      t.notRegex((await warnings()).join(), /secret/)
+    }
+  },
+)
+
 inBoth(test, 'a function that can run only once may return an equal value', async (t, { one }) => {
   await one.store('s').set('k', [1])
   const bodies = ['[1]']
