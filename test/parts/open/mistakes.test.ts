@@ -40,7 +40,9 @@ test.serial('the variables of the library and of Kubernetes get no warning', asy
   const warnings = warningsLike(t, /ignores the variable/)
   const own = readdirSync(rootPath('lib'), { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.ts'))
-    .flatMap((file) => readFileSync(rootPath(`lib/${file}`), 'utf8').match(/\w*VIVARIUM_\w+/g) ?? [])
+    .flatMap(
+      (file) => readFileSync(rootPath(`lib/${file}`), 'utf8').match(/\w*VIVARIUM_\w+/g) ?? [],
+    )
   warnOfUnknownVariables({
     ...Object.fromEntries(own.map((name) => [name, '1'])),
     VIVARIUM_SERVICE_HOST: '10.0.0.1',
