@@ -4,9 +4,13 @@ import type { ExecutionContext } from 'ava'
 import { ClientError, connect } from './one-connection.js'
 import type { ConnectOptions, ZooKeeperClient } from './one-connection.js'
 import { encodeReply } from './encode.js'
-import { scriptedServer } from '../gateway/scripted-server.js'
+import { scriptedServer as hastyServer, welcome } from '../gateway/scripted-server.js'
 
 const GET_A = { kind: 'getData', path: '/a', watch: false } as const
+
+/** With the default timeout, a busy machine looks like a silent server. */
+const scriptedServer: typeof hastyServer = (t, onRequest, greeting = welcome(60_000)) =>
+  hastyServer(t, onRequest, greeting)
 
 async function opened(t: ExecutionContext, options: ConnectOptions): Promise<ZooKeeperClient> {
   const client = await connect(options)
@@ -71,7 +75,7 @@ test('an event that arrives before an answer is delivered before it, and an unkn
 
 test('a connection to a silent server ends after two thirds of the timeout', async (t) => {
   const pings: number[] = []
-  const place = await scriptedServer(t, (_socket, { xid }) => pings.push(xid))
+  const place = await hastyServer(t, (_socket, { xid }) => pings.push(xid))
   const reason = await new Promise<ClientError>((resolve) => {
     void opened(t, { ...place, onEnd: resolve })
   })
