@@ -14,7 +14,7 @@ import {
 import { bindContext } from '../api/caller-context.js'
 import { Deferred } from '../api/deferred.js'
 import { warn, warningsDelivered } from '../api/warning.js'
-import { handledElsewhere } from '../api/ignored-errors.js'
+import { handledElsewhere, ignore } from '../api/ignored-errors.js'
 import { Log } from '../api/log.js'
 import { isCoordinator } from '../session/coordinator.js'
 import type { Coordinator } from '../session/coordinator.js'
@@ -211,6 +211,7 @@ class Shutdown implements InstalledShutdown {
   #startedAt: number | undefined
   #isAccepting = true
   #hasFailed = false
+  #isSaving = false
   #errors = 0
 
   constructor() {
@@ -276,8 +277,7 @@ class Shutdown implements InstalledShutdown {
     setInterval(() => undefined, CLEANUP_MS_MIN)
     void this.#run(signalled, keepsPorts)
       .catch(this.#fail)
-      // An `open` that was under way has gone on during the drain and the cleanup.
-      .then(() => Promise.allSettled([...replicasToSave()].map((each) => each.saveBeforeExit())))
+      .then(() => this.#saveLateReplicas())
       .then(warningsDelivered)
       .then(() => exitAfterOutput(this.#hasFailed ? 1 : process.exitCode))
   }
@@ -324,7 +324,18 @@ class Shutdown implements InstalledShutdown {
       await Promise.resolve().then(cleanup).catch(this.#fail)
   }
 
+  /**
+   * An `open` that was under way has gone on during the drain and the cleanup. The program keeps
+   * running during this save, and it is not at fault if it uses what the cleanup has closed.
+   */
+  async #saveLateReplicas(): Promise<void> {
+    const replicas = [...replicasToSave()]
+    this.#isSaving = replicas.length > 0
+    await Promise.allSettled(replicas.map((replica) => replica.saveBeforeExit()))
+  }
+
   readonly #fail = (error: unknown): void => {
+    if (this.#isSaving) return ignore(error, 'run the program after its cleanup')
     this.#hasFailed = true
     this.#errors += 1
     if (this.#errors > ERROR_WARNINGS_MAX) return

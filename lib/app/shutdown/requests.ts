@@ -138,6 +138,8 @@ export class Requests {
 
   /** Before `close`: resolves when the present requests and HTTP/2 sessions have ended. */
   async currentEnded(): Promise<void> {
+    // An idle session would never end. Its client can connect again.
+    for (const session of this.#others) (session as Http2Session).close()
     const closed = (emitter: EventEmitter): Promise<unknown> =>
       new Promise((resolve) => emitter.once('close', resolve))
     await Promise.all([

@@ -434,6 +434,7 @@ test.serial('a replica that opens during the cleanup makes its last save', async
     `const cleanup = async () => {
       const late = await open({ dir: 'late', archive: ${JSON.stringify(archive)} })
       await late.store('orders').set('a', 'paid')
+      setTimeout(() => { throw new Error('the pool is closed') }, 1)
     }
     gracefulShutdown(shared, { cleanup, timeout: 100_000 })`,
   )
