@@ -14,7 +14,7 @@ import {
 import { bindContext } from '../api/caller-context.js'
 import { Deferred } from '../api/deferred.js'
 import { warn, warningsDelivered } from '../api/warning.js'
-import { handledElsewhere, ignore } from '../api/ignored-errors.js'
+import { handledElsewhere, ignore, ignoring } from '../api/ignored-errors.js'
 import { Log } from '../api/log.js'
 import { isCoordinator } from '../session/coordinator.js'
 import type { Coordinator } from '../session/coordinator.js'
@@ -331,7 +331,10 @@ class Shutdown implements InstalledShutdown {
   async #saveLateReplicas(): Promise<void> {
     const replicas = [...replicasToSave()]
     this.#isSaving = replicas.length > 0
-    await Promise.allSettled(replicas.map((replica) => replica.saveBeforeExit()))
+    const saves = replicas.map((each) =>
+      each.saveBeforeExit().catch(ignoring('make the last save')),
+    )
+    await Promise.all(saves)
   }
 
   readonly #fail = (error: unknown): void => {

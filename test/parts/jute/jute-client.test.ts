@@ -9,8 +9,8 @@ import { scriptedServer as hastyServer, welcome } from '../gateway/scripted-serv
 const GET_A = { kind: 'getData', path: '/a', watch: false } as const
 
 /** With the default timeout, a busy machine looks like a silent server. */
-const scriptedServer: typeof hastyServer = (t, onRequest, greeting = welcome(60_000)) =>
-  hastyServer(t, onRequest, greeting)
+const scriptedServer: typeof hastyServer = (t, onRequest, greeting) =>
+  hastyServer(t, onRequest, greeting ?? welcome(60_000))
 
 async function opened(t: ExecutionContext, options: ConnectOptions): Promise<ZooKeeperClient> {
   const client = await connect(options)
