@@ -32,7 +32,7 @@ export function parseDuration(
     usageFailure(
       `${name} ${text}: expected ${expected}; a number without a unit means ${bareUnit === 's' ? 'seconds' : 'ms'}`,
     )
-  // Whoever types `1.5` does not mean ms.
+  // A user who types `1.5` does not mean ms.
   if (number === '' || (unit === 'ms' && number.includes('.')))
     throw refusal('a duration such as 500ms, 30s, 1.5m, 2h or 7d')
   const ms = Math.round(Number(number) * (UNITS_MS[unit] ?? 1))
