@@ -92,6 +92,6 @@ function removeIfSpare(dir: string, id: number, mains: readonly LiveStatus[]): b
 
 /** True if a database adds nothing to a replica of that cluster that has applied `zxid`. */
 export function isCoveredBy(summary: DatabaseSummary, clusterId: string, zxid: Zxid = 0): boolean {
-  if (summary.hasVote) return false
+  if (summary.hasVote || summary.mismatch !== undefined) return false
   return summary.last === 0 || (summary.clusterId === clusterId && summary.last <= zxid)
 }

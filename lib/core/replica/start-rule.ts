@@ -24,6 +24,8 @@ export interface DatabaseSummary {
   readonly last: Zxid
   /** The log is known to be committed up to this zxid. */
   readonly decided: Zxid
+  /** Set if its files are from different moments, so that it cannot be opened. */
+  readonly mismatch?: string | undefined
 }
 
 export interface SlotEvidence {
@@ -157,6 +159,23 @@ function lostData(found: DirectoryEvidence): Objection | undefined {
   const areOtherVoters =
     sizes.length === 0 &&
     voters.some(({ summary }) => summary && summary.voterIds.join() !== voterIds?.join())
+  // A majority of intact voters refills the others.
+  const mixed = voters.flatMap(({ id, summary }) =>
+    summary?.mismatch === undefined ? [] : `${id}.db: ${summary.mismatch}`,
+  )
+  const isStopped = !voters.some(({ isHeld }) => isHeld)
+  if (
+    voterIds !== undefined &&
+    mixed.length >= voterIds.length / 2 &&
+    isStopped &&
+    !areOtherVoters
+  ) {
+    const message =
+      `${dir} has mixed files, and may lack acknowledged writes (${mixed.join('; ')}). Nothing was changed. ` +
+      'If the directory is a copy, stop the original, and copy it again into an empty directory. ' +
+      'If the original is gone, or you want an older state, see "Files of different moments" in docs/running/faults.md'
+    return { situation: 'mixed files', code: 'DAMAGED', message }
+  }
   const left = [...traces.flatMap(({ files }) => files), ...rescued]
   if (voterIds !== undefined && left.length > 0 && !mayHaveData && !areOtherVoters) {
     const text = `has lost data: the database of each voter (${voterIds.map((id) => `${id}.db`).join(', ')}) is missing or empty, but an ensemble has left ${left.join(', ')} there`
@@ -215,6 +234,7 @@ function votersIfAllHere({ asked, sizes }: DirectoryEvidence): readonly number[]
 function adviceOn({ dir, asked }: DirectoryEvidence, slots: readonly SlotEvidence[]): string {
   const [best] = slots
     .flatMap(({ id, summary }) => (summary === undefined ? [] : { id, ...summary }))
+    .filter(({ mismatch }) => mismatch === undefined)
     .sort((a, b) => b.last - a.last)
   if (asked.kind === 'listed' && best !== undefined && !best.voterIds.includes(asked.id))
     return `Nothing was changed. That data belongs to the voters ${best.voterIds.join(', ')}, so check the options \`id\` and \`peers\`. To start without it, move the directory aside`

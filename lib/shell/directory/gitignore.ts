@@ -20,6 +20,7 @@ const NAMES = [
   'recovering-??????/',
   ...[
     'db.witness',
+    'db-wal.stale',
     'db.damaged*',
     'db.replaced-*',
     'db.rescued',

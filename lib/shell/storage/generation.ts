@@ -36,6 +36,16 @@ export function firstGeneration(random: () => number): number {
   return (random() + 1) * GENERATIONS_PER_OPENING
 }
 
+/** True for the generation in which a database is opened. No write of it is acknowledged. */
+export function isFirstOfOpening(generation: number): boolean {
+  return generation % GENERATIONS_PER_OPENING === 0
+}
+
+/** True if `one` follows `other` in the same opening. Different openings have no order. */
+export function isLaterInOpening(one: number, other: number): boolean {
+  return one > other && one - other <= one % GENERATIONS_PER_OPENING
+}
+
 export function ackedGenerationPathOf(path: string): string {
   return `${path}.witness`
 }
@@ -94,22 +104,36 @@ export function isWitnessed(path: string, generation: number): boolean {
   return acked !== undefined && (generation === acked || generation === acked + 1)
 }
 
+/** True if the `.witness` file shows a write that a state of this generation may lack. */
+export function contradictsWitness(path: string, generation: number): boolean {
+  const acked = readAckedGeneration(path)
+  if (acked === undefined || isFirstOfOpening(acked) || generation === 0) return false
+  return generation !== acked && generation !== acked + 1 && !isLaterInOpening(generation, acked)
+}
+
 /**
  * Why acknowledged writes may be missing from an open database; `undefined` if none are.
  *
  * @param hadWal  True if there was a WAL that was not empty before the database was opened.
+ * @param isWalUndated  See `FileMatch`.
  */
 export function lossOf(
   database: Database.Database,
   { clean }: MetaRow,
   { generation }: Position,
   hadWal: boolean,
+  isWalUndated: boolean = false,
 ): string | undefined {
+  if (isWalUndated) return checkPages(database, 'its WAL may be from another moment')
   if (clean || hadWal) return undefined
   const missing = 'its WAL is missing'
   if (!isWitnessed(database.name, generation)) return missing
   // The WAL may have been lost during a checkpoint. Then some pages are stale, so SQLite checks the
   // structure.
+  return checkPages(database, missing)
+}
+
+function checkPages(database: Database.Database, suspicion: string): string | undefined {
   const found = database.pragma('quick_check(1)', { simple: true })
-  return found === 'ok' ? undefined : `${missing}, and SQLite reports: ${String(found)}`
+  return found === 'ok' ? undefined : `${suspicion}, and SQLite reports: ${String(found)}`
 }

@@ -17,8 +17,11 @@ import {
   hasWal,
   inspectHeader,
   openDatabase,
+  setWalAside,
   walPathOf,
 } from './database-file.js'
+import { matchFiles } from './file-match.js'
+import type { FileMatch } from './file-match.js'
 import { lossOf, ackedGenerationPathOf } from './generation.js'
 import { inspectLog, inspectSnapshots } from './inspect-rows.js'
 import type { LogFinding, SnapshotFinding } from './inspect-rows.js'
@@ -30,7 +33,6 @@ import type { Position } from './position-row.js'
 import { Damage, damageOf, readContents } from './recovery.js'
 import type { Contents } from './recovery.js'
 import { StorageError } from './storage-error.js'
-import { checkWal } from './wal-check.js'
 
 /** The result of one check of the database. */
 export interface Check {
@@ -119,7 +121,9 @@ function inspectCopy<T>(path: string, copy: string, use: (found: Found) => T): T
   const header = headerProblem(path, copy)
   const headerCheck: Check = { name: 'header', problem: header?.text }
   if (header?.isForeign === true) return use({ ...NOTHING, format, checks: [headerCheck] })
-  const wal: Check = { name: 'write-ahead log', problem: checkWal(walPathOf(copy)).damage }
+  const match = matchFiles(copy)
+  if (match.isWalStale === true) setWalAside(copy)
+  const wal: Check = { name: 'write-ahead log', problem: match.wal.damage }
   const checks = [headerCheck, wal]
   const hadWal = hasWal(copy)
   const database = open(copy)
@@ -127,7 +131,7 @@ function inspectCopy<T>(path: string, copy: string, use: (found: Found) => T): T
     return use({ ...NOTHING, format, checks: [...checks, { name: 'database', problem: database }] })
   }
   try {
-    return use(readAll(database, format, checks, hadWal))
+    return use(readAll(database, format, checks, hadWal, match))
   } finally {
     database.close()
   }
@@ -177,6 +181,7 @@ function readAll(
   format: number | undefined,
   before: readonly Check[],
   hadWal: boolean,
+  { mismatch, isWalUndated }: FileMatch,
 ): Found {
   const checks = [...before]
   /**
@@ -206,7 +211,7 @@ function readAll(
   })
   if (meta !== undefined && position !== undefined) {
     check('nothing is missing', () => {
-      const loss = lossOf(database, meta, position, hadWal)
+      const loss = mismatch ?? lossOf(database, meta, position, hadWal, isWalUndated)
       if (loss !== undefined) throw new Damage(loss)
     })
   }

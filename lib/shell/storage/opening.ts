@@ -9,6 +9,7 @@
 import { closeSync, fstatSync, readSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type Database from 'better-sqlite3'
+import createDebug from 'debug'
 import { sleep } from '../time/sleep.js'
 import { openSync } from '../platform/files.js'
 import { shellQuote } from '../../core/base/shell-quote.js'
@@ -22,10 +23,12 @@ import {
   inspectHeader,
   isThere,
   openDatabase,
+  setWalAside,
   walFramesOf,
   walPathOf,
   withCopy,
 } from './database-file.js'
+import { matchFiles } from './file-match.js'
 import { AckedGeneration, firstGeneration, lossOf } from './generation.js'
 import { checkIdentity, mintDatabaseId } from './identity.js'
 import { emptyMeta, readMeta, writeMeta } from './meta-row.js'
@@ -36,9 +39,11 @@ import { Damage, damageOf, readContents } from './recovery.js'
 import type { Contents } from './recovery.js'
 import { StorageError } from './storage-error.js'
 import type { StorageIdentity } from './storage.js'
-import { checkWal } from './wal-check.js'
+
+const log = createDebug('vivarium:storage')
 
 const READ_BYTES = 64 * 1024
+const STALE_WAL = 'its WAL is older than the database'
 
 export interface OpeningOptions {
   readonly path: string
@@ -81,7 +86,8 @@ export function openIncarnation(options: OpeningOptions): Opened {
     } catch (thrown) {
       const error = damageOf(thrown)
       const isFinding = error instanceof Damage || error instanceof StorageError
-      if (isFinding && error.message === finding) return replace(options, error)
+      if (isFinding && error.message === finding)
+        return finding === STALE_WAL ? openWithoutWal(options) : replace(options, error)
       const pauseMs = PAUSES_MS[attempt]
       if (pauseMs === undefined) {
         throw error instanceof Damage
@@ -94,6 +100,12 @@ export function openIncarnation(options: OpeningOptions): Opened {
       sleep(pauseMs)
     }
   }
+}
+
+function openWithoutWal(options: OpeningOptions): Opened {
+  log('%s: %s, and is set aside', options.path, STALE_WAL)
+  setWalAside(options.path)
+  return openIncarnation(options)
 }
 
 /** Reads all of a database and its WAL. Throws if the disk does not return every byte. */
@@ -118,15 +130,18 @@ function readWhole(path: string): void {
 function open(options: OpeningOptions, hadWal: boolean): Opened {
   const { path, identity } = options
   if (inspectHeader(path) === 'damaged') throw new Damage('its header is damaged')
-  const wal = checkWal(walPathOf(path))
+  const { wal, mismatch, isWalStale = false, isWalUndated = false } = matchFiles(path)
   if (wal.damage !== undefined) throw new Damage(wal.damage)
+  if (mismatch !== undefined) throw new Damage(mismatch)
+  // Like damage, this counts only if the next attempt finds it again.
+  if (isWalStale) throw new Damage(STALE_WAL)
   const database = openDatabase(path)
   let ackedGeneration: AckedGeneration | undefined
   try {
     // If SQLite reads a wrong byte in the WAL, it treats that place as the end, without an error.
     if (walFramesOf(database) !== wal.frames)
       throw new ReadError('two attempts to read its WAL found different contents')
-    markCleanIfComplete(database, hadWal)
+    markCleanIfComplete(database, hadWal, isWalUndated)
     const found = readContents(database, options.treeZxid)
     const isChanged =
       identity.haveVotersChanged === true ||
@@ -157,12 +172,16 @@ function open(options: OpeningOptions, hadWal: boolean): Opened {
  *
  * @throws Damage if acknowledged writes may be missing.
  */
-function markCleanIfComplete(database: Database.Database, hadWal: boolean): void {
+function markCleanIfComplete(
+  database: Database.Database,
+  hadWal: boolean,
+  isWalUndated: boolean,
+): void {
   const meta = readMeta(database)
   const position = readPosition(database)
   // `readContents` will report what is wrong with these rows.
   if (meta === undefined || position === undefined) return
-  const loss = lossOf(database, meta, position, hadWal)
+  const loss = lossOf(database, meta, position, hadWal, isWalUndated)
   if (loss !== undefined) throw new Damage(loss)
   if (!meta.clean) writeMeta(database, { ...meta, clean: true })
 }
@@ -284,6 +303,7 @@ function refuseIfAlone(
     'DAMAGED',
     `${path} is damaged: ${damage}. It was not changed. As far as this process can tell, it belongs to the only voter, so no leader can refill it. ` +
       `\`vivarium inspect --dir ${shellQuote(dirname(path))}\` shows all databases here. ` +
+      'If the directory is a copy, stop the original, and copy it again into an empty directory. ' +
       'If voters on other machines were added, move the directory aside, and start this member with all voters in `peers`. ' +
       'Otherwise end all members. Then run `vivarium recover` for the intact database of an observer, or move the directory aside and restore a backup',
   )

@@ -75,6 +75,20 @@ test('only a committed txn of the same cluster shows that the only voter is outd
   t.is(beside({}, { voterIds: [1, 2, 3] }), undefined)
 })
 
+test('mixed files are refused unless other voters can refill them', (t) => {
+  const withMixed = (voterIds: number[], ...ids: number[]): unknown =>
+    situationOf(
+      [1, 2, 3].map((id) =>
+        slot(id, { voterIds, last: 9, mismatch: ids.includes(id) ? 'mixed' : undefined }),
+      ),
+      { sizes: [1, voterIds.length] },
+    )
+  t.is(withMixed([1], 1), 'mixed files')
+  t.is(withMixed([1], 2, 3), undefined)
+  t.is(withMixed([1, 2, 3], 1), undefined)
+  t.is(withMixed([1, 2, 3], 1, 3), 'mixed files')
+})
+
 test('a member without its database starts only if others may refill it', (t) => {
   const lost = [slot(1, {}, ['1.db-wal'])]
   const listed = (...voterIds: number[]): unknown =>

@@ -3,7 +3,7 @@
  * has new epochs with an old log, a truncation without the entries that follow it, or a snapshot
  * without its end.
  */
-import { readFileSync, truncateSync } from 'node:fs'
+import { copyFileSync, readFileSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
@@ -119,6 +119,9 @@ test('after a power failure at any page of any write, a replica finds one comple
   const states = Array.from({ length: WRITES + 1 }, (_, count) => expectedAfter(count))
   const bytes = readFileSync(join(last, '1.db-wal')).length
   const frames = Math.floor((bytes - WAL_HEADER_BYTES) / FRAME_BYTES)
+  const firstWriteBytes = statSync(join(last, '../after-1/1.db-wal')).size
+  const unwritten = temporaryDirectory(t)
+  opened(sqliteIn(unwritten, { random: dice() }))
   let reached = 0
   const seen = new Set<string>()
   for (let frame = 0; frame <= frames; frame++) {
@@ -127,6 +130,9 @@ test('after a power failure at any page of any write, a replica finds one comple
     const cut = join(last, `cut-${frame}`)
     copyFiles(last, cut)
     truncateSync(join(cut, '1.db-wal'), Math.min(bytes, end))
+    // The witness changes only after the first write is on the disk.
+    if (end < firstWriteBytes)
+      copyFileSync(join(unwritten, '1.db.witness'), join(cut, '1.db.witness'))
     const { state, damage } = opened(sqliteIn(cut))
     t.is(damage, undefined)
     const count = states.indexOf(state)
