@@ -104,6 +104,8 @@ export interface Slot {
    * voters.
    */
   readonly haveVotersChanged: boolean
+  /** See `StorageIdentity`. */
+  readonly isRecorded?: boolean
   /**
    * Call it with each decided list of voters. Returns the same voters with the addresses at which
    * to dial them.
@@ -144,6 +146,7 @@ export class SharedSlots implements Slots {
   readonly directory: SharedDirectory
   /** The directory of the sockets, while processes of an earlier release keep them outside. */
   readonly #outside: string | undefined
+  readonly #isRecorded: boolean
   #size: number
   /**
    * zxid of the newest decided change of the number of voters that this replica has seen; 0 before
@@ -155,8 +158,10 @@ export class SharedSlots implements Slots {
    * Keeps the directory open until `close`.
    *
    * @param size  The option `size` of this process. It may be an earlier size of the directory.
+   * @param isRecorded  True if the directory had a size before this start.
    */
-  constructor(dir: string, size: number) {
+  constructor(dir: string, size: number, isRecorded: boolean = false) {
+    this.#isRecorded = isRecorded
     this.directory = new SharedDirectory(dir)
     try {
       this.#outside = reconcileEnsembleFile(dir, size)
@@ -209,6 +214,7 @@ export class SharedSlots implements Slots {
         return new Map(voterIds.map((voter) => [voter, addressOf(voter)]))
       },
       haveVotersChanged: isResized(directory.path),
+      isRecorded: this.#isRecorded,
       onVoters: (voters, decidedAt) => {
         this.#resizedAt = decidedAt
         this.#size = this.#record(voters.length)

@@ -147,8 +147,8 @@ function open(options: OpeningOptions, hadWal: boolean): Opened {
       identity.haveVotersChanged === true ||
       haveVotersChanged(found) ||
       mayLackChange(found, identity)
-    // A shared directory records its changes of size, so other voters there mean a wrong option.
-    const mayRenew = identity.isListed === true && !isChanged
+    // In a shared directory without a recorded size, other voters may mean a wrong option.
+    const mayRenew = identity.isRecorded === true || (identity.isListed === true && !isChanged)
     const contents = mayRenew ? renewIfUnusedObserver(found, identity) : found
     const isNew = isUnused(found) && found.meta.damage === undefined
     checkIdentity(path, identity, contents.meta, isChanged, isNew)
@@ -276,13 +276,15 @@ function isUnused({ meta, position }: Contents): boolean {
  * Gives an observer's unused database the voters of the options, as a new database would get them.
  * Otherwise one failed start, for example with a wrong secret, would block the slot after the next
  * change of the voters. A voter's database keeps its list, which prevents voters that have lost
- * their files from forming a new ensemble with a shorter one.
+ * their files from forming a new ensemble with a shorter one. But a recorded size shows that this
+ * slot is no voter, whatever a start with a wrong `id` has left in it.
  */
 function renewIfUnusedObserver(
   found: Contents,
-  { replicaId, voterIds }: StorageIdentity,
+  { replicaId, voterIds, isRecorded = false }: StorageIdentity,
 ): Contents {
-  const isObserver = !voterIds.includes(replicaId) && !found.meta.voterIds.includes(replicaId)
+  const wasVoter = !isRecorded && found.meta.voterIds.includes(replicaId)
+  const isObserver = !voterIds.includes(replicaId) && !wasVoter
   return isObserver && isUnused(found) ? { ...found, meta: { ...found.meta, voterIds } } : found
 }
 

@@ -25,6 +25,8 @@ export interface StorageIdentity {
    * changed.
    */
   readonly isListed?: boolean | undefined
+  /** True if a shared directory had recorded `voterIds` before this start. */
+  readonly isRecorded?: boolean | undefined
 }
 
 export interface Storage {

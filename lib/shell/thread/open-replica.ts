@@ -68,7 +68,7 @@ export async function openReplica(
   }
   const events =
     ensemble.kind === 'listed' && wasShared ? unsharing(dir, ensemble.id, given) : given
-  const slots = slotsOf(options)
+  const slots = slotsOf(options, wasShared)
   try {
     const opened =
       hosted === undefined
@@ -87,11 +87,11 @@ export async function openReplica(
   }
 }
 
-function slotsOf({ dir, ensemble }: ThreadOptions): Slots {
+function slotsOf({ dir, ensemble }: ThreadOptions, wasShared: boolean): Slots {
   if (ensemble.kind === 'instance') return new InstanceSlots(dir, ensemble)
   return ensemble.kind === 'listed'
     ? new ListedSlots(dir, ensemble)
-    : new SharedSlots(dir, ensemble.size)
+    : new SharedSlots(dir, ensemble.size, wasShared)
 }
 
 /**

@@ -95,6 +95,15 @@ test('a listed member that finds no leader leaves the directory shared', async (
   t.is(sizeOf(dir), 1)
 })
 
+test('the empty database of a start with a wrong id blocks no process of a shared directory', async (t) => {
+  const dir = temporaryDirectory(t)
+  await joinAndClose({ dir })
+  const peers = { 1: `unix:${dir}/a.sock`, 2: `unix:${dir}/b.sock` }
+  await (await join({ dir, id: 2, listen: peers[2], peers, readOnly: true })).close({ timeout: 0 })
+  await Remote.join(t, { dir })
+  await t.notThrowsAsync(joinAndClose({ dir }))
+})
+
 test('a first start with a wrong list is corrected by its advice', async (t) => {
   const base = temporaryDirectory(t)
   const first = listed(base, 1)
