@@ -2,6 +2,7 @@
  * Runs events one at a time, in the order of their times. Also provides the current time, which is
  * virtual or comes from a given clock. The caller decides when to run the next event.
  */
+import { afterMicrotasksRuns } from '../app/api/microtask.js'
 import { assert } from '../core/base/assert.js'
 import { Heap } from '../core/base/heap.js'
 
@@ -94,8 +95,12 @@ export class Scheduler {
    */
   async drain(): Promise<void> {
     this.isTouched = false
-    await new Promise<void>((resolve) => {
-      nextTick(resolve)
-    })
+    let runs: number
+    do {
+      runs = afterMicrotasksRuns.count
+      await new Promise<void>((resolve) => {
+        nextTick(resolve)
+      })
+    } while (runs !== afterMicrotasksRuns.count)
   }
 }

@@ -5,3 +5,26 @@
  */
 export const microtask: (run: () => void) => void =
   'clock' in queueMicrotask ? (run) => void Promise.resolve().then(run) : queueMicrotask
+
+// oxlint-disable-next-line typescript/unbound-method -- only inspected
+const nextTick = 'clock' in process.nextTick ? undefined : process.nextTick.bind(process)
+
+/** Counts the callbacks of `afterMicrotasks`. Virtual time must stand still until they cease. */
+export const afterMicrotasksRuns: { count: number } = { count: 0 }
+
+/**
+ * Calls `run` when no microtask is left, so that each settled promise has reached its caller
+ * through any number of `await`s. That is before the next timer or I/O, unless fake timers had
+ * replaced `process.nextTick` at import.
+ */
+export function afterMicrotasks(
+  clock: { afterTurn(run: () => void): void },
+  run: () => void,
+): void {
+  if (nextTick === undefined) return clock.afterTurn(run)
+  const counted = (): void => {
+    afterMicrotasksRuns.count += 1
+    run()
+  }
+  void Promise.resolve(counted).then(nextTick)
+}

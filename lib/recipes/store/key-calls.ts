@@ -8,6 +8,7 @@ import type { BatchedCall, TimeoutOptions } from '../common/timeouts.js'
 import type { Command } from './key-commands.js'
 import type { Result } from './key-table.js'
 import type { WriteGroup } from './pending-keys.js'
+import type { ReadRound } from './read-round.js'
 
 /** Converts a command's result into the caller's result, or throws the caller's error. */
 export type Convert<T> = (result: Result, key: string) => T
@@ -33,6 +34,8 @@ export class Write {
   /** The write's number in `ReadOrder`, and its entry in `PendingKeys`. */
   serial = 0
   group: WriteGroup | undefined
+  /** Set when the table has applied the write. */
+  round: ReadRound | undefined
   readonly #convert: Convert<unknown>
 
   constructor(

@@ -14,6 +14,7 @@ import type { KeyCopy } from './key-copy.js'
 import type { KeyWrites } from './key-writes.js'
 import { syncAhead } from './key-znodes.js'
 import type { KeySet } from './key-znodes.js'
+import type { PendingRead } from './read-order.js'
 
 export class KeyReads {
   readonly #keySet: KeySet
@@ -43,22 +44,24 @@ export class KeyReads {
   }
 
   /** Resolves with `result()` after the session's earlier calls and a sync. */
-  inOrder<T>(result: () => T, limits: CallLimits = {}): Promise<T> {
-    return this.#start(result, limits, this.#enqueue)
+  inOrder<T>(result: () => T, limits: CallLimits = {}, ordered?: PendingRead): Promise<T> {
+    return this.#start(result, limits, ordered, this.#enqueue)
   }
 
   /**
    * Resolves with `result()` after the session's earlier writes of the key, and a sync that
    * overtakes its other requests.
    *
-   * @param key `undefined` for all keys.
+   * @param ordered Has the key. Without it, the read is one of all keys.
    */
-  linearizable<T>(key: string | undefined, result: () => T, limits: CallLimits): Promise<T> {
+  linearizable<T>(result: () => T, limits: CallLimits, ordered?: PendingRead): Promise<T> {
+    const key = ordered?.key
     const { pending } = this.#writes
     // During an outage, the queue of writes removes the reads that have timed out.
     const isOutage = this.#collected.length === 0 && this.#keySet.session.state !== 'connected'
-    if ((key === undefined && !pending.isEmpty) || isOutage) return this.inOrder(result, limits)
-    return this.#start(result, limits, (read) => {
+    if ((key === undefined && !pending.isEmpty) || isOutage)
+      return this.inOrder(result, limits, ordered)
+    return this.#start(result, limits, ordered, (read) => {
       this.#countWaiting(1)
       const writing = key === undefined ? undefined : pending.whenWritten(key)
       if (writing === undefined) this.#collect(read)
@@ -67,9 +70,9 @@ export class KeyReads {
   }
 
   /** Resolves with `result()` when the keys are in memory. */
-  loaded<T>(result: () => T, limits: CallLimits): Promise<T> {
-    if (!this.hasKeys) return this.inOrder(result, limits)
-    return this.#start(result, limits, (read) => {
+  loaded<T>(result: () => T, limits: CallLimits, ordered?: PendingRead): Promise<T> {
+    if (!this.hasKeys) return this.inOrder(result, limits, ordered)
+    return this.#start(result, limits, ordered, (read) => {
       this.#countWaiting(1)
       void this.#answer([read], () => Promise.resolve()).then(() => this.#countWaiting(-1))
     })
@@ -87,7 +90,12 @@ export class KeyReads {
     })
   }
 
-  #start<T>(result: () => T, limits: CallLimits, wait: (read: Read) => void): Promise<T> {
+  #start<T>(
+    result: () => T,
+    limits: CallLimits,
+    ordered: PendingRead | undefined,
+    wait: (read: Read) => void,
+  ): Promise<T> {
     const copy = this.#copy
     if (limits.signal?.aborted === true) return handled(Promise.reject(limits.signal.reason))
     if (copy.failure !== undefined) return handled(Promise.reject(copy.failure))
@@ -97,7 +105,10 @@ export class KeyReads {
       this.#writes.onDrop,
       copy.loadLocally(),
     )
-    wait(new Read(result, answer))
+    // A `PendingRead` gets its round when it is evaluated.
+    const read = new Read(ordered ? result : () => copy.readOrder.round.whenDue(result()), answer)
+    if (ordered) ordered.wake = () => read.settle()
+    wait(read)
     return answer.promise as Promise<T>
   }
 

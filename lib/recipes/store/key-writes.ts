@@ -353,7 +353,8 @@ export class KeyWrites {
       isApplied = results.length > 0
       const throttling = this.#hooks.afterWrite()
       if (throttling !== undefined) await throttling
-      for (const [index, call] of calls.entries()) call.settle(results[index]!)
+      for (const [index, call] of calls.entries())
+        this.#copy.readOrder.deliverWrite(call, results[index]!)
     } catch (error) {
       if (log.isEnabled)
         log.debug(
@@ -405,8 +406,8 @@ export class KeyWrites {
     const replyTo = this.#copy.expect(batchId)
     // The commands that `#commandsOf` has put in front belong to the first call.
     const added = commands.length - calls.length
-    const serials = commands.map((_, index) => calls[Math.max(index - added, 0)]!.serial)
-    this.#copy.readOrder.addBatch(batchId, serials)
+    const writes = commands.map((_, index) => calls[Math.max(index - added, 0)]!)
+    this.#copy.readOrder.addBatch(batchId, writes)
     const request = new SharedRequest(calls.map(({ answer }) => answer))
     const [created] = await this.#commit(ops, opsOf, request).catch((error: unknown) => {
       replyTo(undefined)

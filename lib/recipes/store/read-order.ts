@@ -4,15 +4,29 @@
  * Those writes do not wait for the read. Instead, the read's rows are copied right before the table
  * applies the first of them. That state is new enough, because the write was committed after the
  * read's call. Any later write counts, because a write of another key can evict the read's key.
+ *
+ * The caller must also get the read's result before it learns of a later change, or it would cache
+ * an outdated value. So a change of a key whose read is still on its way begins a new *round*
+ * (read-round.ts). The events and results from there on wait until the microtasks have delivered
+ * the reads of the previous round.
  */
+import { afterMicrotasks } from '../../app/api/microtask.js'
 import { ListNode } from '../common/list-node.js'
+import type { Write } from './key-calls.js'
 import { Row } from './key-table.js'
-import type { KeyTable } from './key-table.js'
+import type { KeyTable, Result } from './key-table.js'
+import type { KeySetRef } from './key-znodes.js'
+import { ReadRound } from './read-round.js'
 
 /** Copies of rows, and the time by which to judge their expiry. */
 export interface SavedRows {
   readonly rows: { get(key: string): Row | undefined; values(): Iterable<Row> }
   readonly now: number
+}
+
+interface Copy {
+  readonly table: KeyTable
+  now(): number
 }
 
 /** A read that has not been evaluated yet. */
@@ -23,6 +37,10 @@ export class PendingRead extends ListNode {
   saved: SavedRows | undefined
   /** The serial number of the last write before this read. */
   lastWrite: number = Infinity
+  /** Ends the read's wait for its sync. Without this, nothing is held back for the read. */
+  wake: (() => void) | undefined
+  /** The round in which the rows were saved. */
+  round: ReadRound | undefined
 
   constructor(key: string | undefined) {
     super()
@@ -33,6 +51,7 @@ export class PendingRead extends ListNode {
   end(): void {
     this.unlink()
     this.saved = undefined
+    this.round?.savedReads.delete(this)
   }
 }
 
@@ -41,9 +60,25 @@ export class ReadOrder {
    * The sentinel of the list of reads without saved rows, which are in the order of their calls.
    */
   readonly #list = new PendingRead(undefined)
-  /** For each batch that a read precedes: the serial number of each command. */
-  readonly #batches = new Map<string | number, readonly number[]>()
+  /** For each batch of this session that may still be applied: the call of each command. */
+  readonly #batches = new Map<string | number, readonly Write[]>()
+  readonly #keySet: KeySetRef
+  readonly #listeners: ReadonlySet<unknown>
   #lastWrite = 0
+  #round = new ReadRound()
+  #isReleasing = false
+  #isForgetting = false
+
+  constructor(keySet: KeySetRef, listeners: ReadonlySet<unknown>) {
+    this.#keySet = keySet
+    this.#listeners = listeners
+    this.#round.release()
+  }
+
+  /** The round of the table's current state. */
+  get round(): ReadRound {
+    return this.#round
+  }
 
   /** Returns the serial number for a new write. */
   addWrite(): number {
@@ -59,46 +94,120 @@ export class ReadOrder {
    * Announces a batch of this session. It is remembered while a read precedes it, because it can
    * still be applied after its calls have timed out.
    */
-  addBatch(batchId: string, serials: readonly number[]): void {
-    this.#batches.set(batchId, serials)
+  addBatch(batchId: string, writes: readonly Write[]): void {
+    this.#batches.set(batchId, writes)
     for (const [id, each] of this.#batches) {
-      if (this.#list.next.lastWrite < (each.at(-1) ?? 0)) return
+      if (this.#list.next.lastWrite < (each.at(-1)?.serial ?? 0)) return
+      if (each.some(({ answer }) => answer.isOpen)) return
       this.#batches.delete(id)
     }
   }
 
-  /** Forgets a batch that will never be applied. */
-  removeBatch(batchId: string): void {
+  /** Forgets a batch that was applied, or never will be. */
+  removeBatch(batchId: string | number): void {
     this.#batches.delete(batchId)
   }
 
-  /** Returns the function to call before each command of a batch, if that batch needs one. */
-  beforeCommandsOf(
-    batchId: string | number,
-    copy: { readonly table: KeyTable; now(): number },
-  ): ((index: number) => void) | undefined {
-    const serials = this.#batches.get(batchId)
-    if (serials === undefined) return undefined
-    const list = this.#list
+  /**
+   * For a batch of this session, returns the function to call before each command, and after the
+   * last one with the number of commands.
+   */
+  betweenCommandsOf(batchId: string | number, copy: Copy): ((index: number) => void) | undefined {
+    const writes = this.#batches.get(batchId)
+    if (writes === undefined) return undefined
     const copies = new Map<string, Row>()
     return (index) => {
-      if (list.next.lastWrite >= serials[index]!) return
-      const { rows } = copy.table
-      const saved = { rows: new Map<string, Row>(), now: copy.now() }
-      let all: SavedRows | undefined
-      for (let read = list.next; read.lastWrite < serials[index]!; read = list.next) {
-        if (read.key === undefined) {
-          all ??= { rows: new SavedTable(copy.table, copies), now: saved.now }
-          read.saved = all
-        } else {
-          const row = rows.get(read.key)
-          if (row !== undefined) saved.rows.set(row.key, copyOf(row))
-          read.saved = saved
-        }
-        read.unlink()
-      }
+      // An eviction can begin a round in the middle of a command.
+      if (index > 0) writes[index - 1]!.round = this.#round
+      const write = writes[index]
+      if (write === undefined) return this.removeBatch(batchId)
+      if (this.#list.next.lastWrite < write.serial) this.#saveRows(write.serial, copy, copies)
+      this.addChange(keyOf(write))
     }
   }
+
+  /**
+   * Returns the round in which the program may learn of a change.
+   *
+   * @param key `undefined` for all keys.
+   */
+  addChange(key: string | undefined): ReadRound {
+    const last = this.#round
+    if (!last.hasReadOf(key)) return last
+    this.#round = last.next = new ReadRound()
+    if (!this.#isReleasing) void this.#releaseRoundsAfter(last)
+    return this.#round
+  }
+
+  /** Settles a write in its round. */
+  deliverWrite(write: Write, result: Result): void {
+    // A write has no round if this process has found it in a checkpoint.
+    const round = write.round ?? this.addChange(keyOf(write))
+    if (round.isDue) write.settle(result)
+    else round.hold(() => write.settle(result))
+  }
+
+  /** Gives the result of a read that was just evaluated, in its round. */
+  deliverRead<T>({ key, round = this.#round }: PendingRead, result: T): T | Promise<T> {
+    // Only an event, or a batch that is already sent, could still overtake the read.
+    if (this.#listeners.size > 0 || this.#batches.size > 0) round.keys.add(key)
+    if (round.keys.size > 0) this.#forgetSoon()
+    return round.whenDue(result)
+  }
+
+  #saveRows(serial: number, copy: Copy, copies: Map<string, Row>): void {
+    const list = this.#list
+    const { rows } = copy.table
+    const saved = { rows: new Map<string, Row>(), now: copy.now() }
+    let all: SavedRows | undefined
+    for (let read = list.next; read.lastWrite < serial; read = list.next) {
+      if (read.key === undefined) {
+        all ??= { rows: new SavedTable(copy.table, copies), now: saved.now }
+        read.saved = all
+      } else {
+        const row = rows.get(read.key)
+        if (row !== undefined) saved.rows.set(row.key, copyOf(row))
+        read.saved = saved
+      }
+      read.unlink()
+      if (read.wake === undefined) continue
+      read.round = this.#round
+      read.round.savedReads.add(read)
+      read.round.keys.add(read.key)
+    }
+  }
+
+  async #releaseRoundsAfter(first: ReadRound): Promise<void> {
+    const { session, path } = this.#keySet
+    const endJob = session.jobs.begin({ name: `a read of ${path}`, isPipeline: true })
+    const delivered = (): Promise<void> =>
+      new Promise((resolve) => afterMicrotasks(session.clock, resolve))
+    this.#isReleasing = true
+    for (let round = first; round.next !== undefined; round = round.next) {
+      // The results of the round's writes come before its reads.
+      await delivered()
+      round.wakeReads()
+      await delivered()
+      round.next.release()
+    }
+    this.#isReleasing = false
+    this.#forgetSoon()
+    endJob()
+  }
+
+  #forgetSoon(): void {
+    if (!this.#isForgetting) afterMicrotasks(this.#keySet.session.clock, this.#forget)
+    this.#isForgetting = true
+  }
+
+  readonly #forget = (): void => {
+    this.#isForgetting = false
+    if (this.#round.isDue) this.#round.forgetDeliveredReads()
+  }
+}
+
+function keyOf({ command }: Write): string | undefined {
+  return command.kind === 'clear' ? undefined : command.key
 }
 
 /**

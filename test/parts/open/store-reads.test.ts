@@ -7,6 +7,12 @@ import { inBoth, services } from './support.js'
 const LINEARIZABLE = { consistency: 'linearizable' } as const
 const LOCAL = { consistency: 'local' } as const
 
+/** Passes a result on through many microtasks, as the layers of a framework do. */
+async function throughLayers<T>(call: Promise<T>): Promise<T> {
+  for (let layer = 0; layer < 50; layer++) await call
+  return call
+}
+
 for (const consistency of [undefined, 'linearizable', 'local'] as const) {
   const name = consistency ?? 'default'
 
@@ -26,6 +32,27 @@ for (const consistency of [undefined, 'linearizable', 'local'] as const) {
         if (isFlushed) await one.zk.sync()
         t.deepEqual((await Promise.all(calls)).slice(0, 2), [1, [['a', 1]]])
       }
+    }
+  })
+
+  inBoth(test, `a ${name} read arrives before the news of a later write`, async (t, { one }) => {
+    const store = one.store<number>('s', { consistency, maxKeys: 1, evict: true })
+    const writes: (() => Promise<unknown>)[] = [
+      () => store.set('a', 2),
+      () => store.clear(),
+      () => store.set('evicts', 2),
+      () => store.update('a', () => 2),
+    ]
+    let seen: unknown[] = []
+    store.onChange(() => seen.push('event'), { key: 'a' })
+    for (const write of writes) {
+      await store.set('a', 1)
+      seen = []
+      await Promise.all([
+        throughLayers(store.get('a')).then((value) => seen.push(value)),
+        write().then(() => seen.push('written')),
+      ])
+      t.deepEqual(seen, [1, 'event', 'written'])
     }
   })
 
@@ -51,6 +78,35 @@ for (const consistency of [undefined, 'linearizable', 'local'] as const) {
     await t.throwsAsync(store.get('a'), { code: 'SESSION_CLOSED' })
   })
 }
+
+for (const options of [{}, LINEARIZABLE]) {
+  const title = `results and events of one batch alternate: ${JSON.stringify(options)}`
+  inBoth(test, title, async (t, { world, one }) => {
+    const store = one.store<number>('s', options)
+    await store.set('a', 0)
+    const seen: string[] = []
+    store.onChange(({ value }) => seen.push(`event ${value}`))
+    for (let left = 2; left > 0; left--) {
+      void throughLayers(store.get('a')).then((value) => seen.push(`get ${value}`))
+      void store.add('a').then((value) => seen.push(`add ${value}`))
+    }
+    await world.until(() => seen.length === 6)
+    t.deepEqual(seen, ['get 0', 'event 1', 'add 1', 'get 1', 'event 2', 'add 2'])
+  })
+}
+
+inBoth(test, 'a loop of local reads gets no value that an event has replaced', async (t, both) => {
+  const store = both.one.store<number>('s', LOCAL)
+  await store.set('a', 0)
+  let [reported, outdated] = [0, 0]
+  store.onChange(({ value = 0 }) => (reported = value))
+  for (let next = 1; next <= 5; next++) {
+    void both.two.store('s').set('a', next)
+    for (let value = 0; value < next; outdated += Number(value < reported))
+      value = (await store.get('a'))!
+  }
+  t.is(outdated, 0)
+})
 
 inBoth(test, 'a linearizable read sees the earlier calls of its key', async (t, { one, two }) => {
   const store = one.store<number>('s', LINEARIZABLE)

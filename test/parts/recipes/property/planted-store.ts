@@ -30,8 +30,8 @@ export const STORE_PLANTED: readonly PlantedBug[] = [
     file: 'store/store.js',
     edits: [
       [
-        'return this.#pauses.run(run);',
-        'return this.#pauses.run(key !== undefined ? run : () => { if (this.last?.length !== this.size) this.last = run(); return this.last; });',
+        'this.#pauses.run(run);',
+        'this.#pauses.run(key !== undefined ? run : () => { if (this.last?.length !== this.size) this.last = run(); return this.last; });',
       ],
     ],
   },
@@ -41,6 +41,27 @@ export const STORE_PLANTED: readonly PlantedBug[] = [
     bug: 'a read sees a write that its session has called after it',
     file: 'store/store.js',
     edits: [['copy.readOrder.addRead(read);', ';']],
+  },
+  {
+    name: 'event-before-earlier-read',
+    recipe: 'store-model',
+    bug: 'an event overtakes a read that has the previous value',
+    file: 'store/key-copy.js',
+    edits: [['if (!round.isDue)', 'if (false)']],
+  },
+  {
+    name: 'result-before-earlier-read',
+    recipe: 'store-model',
+    bug: "a write's result overtakes a read that has the previous value",
+    file: 'store/read-order.js',
+    edits: [['round.hold(() => write.settle(result))', 'write.settle(result)']],
+  },
+  {
+    name: 'read-before-its-event',
+    recipe: 'store-model',
+    bug: 'a read delivers a value whose event is still held back',
+    file: 'store/read-round.js',
+    edits: [['if (this.isDue)', 'if (true)']],
   },
   {
     name: 'published-zxid-not-awaited',

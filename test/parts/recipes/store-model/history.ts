@@ -4,6 +4,7 @@
  */
 import { inspect } from 'node:util'
 import type { Txn } from '../../../../lib/core/tree/txn.js'
+import type { StoreChange } from '../../../../lib/recipes/index.js'
 import { operationsOf } from '../queue-model/changes.js'
 import { isRead } from './model.js'
 import type { Read, Write } from './model.js'
@@ -29,7 +30,14 @@ export interface Call<Operation = Read | Write> {
   position?: number
 }
 
+/** A call of a listener of `onChange`. */
+export interface Event extends StoreChange<number> {
+  readonly caller: string
+  readonly step: number
+}
+
 export class History {
+  readonly events: Event[] = []
   readonly calls: Call[] = []
   readonly commits: { readonly call: Call<Write>; readonly time: number }[] = []
   /** The moments at which checkpoints were committed. */

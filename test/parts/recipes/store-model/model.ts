@@ -79,7 +79,7 @@ export function isFresh({ kind, consistency }: Read): boolean {
 export function keepsOrder(first: Read | Write, second: Read | Write): boolean {
   // The manual says to await an `update` before a call that must follow it.
   if (first.kind === 'update' || first.kind === 'change') return false
-  const sharesKey = first.key === second.key || first.key === ALL_KEYS || second.key === ALL_KEYS
+  const sharesKey = overlaps(first.key, second.key)
   if (second.kind === 'update') return sharesKey
   if (second.kind === 'change') return sharesKey && !isRead(first)
   if (isRead(second) && second.consistency === 'local') return false
@@ -88,6 +88,10 @@ export function keepsOrder(first: Read | Write, second: Read | Write): boolean {
   if (!isRead(first) || !isRead(second)) return sharesKey
   // Two reads that wait for different writes can overtake each other.
   return first.consistency === second.consistency && first.key === second.key
+}
+
+export function overlaps(key: string, other: string): boolean {
+  return key === other || key === ALL_KEYS || other === ALL_KEYS
 }
 
 export function isRead(operation: Read | Write): operation is Read {

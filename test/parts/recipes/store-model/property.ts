@@ -84,6 +84,7 @@ class StoreSubject implements Subject<Coordinator> {
     const timeout = dice.pick([undefined, 1000, Infinity])
     const shared = await start({ session, timeout, onError: () => undefined }, {})
     const workload = new Workload(shared, caller, this.#history, dice)
+    if (dice.chance(0.6)) workload.listen()
     const consistencies = dice.chance(0.3) ? CONSISTENCIES : [dice.pick(CONSISTENCIES)]
     const calls: Promise<void>[] = []
     while (user.goesOn()) {

@@ -1,10 +1,11 @@
 /**
  * Checks a history against the model. The committed writes give a sequence of states. Each write
  * must have the model's result, and each read must show a state that its consistency allows.
+ * A caller must get results and events in the order of those states.
  */
 import { describe } from './history.js'
 import type { Call, History } from './history.js'
-import { ALL_KEYS, apply, canShow, isFresh, isRead, keepsOrder } from './model.js'
+import { ALL_KEYS, apply, canShow, isFresh, isRead, keepsOrder, overlaps } from './model.js'
 import type { Read, State } from './model.js'
 
 /** Wall clocks count whole ms. */
@@ -24,11 +25,58 @@ export function replay(history: History): string | undefined {
   for (const call of calls.toSorted((left, right) => left.start.step - right.start.step)) {
     if (call.end === undefined) continue
     const violation = isRead(call.operation)
-      ? placeRead(call as Call<Read>, calls, states)
+      ? (placeRead(call as Call<Read>, calls, states) ??
+        checkNotOutdated(call as Call<Read>, history, states))
       : checkWrite(call, history)
     if (violation !== undefined) return violation
   }
+  return checkEventsComeFirst(history)
+}
+
+/** A read delivers nothing older than an event or a write's result that its caller has. */
+function checkNotOutdated(
+  read: Call<Read>,
+  { calls, events }: History,
+  states: readonly State[],
+): string | undefined {
+  const isKnown = (caller: string, key: string, step = Infinity): boolean =>
+    caller === read.caller && step < read.end!.step && overlaps(key, read.operation.key)
+  const isBefore = (position = 0): boolean =>
+    position > read.position! &&
+    !states.slice(position, read.end!.committed + 1).some((state) => shows(read, state))
+  for (const { caller, key, step, value, previous } of events) {
+    if (!isKnown(caller, key, step)) continue
+    const isOutdated =
+      value === undefined
+        ? valuesOf(read).includes(previous)
+        : isBefore(states.findIndex((state) => state.get(key)?.value === value))
+    if (isOutdated) return `outdated read: ${describe(read)} came after the event in step ${step}`
+  }
+  const write = calls.find(
+    ({ caller, operation, end, position }) =>
+      !isRead(operation) && isKnown(caller, operation.key, end?.step) && isBefore(position),
+  )
+  return write && `outdated read: ${describe(read)} came after ${describe(write)}`
+}
+
+/** The event of a value comes before its write resolves, and before a read delivers it. */
+function checkEventsComeFirst({ calls, events }: History): string | undefined {
+  for (const { caller, step, value } of events) {
+    if (value === undefined) continue
+    const early = calls.find(
+      (call) =>
+        call.caller === caller &&
+        (call.end?.step ?? Infinity) < step &&
+        valuesOf(call).includes(value),
+    )
+    if (early) return `late event: ${describe(early)} came before its event in step ${step}`
+  }
   return undefined
+}
+
+/** Returns what a call has written or read, among other results. */
+function valuesOf({ operation, result }: Call): unknown[] {
+  return isRead(operation) ? [result].flat(2) : [result, operation.value]
 }
 
 /** Also checks that no earlier read has seen this write. */

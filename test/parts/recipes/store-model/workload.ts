@@ -32,6 +32,13 @@ export class Workload {
     }
   }
 
+  listen(): void {
+    const [history, caller] = [this.#history, this.#caller]
+    this.#stores.default.onChange((change) =>
+      history.events.push({ ...change, caller, step: history.now().step }),
+    )
+  }
+
   read(consistency: Consistency): Promise<void> {
     const store = this.#stores[consistency]
     const [kind, key] = [this.#dice.pick(READS), this.#dice.pick(KEYS)]
