@@ -3,7 +3,7 @@
  * runs more of them.
  */
 import { TODAY } from '../system/releases/builds.js'
-import { FIFTH, FOURTH, LAST, test } from '../system/releases/test.js'
+import { FIFTH, FOURTH, LAST, RELEASED, SIXTH, test } from '../system/releases/test.js'
 import { compare } from './compare/compare.js'
 import { reasonFor } from './compare/known.js'
 import { STAGES } from './compare/stage.js'
@@ -35,4 +35,13 @@ test('the comparison finds the programs of 0.3.0 that 0.4.0 has broken', async (
     /reports of the invalid value/,
   ])
     t.regex(found, pattern)
+})
+
+test('the comparison finds the outdated reads of a store in 0.6.0', async (t) => {
+  const { differences } = await compare(SIXTH, RELEASED[6]!, 'simulated', 1)
+  t.true(
+    differences.some(
+      ({ label, newer }) => /^storeOrder.*outdated read/.test(label) && newer === true,
+    ),
+  )
 })

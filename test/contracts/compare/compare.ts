@@ -5,12 +5,13 @@ import { isDeepStrictEqual } from 'node:util'
 import { Random } from '../../../lib/core/base/random.js'
 import type { Build } from '../../system/releases/builds.js'
 import * as jobSteps from './job-steps.js'
+import * as orderSteps from './order-steps.js'
 import { openStage } from './stage.js'
 import type { StageKind } from './stage.js'
 import * as stateSteps from './state-steps.js'
 import { Step, caller, codeIn } from './step.js'
 
-const STEPS = Object.entries({ ...stateSteps, ...jobSteps })
+const STEPS = Object.entries({ ...stateSteps, ...jobSteps, ...orderSteps })
 /** Each program has every kind of step this often, in a random order. */
 const REPEATS = 2
 

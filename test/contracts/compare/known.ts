@@ -6,7 +6,12 @@ interface Known {
   readonly matches: (difference: Difference) => boolean
 }
 
-export const KNOWN: readonly Known[] = []
+export const KNOWN: readonly Known[] = [
+  {
+    reason: "a store's read is delivered before the event and the result of a later write",
+    matches: ({ label, newer }) => /^storeOrder.*read, write/.test(label) && newer !== true,
+  },
+]
 
 export function reasonFor(difference: Difference): string | undefined {
   return KNOWN.find(({ matches }) => matches(difference))?.reason

@@ -1,0 +1,88 @@
+/**
+ * The steps of a random program that record the order in which concurrent callers get results and
+ * events. Each write stores a greater number, so a read is outdated if it delivers a smaller number
+ * than the program has already seen.
+ */
+import type { Step } from './step.js'
+
+interface Subject {
+  read(): Promise<unknown>
+  write(value: number): Promise<unknown>
+  listen(onEvent: (value: unknown) => void): unknown
+}
+
+/** @param isOrdered False if timing decides whether a read is outdated. */
+async function recordOrder(step: Step, subject: Subject, isOrdered = true): Promise<void> {
+  let order: string[] = []
+  let [written, reported, newest, isOutdated] = [0, 0, 0, false]
+  const see = (kind: string, value: unknown): void => {
+    order.push(`${kind} ${Number(value)}`)
+    if (kind === 'event') reported = Number(value)
+    if (kind !== 'read') newest = Math.max(newest, Number(value))
+    else isOutdated ||= Number(value) < newest
+  }
+  const calls = {
+    read: () => subject.read().then((value) => see('read', value)),
+    write: (value = ++written) => subject.write(value).then(() => see('write', value)),
+  }
+  await subject.write(0)
+  await subject.read()
+  await subject.listen((value) => see('event', value))
+  const groups = step.times(4, 6, () => step.times(2, 5, () => step.pick('read', 'write')))
+  for (const [at, kinds] of groups.entries()) {
+    order = []
+    isOutdated = false
+    await Promise.all(kinds.map((kind) => calls[kind]()))
+    await step.stage.until(() => reported === written)
+    const label = `#${at} ${kinds.join(', ')}`
+    // In real time, the order also depends on which txns arrive together.
+    if (step.stage.isVirtual) step.seen.set(`order of ${label}`, order)
+    if (isOrdered) step.seen.set(`outdated read in ${label}`, isOutdated)
+  }
+}
+
+export function storeOrder(step: Step): Promise<void> {
+  const own = step.stage.shared.store<number>(step.name)
+  return recordOrder(step, {
+    read: () => own.get('a'),
+    write: (value) => own.set('a', value),
+    listen: (onEvent) => own.onChange(({ value }) => onEvent(value)),
+  })
+}
+
+export async function settingsOrder(step: Step): Promise<void> {
+  const load = () => step.stage.shared.settings(step.name, { initial: 0 })
+  const own = await load()
+  await recordOrder(step, {
+    read: async () => (await load()).value,
+    write: (value) => own.set(value),
+    listen: (onEvent) => own.onChange(onEvent),
+  })
+}
+
+export async function configOrder(step: Step): Promise<void> {
+  await using own = new step.stage.recipes.Config(step.stage.shared.zk, `/${step.name}`, {
+    initial: 0,
+    validate: Number,
+  })
+  await recordOrder(step, {
+    read: () => own.ready(),
+    write: (value) => own.set(value),
+    listen: (onEvent) => own.on('change', onEvent),
+  })
+}
+
+export async function znodeOrder(step: Step): Promise<void> {
+  const { zk } = step.stage.shared
+  const path = await zk.create(`/${step.name}`)
+  let events = 0
+  await recordOrder(
+    step,
+    {
+      read: async () => String((await zk.getData(path)).data),
+      write: (value) => zk.setData(path, String(value)),
+      listen: (onEvent) => zk.addWatch(path, 'persistent', () => onEvent(++events)),
+    },
+    step.stage.isVirtual,
+  )
+}
