@@ -5,7 +5,11 @@ import { once } from 'node:events'
 import { rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { RequestListener } from 'node:http'
-import { connect as connectHttp2, createSecureServer } from 'node:http2'
+import {
+  connect as connectHttp2,
+  createSecureServer,
+  createServer as createHttp2Server,
+} from 'node:http2'
 import { connect } from 'node:net'
 import type { AddressInfo, Server, Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
@@ -79,6 +83,21 @@ test.serial(
     await requests.destroy()
   },
 )
+
+test.serial('with open ports, an HTTP/2 session ends after its running request', async (t) => {
+  const server = createHttp2Server().unref()
+  const requests = new Requests(server)
+  const socket = await connectTo(t, server)
+  const client = connectHttp2('http://a', { createConnection: () => socket })
+  const received = text(client.request())
+  const [, response] = await once(server, 'request')
+  const ended = requests.currentEnded()
+  response.end('ok')
+  t.timeout(30_000)
+  await ended
+  t.is(await received, 'ok')
+  await requests.destroy()
+})
 
 test.serial('a shutdown answers a request from before its installation', async (t) => {
   const server = createServer(answer)
