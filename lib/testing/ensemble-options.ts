@@ -116,6 +116,8 @@ export interface CheckedEnsemble {
   readonly bounds?: Partial<ReplicaBounds> | undefined
   /** Only the tests of this library let a single voter publish its zxid (world.ts). */
   readonly publishes?: boolean | undefined
+  /** Only the tests of this library limit the size of the state. */
+  readonly stateLimitBytes?: number | undefined
   readonly trace: ((line: string) => void) | undefined
 }
 

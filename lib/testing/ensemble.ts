@@ -544,6 +544,7 @@ function makeWorld(options: CheckedEnsemble, listener: WorldListener): World {
       viewLatencyMs: VIEW_LATENCY_MS,
       sameMachine,
       publishes: options.publishes ?? false,
+      stateLimitBytes: options.stateLimitBytes,
       throughWire: true,
       drift: 0,
       viewsPerProcess: 1,

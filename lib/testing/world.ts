@@ -33,6 +33,7 @@ export interface WorldOptions {
    * View that has applied that txn can answer a sync without a message.
    */
   readonly publishes: boolean
+  readonly stateLimitBytes?: number | undefined
   /** True if messages are encoded to bytes and decoded again. */
   readonly throughWire: boolean
   /**

@@ -18,6 +18,12 @@ export interface StateSize {
   readonly dataBytes: number
 }
 
+/** What must be freed below `root` so that a write fits, in each unit that a limit may count. */
+export interface Shortage extends StateSize {
+  readonly root: string
+  readonly count: number
+}
+
 /** Returns the greatest allowed `bytes` for a state with this share of data. */
 export type StateLimit = (size: StateSize) => number
 

@@ -8,7 +8,7 @@ import type { Zxid } from '../protocol/zxid.js'
 import { heapBytesOfAcl } from './acl-table.js'
 import type { AclTable } from './acl-table.js'
 import { ZNODE_BYTES } from './size.js'
-import type { StateLimit, StateSize } from './size.js'
+import type { Shortage, StateLimit, StateSize } from './size.js'
 import type { Store } from './store.js'
 import type { OperationTxn, SetAclTxn } from './txn.js'
 
@@ -111,9 +111,9 @@ export class ProposedSize {
   add(zxid: Zxid, growth: Growth): number | undefined {
     if (this.#limit === undefined || growth === NO_GROWTH) return undefined
     if (growth.bytes > 0) {
-      const bytes = this.#tree.bytes + this.#bytes + growth.bytes
-      const dataBytes = this.#tree.dataBytes + this.#dataBytes + growth.dataBytes
-      const limit = this.#limit({ bytes, dataBytes })
+      const size = this.#sizeAfter(growth)
+      const { bytes } = size
+      const limit = this.#limit(size)
       if (bytes <= limit) this.#fullBytes = undefined
       else {
         this.#fullBytes ??= bytes - growth.bytes
@@ -127,6 +127,20 @@ export class ProposedSize {
     this.#bytes += growth.bytes
     this.#dataBytes += growth.dataBytes
     return undefined
+  }
+
+  /** Returns by how much this growth would exceed the limit; `undefined` if it fits. */
+  shortageOf(growth: StateSize): Shortage | undefined {
+    const size = this.#sizeAfter(growth)
+    const bytes = size.bytes - (this.#limit?.(size) ?? Infinity)
+    return bytes > 0 ? { root: '/', count: 0, bytes, dataBytes: 0 } : undefined
+  }
+
+  #sizeAfter({ bytes, dataBytes }: StateSize): StateSize {
+    return {
+      bytes: this.#tree.bytes + this.#bytes + bytes,
+      dataBytes: this.#tree.dataBytes + this.#dataBytes + dataBytes,
+    }
   }
 
   /** Forgets the writes up to `applied`, which the tree now counts itself. */

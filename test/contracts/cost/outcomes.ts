@@ -70,7 +70,8 @@ export async function results({
     await world.until(() => keptCount() === half)
     return trimming
   })
-  await all('SharedQueue.work: a job beyond the retention', async () => {
+  await world.advance(HEARTBEAT_MS)
+  await one('SharedQueue.work: a job beyond the retention', async () => {
     await runJob('beyond')
     await world.until(() => keptCount() === half)
   })

@@ -51,7 +51,10 @@ export interface ZnodeWatch {
 }
 
 export interface TreeAccess extends StatReader {
-  /** The size of the whole state; `undefined` if it is unknown, as on a client. */
+  /**
+   * The size of the state, without the kept results that the leader would evict for a write;
+   * `undefined` if it is unknown, as on a client.
+   */
   readonly stateBytes: number | undefined
   /**
    * False if `sendParts` is known to apply nothing. Apache ZooKeeper, gateways and leaders up to

@@ -13,7 +13,8 @@ import { checkSameZnode, op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import { INTERRUPTED, SESSION_ENDED, ignore, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import type { Write } from '../../common/batches.js'
+import { isStateAbove } from '../../common/budgets.js'
+import type { Results, Write } from '../../common/batches.js'
 import { fetchZnode, textOf } from '../../common/reads.js'
 import type { Claim } from '../index/claim.js'
 import {
@@ -29,6 +30,7 @@ import {
 import { unlockingOf, unreplacedCheck } from '../dequeuing/queue-item.js'
 import type { LockedItem, QueueItem } from '../dequeuing/queue-item.js'
 import { backoffMs } from '../znodes/backoff.js'
+import { storeSharedDelay } from './shared-delay.js'
 
 const DELAY_MS = 1000
 const DEATHS = 5
@@ -156,46 +158,70 @@ export function storeFailure(
 ): Promise<void> {
   const { place } = item
   const { claim, lock, lockZxid, stat } = place
-  const { queue, index, entry } = claim
+  const { index, entry } = claim
   const checks = [checkSameZnode(lock, lockZxid), ...unreplacedCheck(place)]
-  // For optional writes. A full tree refuses them, and the failure is counted without them.
-  const tryTo = (...ops: Op[]): void =>
-    void write(ops).catch(
-      ignoring(
-        'store the error or backoff of a job',
-        'NO_NODE',
-        'BAD_VERSION',
-        'QUOTA_EXCEEDED',
-        INTERRUPTED,
-      ),
-    )
   return item.settle(async () => {
     const waitMs = overrideMsOf(item, error, plan)
     if (index.has(entry))
       index.retries.onOwnFailure(entry, stat.version + 1, plan.rules?.delayMs ?? 0, write)
     const errorRecord = errorRecordWrite(place, error)
-    if (errorRecord !== undefined) tryTo(...checks, errorRecord)
-    if (waitMs !== undefined) {
-      const override = pathIn(queue, RETRIES, overrideName(entry.name, stat.version + 1, waitMs))
-      tryTo(
-        ...checks,
-        ...claim.overridePaths.map((path) => op.delete(path)),
-        op.create(override, ''),
-      )
-    }
+    if (errorRecord !== undefined) void refusalOf(write([...checks, errorRecord]))
     // Apache ZooKeeper cannot check the lock's czxid. There, the delivery record or the version
     // makes a resent write fail.
     const counting = op.setData(item.path, item.storedData(), place.delivery ? -1 : stat.version)
-    const [result] = await write([...checks, counting, ...unlockingOf(place)]).catch(
-      async (refusal: unknown) => {
-        if (codeOf(refusal) !== 'DATA_TOO_LARGE') throw refusal
-        // Alone, this write is smaller than a client's put of the item.
-        const results = await write([op.setData(item.path, place.stored, stat.version)])
-        return write([...checks, ...unlockingOf(place)]).then(() => results)
-      },
-    )
+    const ops = [counting, ...unlockingOf(place)]
+    const writeChecked: Write = (some) => write([...checks, ...some])
+    const writing =
+      waitMs === undefined
+        ? writeChecked(ops)
+        : writeAfterOverride(place, waitMs, ops, writeChecked)
+    const [result] = await writing.catch(async (refusal: unknown) => {
+      if (codeOf(refusal) !== 'DATA_TOO_LARGE') throw refusal
+      // Alone, this write is smaller than a client's put of the item.
+      const results = await write([op.setData(item.path, place.stored, stat.version)])
+      return write([...checks, ...unlockingOf(place)]).then(() => results)
+    })
     if (result?.kind === 'setData') index.learn(entry, result.stat)
   })
+}
+
+/**
+ * Sends a backoff override, and `ops` in the same batch. They unlock the item, so they take effect
+ * only once its delay is stored, in one way or another.
+ */
+async function writeAfterOverride(
+  { claim, stat }: LockedItem,
+  waitMs: number,
+  ops: readonly Op[],
+  write: Write,
+): Promise<Results> {
+  const { queue, entry, overridePaths } = claim
+  const name = overrideName(entry.name, stat.version + 1, waitMs)
+  const path = pathIn(queue, RETRIES, name)
+  const storing = refusalOf(
+    write([...overridePaths.map((old) => op.delete(old)), op.create(path, '')]),
+  )
+  try {
+    return await write([op.check(path, -1), ...ops])
+  } catch (error) {
+    if (codeOf(error) !== 'NO_NODE') throw error
+  }
+  if ((await storing) === 'QUOTA_EXCEEDED') {
+    if (entry.retry !== undefined) entry.retry.unstored = name
+    await storeSharedDelay(claim, stat.version + 1, waitMs)
+  }
+  return write(ops)
+}
+
+/** For a write without which the failure still counts. Resolves with the code of its error. */
+async function refusalOf(writing: Promise<unknown>): Promise<unknown> {
+  try {
+    return void (await writing)
+  } catch (error) {
+    const what = 'store the error or backoff of a job'
+    ignore(error, what, 'NO_NODE', 'BAD_VERSION', 'QUOTA_EXCEEDED', INTERRUPTED)
+    return codeOf(error)
+  }
 }
 
 /**
@@ -204,7 +230,7 @@ export function storeFailure(
  */
 function errorRecordWrite({ claim, failures }: LockedItem, error: unknown): Op | undefined {
   const { session, index, hasErrorRecord, errorRecordPath } = claim
-  const isTight = session.scope.state.bytes > ERRORS_STATE_SHARE * session.origin.stateLimitBytes()
+  const isTight = isStateAbove(session, ERRORS_STATE_SHARE)
   if ((isTight || index.hasQuota) && !hasErrorRecord) return undefined
   const failure = failureOf(error, failures + 1)
   const isBrief = isTight || index.records.errorRecords.size > FULL_ERRORS_MAX

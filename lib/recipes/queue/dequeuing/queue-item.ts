@@ -18,6 +18,7 @@ import type { Op } from '../../../app/api/op.js'
 import { INTERRUPTED, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import type { DefaultSession } from '../../../app/session/any-session.js'
+import { isStateAbove } from '../../common/budgets.js'
 import { fetchStat, peekStat } from '../../common/reads.js'
 import { deleteOwn } from '../../common/contender-znodes.js'
 import { Ownership } from '../../common/ownership.js'
@@ -535,7 +536,7 @@ async function bury(locked: LockedItem, data: Buffer, error: unknown): Promise<v
   const { session, queue, item } = locked.claim
   logJob(locked.claim, 'becomes a dead letter in attempt %d', locked.failures + 1)
   const metadata = { ...locked.metadata, replaced: undefined, requeued: undefined }
-  const isTight = session.scope.state.bytes > STACKS_STATE_SHARE * session.origin.stateLimitBytes()
+  const isTight = isStateAbove(session, STACKS_STATE_SHARE)
   const failure = {
     ...failureOf(error, locked.failures + 1),
     ...((isTight || locked.claim.index.hasQuota) && { stack: undefined }),

@@ -75,6 +75,8 @@ export interface Retry extends Slotted {
   ownVersion: number
   /** The `retryDelay` of the consumer in which that failure happened. */
   ownDelayMs: number
+  /** The name of a backoff override that this session could not store. */
+  unstored: string | undefined
 }
 
 export function priorityOf({ rank }: IndexEntry): number {

@@ -209,11 +209,20 @@ export async function scanDeadLetters(
   queue: string,
   idMarker?: string,
 ): Promise<ScannedItem[]> {
-  const all: ScannedItem[] = []
-  const reader = session.access.bulkReader()
   const names = await (idMarker === undefined
     ? fetchChildren(session, joinPath(queue, DEAD_LETTERS))
     : fetchNamesOf(session, queue, DEAD_LETTERS, [idMarker]))
+  return readDeadLetters(session, queue, names)
+}
+
+/** Returns the oldest first. */
+export async function readDeadLetters(
+  session: Coordinator,
+  queue: string,
+  names: Iterable<string>,
+): Promise<ScannedItem[]> {
+  const all: ScannedItem[] = []
+  const reader = session.access.bulkReader()
   await inSlices(session, names, (name) => {
     const path = pathIn(queue, DEAD_LETTERS, name)
     const item = parseDeadLetter(path)?.item

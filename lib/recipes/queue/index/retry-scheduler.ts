@@ -200,14 +200,15 @@ export class RetryScheduler {
     this.#unregister()
   }
 
-  #backoffMsOf({ entry, version, ownVersion, ownDelayMs }: Retry): number {
+  #backoffMsOf({ entry, version, ownVersion, ownDelayMs, unstored }: Retry): number {
     const { overrides } = this.#listener
     const names = overrides.size === 0 ? undefined : overrides.get(entry.name)
     // A client has missed a replacement. Its attempt to lock the item will fail, and it will then
     // read the new version.
     if (names !== undefined && this.#listener.isOutdated(names, version)) return 0
     const isOwn = ownVersion === version && this.#ownMs.includes(ownDelayMs)
-    return backoffMs(isOwn ? ownDelayMs : this.#delayMs, version, names)
+    const known = unstored === undefined ? names : [...(names ?? []), unstored]
+    return backoffMs(isOwn ? ownDelayMs : this.#delayMs, version, known)
   }
 
   /**
@@ -242,6 +243,7 @@ export class RetryScheduler {
       waitMs: 0,
       ownVersion: 0,
       ownDelayMs: 0,
+      unstored: undefined,
       slot: -1,
     })
   }

@@ -13,6 +13,7 @@ import { outcomeUnknown } from '../../../app/api/refusal.js'
 import { warn } from '../../../app/api/warning.js'
 import { SESSION_ENDED, ignoring } from '../../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
+import { isStateAbove } from '../../common/budgets.js'
 import { sendBatch } from '../../common/batches.js'
 import type { Part } from '../../common/batches.js'
 import { fetchStat } from '../../common/reads.js'
@@ -193,8 +194,7 @@ export function retryDeadLetters(bulk: Bulk): Promise<number> {
   return inBatches(bulk, sourceOf(bulk, 'dead'), async (batch) => {
     const before = total
     for (let waits = 0; batch.length > 0;) {
-      const isTight =
-        isFull || session.scope.state.bytes > TIGHT_SHARE * session.origin.stateLimitBytes()
+      const isTight = isFull || isStateAbove(session, TIGHT_SHARE)
       // The first dead letter goes alone, to create the folders. A refused one must not be
       // overtaken by a later one of its key.
       const some = batch.splice(0, total === 0 ? 1 : isTight ? untilRepeatedKey(batch) : BATCH_MAX)

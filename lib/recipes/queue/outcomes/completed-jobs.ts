@@ -47,11 +47,20 @@ export async function scanCompleted(
   queue: string,
   idMarker?: string,
 ): Promise<ScannedCompletion[]> {
-  const all: ScannedCompletion[] = []
-  const reader = session.access.bulkReader()
   const names = await (idMarker === undefined
     ? fetchChildren(session, joinPath(queue, COMPLETED))
     : fetchNamesOf(session, queue, COMPLETED, [idMarker]))
+  return readCompleted(session, queue, names)
+}
+
+/** Returns the oldest first. */
+export async function readCompleted(
+  session: Coordinator,
+  queue: string,
+  names: Iterable<string>,
+): Promise<ScannedCompletion[]> {
+  const all: ScannedCompletion[] = []
+  const reader = session.access.bulkReader()
   await inSlices(session, names, (name) => {
     if (parseCompletedName(name) === undefined) return undefined
     const path = pathIn(queue, COMPLETED, name)

@@ -1,30 +1,26 @@
 /** Deletes the jobs that have ended: `keepDead`, `keepCompleted` and `clear('completed')`. */
 import { codeOf } from '../../../core/base/kind.js'
-import { DATA_BYTES_MAX } from '../../../core/base/limits.js'
-import { joinPath } from '../../../core/protocol/path.js'
+import { RESULT_KEPT_MS_MIN } from '../../../core/base/limits.js'
+import { onAbort } from '../../../app/api/abort.js'
 import { INTERRUPTED, ignore } from '../../../app/api/ignored-errors.js'
 import { warnOnce } from '../../../app/api/warning.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import type { Stat } from '../../common/persistent-watch.js'
-import { fetchStat } from '../../common/reads.js'
 import { sleep } from '../../common/wait-for.js'
-import { scanDeadLetters } from '../index/item-scan.js'
+import { readDeadLetters } from '../index/item-scan.js'
 import type { ScannedItem } from '../index/item-scan.js'
 import { BATCH_MAX, inBatches, removeScanned, writingStep } from '../management/bulk-changes.js'
 import type { Bulk } from '../management/bulk-changes.js'
 import { logQueue } from '../queue-log.js'
 import { COMPLETED } from '../znodes/outcome-format.js'
 import { DEAD_LETTERS } from '../znodes/queue-format.js'
-import { deleteCompleted, fetchCompleted, scanCompleted } from './completed-jobs.js'
+import { deleteCompleted, fetchCompleted, readCompleted, scanCompleted } from './completed-jobs.js'
 import type { CompletedItem, ScannedCompletion } from './completed-jobs.js'
+import { EndedJobs } from './ended-jobs.js'
+import type { EndedJob } from './ended-jobs.js'
 
 export const COMPLETED_MAX = 100_000
-/** The shortest interval between two checks. */
+/** The interval between two checks. */
 const CHECK_MS = 1000
-/**
- * A scan reads every job's stat. So scans get rarer with more jobs, unless they grow by this share.
- */
-const GROWTH_SHARE = 0.25
 /** The share of the tree's size limit that the completed jobs of one queue may take. */
 const STATE_SHARE = 0.25
 /** One round trip must delete more jobs than all workers complete meanwhile. */
@@ -46,7 +42,7 @@ export interface KeepDead {
 /**
  * The retention of completed jobs, with at least one of the two bounds. A job is deleted soon after
  * it exceeds either, or if the queue's completed jobs take more than a quarter of the state's
- * limit.
+ * limit. If a write needs their space, the oldest jobs of all queues go at once.
  */
 export interface KeepCompleted {
   /**
@@ -69,56 +65,39 @@ export async function trimDeadLetters(
   { count = Infinity, age = Infinity }: KeepDead,
   signal: AbortSignal,
 ): Promise<never> {
-  let oldestAt = -Infinity
-  for (;;) {
-    let letters: ScannedItem[] = []
+  const open = (): EndedJobs<ScannedItem> =>
+    new EndedJobs(session, queue, DEAD_LETTERS, readDeadLetters)
+  return checkForever(session, open, signal, async (letters) => {
     try {
-      const size = (await fetchStat(session, joinPath(queue, DEAD_LETTERS)))?.numChildren ?? 0
-      const now = session.clock.wall()
-      if (size > count || (size > 0 && oldestAt < now - age)) {
-        letters = await scanDeadLetters(session, queue)
-        const isOver = ({ order }: ScannedItem, at: number): boolean =>
-          at < letters.length - count || order < now - age
-        const over = letters.filter(isOver)
-        if (over.length > 0)
-          logQueue(session, queue, '%d dead letters exceed keepDead', over.length)
-        while (over.length > 0 && !signal.aborted)
-          await removeScanned(session, queue, over.splice(0, BATCH_MAX))
-        oldestAt = letters.find((letter, at) => !isOver(letter, at))?.order ?? now
-      }
+      await letters.update()
+      const over = excessOf(session, letters, { count, age, bytes: Infinity })
+      if (over.length > 0) logQueue(session, queue, '%d dead letters exceed keepDead', over.length)
+      while (over.length > 0 && !signal.aborted)
+        await removeScanned(session, queue, over.splice(0, BATCH_MAX))
     } catch (error) {
       if (codeOf(error) !== 'CONNECTION_LOSS') throw error
     }
-    await sleep(session, Math.max(CHECK_MS, Math.ceil(Math.min(letters.length, count) / 2)), signal)
-  }
+  })
 }
 
 /** Implements `keepCompleted`, like `trimDeadLetters`. */
 export async function trimCompleted(
   session: Coordinator,
   queue: string,
-  keep: KeepCompleted,
+  { count = COMPLETED_MAX, age = Infinity }: KeepCompleted,
   signal: AbortSignal,
 ): Promise<never> {
-  const { clock } = session
-  let slack: Slack | undefined
-  let [kept, nextScanAt, seenZxid] = [0, -Infinity, 0]
-  for (; ; await sleep(session, CHECK_MS, signal)) {
+  const open = (): EndedJobs<ScannedCompletion> =>
+    new EndedJobs(session, queue, COMPLETED, readCompleted)
+  return checkForever(session, open, signal, async (jobs) => {
     try {
-      const folder = await fetchStat(session, joinPath(queue, COMPLETED))
-      if (!folder || (slack && isWithin(slack, folder, clock.wall()))) continue
-      if (clock.mono() < nextScanAt && folder.numChildren <= kept * (1 + GROWTH_SHARE)) continue
-      const jobs = await scanCompleted(session, queue)
-      const excess = excessOf(session, jobs, keep)
-      const newest = jobs.at(-1)
+      const seenZxid = jobs.newest?.czxid ?? 0
+      await jobs.update()
+      const bytes = STATE_SHARE * session.origin.stateLimitBytes()
       // Waiting calls get a second to read a result, whatever this process's clock says.
-      const due = excess.filter(
-        ({ order, czxid }) => czxid <= seenZxid || order <= newest!.order - CHECK_MS,
+      const due = excessOf(session, jobs, { count, age, bytes }).filter(
+        ({ order, czxid }) => czxid <= seenZxid || order <= jobs.newest!.order - RESULT_KEPT_MS_MIN,
       )
-      slack = slackOf(session, folder, jobs, keep)
-      seenZxid = newest?.czxid ?? 0
-      kept = jobs.length - excess.length
-      nextScanAt = clock.mono() + kept / 2
       if (due.length > 0)
         logQueue(session, queue, '%d completed jobs exceed keepCompleted', due.length)
       while (due.length > 0 && !signal.aborted)
@@ -128,53 +107,53 @@ export async function trimCompleted(
         warnOnce(`the completed jobs of ${queue} cannot be deleted, because of an ACL`)
       ignore(error, 'delete completed jobs', 'NO_AUTH', INTERRUPTED)
     }
+  })
+}
+
+async function checkForever<Job extends EndedJob>(
+  session: Coordinator,
+  open: () => EndedJobs<Job>,
+  signal: AbortSignal,
+  check: (jobs: EndedJobs<Job>) => Promise<void>,
+): Promise<never> {
+  let jobs = open()
+  const stopListening = onAbort(signal, () => jobs.stop())
+  try {
+    for (; ; await sleep(session, CHECK_MS, signal)) {
+      if (jobs.endReason !== undefined) jobs = open()
+      await check(jobs)
+    }
+  } finally {
+    stopListening()
+    jobs.stop()
   }
 }
 
-/** How far a folder can get from its last scan before a job may exceed a bound. */
-interface Slack {
-  readonly folder: Stat
-  readonly changes: number
-  readonly until: number
-}
-
-function slackOf(
+/** Returns the jobs beyond the bounds, the oldest first. */
+function excessOf<Job extends EndedJob>(
   session: Coordinator,
-  folder: Stat,
-  jobs: readonly ScannedCompletion[],
-  { count = COMPLETED_MAX, age = Infinity }: KeepCompleted,
-): Slack {
-  const freeBytes = jobs.reduce((free, { bytes }) => free - bytes, bytesMaxOf(session))
-  const changes = Math.min(count - jobs.length, freeBytes / DATA_BYTES_MAX)
-  return { folder, changes, until: (jobs[0]?.order ?? session.clock.wall()) + age }
+  jobs: EndedJobs<Job>,
+  bounds: Readonly<Record<'count' | 'age' | 'bytes', number>>,
+): Job[] {
+  const now = session.clock.wall()
+  const excess: Job[] = []
+  let { bytes } = jobs
+  for (const job of jobs.all.values()) {
+    const isOver = jobs.all.size - excess.length > bounds.count || bytes > bounds.bytes
+    if (isOver || job.order < now - bounds.age) {
+      excess.push(job)
+      bytes -= job.bytes ?? 0
+    }
+    // After a clock was set back, later jobs can expire before this one.
+    else if (job.order <= now) break
+  }
+  return excess
 }
 
-function isWithin(
-  { folder, changes, until }: Slack,
-  { czxid, cversion }: Stat,
-  now: number,
-): boolean {
-  return czxid === folder.czxid && Math.abs(cversion - folder.cversion) <= changes && now <= until
-}
-
-function bytesMaxOf(session: Coordinator): number {
-  return STATE_SHARE * session.origin.stateLimitBytes()
-}
-
-/** @param jobs The oldest first. */
-function excessOf(
-  session: Coordinator,
-  jobs: readonly ScannedCompletion[],
-  { count = COMPLETED_MAX, age = Infinity }: KeepCompleted,
-): ScannedCompletion[] {
-  let freeBytes = bytesMaxOf(session)
-  const lastUnfitting = jobs.findLastIndex(({ bytes }) => (freeBytes -= bytes) < 0)
-  const firstKept = Math.max(jobs.length - count, lastUnfitting + 1)
-  const keptSince = session.clock.wall() - age
-  return jobs.filter(({ order }, at) => at < firstKept || order < keptSince)
-}
-
-/** Frees space for the locks of a queue in a full state. Resolves with false if nothing is kept. */
+/**
+ * Frees space for the locks of a queue if no leader does, as at Apache ZooKeeper. Resolves with
+ * false if nothing is kept.
+ */
 export async function evictCompleted(session: Coordinator, queue: string): Promise<boolean> {
   const oldest = (await scanCompleted(session, queue)).slice(0, BATCH_MAX)
   if (oldest.length === 0) return false

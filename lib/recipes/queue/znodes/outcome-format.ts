@@ -23,7 +23,10 @@ const COMPLETED_NAME = /^(id=[^,@]+,)?\d+\.\d+$/
  */
 export type JobIdentity = Pick<ItemStat, 'ctime' | 'czxid'>
 
-/** The first line of a completed job's znode, as JSON. The job's data follows that line. */
+/**
+ * The first line of a completed job's znode, as JSON. The job's data follows that line. The leader
+ * recognizes it by `createdAt` and `startedAt`, in this order (core/tree/kept-results.ts).
+ */
 export interface Completion {
   readonly id?: string | undefined
   readonly key?: string | undefined

@@ -298,6 +298,11 @@ export function newRegistrationName(session: Coordinator, retryDelayMs: number):
   return `delay-${Number(retryDelayMs.toFixed(3))}-${session.uniqueId().join('-')}`
 }
 
+/** Returns the name of a registration that belongs to no session, and ends by its time to live. */
+export function sharedDelayName(retryDelayMs: number, ttlMs: number): string {
+  return `delay-${retryDelayMs}-for-${ttlMs}`
+}
+
 /**
  * @returns The retry delay in ms; `undefined` if the name is not that of a consumer registration.
  */

@@ -6,6 +6,7 @@ import { ANSWER_PROPERTIES } from './answers.js'
 import type { Property } from './frame.js'
 import { COORDINATION_PROPERTIES } from './coordination.js'
 import { foundation } from './foundation.js'
+import { evictionProperty, fullRetriesProperty } from './full-state.js'
 import { KEY_PROPERTIES } from './keys.js'
 import { LIVE_PROPERTIES } from './live.js'
 import { LOCK_PROPERTIES } from './locks.js'
@@ -26,6 +27,8 @@ export const PROPERTIES: readonly Property[] = [
   nextSession,
   queueProperty,
   queueIdsProperty,
+  evictionProperty,
+  fullRetriesProperty,
   queueSchedulesProperty,
   rateLimiterProperty,
   scheduleProperty,

@@ -34,6 +34,7 @@ export interface Property<Kind extends Coordinator = Session> {
   readonly name: string
   /** Replaces the default limits of the replicas. */
   readonly bounds?: Partial<ReplicaBounds>
+  readonly stateLimitBytes?: number
   /** True if the recipe runs on clients. Two seeds of three then mix replicas and clients. */
   readonly clients?: boolean
   /**
@@ -238,6 +239,7 @@ export async function runProperty(
   const world = await startEnsemble({
     ...checked,
     bounds: property.bounds,
+    stateLimitBytes: property.stateLimitBytes,
     publishes: all.publishes,
   })
   const run = new Run(property, world, dice, all)

@@ -5,7 +5,12 @@
  */
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import { Queue } from '../../../../lib/recipes/index.js'
-import type { ConsumeOptions, Consumer, QueueItem } from '../../../../lib/recipes/index.js'
+import type {
+  ConsumeOptions,
+  Consumer,
+  QueueItem,
+  RetryDelay,
+} from '../../../../lib/recipes/index.js'
 import { childrenOf, fetchChildren, fetchStat } from '../../../../lib/recipes/common/reads.js'
 import {
   isMarker,
@@ -71,10 +76,10 @@ async function withQueues(user: User, use: (queues: Queues) => Promise<void>): P
   }
 }
 
-async function consumeDuring(
+export async function consumeDuring(
   queue: Queue<Coordinator>,
   consumer: Consumer<Coordinator>,
-  options: ConsumeOptions,
+  options: ConsumeOptions<number | RetryDelay>,
   during: () => Promise<void>,
 ): Promise<void> {
   const ending = new AbortController()

@@ -1,0 +1,90 @@
+/**
+ * An index of the completed jobs that queues keep (`keepCompleted`). The leader evicts them when a
+ * write needs their space (leader/eviction.ts). They are recognized by name and data, so those of
+ * 0.6.0 count too. Like the usage of a quota, the index is neither stored nor part of the digest.
+ */
+import { RESULT_KEPT_MS_MIN } from '../base/limits.js'
+import { ZNODE_BYTES } from './size.js'
+import type { Znode } from './znode.js'
+
+/** recipes/queue/znodes/outcome-format.ts defines the format. */
+const FOLDER = '/completed'
+const NAME = /^(?:id=[^,@]+,)?(\d+)\.\d+$/
+
+/** The kept results of one queue. */
+export interface ResultFolder {
+  /** The oldest first. */
+  readonly paths: Set<string>
+  bytes: number
+  dataBytes: number
+}
+
+export class KeptResults {
+  readonly #folders = new Map<string, ResultFolder>()
+  #bytes = 0
+  /** The bytes that were added in the latest period of `RESULT_KEPT_MS_MIN`, and the one before. */
+  #recent = { period: 0, bytes: 0, earlierBytes: 0 }
+
+  get folders(): ReadonlyMap<string, Readonly<ResultFolder>> {
+    return this.#folders
+  }
+
+  /** Returns the size of the results that are old enough to be evicted, or somewhat less. */
+  evictableBytes(wall: number): number {
+    const { period, bytes, earlierBytes } = this.#recent
+    const periodsAgo = Math.abs(periodOf(wall) - period)
+    const youngBytes = (periodsAgo < 2 ? bytes : 0) + (periodsAgo < 1 ? earlierBytes : 0)
+    return Math.max(this.#bytes - youngBytes, 0)
+  }
+
+  /** Must be called for each new znode. */
+  add(path: string, parentPath: string, znode: Znode): void {
+    if (!parentPath.endsWith(FOLDER) || !isResult(path.slice(parentPath.length + 1), znode)) return
+    const folder = this.#folders.get(parentPath) ?? { paths: new Set(), bytes: 0, dataBytes: 0 }
+    this.#folders.set(parentPath, folder)
+    const bytes = ZNODE_BYTES + path.length + znode.dataLength
+    folder.paths.add(znode.path)
+    folder.bytes += bytes
+    folder.dataBytes += znode.dataLength
+    this.#bytes += bytes
+    const period = periodOf(znode.ctime)
+    if (period !== this.#recent.period) {
+      const earlierBytes = period === this.#recent.period + 1 ? this.#recent.bytes : 0
+      this.#recent = { period, bytes: 0, earlierBytes }
+    }
+    this.#recent.bytes += bytes
+  }
+
+  /** Must be called for each znode that is deleted or overwritten, with the size that it had. */
+  delete(path: string, parentPath: string, dataBytes: number): void {
+    if (this.#bytes === 0 || !parentPath.endsWith(FOLDER)) return
+    const folder = this.#folders.get(parentPath)
+    if (folder?.paths.delete(path) !== true) return
+    const bytes = ZNODE_BYTES + path.length + dataBytes
+    folder.bytes -= bytes
+    folder.dataBytes -= dataBytes
+    this.#bytes -= bytes
+    if (folder.paths.size === 0) this.#folders.delete(parentPath)
+  }
+}
+
+function periodOf(wall: number): number {
+  return Math.floor(wall / RESULT_KEPT_MS_MIN)
+}
+
+/** A program may use such a name too. But only a queue repeats the name's time in these fields. */
+function isResult(name: string, znode: Znode): boolean {
+  const createdAt = NAME.exec(name)?.[1]
+  if (createdAt === undefined || znode.owner !== 0 || znode.version !== 0) return false
+  const data = znode.peekData()
+  return data !== undefined && includes(data, `,"createdAt":${createdAt},"startedAt":`)
+}
+
+function includes(data: Uint8Array, ascii: string): boolean {
+  for (let start = 0; start + ascii.length <= data.length; start++) {
+    let length = 0
+    while (length < ascii.length && data[start + length] === ascii.charCodeAt(length)) length++
+    if (length === ascii.length) return true
+  }
+  return false
+}

@@ -1,0 +1,60 @@
+/** Chooses the kept results (kept-results.ts) that must go, so that a newer write fits. */
+import { EVICTED_MAX, RESULT_KEPT_MS_MIN } from '../../base/limits.js'
+import { SlotHeap } from '../../base/slot-heap.js'
+import type { Slotted } from '../../base/slot-heap.js'
+import type { ResultFolder } from '../kept-results.js'
+import { ZNODE_BYTES } from '../size.js'
+import type { Shortage } from '../size.js'
+import type { DeleteTxn } from '../txn.js'
+import type { Znode } from '../znode.js'
+import type { Overlay } from './overlay.js'
+
+/** At least this share of the results goes at once, so that few writes need an eviction. */
+const EVICTED_SHARE_MIN = 1 / 128
+
+interface Cursor extends Slotted {
+  readonly znode: Znode
+  readonly rest: Iterator<string>
+}
+
+/** Returns the deletions of one txn, or none if even all results would not make up the shortage. */
+export function evictionFor(overlay: Overlay, shortage: Shortage, wall: number): DeleteTxn[] {
+  const folders = [...overlay.tree.results.folders]
+    .filter(([path]) => shortage.root === '/' || `${path}/`.startsWith(`${shortage.root}/`))
+    .map(([, folder]) => folder)
+  const total = (sizeOf: (folder: ResultFolder) => number): number =>
+    folders.reduce((sum, folder) => sum + sizeOf(folder), 0)
+  const kept = total(({ paths }) => paths.size)
+  let { count, bytes, dataBytes } = shortage
+  if (count > kept || bytes > total((each) => each.bytes)) return []
+  if (dataBytes > total((each) => each.dataBytes)) return []
+  count = Math.max(count, Math.floor(EVICTED_SHARE_MIN * kept))
+  const deletions: DeleteTxn[] = []
+  for (const { path, ctime, dataLength } of oldestFirst(overlay, folders)) {
+    if (Math.max(count, bytes, dataBytes) <= 0 || deletions.length === EVICTED_MAX) break
+    // A time in the future means that the clock was set back.
+    if (Math.abs(wall - ctime) < RESULT_KEPT_MS_MIN) break
+    deletions.push({ kind: 'delete', path })
+    count -= 1
+    bytes -= ZNODE_BYTES + path.length + dataLength
+    dataBytes -= dataLength
+  }
+  return deletions
+}
+
+/** Merges the folders, without the results that a proposed txn deletes or overwrites. */
+function* oldestFirst(overlay: Overlay, folders: readonly ResultFolder[]): Generator<Znode> {
+  const cursors = new SlotHeap<Cursor>((left, right) => left.znode.czxid - right.znode.czxid)
+  const advance = (rest: Iterator<string>): void => {
+    for (let next = rest.next(); next.done !== true; next = rest.next()) {
+      const znode = overlay.get(next.value)
+      if (znode?.numChildren === 0 && znode.mzxid <= overlay.tree.lastZxid)
+        return cursors.add({ znode, rest, slot: -1 })
+    }
+  }
+  for (const { paths } of folders) advance(paths.values())
+  for (let cursor = cursors.shift(); cursor !== undefined; cursor = cursors.shift()) {
+    yield cursor.znode
+    advance(cursor.rest)
+  }
+}

@@ -1,0 +1,153 @@
+// Kept results give way to newer writes, and a full state shortens no retry delay.
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { open } from '../../../lib/index.js'
+import type { Shared } from '../../../lib/index.js'
+import { startEnsemble } from '../../../lib/testing/ensemble.js'
+import { checkEnsembleOptions } from '../../../lib/testing/ensemble-options.js'
+
+const LIMIT_BYTES = 2 ** 20
+const FULL = { code: 'QUOTA_EXCEEDED' }
+const text = (length: number): string => 'x'.repeat(length)
+
+async function start(t: ExecutionContext) {
+  const options = checkEnsembleOptions({ seed: 1 })
+  const world = await startEnsemble({ ...options, stateLimitBytes: LIMIT_BYTES })
+  t.teardown(() => world.close())
+  const join = async (id: number): Promise<Shared> =>
+    open({ session: await world.join(id, { resume: true }), onError: () => undefined })
+  const shared = await join(1)
+  /** Leaves one result of 100 KB in each of these queues, in this order, and no worker. */
+  const keep = async (queues: string, pauseMs = 2000): Promise<() => Promise<string>> => {
+    for (const [id, name] of Array.from(queues).entries()) {
+      const queue = shared.queue(name)
+      await using _ = queue.work(() => text(100_000), { keepCompleted: { count: 100 } })
+      await Promise.all([queue.put(0, { id: `${id}` }), queue.result(`${id}`)])
+      await world.advance(pauseMs)
+    }
+    const letter = async (name: string, id: number) =>
+      (await shared.queue(name).get(`${id}`)) ? name : '-'
+    return async () => (await Promise.all(Array.from(queues, letter))).join('')
+  }
+  return { world, shared, zk: shared.zk, join, keep }
+}
+
+test('a write evicts only as many results as it needs, the oldest of all queues', async (t) => {
+  const { zk, keep } = await start(t)
+  const kept = await keep('abbacdcdee')
+  t.is(await kept(), 'abbacdcdee')
+  await zk.create('/new', text(250_000))
+  t.is(await kept(), '---acdcdee')
+  await Promise.all([zk.setData('/new', text(350_000)), zk.create('/next', text(100_000))])
+  t.is(await kept(), '-----dcdee')
+})
+
+test('a write that fails anyway evicts no result', async (t) => {
+  const { zk, keep } = await start(t)
+  const kept = await keep('ab')
+  await zk.create('/large', text(700_000))
+  await t.throwsAsync(zk.create('/larger', text(400_000)), FULL)
+  await t.throwsAsync(zk.create('/large', text(200_000)), { code: 'NODE_EXISTS' })
+  t.is(await kept(), 'ab')
+})
+
+test('no result is evicted in its first second', async (t) => {
+  const { world, zk, keep } = await start(t)
+  const kept = await keep('a', 0)
+  await t.throwsAsync(zk.create('/new', text(1_000_000)), FULL)
+  await world.advance(1000)
+  await zk.create('/new', text(1_000_000))
+  t.is(await kept(), '-')
+})
+
+test('results that are too young for an eviction leave space for other writes', async (t) => {
+  const { zk, keep } = await start(t)
+  await t.throwsAsync(keep('abcdefghij', 0), { message: /three quarters full/ })
+  await zk.create('/new', text(150_000))
+})
+
+test('a quota evicts only the results below it', async (t) => {
+  const { shared, zk, keep } = await start(t)
+  const kept = await keep('abb')
+  await zk.setQuota('/queues/b', { hardBytes: 250_000 })
+  await t.throwsAsync(shared.queue('b').put(text(260_000)), FULL)
+  await shared.queue('b').put(text(100_000))
+  t.is(await kept(), 'a-b')
+  await zk.setQuota('/queues/b', { hardCount: 10 })
+  while (await zk.create('/queues/b/n', '', { sequential: true }).catch(() => false));
+  t.is(await kept(), 'a--')
+})
+
+test("a program's own znodes are never evicted, whatever their names", async (t) => {
+  const { world, shared, zk, keep } = await start(t)
+  await keep('ab')
+  const [a, b] = [await shared.queue('a').get('0'), await shared.queue('b').get('1')]
+  await zk.setData(a!.path, text(100_000))
+  await zk.create(`${b!.path}/note`, '')
+  await zk.create('/completed', '')
+  await zk.create('/completed/1700000000000.7', JSON.stringify({ createdAt: text(100_000) }))
+  await world.advance(2000)
+  await t.throwsAsync(zk.create('/new', text(780_000)), FULL)
+})
+
+test('a failed job keeps its error in a state that results have filled', async (t) => {
+  const { world, shared, keep } = await start(t)
+  await keep('abcdeabcde')
+  const queue = shared.queue('hooks')
+  const ids = Array.from({ length: 100 }, (_, id) => `${id}`)
+  await Promise.all(ids.map((id) => queue.put(0, { id })))
+  queue.work(() => Promise.reject(new Error('down')), { concurrency: 20, retryDelay: 60_000 })
+  await world.advance(2000)
+  for (const id of ids) t.like(await queue.get(id), { error: 'down' })
+})
+
+for (const source of ['function', 'job'] as const) {
+  test(`the retry delay of a ${source} outlasts its worker in a full state`, async (t) => {
+    const { world, shared, zk, join } = await start(t)
+    const queue = shared.queue('hooks')
+    const [own, retryDelay] = source === 'job' ? [60_000, 0] : [undefined, () => 60_000]
+    for (const id of ['a', 'b']) await queue.put(id, { retryDelay: own })
+    for (const length of [100_000, 5000, 0])
+      while (await zk.create('/n', text(length), { sequential: true }).catch(() => false));
+    const attempts: number[] = []
+    const work = (where: Shared) =>
+      where.queue('hooks').work(
+        (_, { attempt }) => {
+          attempts.push(attempt)
+          if (attempt === 1) throw new Error('down')
+        },
+        { retryDelay },
+      )
+    const first = work(shared)
+    await world.advance(5000)
+    await first.stop()
+    work(await join(2))
+    await world.advance(54_000)
+    t.deepEqual(attempts, [1, 1])
+    await world.advance(14_000)
+    t.deepEqual(attempts, [1, 1, 2, 2])
+    await world.advance(20_000)
+    t.is(await zk.exists('/queues/hooks/retries'), null)
+  })
+}
+
+test('a worker keeps a retry delay that a full quota lets nobody store', async (t) => {
+  const { world, shared, zk } = await start(t)
+  const queue = shared.queue('hooks')
+  await queue.put(0)
+  const attempts: number[] = []
+  queue.work(
+    async (_, { attempt }) => {
+      attempts.push(attempt)
+      await zk.setQuota('/queues', { hardCount: 1 })
+      throw new Error('down')
+    },
+    { retryDelay: () => 60_000 },
+  )
+  await world.advance(500)
+  await zk.setQuota('/queues', { hardCount: 100 })
+  await world.advance(59_000)
+  t.deepEqual(attempts, [1])
+  await world.advance(2000)
+  t.deepEqual(attempts, [1, 2])
+})
