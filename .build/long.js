@@ -41,6 +41,7 @@ const RUNS = {
   ],
   shop: ['the example shop under load, while its workers are killed', 'parts/adapters/shop-run.js'],
   reports: ['exports and schedules through 100 kills and a deployment', 'system/reports/run.js'],
+  'kept-results': ['twenty queues keep results in a small state', 'system/load/kept-results.js'],
   flood: ['a web service in a small heap under millions of keys', 'parts/adapters/flood-run.js'],
   torture: ['kills real processes at random while they write', 'system/load/torture.js'],
   fuzz: ['hostile clients of the gateway', 'parts/gateway/fuzz/fuzz.js'],

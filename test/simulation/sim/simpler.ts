@@ -132,7 +132,7 @@ function bounds(options: SimOptions): Simplification[] {
 
 /** Names of the options that are numbers, or true or false. */
 type Named<T> = {
-  readonly [Name in keyof SimOptions]: SimOptions[Name] extends T ? Name : never
+  readonly [Name in keyof SimOptions]-?: SimOptions[Name] extends T ? Name : never
 }[keyof SimOptions]
 
 function lower(options: SimOptions, name: Named<number>, ...values: number[]): Simplification[] {

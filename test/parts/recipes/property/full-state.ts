@@ -40,7 +40,7 @@ export const evictionProperty: Property<Coordinator> = {
           const queue = new Queue(user.session, `/queues/${jobs % QUEUES}`)
           await consumeDuring(
             queue,
-            () => RESULT,
+            () => RESULT as never,
             { keepCompleted: { count: 1000 } },
             () => complete(user.session, queue, id).catch(unless('CONNECTION_LOSS')),
           ).finally(() => queue.close())
