@@ -66,7 +66,7 @@ export interface Member extends Incarnation {
 }
 
 /** Newest version of the members' protocol that this release supports. */
-export const PROTOCOL_VERSION = 11
+export const PROTOCOL_VERSION = 12
 /**
  * Oldest supported protocol version. The previous release speaks it, so members can be upgraded one
  * by one.
@@ -91,6 +91,8 @@ export const SYNC_PROTOCOL = 8
 export const PARTS_PROTOCOL = 10
 /** From this version on, members understand the message `oldestPeer`. */
 export const OLDEST_PEER_PROTOCOL = 11
+/** From this version on, leaders evict kept results. No message has changed. */
+export const EVICTION_PROTOCOL = 12
 /** The version of release 0.3.0, which needs more memory for znodes and keys than later ones. */
 export const RELEASE_030_PROTOCOL = 9
 

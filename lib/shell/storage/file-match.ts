@@ -16,6 +16,9 @@ import {
 } from './generation.js'
 import type { WalFinding } from './wal-check.js'
 
+/** The end of each `mismatch`. */
+export const MIXED = 'are from different moments'
+
 export interface FileMatch {
   readonly wal: WalFinding
   /** The rows with which the database would open; `undefined` if they are damaged. */
@@ -38,11 +41,11 @@ export function matchFiles(path: string): FileMatch {
   if (isComparable && !(metaFits(alone, rows, pages) && positionFits(alone, rows, pages))) {
     return isWitnessed(path, alone.generation) && includes(alone, rows)
       ? { wal, rows: alone, isWalStale: true }
-      : { wal, rows, mismatch: 'it and its WAL are from different moments' }
+      : { wal, rows, mismatch: `it and its WAL ${MIXED}` }
   }
   // `lossOf` decides about a database that needs a WAL and has none.
   if ((rows.meta.clean || hasWal(path)) && contradictsWitness(path, rows.generation))
-    return { wal, rows, mismatch: 'it and its witness are from different moments' }
+    return { wal, rows, mismatch: `it and its witness ${MIXED}` }
   return { wal, rows, isWalUndated: isComparable && alone.positionText === rows.positionText }
 }
 

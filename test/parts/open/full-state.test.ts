@@ -1,7 +1,7 @@
 // Kept results give way to newer writes, and a full state shortens no retry delay.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { open } from '../../../lib/index.js'
+import { op, open } from '../../../lib/index.js'
 import type { Shared } from '../../../lib/index.js'
 import { startEnsemble } from '../../../lib/testing/ensemble.js'
 import { checkEnsembleOptions } from '../../../lib/testing/ensemble-options.js'
@@ -29,7 +29,12 @@ async function start(t: ExecutionContext) {
       (await shared.queue(name).get(`${id}`)) ? name : '-'
     return async () => (await Promise.all(Array.from(queues, letter))).join('')
   }
-  return { world, shared, zk: shared.zk, join, keep }
+  const { zk } = shared
+  const fill = async (): Promise<void> => {
+    for (const length of [100_000, 5000, 0])
+      while (await zk.create('/n', text(length), { sequential: true }).catch(() => false));
+  }
+  return { world, shared, zk, join, keep, fill }
 }
 
 test('a write evicts only as many results as it needs, the oldest of all queues', async (t) => {
@@ -71,6 +76,8 @@ test('a quota evicts only the results below it', async (t) => {
   const kept = await keep('abb')
   await zk.setQuota('/queues/b', { hardBytes: 250_000 })
   await t.throwsAsync(shared.queue('b').put(text(260_000)), FULL)
+  const creations = ['x', 'y'].map((name) => op.create(`/queues/b/${name}`, text(200_000)))
+  await t.throwsAsync(zk.multi(creations), FULL)
   await shared.queue('b').put(text(100_000))
   t.is(await kept(), 'a-b')
   await zk.setQuota('/queues/b', { hardCount: 10 })
@@ -103,12 +110,11 @@ test('a failed job keeps its error in a state that results have filled', async (
 
 for (const source of ['function', 'job'] as const) {
   test(`the retry delay of a ${source} outlasts its worker in a full state`, async (t) => {
-    const { world, shared, zk, join } = await start(t)
+    const { world, shared, zk, join, fill } = await start(t)
     const queue = shared.queue('hooks')
     const [own, retryDelay] = source === 'job' ? [60_000, 0] : [undefined, () => 60_000]
     for (const id of ['a', 'b']) await queue.put(id, { retryDelay: own })
-    for (const length of [100_000, 5000, 0])
-      while (await zk.create('/n', text(length), { sequential: true }).catch(() => false));
+    await fill()
     const attempts: number[] = []
     const work = (where: Shared) =>
       where.queue('hooks').work(
@@ -150,4 +156,33 @@ test('a worker keeps a retry delay that a full quota lets nobody store', async (
   t.deepEqual(attempts, [1])
   await world.advance(2000)
   t.deepEqual(attempts, [1, 2])
+})
+
+test('a failure in a full state counts although the session closes at once', async (t) => {
+  const { world, shared, zk, join, fill } = await start(t)
+  await shared.queue('hooks').put(0, { id: 'a', retryDelay: 60_000 })
+  await fill()
+  shared.queue('hooks').work(() => {
+    zk.clock.afterTurn(() => void zk.close())
+    throw new Error('down')
+  })
+  await world.advance(3000)
+  t.like(await (await join(2)).queue('hooks').get('a'), { attempts: 1 })
+})
+
+test('the failures of large jobs evict no result', async (t) => {
+  const { world, shared, keep } = await start(t)
+  const kept = await keep('abcabc')
+  const queue = shared.queue('hooks')
+  for (let count = 0; count < 4; count++) await queue.put(text(100_000))
+  queue.work(() => Promise.reject(new Error('down')), { concurrency: 4, retryDelay: 60_000 })
+  await world.advance(2000)
+  t.is(await kept(), 'abcabc')
+})
+
+test('beside a member that evicts nothing, results leave space for other writes', async (t) => {
+  const { zk, keep } = await start(t)
+  const origin = { ...zk.current.origin, oldestProtocol: () => 11 }
+  Object.defineProperty(zk.current, 'origin', { value: origin })
+  await t.throwsAsync(keep('abcdefghij'), { message: /three quarters full/ })
 })

@@ -2,8 +2,9 @@
 import { EVICTED_MAX, RESULT_KEPT_MS_MIN } from '../../base/limits.js'
 import { SlotHeap } from '../../base/slot-heap.js'
 import type { Slotted } from '../../base/slot-heap.js'
+import type { Operation } from '../../protocol/request.js'
 import type { ResultFolder } from '../kept-results.js'
-import { ZNODE_BYTES } from '../size.js'
+import { ZNODE_BYTES, payloadBytes } from '../size.js'
 import type { Shortage } from '../size.js'
 import type { DeleteTxn } from '../txn.js'
 import type { Znode } from '../znode.js'
@@ -20,7 +21,7 @@ interface Cursor extends Slotted {
 /** Returns the deletions of one txn, or none if even all results would not make up the shortage. */
 export function evictionFor(overlay: Overlay, shortage: Shortage, wall: number): DeleteTxn[] {
   const folders = [...overlay.tree.results.folders]
-    .filter(([path]) => shortage.root === '/' || `${path}/`.startsWith(`${shortage.root}/`))
+    .filter(([path]) => isWithin(shortage, path))
     .map(([, folder]) => folder)
   const total = (sizeOf: (folder: ResultFolder) => number): number =>
     folders.reduce((sum, folder) => sum + sizeOf(folder), 0)
@@ -40,6 +41,42 @@ export function evictionFor(overlay: Overlay, shortage: Shortage, wall: number):
     dataBytes -= dataLength
   }
   return deletions
+}
+
+/** Returns what the operations add, without what they free. */
+export function greatestGrowthBy(
+  overlay: Overlay,
+  operations: readonly Operation[],
+): Omit<Shortage, 'root'> {
+  let [count, bytes, dataBytes] = [0, 0, 0]
+  for (const operation of operations) {
+    if (operation.kind === 'delete' || operation.kind === 'check') continue
+    const isNew = operation.kind === 'create'
+    const oldBytes = isNew ? 0 : (overlay.get(operation.path)?.dataLength ?? 0)
+    const moreBytes = Math.max((operation.data?.length ?? 0) - oldBytes, 0)
+    count += Number(isNew)
+    bytes += isNew ? ZNODE_BYTES + payloadBytes(operation) : moreBytes
+    dataBytes += moreBytes
+  }
+  return { count, bytes, dataBytes }
+}
+
+/** A quota has refused one operation. Adds what the `later` ones need before the next deletion. */
+export function shortageOfMulti(
+  overlay: Overlay,
+  shortage: Shortage,
+  later: readonly Operation[],
+): Shortage {
+  const within = later.filter(({ path }) => isWithin(shortage, path))
+  const end = within.findIndex(({ kind }) => kind === 'delete')
+  const growth = greatestGrowthBy(overlay, end < 0 ? within : within.slice(0, end))
+  const sum = (unit: 'count' | 'dataBytes'): number =>
+    shortage[unit] > 0 ? shortage[unit] + growth[unit] : 0
+  return { ...shortage, count: sum('count'), dataBytes: sum('dataBytes') }
+}
+
+function isWithin({ root }: Shortage, path: string): boolean {
+  return root === '/' || `${path}/`.startsWith(`${root}/`)
 }
 
 /** Merges the folders, without the results that a proposed txn deletes or overwrites. */

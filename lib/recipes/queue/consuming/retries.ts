@@ -174,7 +174,9 @@ export function storeFailure(
     const writing =
       waitMs === undefined
         ? writeChecked(ops)
-        : writeAfterOverride(place, waitMs, ops, writeChecked)
+        : writeAfterOverride(place, waitMs, ops, writeChecked).finally(
+            sendAtClose(claim, [...checks, ...ops]),
+          )
     const [result] = await writing.catch(async (refusal: unknown) => {
       if (codeOf(refusal) !== 'DATA_TOO_LARGE') throw refusal
       // Alone, this write is smaller than a client's put of the item.
@@ -213,12 +215,21 @@ async function writeAfterOverride(
   return write(ops)
 }
 
-/** For a write without which the failure still counts. Resolves with the code of its error. */
+/**
+ * Lets `close` count a failure that still waits for its delay to be stored. The write just fails if
+ * the item is unlocked by then. Returns the function that cancels this.
+ */
+function sendAtClose({ session, path }: Claim, ops: readonly Op[]): () => void {
+  const onClose = (): void => void refusalOf(session.patient.multi(ops))
+  return session.jobs.begin({ name: `the item ${path}`, onClose })
+}
+
+/** For a write that may be refused. Resolves with the code of its error. */
 async function refusalOf(writing: Promise<unknown>): Promise<unknown> {
   try {
     return void (await writing)
   } catch (error) {
-    const what = 'store the error or backoff of a job'
+    const what = 'store the failure of a job'
     ignore(error, what, 'NO_NODE', 'BAD_VERSION', 'QUOTA_EXCEEDED', INTERRUPTED)
     return codeOf(error)
   }
