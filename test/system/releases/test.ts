@@ -27,6 +27,8 @@ export const FOURTH: Build = builds[3] ?? TODAY
 export const FIFTH: Build = builds[4] ?? TODAY
 /** 0.5.0. Its queue has no results, no progress and no stored schedules. */
 export const SIXTH: Build = builds[5] ?? TODAY
+/** 0.6.0. Its stored schedules have no option `overlap`. */
+export const SEVENTH: Build = builds[6] ?? TODAY
 /** The releases before 0.3.0. */
 export const UP_TO_THIRD: readonly Build[] = builds.slice(0, 3)
 
