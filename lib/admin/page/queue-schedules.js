@@ -3,7 +3,7 @@ import { actionButton, askToUnschedule } from './actions.js'
 import { badge, element } from './elements.js'
 import { idOrKey, quiet } from './queue-items.js'
 import { OVERDUE_MS, payload } from './recipe-cards.js'
-import { exactDuration, isPast, when } from './words.js'
+import { exactDuration, isPast, plural, when } from './words.js'
 
 export function scheduleList({ path, storedSchedules, canWrite }, refresh) {
   const remove = (one) =>
@@ -14,7 +14,7 @@ export function scheduleList({ path, storedSchedules, canWrite }, refresh) {
   return element('ul', { class: 'lines items' }, lines)
 }
 
-function head({ id, key, when: times, timeZone, nextAt, lastAt }) {
+function head({ id, key, when: times, timeZone, nextAt, lastAt, skipped }) {
   return element(
     'p',
     { class: 'who' },
@@ -28,6 +28,7 @@ function head({ id, key, when: times, timeZone, nextAt, lastAt }) {
     ),
     key !== undefined && quiet('key ', idOrKey(key)),
     quiet('due ', when(nextAt), lastAt !== undefined && [', last job ', when(lastAt)]),
+    skipped !== undefined && quiet(`no overlap, ${plural(skipped, 'time')} skipped`),
     isPast(nextAt, OVERDUE_MS) && badge('warn', 'overdue'),
   )
 }

@@ -13,11 +13,11 @@ export async function listSchedules(resource: Resource): Promise<void> {
   const now = session.clock.wall()
   const all = await new Queue(session, path).schedules({ signal })
   await printList(resource, all, ({ data, ...schedule }) => {
-    const { id, when, timeZone, nextAt, lastAt } = schedule
+    const { id, when, timeZone, nextAt, lastAt, skipped } = schedule
     const overdue = isOverdue(now - nextAt.getTime())
     if (output.isJson) return { ...schedule, ...dataFieldsOf(data), overdue }
     const times = typeof when === 'string' ? when : `every ${when.every} ms`
-    return { id, when: times, timeZone, nextAt, overdue, lastAt, data: dataCellOf(data) }
+    return { id, when: times, timeZone, nextAt, overdue, lastAt, skipped, data: dataCellOf(data) }
   })
 }
 

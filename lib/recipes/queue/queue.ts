@@ -288,8 +288,8 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
    * exactly one job, with the id `<id>@<time in ISO format>`. The schedule stays until
    * `unschedule`, also through restarts. The processes that call `consume` put the jobs.
    *
-   * A time gets its job even if the previous job is unfinished; the option `key` prevents an
-   * overlap. Only a change of `when` or `timeZone` changes the next time.
+   * A time gets its job even if the previous job is unfinished, unless you pass `overlap: false`.
+   * Only a change of `when` or `timeZone` changes the next time.
    *
    * @param id Up to 999 characters.
    * @param when A cron expression, or `{ every: ms }`.

@@ -323,7 +323,7 @@ test('stored schedules are listed and removed, and need attention while they are
   const { queue, call, page, problems, series, advance } = await scene(t)
   // These ids look like the znodes of an item and of a topic.
   await queue.schedule('item-1', { every: 24 * HOUR_MS }, 'x')
-  await queue.schedule('messages', { every: 5000 }, 'y')
+  await queue.schedule('messages', { every: 5000 }, 'y', { overlap: false })
   await advance(20_000)
   t.deepEqual(await problems(), ['a/b overdue'])
   t.like(await call('GET', 'recipes', { all: '1' }), { total: 1, recipes: [{ schedules: 2 }] })
@@ -334,7 +334,10 @@ test('stored schedules are listed and removed, and need attention while they are
       `vivarium_queue_overdue_schedules{queue="${path}"} 1`,
     ],
   )
-  t.like(await page(), { overdue: 1, storedSchedules: [{ id: 'messages' }, { data: 'x' }] })
+  t.like(await page(), {
+    overdue: 1,
+    storedSchedules: [{ id: 'messages', skipped: 0 }, { data: 'x' }],
+  })
   t.like(await page({ state: 'schedules', id: 'item-1' }), { total: 1 })
   t.like(await call('DELETE', 'stored-schedule', { path, id: 'messages' }), { isChanged: true })
   t.deepEqual(await problems(), [])

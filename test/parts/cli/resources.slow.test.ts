@@ -324,9 +324,10 @@ test.serial('the command shows results and progress, and cancels a running job',
 
 test.serial('the command removes stored schedules, and schedules that have stopped', async (t) => {
   const { shared, run, json } = await service(t, '--connect')
-  await shared.queue('reports').schedule(HOSTILE, { every: 3_600_000 }, [1])
+  await shared.queue('reports').schedule(HOSTILE, { every: 3_600_000 }, [1], { overlap: false })
   t.like(await json('queue'), [{ schedules: 1, overdue: 0 }])
   t.like(await json('queue reports schedules'), [{ id: HOSTILE, value: [1], overdue: false }])
+  t.regex((await run('queue reports schedules')).stdout, /SKIPPED.*\n.* 0 /)
   t.true((await run('queue reports schedules')).stdout.includes(escaped(HOSTILE)))
   t.is((await run('queue reports unschedule typo --yes')).code, 1)
   await json('queue reports unschedule --yes', escaped(HOSTILE))

@@ -47,6 +47,8 @@ const own = {
   stop: () => worker?.stop(),
   isHolding: () => events.listenerCount('release') > 0,
   release: () => events.emit('release'),
+  record: async (id: string) =>
+    String((await shared.zk.getData(`${queue.path}/schedules/${id}`)).data),
   drain: () => shared.drain(),
 }
 

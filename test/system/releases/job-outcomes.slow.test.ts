@@ -1,4 +1,4 @@
-/** Results, cancellation, computed backoff and stored schedules beside processes of 0.5.0. */
+/** Results, cancellation, computed backoff and stored schedules beside older processes. */
 import { fork } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
 import type { ExecutionContext } from 'ava'
@@ -7,7 +7,7 @@ import { eventually, pause, programPath, temporaryDirectory } from '../../suppor
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import type { Message, Run } from './job-outcomes-program.js'
-import { SIXTH, test } from './test.js'
+import { SEVENTH, SIXTH, test } from './test.js'
 
 interface Worker {
   readonly pid: number
@@ -160,4 +160,44 @@ test('a rolling upgrade from 0.5.0 and back loses no job, result or schedule', a
     t.is(await reader.call('result', id), build === TODAY ? pid : 'NO_RESULT', id)
   }
   t.log(`${expectedRuns.size} jobs, of which ${ticks().length} were scheduled`)
+})
+
+test('a worker of 0.6.0 ignores overlap: false and resets the count, but keeps the option', async (t) => {
+  const service = new Service(t)
+  const [old, today] = [await service.start(SEVENTH), await service.start(TODAY)]
+  const tick = ['tick', { every: 1000 }, 'flaky']
+  const listed = async (): Promise<QueueSchedule> =>
+    (await today.call<QueueSchedule[]>('schedules'))[0]!
+  const workUntilSkipped = async (): Promise<void> => {
+    await today.call('work', { delayMs: 3_600_000 })
+    await eventually('times are skipped', async () => (await listed()).skipped! >= 2)
+    await today.call('stop')
+  }
+
+  // Without the option, both versions store and return the same.
+  const records = []
+  for (const worker of [old, today]) {
+    await worker.call('schedule', 'plain', '0 0 29 2 *', 'plain')
+    t.deepEqual(await today.call('schedules'), await old.call('schedules'))
+    records.push((await worker.call<string>('record', 'plain')).replace(/"\d+-\d+"/, 'revision'))
+    await worker.call('unschedule', 'plain')
+  }
+  t.is(records[0], records[1])
+
+  t.is(await old.call('schedule', ...tick, { overlap: false }), 'BAD_ARGUMENTS')
+  await today.call('schedule', ...tick, { overlap: false })
+  await workUntilSkipped()
+  const { waiting, delayed } = await today.call<QueueCounts>('counts')
+  t.is(waiting + delayed, 1)
+
+  t.false(await old.call('schedule', ...tick))
+  await old.call('work', { delayMs: 3_600_000 })
+  await eventually('jobs pile up', () => service.runs.length >= 3)
+  await old.call('stop')
+  t.notRegex(await old.call<string>('record', 'tick'), /overlap|skipped/)
+  t.like(await listed(), { overlap: false, skipped: 0 })
+  await workUntilSkipped()
+
+  t.true(await old.call('schedule', ...tick, { attempts: 2 }))
+  t.like(await listed(), { overlap: undefined, skipped: undefined })
 })

@@ -19,6 +19,7 @@ import { RACE_CODES, pathIn } from '../znodes/queue-format.js'
 import {
   SCHEDULES,
   listedSchedule,
+  newRevision,
   parseSchedule,
   recordPath,
   scheduleWrites,
@@ -78,8 +79,9 @@ export async function storeSchedule(
     const keepsTimes =
       old && isSame(old.definition.when, when) && old.definition.timeZone === timeZone
     const nextAt = keepsTimes ? old.nextAt : await fetchFirstTime(old)
-    const revision = session.uniqueId().join('-')
-    const schedule = { definition, data, isTemporary, revision, nextAt, lastAt }
+    const revision = newRevision(session, definition)
+    const skipped = definition.overlap === false ? old?.skipped : undefined
+    const schedule = { definition, data, isTemporary, revision, nextAt, lastAt, skipped }
     return scheduleWrites(queue, schedule, found ? 'setData' : 'create')
   })
   logQueue(session, queue, "schedule '%s' %s", id, isChanged ? 'was stored' : 'is unchanged')

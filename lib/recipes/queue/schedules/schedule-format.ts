@@ -13,6 +13,7 @@ import { ignore } from '../../../app/api/ignored-errors.js'
 import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
 import { shortName } from '../../../app/api/short-name.js'
+import type { Coordinator } from '../../../app/session/coordinator.js'
 import { dateOf } from '../../common/date.js'
 import { parseObject, pathIn } from '../znodes/queue-format.js'
 import { checkDefinition } from './schedule-options.js'
@@ -24,6 +25,12 @@ export const TIMERS = 'timers'
 /** A longer id appears in names as its hash. */
 const NAME_BYTES_MAX = 64
 const TIMER_NAME = /^(.+)@(\d+),[\d-]+$/s
+/**
+ * Ends the revision of a schedule with `overlap: false`. A worker of 0.6.0 rewrites a record
+ * without the fields that it does not know, but keeps the revision, in which it accepts digits and
+ * hyphens.
+ */
+const NO_OVERLAP = '-'
 
 export interface StoredSchedule {
   readonly definition: Definition
@@ -35,6 +42,12 @@ export interface StoredSchedule {
   /** This field and the next are in ms since 1970. */
   readonly nextAt: number
   readonly lastAt: number | undefined
+  /** The number of times that `overlap: false` has skipped; `undefined` before the first. */
+  readonly skipped: number | undefined
+}
+
+export function newRevision(session: Coordinator, { overlap }: Definition): string {
+  return session.uniqueId().join('-') + (overlap === false ? NO_OVERLAP : '')
 }
 
 export function recordPath(queue: string, id: string): string {
@@ -69,12 +82,22 @@ export function scheduleWrites(
 export function parseSchedule(record: Buffer): StoredSchedule | undefined {
   const end = record.indexOf('\n') + 1
   const fields = parseObject<Definition & StoredSchedule>(record.subarray(0, end))
-  const { id, when, isTemporary = false, revision, nextAt, lastAt } = fields
+  const { id, when, isTemporary = false, revision, nextAt, lastAt, skipped } = fields
   if (typeof revision !== 'string' || !/^[\d-]{1,64}$/.test(revision)) return undefined
   if (!isTime(nextAt) || (lastAt !== undefined && !isTime(lastAt))) return undefined
+  if (skipped !== undefined && !Number.isSafeInteger(skipped)) return undefined
+  const overlap = fields.overlap ?? !revision.endsWith(NO_OVERLAP)
   try {
-    const definition = checkDefinition(id, when, fields)
-    return { definition, data: record.subarray(end), isTemporary, revision, nextAt, lastAt }
+    const definition = checkDefinition(id, when, { ...fields, overlap })
+    return {
+      definition,
+      data: record.subarray(end),
+      isTemporary,
+      revision,
+      nextAt,
+      lastAt,
+      skipped,
+    }
   } catch (error) {
     return ignore(error, 'parse a schedule', 'BAD_ARGUMENTS')
   }
@@ -85,9 +108,11 @@ export function listedSchedule({
   data,
   nextAt,
   lastAt,
+  skipped = 0,
 }: StoredSchedule): QueueSchedule {
   const last = lastAt === undefined ? undefined : dateOf(lastAt)
-  return { ...definition, value: data, data, nextAt: dateOf(nextAt), lastAt: last }
+  const listed = { ...definition, value: data, data, nextAt: dateOf(nextAt), lastAt: last }
+  return definition.overlap === false ? { ...listed, skipped } : listed
 }
 
 function isTime(time: unknown): time is number {

@@ -1,7 +1,13 @@
 /** The public types of a queue's schedules, and the checks of their arguments. */
 import { KEY_UNITS_MAX } from '../../../core/base/limits.js'
 import type { OptionSet } from '../../../core/base/option-set.js'
-import { badArguments, checkInteger, checkOptions, describe } from '../../../app/api/arguments.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkInteger,
+  checkOptions,
+  describe,
+} from '../../../app/api/arguments.js'
 import { dateOf } from '../../common/date.js'
 import { checkMissed } from '../../jobs/schedule.js'
 import type { MissedRuns } from '../../jobs/schedule.js'
@@ -39,11 +45,21 @@ export interface QueueScheduleOptions extends Omit<PutOptions, 'delay'> {
    * @default 'once'
    */
   readonly missed?: MissedRuns | undefined
+  /**
+   * If false, a time gets no job while the schedule's last job is unfinished: waiting, delayed,
+   * running or awaiting a retry. So jobs do not pile up behind a slow or failing one. Such a time
+   * is not made up for, and `schedules` counts it in `skipped`. Workers of 0.6.0 ignore this
+   * option.
+   *
+   * @default true
+   */
+  readonly overlap?: boolean | undefined
 }
 
 export const QUEUE_SCHEDULE_OPTIONS: OptionSet<QueueScheduleOptions> = {
   timeZone: true,
   missed: true,
+  overlap: true,
   priority: true,
   key: true,
   attempts: true,
@@ -66,6 +82,13 @@ export interface QueueSchedule<Value = Buffer> {
   readonly timeZone: string | undefined
   /** What happens to missed times. */
   readonly missed: MissedRuns
+  /** `false` if the schedule has that option, and otherwise absent. */
+  readonly overlap?: boolean
+  /**
+   * The number of times that got no job because the last job was unfinished. Only a schedule with
+   * `overlap: false` has it.
+   */
+  readonly skipped?: number
   /** The priority of each job. */
   readonly priority: number
   /** The ordering key of each job. */
@@ -81,7 +104,7 @@ export interface QueueSchedule<Value = Buffer> {
 }
 
 /** The checked arguments of `schedule`, without the data. */
-export type Definition = Omit<QueueSchedule, 'value' | 'data' | 'nextAt' | 'lastAt'>
+export type Definition = Omit<QueueSchedule, 'value' | 'data' | 'nextAt' | 'lastAt' | 'skipped'>
 
 export function jobIdOf(id: string, time: number): string {
   return `${id}@${dateOf(time).toISOString()}`
@@ -101,10 +124,18 @@ export function checkDefinition(
   options: QueueScheduleOptions,
 ): Definition {
   checkScheduleId(id)
-  const { timeZone = 'UTC', missed = 'once', key, attempts, retryDelay } = options
+  const { timeZone = 'UTC', missed = 'once', overlap, key, attempts, retryDelay } = options
   checkMissed(missed)
+  checkBoolean('overlap', overlap)
   const { priority } = checkPut('', options, { isTemporary: false, signal: undefined })
-  const rest = { missed, priority, key, attempts, retryDelay }
+  const rest = {
+    missed,
+    priority,
+    key,
+    attempts,
+    retryDelay,
+    ...(overlap === false && { overlap }),
+  }
   if (typeof when === 'string') return { id, when, timeZone, ...rest }
   if (typeof when?.every !== 'number') {
     const expected = 'the times of a schedule must be a cron expression or { every: ms }'

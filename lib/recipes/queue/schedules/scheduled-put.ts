@@ -13,7 +13,14 @@ import { checkCapacity, countPut } from '../producing/capacity.js'
 import { log, logQueue } from '../queue-log.js'
 import { checkPut } from '../queue-options.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
-import { ITEMS, itemCreation, markerCreations, pathIn } from '../znodes/queue-format.js'
+import {
+  ITEMS,
+  TEMPORARY_ITEMS,
+  idMarkerOf,
+  itemCreation,
+  markerCreations,
+  pathIn,
+} from '../znodes/queue-format.js'
 import {
   SCHEDULES,
   TIMERS,
@@ -50,8 +57,11 @@ export async function putScheduled(
     const isMissing = (await fetchStat(session, current)) === null
     return removeStray(session, timer, isMissing ? [check, op.create(current, '')] : [])
   }
-  const { time, nextAt } = dueTimes(schedule, readings)
-  const next = { ...schedule, nextAt, lastAt: time ?? schedule.lastAt }
+  const { time: due, nextAt } = dueTimes(schedule, readings)
+  const isSkipped = due !== undefined && (await waitsForLastJob(session, queue, schedule))
+  const time = isSkipped ? undefined : due
+  const skipped = isSkipped ? (schedule.skipped ?? 0) + 1 : schedule.skipped
+  const next = { ...schedule, nextAt, lastAt: time ?? schedule.lastAt, skipped }
   const writes = nextAt === Infinity ? [op.delete(path)] : scheduleWrites(queue, next, 'setData')
   const advance = [check, op.delete(timer), ...writes]
   const job =
@@ -66,6 +76,20 @@ export async function putScheduled(
     await multiInFolders(session, advance, true)
   }
   if (log.isEnabled) logAdvance(session, queue, schedule, next)
+}
+
+/**
+ * A job keeps its id marker in every state and under every name, until it ends. This read follows
+ * those of the clock and the record, so it is older than neither the due time nor the last put.
+ */
+async function waitsForLastJob(
+  session: Coordinator,
+  queue: string,
+  { definition, lastAt }: StoredSchedule,
+): Promise<boolean> {
+  if (definition.overlap !== false || lastAt === undefined) return false
+  const marker = pathIn(queue, TEMPORARY_ITEMS, idMarkerOf(jobIdOf(definition.id, lastAt)))
+  return (await fetchStat(session, marker)) !== null
 }
 
 /**
@@ -108,9 +132,11 @@ function logAdvance(
   session: Coordinator,
   queue: string,
   old: StoredSchedule,
-  { definition: { id }, lastAt, nextAt }: StoredSchedule,
+  { definition: { id }, lastAt, nextAt, skipped }: StoredSchedule,
 ): void {
-  if (lastAt !== old.nextAt)
+  if (skipped !== old.skipped)
+    logQueue(session, queue, "schedule '%s' skips a time: its last job is unfinished", id)
+  else if (lastAt !== old.nextAt)
     logQueue(session, queue, "schedule '%s' has missed times since %s", id, timeText(old.nextAt))
   const job = lastAt === old.lastAt ? 'no job' : `the job of ${timeText(lastAt!)}`
   const next = nextAt === Infinity ? 'has ended' : `is next due at ${timeText(nextAt)}`

@@ -105,4 +105,20 @@ export const QUEUE_SCHEDULES_PLANTED: readonly PlantedBug[] = [
     file: 'queue/schedules/schedule-times.js',
     edits: [['ms - ((ms - first) % everyMs)', 'ms']],
   },
+  {
+    name: 'schedules-overlap',
+    recipe: 'queue-schedules',
+    bug: '`overlap: false` forgets the last job after one skipped time',
+    file: 'queue/schedules/scheduled-put.js',
+    edits: [
+      ['jobIdOf(definition.id, lastAt)', 'jobIdOf(definition.id, arguments[2].nextAt - 1000)'],
+    ],
+  },
+  {
+    name: 'schedules-never-finished',
+    recipe: 'queue-schedules',
+    bug: '`overlap: false` skips a time although the last job has ended',
+    file: 'queue/schedules/scheduled-put.js',
+    edits: [['fetchStat(session, marker)', 'marker']],
+  },
 ]

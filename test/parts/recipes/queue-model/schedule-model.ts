@@ -4,12 +4,14 @@ export interface Definition {
   /** The cron expressions of the model have the form that `cronOf` returns. */
   readonly when: string | { readonly every: number }
   readonly missed: 'once' | 'skip'
+  readonly overlap: boolean
   readonly value: string
 }
 
 export interface Schedule extends Definition {
   readonly nextAt: number
   readonly lastAt: number | undefined
+  readonly skipped: number
 }
 
 const LATE_MS_MAX = 60_000
@@ -25,21 +27,32 @@ function periodMsOf({ when }: Definition): number {
 
 /** The call `schedule`. Only another `when` changes the times. */
 export function define(old: Schedule | undefined, wanted: Definition, now: number): Schedule {
-  if (old && JSON.stringify(old.when) === JSON.stringify(wanted.when)) return { ...old, ...wanted }
+  const skipped = wanted.overlap ? 0 : (old?.skipped ?? 0)
+  if (old && JSON.stringify(old.when) === JSON.stringify(wanted.when))
+    return { ...old, ...wanted, skipped }
   const [from, periodMs] = [Math.max(now, old?.lastAt ?? 0), periodMsOf(wanted)]
   const nextAt = from + periodMs - (typeof wanted.when === 'string' ? from % periodMs : 0)
-  return { ...wanted, nextAt, lastAt: old?.lastAt }
+  return { ...wanted, nextAt, lastAt: old?.lastAt, skipped }
 }
 
 /**
  * The txn of a worker that has started at `since`. It puts a job for `lastAt` exactly if it changes
  * that field.
+ *
+ * @param isUnfinished Whether the job of `old.lastAt` is in the queue.
  */
-export function advance(old: Schedule, now: number, since: number): Schedule {
+export function advance(
+  old: Schedule,
+  now: number,
+  since: number,
+  isUnfinished: boolean,
+): Schedule {
   if (now < old.nextAt) return old
   const [lateMs, periodMs] = [now - old.nextAt, periodMsOf(old)]
   const missedMs = lateMs > LATE_MS_MAX ? lateMs : Math.max(Math.min(since, now) - old.nextAt, 0)
   const time = old.nextAt + missedMs - (missedMs % periodMs)
-  const isSkipped = old.missed === 'skip' && now - time > LATE_MS_MAX
-  return { ...old, nextAt: time + periodMs, lastAt: isSkipped ? old.lastAt : time }
+  const next = { ...old, nextAt: time + periodMs }
+  if (old.missed === 'skip' && now - time > LATE_MS_MAX) return next
+  if (!old.overlap && isUnfinished) return { ...next, skipped: old.skipped + 1 }
+  return { ...next, lastAt: time }
 }

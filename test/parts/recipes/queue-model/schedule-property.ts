@@ -1,6 +1,7 @@
 /**
  * The property `queue-schedules`. Every session is a worker, and changes schedules that all share.
  * The clocks differ, and jump so that times are missed. The txns must fit schedule-model.ts.
+ * The jobs of the schedule `slow` take long, fail, or are requeued.
  *
  * A test cannot read the txns of Apache ZooKeeper. There it checks the results of calls, and that
  * the schedule `steady`, whose value keeps changing, has exactly one job for each time.
@@ -8,6 +9,7 @@
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { op } from '../../../../lib/index.js'
 import { childrenOf } from '../../../../lib/recipes/common/reads.js'
+import { sleep } from '../../../../lib/recipes/common/wait-for.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { insideOf } from '../../../../lib/testing/ensemble.js'
 import type { Property, Subject, Trial, User } from '../property/frame.js'
@@ -73,13 +75,17 @@ class SchedulesSubject implements Subject<Coordinator> {
   }
 
   async #changeShared({ dice }: User<Coordinator>, queue: Queue<Coordinator>): Promise<void> {
-    const [id, value] = [dice.pick(['steady', 'rare', 'a', 'b', 'c']), dice.pick(['x', 'y'])]
+    const [id, value] = [
+      dice.pick(['steady', 'rare', 'slow', 'a', 'b', 'c']),
+      dice.pick(['x', 'y']),
+    ]
     const options = {
       missed: dice.pick(['once', 'skip'] as const),
-      key: id === 'rare' ? undefined : 'k',
+      key: id === 'rare' || id === 'slow' ? undefined : 'k',
+      overlap: id === 'steady' || dice.chance(id === 'slow' ? 0.2 : 0.7),
     }
     if (id.length === 1 && dice.chance(0.5)) await queue.unschedule(id)
-    const when = { steady: STEADY, rare: { every: 100_000 } }[id] ?? dice.pick(TIMES)
+    const when = { steady: STEADY, slow: STEADY, rare: { every: 100_000 } }[id] ?? dice.pick(TIMES)
     await queue.schedule(id, when, value, options)
   }
 
@@ -102,12 +108,18 @@ class SchedulesSubject implements Subject<Coordinator> {
   async #workDuring(queue: Queue<Coordinator>, during: () => Promise<void>): Promise<void> {
     const ending = new AbortController()
     const working = queue.consume(
-      (_, { id = '', path }) => {
+      async (_, item) => {
+        const { id = '', path } = item
         if (id.startsWith('steady') && (this.#ran.get(id) ?? path) !== path)
           this.#trial.fail(`${id} was put twice`)
         this.#ran.set(id, path)
+        if (!id.startsWith('slow')) return
+        const { dice } = this.#trial
+        await sleep(item.session, dice.integer(1500), item.signal)
+        if (dice.chance(0.3)) throw new Error('no luck')
+        if (dice.chance(0.3)) await item.requeue({ delay: dice.pick([0, 1200]) })
       },
-      { concurrency: 4, signal: ending.signal },
+      { concurrency: 4, attempts: 2, onError: () => undefined, signal: ending.signal },
     )
     working.catch(() => undefined)
     try {
@@ -129,11 +141,12 @@ class SchedulesSubject implements Subject<Coordinator> {
     await this.#workDuring(queue, async () => {
       for (
         let round = 0;
-        round < 200 && Object.values(await queue.counts()).some(Boolean);
+        round < 200 && Object.values({ ...(await queue.counts()), dead: 0 }).some(Boolean);
         round += 1
       )
         await advance(500)
     })
+    await queue.clear('dead')
     await Promise.all(sessions.map((session) => session.sync()))
   }
 

@@ -10,7 +10,13 @@ import type { Schedule } from './schedule-model.js'
 export class ScheduleReplay {
   /** The ids of all jobs that were put. */
   readonly jobs: Set<string> = new Set()
-  readonly counts = { 'scheduled jobs': 0, 'missed times': 0, 'skipped times': 0 }
+  readonly counts = {
+    'scheduled jobs': 0,
+    'missed times': 0,
+    'skipped times': 0,
+    'prevented overlaps': 0,
+    'renamed jobs': 0,
+  }
   readonly #schedules = new Map<string, Schedule>()
   readonly #revisions = new Set<string>()
   /** The readings of the leader's clock. No other time may decide anything. */
@@ -19,24 +25,34 @@ export class ScheduleReplay {
   /** The readings of each session before its first job. One of them is the start of its worker. */
   readonly #starts = new Map<unknown, number[]>()
 
+  /** For each job's id, the number of readings before it left the queue; until then `Infinity`. */
+  readonly #ends = new Map<string | undefined, number>()
+
   /** Returns a violation in words. */
   read({ body, time, origin }: Txn): string | undefined {
-    const jobs: { id: string | undefined; value: string }[] = []
+    const created: { id: string | undefined; value: string }[] = []
+    const deleted = new Set<string | undefined>()
     let record: Buffer | undefined
     for (const write of body.kind === 'multi' ? body.operations : []) {
       if (write.kind !== 'create' && write.kind !== 'setData' && write.kind !== 'delete') continue
       const [name, isRecord] = [nameOf(write.path), write.path.includes('/schedules/')]
       const item = /\/(items|temporary)\//.test(write.path) ? parseItemName(name) : undefined
-      if (write.kind === 'delete') this.#schedules.delete(name)
+      if (write.kind === 'delete' && item) deleted.add(idAndKeyOf(item).id)
+      else if (write.kind === 'delete') this.#schedules.delete(name)
       else if (name === '%now') this.#readings.push({ session: origin?.session, now: time })
       else if (isRecord) record = Buffer.from(write.data!)
-      else if (item) jobs.push({ id: idAndKeyOf(item).id, value: String(Buffer.from(write.data!)) })
+      else if (item && write.kind === 'create')
+        created.push({ id: idAndKeyOf(item).id, value: String(Buffer.from(write.data!)) })
     }
+    for (const id of deleted) this.#ends.set(id, this.#readings.length)
+    for (const { id } of created) this.#ends.set(id, Infinity)
+    const jobs = created.filter(({ id }) => !deleted.has(id))
+    this.counts['renamed jobs'] += created.length - jobs.length
     if (record === undefined) return jobs[0] && `${jobs[0].id} was put in a txn of its own`
-    const { definition, data, nextAt, lastAt, revision } = parseSchedule(record)!
-    const { id, when, missed } = definition
-    const wanted = { when, missed, value: String(data) }
-    const [old, next] = [this.#schedules.get(id), { ...wanted, nextAt, lastAt }]
+    const { definition, data, nextAt, lastAt, skipped = 0, revision } = parseSchedule(record)!
+    const { id, when, missed, overlap = true } = definition
+    const wanted = { when, missed, overlap, value: String(data) }
+    const [old, next] = [this.#schedules.get(id), { ...wanted, nextAt, lastAt, skipped }]
     const isCall = !this.#revisions.has(revision)
     this.#revisions.add(revision)
     this.#schedules.set(id, next)
@@ -44,24 +60,32 @@ export class ScheduleReplay {
       this.#starts.get(origin?.session) ??
       this.#readings.flatMap(({ session, now }) => (session === origin?.session ? now : []))
     if (!isCall) this.#starts.set(origin?.session, starts)
-    const fits = this.#readings.some(({ session, now }) =>
+    const end = this.#ends.get(jobId(id, old?.lastAt ?? 0)) ?? 0
+    // A job that ends between the worker's reading and its txn may count as finished or not.
+    const fits = this.#readings.some(({ session, now }, at) =>
       isCall
         ? isDeepStrictEqual(next, define(old, wanted, now))
         : old &&
           session === origin?.session &&
-          starts.some((since) => isDeepStrictEqual(next, advance(old, now, since))),
+          starts.some((since) =>
+            [at < end, end === Infinity].some((isUnfinished) =>
+              isDeepStrictEqual(next, advance(old, now, since, isUnfinished)),
+            ),
+          ),
     )
     const change = `${id} from ${JSON.stringify(old)} to ${JSON.stringify(next)} at ${time}`
     if (!fits || isDeepStrictEqual(old, next))
       return `a ${isCall ? 'call' : 'worker'} has changed ${change}`
-    const expected =
-      lastAt === old?.lastAt
-        ? []
-        : [{ id: `${id}@${new Date(lastAt!).toISOString()}`, value: next.value }]
+    const expected = lastAt === old?.lastAt ? [] : [{ id: jobId(id, lastAt!), value: next.value }]
     if (!isDeepStrictEqual(jobs, expected)) return `${JSON.stringify(jobs)} came with ${change}`
     for (const job of expected) this.jobs.add(job.id)
     if (!isCall && lastAt === old?.nextAt) this.counts['scheduled jobs'] += 1
+    else if (!isCall && skipped !== old?.skipped) this.counts['prevented overlaps'] += 1
     else if (!isCall) this.counts[jobs.length > 0 ? 'missed times' : 'skipped times'] += 1
     return undefined
   }
+}
+
+function jobId(schedule: string, time: number): string {
+  return `${schedule}@${new Date(time).toISOString()}`
 }

@@ -36,6 +36,7 @@ inBoth(
       queue.schedule('a', '* * * * *', '', { timeZone: 'Mars' }),
       queue.schedule('a', SECONDLY, '', { timeZone: 'UTC' }),
       queue.schedule('a', SECONDLY, '', { priority: -1 }),
+      queue.schedule('a', SECONDLY, '', { overlap: 'false' as never }),
       queue.schedule('a', { every: 999 }, ''),
       queue.schedule('a', null as never, ''),
       queue.schedule('a'.repeat(1000), SECONDLY, ''),

@@ -40,3 +40,29 @@ inBoth(
     t.is(jobs.length, 2)
   },
 )
+
+inBoth(
+  'overlap: false skips and counts the times until the last job has ended',
+  async (t, { world, queue, worker }) => {
+    // The names of its jobs have only a hash of this id.
+    const store = (overlap: boolean, data = ''): Promise<boolean> =>
+      queue.schedule('a'.repeat(100), { every: 2000 }, data, { overlap })
+    const ids: unknown[] = []
+    await store(false)
+    void worker.consume(
+      async (_, item) => {
+        if (ids.push(item.id) === 1) await item.requeue({ delay: 4000 })
+        else if (item.id === ids[0]) throw new Error('no luck')
+      },
+      { attempts: 2, retryDelay: () => 5000, onError: () => undefined },
+    )
+    await world.advance(10_500)
+    t.deepEqual(ids, [ids[0], ids[0]])
+    t.deepEqual([await store(false), await store(false, 'new')], [false, true])
+    await world.advance(4000)
+    t.deepEqual([new Set(ids).size, (await queue.counts()).dead], [3, 1])
+    t.like(await queue.schedules(), [{ overlap: false, skipped: 4 }])
+    t.true(await store(true, 'new'))
+    t.like(await queue.schedules(), [{ overlap: undefined, skipped: undefined }])
+  },
+)
