@@ -35,6 +35,8 @@ interface Permits {
   readonly zxid: number
   readonly count: number
   readonly freeAt: number
+  /** Replaces `freeAt` if the log is deleted. */
+  readonly orphanFreeAt: number
 }
 
 export class PermitWindow {
@@ -74,7 +76,10 @@ export class PermitWindow {
       const freeAt = (at ?? now) + holdMs + this.#intervalMs
       if (freeAt <= now || count === 0) continue
       batches.push(batch)
-      permits.push({ zxid, count, freeAt })
+      // A batch of unknown age counts as new only until the next write reveals its age. An orphan
+      // gets no such correction, and the log's expiry says that the batch is as old as it can be.
+      const orphanFreeAt = (at ?? this.#readAt) + holdMs + this.#intervalMs
+      permits.push({ zxid, count, freeAt, orphanFreeAt })
     }
     this.#writtenAt = writtenAt
     if (isSure) this.#readAt = now
@@ -104,7 +109,8 @@ export class PermitWindow {
     // A log that is created again with a longer TTL contains the batches of its predecessor.
     const isGone = (old: Permits): boolean =>
       czxid === undefined || !permits.some(({ zxid }) => zxid === old.zxid)
-    const orphans = [...this.#orphans, ...(isReplaced ? before.permits.filter(isGone) : [])]
+    const gone = isReplaced ? before.permits.filter(isGone) : []
+    const orphans = [...this.#orphans, ...gone.map((old) => ({ ...old, freeAt: old.orphanFreeAt }))]
     this.#orphans = orphans.filter(({ freeAt }) => freeAt > now)
   }
 }

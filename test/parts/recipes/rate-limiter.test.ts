@@ -340,6 +340,47 @@ test('a limiter remembers its permits when the clocks jump forward and its znode
   t.false(await limiter.tryAcquire())
 })
 
+test('old permits do not count if their znodes expire during the first call after a restart', async (t) => {
+  const options = { limit: 5, interval: HOUR }
+  const { world, sessions } = await scene(t, { sessionTimeout: 30_000 })
+  for (let n = 0; n < 3; n += 1) await new RateLimiter(sessions[0], '/rate', options).acquire()
+  for (const id of [1, 2, 3]) await world.kill(id)
+  await world.advance(48 * HOUR)
+  for (const id of [1, 2, 3]) await world.restart(id)
+  const zk = await world.join(1)
+  await world.partition([1])
+  t.not(zk.existsSync('/rate'), null)
+  const limiter = new RateLimiter(zk, '/rate', options)
+  const first = limiter.tryAcquire()
+  const other = await world.join(2)
+  await world.until(() => other.existsSync('/rate') === null)
+  await world.heal()
+  let count = Number(await first)
+  while (await limiter.tryAcquire()) count += 1
+  t.is(count, 5)
+})
+
+test('permits of unknown age still count when the clocks jump forward and their znodes expire', async (t) => {
+  const options = { limit: 5, interval: HOUR }
+  const { world, sessions } = await scene(t, { sessionTimeout: 30_000 })
+  const leader = sessions.findIndex(({ replica }) => replica.status().role === 'leading')
+  const [one, other] = [sessions[(leader + 1) % 3]!, sessions[(leader + 2) % 3]!]
+  const limiter = new RateLimiter(one, '/rate', options)
+  await limiter.acquire()
+  // The limiter does not know the clock of the next leader.
+  await world.kill(leader + 1)
+  await world.advance(10_000)
+  await world.restart(leader + 1)
+  t.is(await drain(other, options), 4)
+  await one.sync()
+  await world.partition([sessions.indexOf(one) + 1])
+  const late = limiter.tryAcquire()
+  for (const session of sessions) stepClock(session, 2 * HOUR)
+  await world.until(() => other.existsSync('/rate') === null)
+  await world.heal()
+  t.false(await late)
+})
+
 test('permits count for only one more interval when the clocks are set back', async (t) => {
   const { world, sessions } = await scene(t)
   const options = { limit: 2, interval: 1000 }
