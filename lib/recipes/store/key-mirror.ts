@@ -100,12 +100,17 @@ export class KeyMirror {
 
   async #holdCompactions(): Promise<void> {
     const { patient, scope, clock } = this.#session.current
-    this.#heldAt = clock.mono()
     const create = (): Promise<Created<Coordinator['id']>> =>
       patient.create(this.#lock, HOLD, { ephemeral: true, stat: true })
-    const made = await scope.held.overtake(create).catch((error: unknown) => {
-      if (codeOf(error) !== 'NODE_EXISTS') throw error
-    })
+    let made: Created<Coordinator['id']> | undefined
+    // A refused create has already waited for the cache, so the next one follows at once.
+    do {
+      this.#heldAt = clock.mono()
+      made = await scope.held.overtake(create).catch((error: unknown) => {
+        if (codeOf(error) !== 'NODE_EXISTS') throw error
+        return undefined
+      })
+    } while (made === undefined && this.#change !== undefined)
     if (made === undefined) return
     log.debug('%s: this client blocks compactions until it has read all batches', this.#path)
     try {

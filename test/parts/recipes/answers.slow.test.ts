@@ -408,6 +408,36 @@ test('a distant client gets its sums while compactions come faster than its roun
   await writing
 })
 
+test('a distant client that finds the compaction lock taken asks again within three round trips', async (t) => {
+  const { world, machine, client, other } = await simulated(t)
+  const [near, far] = [new Store(other, '/pages'), new Store(client, '/pages')]
+  const lock = '/pages/store-compacting'
+  machine.distanceMs = 150
+  await far.add('visits')
+  const askedAt: number[] = []
+  machine.beforeWrite = (bytes) => {
+    if (Buffer.from(bytes).includes('hold')) askedAt.push(world.now)
+  }
+  const write = async (): Promise<void> => {
+    for (let n = 0; askedAt.length < 2 && n < 200; n++)
+      await Promise.all([near.set(`page${n % 3}`, 'x'.repeat(400_000)), world.advance(50)])
+  }
+  const writing = write()
+  await world.advance(1000)
+  const adding = far.add('visits')
+  await world.until(() => askedAt.length > 0)
+  // The lock is taken just while the client's request arrives.
+  await world.advance(120)
+  await world.until(() => other.existsSync(lock) === null)
+  await other.create(lock, '')
+  await world.advance(40)
+  await other.delete(lock)
+  await writing
+  t.is(await adding, 2)
+  const roundTrips = Math.round((askedAt[1]! - askedAt[0]!) / 300)
+  t.true(roundTrips <= 3, `${roundTrips} round trips`)
+})
+
 test('a distant client gets permits beside processes that want all of them', async (t) => {
   const { world, machine, client, other } = await simulated(t)
   const rate = { limit: 20, interval: 500 }
