@@ -61,7 +61,7 @@ export class KeyMirror {
 
   /** True if other processes have just been compacting faster than this client can read. */
   get isOutrun(): boolean {
-    return this.#session.clock.mono() - this.#heldAt < OUTRUN_MS
+    return !this.#mirror.isExact || this.#session.clock.mono() - this.#heldAt < OUTRUN_MS
   }
 
   /** Resolves when `isExact` is true, or after `release`. */

@@ -438,6 +438,30 @@ test('a distant client that finds the compaction lock taken asks again within th
   t.true(roundTrips <= 3, `${roundTrips} round trips`)
 })
 
+for (const hasCaughtUp of [true, false]) {
+  const who = hasCaughtUp ? 'has just missed batches' : 'is behind'
+  test(`a distant client that ${who} leaves the compaction to the others`, async (t) => {
+    const { world, machine, client, other } = await simulated(t)
+    const [near, far] = [new Store(other, '/pages'), new Store(client, '/pages')]
+    const set = (n: number): Promise<unknown> => near.set(`page${n % 3}`, 'x'.repeat(400_000))
+    machine.distanceMs = 150
+    await far.add('visits')
+    if (hasCaughtUp) for (let n = 0; n < 8; n++) await Promise.all([set(n), world.advance(10)])
+    // The sync sends all batches at once, which leaves a compaction overdue.
+    await Promise.all([...Array.from({ length: 7 }, (_, n) => set(n)), other.sync()])
+    await world.advance(1500)
+    const write = async (): Promise<void> => {
+      for (let n = 0; n < 16; n++) await Promise.all([set(n), world.advance(50)])
+    }
+    if (!hasCaughtUp) await write()
+    let sentBytes = 0
+    machine.beforeWrite = (bytes) => void (sentBytes += bytes.length)
+    const start = world.now
+    t.is(await far.add('visits'), 2)
+    t.true(sentBytes < 400_000, `a checkpoint in ${(world.now - start) / 300} round trips`)
+  })
+}
+
 test('a distant client gets permits beside processes that want all of them', async (t) => {
   const { world, machine, client, other } = await simulated(t)
   const rate = { limit: 20, interval: 500 }
