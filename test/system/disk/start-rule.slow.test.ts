@@ -15,13 +15,13 @@ import { backup, restore } from '../../../lib/admin/index.js'
 import { Founder } from '../../../lib/app/archive/founder.js'
 import { Listing, nameOf } from '../../../lib/app/archive/listing.js'
 import { join } from '../../../lib/index.js'
-import type { JoinOptions } from '../../../lib/index.js'
+import type { JoinOptions, Session } from '../../../lib/index.js'
 import { summaryOf } from '../../../lib/shell/storage/database-summary.js'
 import { connect } from '../../../lib/shell/storage/sqlite.js'
 import { checkStart } from '../../../lib/shell/thread/check-start.js'
 import { vivarium } from '../../parts/cli/support.js'
 import { subsetsOf } from '../../subsets.js'
-import { eventually, pause, temporaryDirectory } from '../../support.js'
+import { eventually, pause, temporaryDirectory, warningsLike } from '../../support.js'
 import { onUnix } from '../../systems.js'
 import { Remote } from '../remote.js'
 
@@ -238,4 +238,34 @@ test('a copy that has outlived its original stops a restore, until the operator 
   renameSync(other, path(empty, 'first.backup'))
   t.true(await restoresOrder(t, empty))
   t.false(await restoresOrder(t, archive))
+})
+
+onUnix('listed members with mixed files say so, and get their data back', async (t) => {
+  const root = temporaryDirectory(t)
+  const peers = { 1: `unix:${root}/1.sock`, 2: `unix:${root}/2.sock` }
+  const ids = [1, 2] as const
+  const file = (id: number, suffix = ''): string => path(root, `${id}`, `${id}.db${suffix}`)
+  const run = async (use: (zk: Session) => Promise<unknown>, signal?: AbortSignal) => {
+    const all = ids.map((id) =>
+      join({ dir: path(root, `${id}`), id, peers, listen: peers[id], signal }),
+    )
+    await Promise.allSettled(all)
+    await use(await all[0]!)
+    await Promise.all(all.map(async (zk) => (await zk).close()))
+  }
+  await run((zk) => zk.create('/first'))
+  for (const id of ids) copyFileSync(file(id, '.witness'), path(root, `old-${id}`))
+  await run((zk) => zk.create('/second'))
+  for (const id of ids) copyFileSync(path(root, `old-${id}`), file(id, '.witness'))
+
+  const [warnings, giveUp] = [warningsLike(t, /had mixed files/), new AbortController()]
+  const refused = t.throwsAsync(run((zk) => zk.sync(), giveUp.signal))
+  while ((await warnings()).length < ids.length) await pause(50)
+  giveUp.abort(new Error('no leader'))
+  await refused
+  for (const id of ids) {
+    for (const suffix of ['-wal', '.witness']) rmSync(file(id, suffix), { force: true })
+    renameSync(file(id, '.damaged'), file(id))
+  }
+  await run(async (zk) => t.truthy(await zk.exists('/second')))
 })
