@@ -138,6 +138,8 @@ export const PRELOADED_BATCHES_MAX = 16
  * older ones.
  */
 export const OUTSTANDING_PROPOSALS_MAX = 8192
+/** Bytes of requests after which a leader takes no more in one step. */
+export const STEP_REQUEST_BYTES: number = 64 * KIB
 /** Bytes of one slice of a snapshot. */
 export const SNAPSHOT_SLICE_BYTES: number = 256 * KIB
 /**

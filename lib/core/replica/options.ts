@@ -7,6 +7,7 @@ import {
   LOG_BYTES_RETAINED,
   OUTSTANDING_PROPOSALS_MAX,
   SNAPSHOT_SLICE_BYTES,
+  STEP_REQUEST_BYTES,
   VIEW_CREDIT_BYTES,
 } from '../base/limits.js'
 import type { ProcessIdentity } from '../protocol/member.js'
@@ -83,6 +84,7 @@ export interface ReplicaBounds {
   readonly snapshotSliceBytes: number
   readonly viewCreditBytes: number
   readonly outstandingProposalsMax: number
+  readonly stepRequestBytes: number
   readonly learnerWindowBytes: number
   readonly largeRequestBytes: number
   readonly counterMax: number
@@ -101,6 +103,7 @@ export const DEFAULT_BOUNDS: ReplicaBounds = {
   snapshotSliceBytes: SNAPSHOT_SLICE_BYTES,
   viewCreditBytes: VIEW_CREDIT_BYTES,
   outstandingProposalsMax: OUTSTANDING_PROPOSALS_MAX,
+  stepRequestBytes: STEP_REQUEST_BYTES,
   learnerWindowBytes: LEARNER_WINDOW_BYTES,
   largeRequestBytes: LARGE_REQUEST_BYTES,
   counterMax: COUNTER_MAX,

@@ -244,5 +244,6 @@ function drawBounds(random: Random): ReplicaBounds {
     containerIntervalMs: CLEANER_INTERVAL_MS,
     largeRequestBytes: random.pick([140, 300, 20_000]),
     startsWithNewEpoch: random.pick([0, 0, 2, 10_000]),
+    stepRequestBytes: random.pick([1, 500, 65_536]),
   }
 }

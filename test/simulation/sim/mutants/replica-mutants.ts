@@ -52,6 +52,17 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [['isFull ? 0 : this.#outstandingMax - this.#outstanding()', 'isFull ? 0 : Infinity']],
   },
   {
+    name: 'backlog-overtaken',
+    bug: 'a leader takes new requests before those in its backlog',
+    file: 'core/replica/backlog.js',
+    edits: [
+      [
+        'admit(requests, source) {',
+        'admit(requests, source) { if (this.#waiting.length > 0) return requests;',
+      ],
+    ],
+  },
+  {
     name: 'large-overtaken',
     bug: 'a session’s small request may overtake its large one on the way to the leader',
     file: 'core/replica/forward.js',
