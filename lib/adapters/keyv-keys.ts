@@ -9,6 +9,7 @@ import { createHash } from 'node:crypto'
 import { KEY_UNITS_MAX } from '../core/base/limits.js'
 import { bytesOf } from '../app/api/non-json-values.js'
 import { toJson } from '../recipes/common/requests.js'
+import { checkBeforeCopy } from '../recipes/store/store-values.js'
 import type { Store } from '../recipes/store/store.js'
 
 const HASHED = '#'
@@ -28,6 +29,7 @@ export function storedKeyOf(key: string): string {
 /** @throws TypeError (`BAD_ARGUMENTS`) if the value of a long key is neither JSON nor bytes. */
 export function storedValueOf(key: string, value: unknown): unknown {
   if (key.length <= KEY_UNITS_MAX) return value
+  checkBeforeCopy(value)
   const bytes = bytesOf(value)
   if (bytes !== undefined) return { key, base64: Buffer.from(bytes).toString('base64') }
   // As a field, `undefined` would be left out without an error.

@@ -89,10 +89,10 @@ export class NamedObjects<Options extends object, Value extends object> {
     const texts = this.#nameList.map((option) => {
       const value = others[option]
       return typeof value === 'object'
-        ? toJson(value)
+        ? toJson(value, Infinity)
         : `${typeof value} ${String(value as string)}`
     })
-    const text = toJson([validate !== undefined, ...texts])
+    const text = toJson([validate !== undefined, ...texts], Infinity)
     if (earlier?.text === text) {
       if (validate !== undefined) earlier.options = { ...earlier.options, validate } as Options
       return earlier
@@ -134,7 +134,7 @@ export class NamedObjects<Options extends object, Value extends object> {
  */
 function copyOf<Options extends object>(options: Options): Options {
   if (!('initial' in options) || typeof options.initial !== 'object') return { ...options }
-  return { ...options, initial: JSON.parse(toJson(options.initial)) as unknown }
+  return { ...options, initial: JSON.parse(toJson(options.initial, Infinity)) as unknown }
 }
 
 function checkOf(declaration: Declaration<ValidateOptions<unknown>>): Check<unknown> {

@@ -45,8 +45,8 @@ class Checked<T> {
   readonly value: T
   readonly #json: string
 
-  constructor(input: unknown, check: Check<T>) {
-    this.#json = toJson(input)
+  constructor(input: unknown, check: Check<T>, bytesMax?: number) {
+    this.#json = toJson(input, bytesMax)
     this.value = frozen(check(this.toJSON()))
   }
 
@@ -120,7 +120,8 @@ export class SharedSettings<T = unknown, Input = T> {
     const { session } = service
     const context = { kind: 'settings', name } as const
     const path = namedPath('settings', name)
-    const initial = new Checked(initialValue, check)
+    // The initial value is not stored, so it may have any size.
+    const initial = new Checked(initialValue, check, Infinity)
     const validate = (value: unknown): Checked<T> => {
       if (value instanceof Checked) return value as Checked<T>
       const isEmpty = value === null && session.local.existsSync(path)?.dataLength === 0

@@ -7,7 +7,7 @@
 import { brief, escaped } from '../../core/base/brief.js'
 import type { Only, OptionSet } from '../../core/base/option-set.js'
 import { types } from 'node:util'
-import { DATA_BYTES_MAX, PATH_BYTES_MAX } from '../../core/base/limits.js'
+import { DATA_BYTES_MAX, PATH_BYTES_MAX, UNCHECKED_BYTES_MAX } from '../../core/base/limits.js'
 import { validatePath, validateSequentialPath } from '../../core/protocol/path.js'
 import type { WatchEvent } from '../../core/protocol/watch-event.js'
 import type { Slabs } from '../../shell/wire/slab.js'
@@ -86,6 +86,8 @@ export function checkVersion(version: unknown): asserts version is number {
  */
 export function copyData(data: unknown, slabs?: Slabs): Uint8Array {
   if (typeof data === 'string') {
+    // `byteLength` reads the whole string, and first copies one that was concatenated.
+    if (data.length > UNCHECKED_BYTES_MAX) throw farTooLarge('data', data.length, DATA_BYTES_MAX)
     checkSize(Buffer.byteLength(data))
     return Buffer.from(data)
   }
@@ -110,6 +112,11 @@ function checkAttached(data: Uint8Array): void {
       'data must be a readable Uint8Array, but its buffer was detached or has shrunk',
     )
   }
+}
+
+export function farTooLarge(what: string, leastBytes: number, bytesMax: number): Error {
+  const message = `${what} has at least ${leastBytes} bytes; the limit is ${bytesMax}`
+  return argumentError('DATA_TOO_LARGE', message)
 }
 
 function checkSize(bytes: number): void {

@@ -8,6 +8,7 @@ import {
   IDENTITY_UNITS_MAX,
   MULTI_OPERATIONS_MAX,
   REQUEST_BYTES_MAX,
+  UNCHECKED_BYTES_MAX,
 } from '../../core/base/limits.js'
 import { PERMS } from '../../core/protocol/acl.js'
 import type { Acl } from '../../core/protocol/acl.js'
@@ -35,6 +36,7 @@ import {
   checkVersion,
   copyData,
   describe,
+  farTooLarge,
 } from './arguments.js'
 import type { RequestOptions } from './arguments.js'
 import type { OptionSet } from '../../core/base/option-set.js'
@@ -197,9 +199,14 @@ export function multiBody(paths: PathResolver, ops: readonly Op[]): MultiOperati
   if (!Array.isArray(ops))
     throw badArguments(`multi needs an array of operations, not ${describe(ops)}`)
   checkCount(ops.length)
-  const operations = Array.from(ops, (op: Op | undefined) => operation(paths, op))
+  let bytes = 0
+  const operations = Array.from(ops, (op: Op | undefined) => {
+    if (bytes > UNCHECKED_BYTES_MAX) throw farTooLarge('a multi', bytes, REQUEST_BYTES_MAX)
+    const copy = operation(paths, op)
+    bytes += payloadBytes(copy)
+    return copy
+  })
   const body: MultiOperation = { kind: 'multi', operations }
-  const bytes = payloadBytes(body)
   if (bytes > REQUEST_BYTES_MAX) {
     const message = `a multi has ${bytes} bytes; the limit is ${REQUEST_BYTES_MAX}`
     throw argumentError('DATA_TOO_LARGE', message)

@@ -25,6 +25,8 @@ export const EPHEMERAL_BYTES_MAX: number = 4 * MIB
 export const MULTI_OPERATIONS_MAX = 1000
 /** Bytes of data, paths and ACLs in one request, a multi's operations together. */
 export const REQUEST_BYTES_MAX: number = 4 * MIB
+/** A value or a multi that is known to be larger is refused without finding its exact size. */
+export const UNCHECKED_BYTES_MAX: number = 2 * REQUEST_BYTES_MAX
 /**
  * Maximum entries of one ACL, after entries of the scheme `auth` were replaced by the session's
  * identities.

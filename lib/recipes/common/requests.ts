@@ -11,6 +11,7 @@ import { badArguments, describe } from '../../app/api/arguments.js'
 import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { warnOfEmptied } from '../../app/api/non-json-values.js'
+import { checkValueSize } from '../../app/api/value-size.js'
 import type { Stat } from './persistent-watch.js'
 
 /**
@@ -114,16 +115,19 @@ export async function checkMayWrite(
 /**
  * Encodes a value as JSON for a znode, and warns if that empties a part of it, such as a `Map`.
  *
+ * @param bytesMax The call's limit, by default that of a znode. The caller checks the exact size.
+ * @throws TypeError (`DATA_TOO_LARGE`) if the value is far larger.
  * @throws TypeError (`BAD_ARGUMENTS`) if the value has no JSON text, such as `undefined`, a BigInt,
  *   a cycle, or thousands of levels of nesting.
  */
-export function toJson(value: unknown): string {
+export function toJson(value: unknown, bytesMax?: number): string {
+  checkValueSize(value, bytesMax)
   const json = stringify(value)
   warnOfEmptied(value, json)
   return json
 }
 
-/** Like `toJson` without the warning, for a text that is not stored. */
+/** Like `toJson` without the warning and the limit, for a text that is not stored. */
 export function stringify(value: unknown): string {
   let json: unknown
   try {

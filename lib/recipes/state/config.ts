@@ -197,7 +197,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
       const found = describe(options?.validate)
       throw badArguments(`option 'validate' must be a function, not ${found}`)
     }
-    if (options.initial !== undefined) toJson(options.initial)
+    if (options.initial !== undefined) toJson(options.initial, Infinity)
     const initial =
       options.initial === undefined ? undefined : { value: options.validate(options.initial) }
     const latest = new Latest<T>(options.resume === true)

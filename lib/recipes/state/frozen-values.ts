@@ -4,6 +4,7 @@
  * whose function changes its argument is repeated with a copy, and a write that may have lost such
  * an assignment causes a warning. The option `clone` needs neither.
  */
+import { checkValueSize } from '../../app/api/value-size.js'
 import { warnOnce } from '../../app/api/warning.js'
 import { ignore } from '../../app/api/ignored-errors.js'
 
@@ -119,7 +120,9 @@ function settle(
 
 function isSameJson(left: unknown, right: unknown): boolean {
   try {
-    return left === right || JSON.stringify(left) === JSON.stringify(right)
+    if (left === right) return true
+    checkValueSize(left)
+    return JSON.stringify(left) === JSON.stringify(right)
   } catch (error) {
     // The write refuses such a result, with a better message.
     ignore(error, 'compare the result of an update', 'TypeError', 'RangeError')

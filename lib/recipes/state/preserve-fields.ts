@@ -13,7 +13,8 @@ import { ignore } from '../../app/api/ignored-errors.js'
 import { warn } from '../../app/api/warning.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { bytesOf, warnOfEmptied } from '../../app/api/non-json-values.js'
-import { stringify, toJson } from '../common/requests.js'
+import { checkValueSize } from '../../app/api/value-size.js'
+import { stringify } from '../common/requests.js'
 
 /** Paths may come from data, so a session emits only this many warnings. */
 const WARNINGS_MAX = 20
@@ -98,6 +99,7 @@ export function preserving(
   return (next) => {
     if (preserve === true && seen === undefined && lacksParts(stored, shown))
       throw refusal(context, "'validate' leaves out stored data, and its result is not JSON")
+    if (isHidden) checkValueSize(next)
     const plain = seen !== undefined && isHidden ? tryCopy(next) : undefined
     if (plain === undefined) return next
     const whole = merge(stored, seen, plain)
@@ -146,13 +148,13 @@ function merge(stored: unknown, seen: unknown, next: unknown): unknown {
  * form.
  */
 function mergeItems(stored: unknown[], seen: unknown[], next: unknown[]): unknown {
-  const unused = new Map<string, number[]>(seen.map((item) => [toJson(item), []]))
-  for (const [at, item] of seen.entries()) unused.get(toJson(item))!.push(at)
-  const texts = next.map(toJson)
+  const unused = new Map<string, number[]>(seen.map((item) => [stringify(item), []]))
+  for (const [at, item] of seen.entries()) unused.get(stringify(item))!.push(at)
+  const texts = next.map(stringify)
   const sources = texts.map((text) => unused.get(text)?.shift())
   const [hasNew, remaining] = [sources.includes(undefined), new Set(texts)]
   for (const [at, item] of seen.entries()) {
-    const text = toJson(item)
+    const text = stringify(item)
     // A missing item may have been edited into a new one. Among equal items, it is unknown which
     // one was removed.
     const isInDoubt = unused.get(text)!.length > 0 && (hasNew || remaining.has(text))
@@ -166,7 +168,7 @@ function mergeItems(stored: unknown[], seen: unknown[], next: unknown[]): unknow
 function partsOf(object: unknown, plain: unknown, stored?: unknown, at = ''): Part[] {
   if (typeof plain !== 'object' || plain === null) return []
   const inner = Object.entries(plain).flatMap(([name, value]) => {
-    const step = Array.isArray(plain) ? '\0' : toJson(name)
+    const step = Array.isArray(plain) ? '\0' : stringify(name)
     return partsOf(
       (object as Fields | null)?.[name],
       value,
@@ -175,7 +177,7 @@ function partsOf(object: unknown, plain: unknown, stored?: unknown, at = ''): Pa
     )
   })
   const hasHidden = stored !== undefined && hides(stored, plain)
-  return [{ object, plain, text: toJson(plain), at, hasHidden }, ...inner]
+  return [{ object, plain, text: stringify(plain), at, hasHidden }, ...inner]
 }
 
 /**
@@ -205,7 +207,7 @@ function movesHidden(before: Part[], after: Part[]): boolean {
 const stateOf = ({ at, text }: Part): string => at + text
 /** Within an array, only its content identifies a part. */
 const nameOf = (part: Part): string => (part.at.includes('\0') ? stateOf(part) : part.at)
-const fieldsOf = ({ plain }: Part): string[] => Object.entries(plain).map(toJson)
+const fieldsOf = ({ plain }: Part): string[] => Object.entries(plain).map(stringify)
 
 function without(parts: Part[], others: Part[], keyOf: (part: Part) => string): Part[] {
   const keys = new Set(others.map(keyOf))

@@ -7,6 +7,7 @@ import { argumentError, copyData } from '../../app/api/arguments.js'
 import { deepFreeze } from '../../app/api/data.js'
 import type { Stored } from './key-table.js'
 import { bytesOf } from '../../app/api/non-json-values.js'
+import { checkValueSize } from '../../app/api/value-size.js'
 import { toJson } from '../common/requests.js'
 
 /**
@@ -23,9 +24,9 @@ const BYTES = 'b'
 export class JsonText {
   readonly text: string
 
-  /** @throws TypeError (`BAD_ARGUMENTS`) */
+  /** @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) */
   constructor(value: unknown) {
-    this.text = toJson(value)
+    this.text = toJson(value, VALUE_BYTES_MAX)
   }
 }
 
@@ -36,9 +37,14 @@ export function encodeValue(value: unknown): number | string {
     checkSize(bytes.byteLength)
     return BYTES + Buffer.from(copyData(bytes)).toString('base64')
   }
-  const text = value instanceof JsonText ? value.text : toJson(value)
+  const text = value instanceof JsonText ? value.text : toJson(value, VALUE_BYTES_MAX)
   if (3 * text.length > VALUE_BYTES_MAX) checkSize(Buffer.byteLength(text))
   return /^-?\d/.test(text) ? Number(text) : text
+}
+
+/** For a caller that copies a value before it passes it to a store. */
+export function checkBeforeCopy(value: unknown): void {
+  checkValueSize(bytesOf(value) ?? value, VALUE_BYTES_MAX)
 }
 
 export function isEncodedBytes(stored: Stored): boolean {

@@ -75,7 +75,7 @@ export function toLine(value: unknown): string {
     checkSize(bytes.length)
     return BYTES + Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
   }
-  const json = toJson(value)
+  const json = toJson(value, MESSAGE_BYTES_MAX)
   // A UTF-16 code unit takes at most three bytes.
   if (json.length * 3 > MESSAGE_BYTES_MAX) checkSize(Buffer.byteLength(json))
   return json

@@ -21,7 +21,7 @@ const INTERVAL_MS = 100
 
 /** @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) */
 export function encodeProgress(value: unknown): string {
-  const json = toJson(value)
+  const json = toJson(value, BYTES_MAX)
   const bytes = Buffer.byteLength(json)
   if (bytes <= BYTES_MAX) return `{"progress":${json}}`
   throw argumentError(
