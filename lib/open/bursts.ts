@@ -23,6 +23,8 @@ export class Bursts {
   calls = 0
   /** When a burst last made progress, by the monotonic clock. */
   advancedAt: number = -Infinity
+  /** When `checkBurst` last found further answers, with or without a burst. */
+  answeredAt: number = -Infinity
   readonly #session: Coordinator
   /** The last value read from the session's counter, which grows while the ensemble answers. */
   #progress = 0
@@ -48,9 +50,10 @@ export class Bursts {
    * a call or a probe has waited long.
    */
   checkBurst(): boolean {
-    const isAnswered = this.pollProgress() && this.#isBurst
-    if (isAnswered) this.advancedAt = this.#session.clock.mono()
-    return isAnswered
+    if (!this.pollProgress()) return false
+    this.answeredAt = this.#session.clock.mono()
+    if (this.#isBurst) this.advancedAt = this.answeredAt
+    return this.#isBurst
   }
 
   /**

@@ -253,19 +253,22 @@ export class SharedSettings<T = unknown, Input = T> {
       checkTimeoutOptions(effective)
       checkFunction('the first argument of update', change)
       const [timed, limits] = service.limitChange(changeValue, effective)
+      let awaited: string | undefined = 'earlier writes of this session or for a response'
       const limited = (old: Checked<T>, signal?: AbortSignal): Checked<T> | Promise<Checked<T>> => {
         const value = this.#valueOf(old)
         checkSecondPass(check, value)
         const complete = preserving(target, old === initial ? undefined : old.toJSON(), value)
         const toChecked = (next: Input): Checked<T> => {
+          awaited = undefined
           const checked = new Checked(complete(next), check)
           checkSecondPass(check, checked.value)
           return checked
         }
+        awaited = 'the function of the update'
         const next = timed(value)
         return isPromise(next) ? abortable(next, signal).then(toChecked) : toChecked(next)
       }
-      const updated = await withTimeout(target, limits, (signal) =>
+      const updated = await withTimeout({ ...target, awaited: () => awaited }, limits, (signal) =>
         config.update((old) => limited(old, signal), { signal }),
       )
       return this.#valueOf(updated)

@@ -2,7 +2,7 @@
  * The reasons why a session refuses calls. They are data and not errors, so that each call gets an
  * error with its own stack.
  */
-import { codeOf } from '../../core/base/kind.js'
+import { codeOf, isError } from '../../core/base/kind.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 
@@ -55,7 +55,8 @@ export function refusalError(refusal: Refusal): ZooKeeperError {
 
 /** @param why The end of the message "the outcome of the request is unknown: …". */
 export function outcomeUnknown(why: string, cause?: unknown): ZooKeeperError {
-  const message = `the outcome of the request is unknown: ${why}`
+  const timeout = isError(cause) && cause.name === 'TimeoutError' ? `; ${cause.message}` : ''
+  const message = `the outcome of the request is unknown: ${why}${timeout}`
   return new ZooKeeperError('OUTCOME_UNKNOWN', message, { cause })
 }
 

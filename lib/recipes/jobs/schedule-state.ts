@@ -147,7 +147,8 @@ export function requestRun(
   return attempt(() => {
     checkRecipeArgs(session, path)
     checkTimeoutOptions(options)
-    return withTimeout({ session, path }, options, (signal) =>
+    const awaited = (): string => 'the run to begin'
+    return withTimeout({ session, path, awaited }, options, (signal) =>
       quiet(session, signal, request(session, path, signal)),
     )
   })

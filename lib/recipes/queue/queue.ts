@@ -32,7 +32,7 @@ import {
 import { abortable } from '../common/requests.js'
 import { inSessions } from '../common/session-lifecycle.js'
 import { checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
-import type { TimeoutOptions } from '../common/timeouts.js'
+import type { Awaiting, TimeoutOptions } from '../common/timeouts.js'
 import { RunningItems } from './consuming/admission.js'
 import { clearItems, retryDeadLetters } from './management/bulk-changes.js'
 import type { Bulk, BulkOptions } from './management/bulk-changes.js'
@@ -383,7 +383,11 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
       checkText('the id of an item', id)
       checkTimeoutOptions(options)
       const [session, queue] = [this.#session, this.path]
-      return this.#step(options, (signal) => awaitResult({ session, queue, signal }, id))
+      return this.#step(
+        options,
+        (signal) => awaitResult({ session, queue, signal }, id),
+        () => 'the job to finish',
+      )
     })
   }
 
@@ -506,9 +510,10 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   #step<T>(
     options: TimeoutOptions | undefined,
     run: (signal?: AbortSignal) => Promise<T>,
+    awaited?: Awaiting,
   ): Promise<T> {
     const [session, path] = [this.#session, this.path]
-    return withTimeout({ session, path }, options, (signal) =>
+    return withTimeout({ session, path, awaited }, options, (signal) =>
       quiet(
         session,
         signal,

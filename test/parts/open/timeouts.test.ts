@@ -183,3 +183,36 @@ test('repeated blocks of the thread do not end the wait for a held lock', async 
   await held.release()
   t.deepEqual([await waiting, errors], ['had it', []])
 })
+
+inBoth(test, 'a timeout says what the call waited for', async (t, { world, one }) => {
+  const [queue, store, options] = [one.queue('q'), one.store('s'), { timeout: 200 }]
+  const settings = await one.settings('s', { initial: 1 })
+  const hang = (): Promise<number> => new Promise(() => undefined)
+  const says = async (call: Promise<unknown>, text: RegExp): Promise<void> =>
+    void t.regex(((await reasonOf(call)) as Error).message, text)
+  await queue.put(1, { id: 'a' })
+  await says(queue.result('a', options), /200 ms: it waited for the job to finish$/)
+  await says(settings.update(hang, options), /for the function of the update$/)
+  await Promise.all([
+    says(store.update('k', hang), /for the function of the update$/),
+    says(store.update('k', hang, options), /for earlier calls of this session$/),
+  ])
+  await store.set('k', 1)
+  await world.partition([1], [2], [3])
+  await says(store.set('k', 2, options), /is unknown: .* 200 ms: it waited for a response/)
+  await world.until(() => one.zk.state === 'suspended')
+  await says(queue.put(3, { timeout: 60_000 }), /for the ensemble, and the session is suspended$/)
+})
+
+test('calls that fail fast do not call an ensemble silent that keeps answering', async (t) => {
+  const { world, one, zk, errors } = await services(t, 'replicas', { timeout: 200 })
+  const { patient } = one.zk
+  // This stands for a probe that waits behind large requests.
+  patient.sync = () => new Promise(() => undefined)
+  const late = reasonOf(one.queue('q').counts())
+  for (const endAt = world.now + 220; world.now < endAt;) await zk.setData('/', '')
+  await late
+  t.regex(errors.join(), /^session : requests have waited for 200 ms behind earlier ones/)
+  await world.advance(1000)
+  t.regex(String(await reasonOf(one.queue('q').put(1))), /the ensemble has not answered/)
+})

@@ -91,6 +91,11 @@ export class Namespace implements WatchOwner, Requester {
     return this.core.wasBlocked
   }
 
+  /** The number of the session's unsettled requests. */
+  get pending(): number {
+    return this.core.pending
+  }
+
   /**
    * False while the Sync methods throw, because the session has ended or its replica has diverged.
    */
