@@ -15,7 +15,7 @@ export class Backlog {
   /** The time for the next step; `Infinity` while no request waits. */
   deadline: number = Infinity
   readonly #stepBytes: number
-  readonly #waiting = new Fifo<{ readonly request: Request; readonly source: Source }>()
+  readonly #waiting = new Fifo<{ readonly work: Request | (() => void); readonly source: Source }>()
   #takenBytes = 0
 
   constructor(stepBytes: number) {
@@ -24,8 +24,14 @@ export class Backlog {
 
   /** Queues the requests, and returns the oldest ones that fit into this step. */
   admit(requests: readonly Request[], source: Source): Request[] {
-    for (const request of requests) this.#waiting.push({ request, source })
+    for (const work of requests) this.#waiting.push({ work, source })
     return this.#take()
+  }
+
+  /** Calls `run` once the present requests are taken. A sync must not overtake them. */
+  afterRequests(source: Source, run: () => void): void {
+    if (this.#waiting.length === 0) run()
+    else this.#waiting.push({ work: run, source })
   }
 
   /** Returns the last requests of this step. */
@@ -36,13 +42,13 @@ export class Backlog {
     return taken
   }
 
-  /** Removes and returns all requests of one source, regardless of the limit. */
+  /** For a source that is gone: returns all its requests, regardless of the limit. */
   takeAllOf(source: Source): Request[] {
     const taken: Request[] = []
     for (let left = this.#waiting.length; left > 0; left--) {
       const entry = this.#waiting.shift()!
-      if (entry.source === source) taken.push(entry.request)
-      else this.#waiting.push(entry)
+      if (entry.source !== source) this.#waiting.push(entry)
+      else if (typeof entry.work !== 'function') taken.push(entry.work)
     }
     return taken
   }
@@ -55,9 +61,12 @@ export class Backlog {
   #take(): Request[] {
     const taken: Request[] = []
     while (this.#waiting.length > 0 && this.#takenBytes < this.#stepBytes) {
-      const { request } = this.#waiting.shift()!
-      this.#takenBytes += sizeOfRequest(request)
-      taken.push(request)
+      const { work } = this.#waiting.shift()!
+      if (typeof work === 'function') work()
+      else {
+        this.#takenBytes += sizeOfRequest(work)
+        taken.push(work)
+      }
     }
     return taken
   }

@@ -303,7 +303,7 @@ export class RateLimiter {
       checkTimeoutOptions(options)
       const signal = options?.signal
       if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
-      const target = { session: this.#session, path: this.path }
+      const target = { session: this.#session, path: this.path, awaited: (): string => 'a permit' }
       return withTimeout(target, options, (stop) => add(this.#busyQueue(), stop))
     })
   }
