@@ -9,6 +9,12 @@ export const microtask: (run: () => void) => void =
 // oxlint-disable-next-line typescript/unbound-method -- only inspected
 const nextTick = 'clock' in process.nextTick ? undefined : process.nextTick.bind(process)
 
+/**
+ * True if other callbacks of `process.nextTick` can run right before one of `afterMicrotasks`. The
+ * promises that those settle have not reached their callers then.
+ */
+export const SHARES_TICK: boolean = nextTick !== undefined
+
 /** Counts the callbacks of `afterMicrotasks`. Virtual time must stand still until they cease. */
 export const afterMicrotasksRuns: { count: number } = { count: 0 }
 

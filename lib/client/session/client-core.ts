@@ -122,6 +122,7 @@ export class ClientCore extends SessionCore implements HostedSession {
       queue: this.queue,
       chroot: settings.chroot,
       copy,
+      watches,
       // The timer of `close` ends the wait.
       close: () => {
         void link.close(TIMEOUT_MS_MAX).then(() => this.end('closed', CLOSED))

@@ -1,7 +1,8 @@
 /**
  * The in-flight requests of a client's session: those that it has taken from its queue and not
  * settled yet. They are settled in the order of the calls, and a watch event is delivered after the
- * answers that the server has sent before it.
+ * answers that the server has sent before it. After a read of a watched path, the event also waits
+ * until the microtasks have brought the result to its caller (promise P5).
  *
  * A request with backpressure (made through `zk.patient`, as recipes do) also waits until the
  * client's cache of znodes, the *copy* (copy/copy.ts), has caught up with its answer.
@@ -9,6 +10,8 @@
 import { Fifo } from '../../core/base/fifo.js'
 import { REQUESTS_PER_SESSION_MAX } from '../../core/base/limits.js'
 import type { Outcome, SyncOperation, RequestBody } from '../../core/protocol/request.js'
+import { afterMicrotasks } from '../../app/api/microtask.js'
+import type { Clock } from '../../app/session/lifecycle/port.js'
 import type { PendingRequest, RequestQueue } from '../../app/session/requests/request-queue.js'
 import type { Submission } from '../../app/session/requests/submission.js'
 import type { Reply } from '../../shell/jute/replies.js'
@@ -55,6 +58,13 @@ export interface InFlightRequest {
   events: (() => void)[] | undefined
 }
 
+interface InFlightParts {
+  readonly queue: RequestQueue
+  readonly copy: Copy
+  readonly clock: Clock
+  readonly watches: { covers(path: string | undefined): boolean }
+}
+
 export class InFlightRequests {
   /** The index of the first request that may be unsent. */
   cursor = 0
@@ -62,17 +72,24 @@ export class InFlightRequests {
   answers = 0
   readonly #queue: RequestQueue
   readonly #copy: Copy
+  readonly #clock: Clock
+  readonly #watches: InFlightParts['watches']
   readonly #onCapacity: () => void
   readonly #all = new Fifo<InFlightRequest>()
   #lastAnswered: InFlightRequest | undefined
+  /** The events that wait for a read to reach its caller. Later answers wait for them. */
+  readonly #heldEvents = new Fifo<() => void>()
+  #isReadOnItsWay = false
   #count = 0
   #isSettling = false
   #isEnded = false
 
   /** @param onCapacity Called after requests have been settled. */
-  constructor(queue: RequestQueue, copy: Copy, onCapacity: () => void) {
+  constructor({ queue, copy, clock, watches }: InFlightParts, onCapacity: () => void) {
     this.#queue = queue
     this.#copy = copy
+    this.#clock = clock
+    this.#watches = watches
     this.#onCapacity = onCapacity
   }
 
@@ -89,7 +106,7 @@ export class InFlightRequests {
 
   /** True if the application has got every answer and event that has arrived. */
   get isCaughtUp(): boolean {
-    return this.#lastAnswered === undefined
+    return this.#lastAnswered === undefined && this.#heldEvents.length === 0
   }
 
   /**
@@ -139,14 +156,21 @@ export class InFlightRequests {
   /** Marks the request as done, and settles all done requests at the front, in order. */
   drop(pending: InFlightRequest): void {
     pending.state = 'done'
+    this.#settleDone()
+  }
+
+  #settleDone(): void {
     if (this.#isSettling) return
     this.#isSettling = true
+    if (!this.#isReadOnItsWay) this.#releaseEvents()
     for (let first = this.#all.first; first?.state === 'done'; first = this.#all.first) {
+      if (this.#heldEvents.length > 0) break
       this.#all.shift()
       this.#queue.shift()
       this.cursor = Math.max(this.cursor - 1, 0)
       settle(first)
-      for (const event of first.events ?? []) event()
+      this.#noteRead(first)
+      for (const event of first.events ?? []) this.#emit(event)
       if (first === this.#lastAnswered) this.#lastAnswered = undefined
     }
     this.#isSettling = false
@@ -155,8 +179,28 @@ export class InFlightRequests {
 
   /** Calls `deliver` after the answers that have arrived. */
   inOrder(deliver: () => void): void {
-    if (this.#lastAnswered === undefined) deliver()
+    if (this.#lastAnswered === undefined) this.#emit(deliver)
     else (this.#lastAnswered.events ??= []).push(deliver)
+  }
+
+  #noteRead({ request }: InFlightRequest): void {
+    const { read } = request.body as Partial<ReadBody>
+    if (read === undefined || this.#isReadOnItsWay) return
+    if (!this.#watches.covers('path' in read ? read.path : undefined)) return
+    this.#isReadOnItsWay = true
+    afterMicrotasks(this.#clock, () => {
+      this.#isReadOnItsWay = false
+      if (this.#heldEvents.length > 0) this.#settleDone()
+    })
+  }
+
+  #emit(event: () => void): void {
+    if (this.#isReadOnItsWay) this.#heldEvents.push(event)
+    else event()
+  }
+
+  #releaseEvents(): void {
+    while (this.#heldEvents.length > 0) this.#heldEvents.shift()!()
   }
 
   /**
@@ -173,6 +217,7 @@ export class InFlightRequests {
     this.#all.clear()
     this.#lastAnswered = undefined
     this.#isEnded = true
+    this.#releaseEvents()
     for (const pending of all) {
       const { request } = pending
       const isEarly = request.isPatient && pending.state === 'answered'

@@ -33,6 +33,7 @@ import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { Reply } from '../../shell/jute/replies.js'
 import type { Copy } from '../copy/copy.js'
 import type { UserRequest, Link } from '../link/link.js'
+import type { ClientWatches } from './client-watches.js'
 import { Ephemerals } from './ephemerals.js'
 import { InFlightRequests } from './in-flight.js'
 import type { InFlightRequest, ReadBody, ReadResult } from './in-flight.js'
@@ -79,6 +80,7 @@ export interface PipelineParts {
    * up with their answers.
    */
   readonly copy: Copy
+  readonly watches: ClientWatches
   /** Called when the request that closes the session is next, and all others are settled. */
   readonly close: () => void
 }
@@ -117,10 +119,10 @@ export class Pipeline {
   #lastCreated: { readonly path: string; readonly stat: Stat } | undefined
 
   constructor(parts: PipelineParts) {
-    const { link, queue, clock, chroot, copy } = parts
+    const { link, clock, chroot } = parts
     this.#parts = parts
     this.#link = link
-    this.inFlight = new InFlightRequests(queue, copy, () => this.send())
+    this.inFlight = new InFlightRequests(parts, () => this.send())
     this.#receipts = new Receipts(link, clock, chroot, () => this.send())
     this.#ephemerals = new Ephemerals(link, clock, chroot, () => this.send())
   }

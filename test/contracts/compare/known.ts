@@ -8,8 +8,14 @@ interface Known {
 
 export const KNOWN: readonly Known[] = [
   {
-    reason: "a store's read is delivered before the event and the result of a later write",
-    matches: ({ label, newer }) => /^storeOrder.*read, write/.test(label) && newer !== true,
+    reason:
+      'a read of a store or a watched znode is delivered before the event and the result of a later write',
+    matches: ({ label, newer }) => /^(store|znode)Order.*read, write/.test(label) && newer !== true,
+  },
+  {
+    reason:
+      "`ready` of a Config reads a watched znode, so it resolves before a later write's event",
+    matches: ({ label }) => /^configOrder.*order of.*read, write/.test(label),
   },
 ]
 

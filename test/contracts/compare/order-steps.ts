@@ -11,8 +11,7 @@ interface Subject {
   listen(onEvent: (value: unknown) => void): unknown
 }
 
-/** @param isOrdered False if timing decides whether a read is outdated. */
-async function recordOrder(step: Step, subject: Subject, isOrdered = true): Promise<void> {
+async function recordOrder(step: Step, subject: Subject): Promise<void> {
   let order: string[] = []
   let [written, reported, newest, isOutdated] = [0, 0, 0, false]
   const see = (kind: string, value: unknown): void => {
@@ -37,7 +36,7 @@ async function recordOrder(step: Step, subject: Subject, isOrdered = true): Prom
     const label = `#${at} ${kinds.join(', ')}`
     // In real time, the order also depends on which txns arrive together.
     if (step.stage.isVirtual) step.seen.set(`order of ${label}`, order)
-    if (isOrdered) step.seen.set(`outdated read in ${label}`, isOutdated)
+    step.seen.set(`outdated read in ${label}`, isOutdated)
   }
 }
 
@@ -76,13 +75,9 @@ export async function znodeOrder(step: Step): Promise<void> {
   const { zk } = step.stage.shared
   const path = await zk.create(`/${step.name}`)
   let events = 0
-  await recordOrder(
-    step,
-    {
-      read: async () => String((await zk.getData(path)).data),
-      write: (value) => zk.setData(path, String(value)),
-      listen: (onEvent) => zk.addWatch(path, 'persistent', () => onEvent(++events)),
-    },
-    step.stage.isVirtual,
-  )
+  await recordOrder(step, {
+    read: async () => String((await zk.getData(path)).data),
+    write: (value) => zk.setData(path, String(value)),
+    listen: (onEvent) => zk.addWatch(path, 'persistent', () => onEvent(++events)),
+  })
 }

@@ -213,7 +213,7 @@ export class Namespace implements WatchOwner, Requester {
   }
 
   /**
-   * Evaluates a read after the session's earlier requests. `operation` and `path` are for tracing.
+   * Evaluates a read after the session's earlier requests. `operation` is for tracing.
    */
   read<T>(
     operation: string,

@@ -339,7 +339,8 @@ export class SessionCore implements ViewSession, WatchOwner {
     const mustWait = refusal !== undefined || (this.#id === 0 && !this.#host.isReadOnly)
     if (mustWait && this.#queue.length === 0)
       void this.#enqueue({ kind: 'sync' }, 0, undefined, () => undefined, owner)
-    if (this.#queue.length > 0) return this.#wait(evaluate, signal, owner, trace)
+    if (this.#queue.length > 0) return this.#wait(path, evaluate, signal, owner, trace)
+    this.localState.readPaths?.add(path)
     trace?.at(this.localState.tree.lastZxid)
     return settled(evaluate, trace)
   }
@@ -530,6 +531,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   }
 
   #wait<T>(
+    path: string | undefined,
     evaluate: () => T,
     signal: AbortSignal | undefined,
     { resumes, isPatient }: Requester,
@@ -548,6 +550,7 @@ export class SessionCore implements ViewSession, WatchOwner {
         if (!answer.isOpen) return
         // This happens if the request before a read that resumes is withdrawn during a repair.
         if (this.#host.isDiverged) return answer.reject(refusalError(DIVERGED))
+        this.localState.readPaths?.add(path)
         trace?.at(this.localState.tree.lastZxid)
         try {
           answer.resolve(evaluate())

@@ -268,7 +268,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'app/session/lifecycle/session-core.js',
     edits: [
       [
-        'if (this.#queue.length > 0)\n            return this.#wait(evaluate, signal, owner, trace);',
+        'if (this.#queue.length > 0)\n            return this.#wait(path, evaluate, signal, owner, trace);',
         '',
       ],
     ],

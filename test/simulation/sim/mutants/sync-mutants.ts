@@ -57,6 +57,6 @@ export const SYNC_MUTANTS: readonly Mutant[] = [
     name: 'sync-overtaken',
     bug: 'a read behind a sync sees a later write of its session',
     file: 'app/view/view.js',
-    edits: [['owner?.settleSyncs(Infinity);', '']],
+    edits: [['?.settleSyncs(Infinity);', ';']],
   },
 ]
