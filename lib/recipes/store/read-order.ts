@@ -182,6 +182,9 @@ export class ReadOrder {
     const endJob = session.jobs.begin({ name: `a read of ${path}`, isPipeline: true })
     const delivered = (): Promise<void> =>
       new Promise((resolve) => afterMicrotasks(session.clock, resolve))
+    // A session of 0.6.0 has none.
+    const { eventHolders }: { eventHolders?: Set<object> } = session.scope.state
+    if (this.#listeners.size > 0) eventHolders?.add(this)
     this.#isReleasing = true
     for (let round = first; round.next !== undefined; round = round.next) {
       // The results of the round's writes come before its reads.
@@ -190,6 +193,7 @@ export class ReadOrder {
       await delivered()
       round.next.release()
     }
+    eventHolders?.delete(this)
     this.#isReleasing = false
     this.#forgetSoon()
     endJob()

@@ -223,3 +223,18 @@ inBoth(test, 'listings between writes share their unchanged values', async (t, {
   )
   t.is(first[0]![1], second[0]![1])
 })
+
+test("on a replica, no later call overtakes the events that wait for a store's read", async (t) => {
+  const { one } = await services(t, 'replicas')
+  const [store, other] = [one.store<number>('s'), one.store<number>('other')]
+  await Promise.all([store.set('a', 0), other.set('a', 0)])
+  let reported: number | undefined
+  store.onChange(({ value }) => (reported = value))
+  const calls: (() => Promise<unknown>)[] = [() => one.zk.sync(), () => other.set('a', 1)]
+  for (const [index, later] of calls.entries()) {
+    const earlier = Promise.all([store.get('a'), store.set('a', index + 1)])
+    await later()
+    t.is(reported, index + 1)
+    await earlier
+  }
+})
