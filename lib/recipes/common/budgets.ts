@@ -85,7 +85,9 @@ export class HeapBudget {
 /** This belongs to the thread, because all its sessions share one heap. */
 export const heapBudget: HeapBudget = new HeapBudget()
 
-/** True if the state takes more than that share of its limit. A client counts what it has cached. */
+/**
+ * True if the state takes more than that share of its limit. A client counts what it has cached.
+ */
 export function isStateAbove({ access, scope, origin }: Coordinator, share: number): boolean {
   return (access.stateBytes ?? scope.state.bytes) > share * origin.stateLimitBytes()
 }

@@ -60,9 +60,10 @@ test('the waiting requests of a process are applied before its exit closes its s
 
 for (const id of [1, 2]) {
   test(`a sync at replica ${id} waits for the burst that another session has sent before`, async (t) => {
-    const story = await Story.begin(1, { observers: 1 })
+    const story = await Story.begin(1, { observers: 1, bounds: { stepRequestBytes: 1 } })
     const [writer, reader] = [await story.open(id), await story.open(id)]
     for (let at = 1; at <= LENGTH; at++) void writer.create(`/${at}`)
+    await story.until(() => story.process(1).replica.loaded!.hasBacklog, 'backlog')
     const [, stat] = await story.settled(Promise.all([reader.sync(), reader.exists(`/${LENGTH}`)]))
     t.truthy(stat)
   })

@@ -1,6 +1,6 @@
 /**
- * Follows a queue's completed jobs or its dead letters with a watch, so that a worker reads the stat
- * of each job only once.
+ * Follows a queue's completed jobs or its dead letters with a watch, so that a worker reads the
+ * stat of each job only once.
  */
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { watchFolders } from '../index/folder-watcher.js'
