@@ -116,12 +116,17 @@ export class ReadOrder {
     const writes = this.#batches.get(batchId)
     if (writes === undefined) return undefined
     const copies = new Map<string, Row>()
+    const saved: SavedRows[] = []
     return (index) => {
       // An eviction can begin a round in the middle of a command.
       if (index > 0) writes[index - 1]!.round = this.#round
       const write = writes[index]
-      if (write === undefined) return this.removeBatch(batchId)
-      if (this.#list.next.lastWrite < write.serial) this.#saveRows(write.serial, copy, copies)
+      if (write === undefined) {
+        for (const { rows } of saved) outdateVersions(rows.values(), copy.table)
+        return this.removeBatch(batchId)
+      }
+      if (this.#list.next.lastWrite < write.serial)
+        saved.push(this.#saveRows(write.serial, copy, copies))
       this.addChange(keyOf(write))
     }
   }
@@ -155,7 +160,8 @@ export class ReadOrder {
     return round.whenDue(result)
   }
 
-  #saveRows(serial: number, copy: Copy, copies: Map<string, Row>): void {
+  /** Returns what it has saved for the reads of single keys. */
+  #saveRows(serial: number, copy: Copy, copies: Map<string, Row>): SavedRows {
     const list = this.#list
     const { rows } = copy.table
     const saved = { rows: new Map<string, Row>(), now: copy.now() }
@@ -175,6 +181,7 @@ export class ReadOrder {
       read.round.savedReads.add(read)
       read.round.keys.add(read.key)
     }
+    return saved
   }
 
   async #releaseRoundsAfter(first: ReadRound): Promise<void> {
@@ -207,6 +214,18 @@ export class ReadOrder {
   readonly #forget = (): void => {
     this.#isForgetting = false
     if (this.#round.isDue) this.#round.forgetDeliveredReads()
+  }
+}
+
+/**
+ * All values of a batch have one version. If the batch has overwritten a saved value, `ifVersion`
+ * must not take that value for the current one.
+ */
+function outdateVersions(saved: Iterable<Row>, { rows }: KeyTable): void {
+  for (const row of saved) {
+    const current = rows.get(row.key)
+    if (current?.version === row.version && current.value !== row.value)
+      row.version = row.version.replace('-', '_')
   }
 }
 

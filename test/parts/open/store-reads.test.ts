@@ -238,3 +238,17 @@ test("on a replica, no later call overtakes the events that wait for a store's r
     await earlier
   }
 })
+
+inBoth(
+  test,
+  'the version of a value that its own batch overwrites is outdated',
+  async (t, { one }) => {
+    const store = one.store<number>('s', { consistency: 'linearizable' })
+    await store.set('a', 0)
+    for (const key of ['a', 'other']) {
+      const [, entry] = await Promise.all([store.set('a', 1), store.entry('a'), store.set(key, 2)])
+      t.is(entry!.value, 1)
+      t.is(await store.set('a', 3, { ifVersion: entry!.version }), key === 'other')
+    }
+  },
+)
