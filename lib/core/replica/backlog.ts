@@ -11,11 +11,20 @@ import type { LinkNumber } from './input.js'
 
 type Source = LinkNumber | 'self'
 
+interface Entry {
+  readonly work: Request | (() => void)
+  readonly source: Source
+}
+
+function isAttach(request: Request): boolean {
+  return request.kind === 'createSession' && request.attach !== undefined
+}
+
 export class Backlog {
   /** The time for the next step; `Infinity` while no request waits. */
   deadline: number = Infinity
   readonly #stepBytes: number
-  readonly #waiting = new Fifo<{ readonly work: Request | (() => void); readonly source: Source }>()
+  readonly #waiting = new Fifo<Entry>()
   #takenBytes = 0
 
   constructor(stepBytes: number) {
@@ -25,7 +34,10 @@ export class Backlog {
   /** Queues the requests, and returns the oldest ones that fit into this step. */
   admit(requests: readonly Request[], source: Source): Request[] {
     for (const work of requests) this.#waiting.push({ work, source })
-    return this.#take()
+    const taken = this.#take()
+    if (this.#waiting.length === 0 || !requests.some(isAttach)) return taken
+    // A client that reconnects has little time before its session expires.
+    return [...taken, ...this.#remove(({ work }) => typeof work !== 'function' && isAttach(work))]
   }
 
   /** Calls `run` once the present requests are taken. A sync must not overtake them. */
@@ -44,10 +56,14 @@ export class Backlog {
 
   /** For a source that is gone: returns all its requests, regardless of the limit. */
   takeAllOf(source: Source): Request[] {
+    return this.#remove((entry) => entry.source === source)
+  }
+
+  #remove(matches: (entry: Entry) => boolean): Request[] {
     const taken: Request[] = []
     for (let left = this.#waiting.length; left > 0; left--) {
       const entry = this.#waiting.shift()!
-      if (entry.source !== source) this.#waiting.push(entry)
+      if (!matches(entry)) this.#waiting.push(entry)
       else if (typeof entry.work !== 'function') taken.push(entry.work)
     }
     return taken

@@ -1,6 +1,7 @@
 /** A leader takes a burst of requests in limited steps. */
 import test from 'ava'
 import type { Request } from '../../../lib/core/protocol/request.js'
+import { Backlog } from '../../../lib/core/replica/backlog.js'
 import { Cluster, VIEW, WALL } from './cluster.js'
 import { Story } from './story.js'
 
@@ -68,3 +69,11 @@ for (const id of [1, 2]) {
     t.truthy(stat)
   })
 }
+
+test('a client that reconnects does not wait behind a burst', (t) => {
+  const backlog = new Backlog(1)
+  const [first, ...rest] = burstAt('leader').requests
+  const attach = { kind: 'createSession', attach: { session: 1, from: 1 } } as Request
+  t.deepEqual(backlog.admit([first!, ...rest, attach], 'self'), [first, attach])
+  t.is(backlog.takeAllOf('self').length, rest.length)
+})

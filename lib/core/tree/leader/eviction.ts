@@ -61,14 +61,14 @@ export function greatestGrowthBy(
   return { count, bytes, dataBytes }
 }
 
-/** A quota has refused one operation. Adds what the `later` ones need before the next deletion. */
+/** A quota has refused one operation. Adds what the `later` ones need at least. */
 export function shortageOfMulti(
   overlay: Overlay,
   shortage: Shortage,
   later: readonly Operation[],
 ): Shortage {
   const within = later.filter(({ path }) => isWithin(shortage, path))
-  const end = within.findIndex(({ kind }) => kind === 'delete')
+  const end = within.findIndex(({ kind }) => kind === 'delete' || kind === 'setData')
   const growth = greatestGrowthBy(overlay, end < 0 ? within : within.slice(0, end))
   const sum = (unit: 'count' | 'dataBytes'): number =>
     shortage[unit] > 0 ? shortage[unit] + growth[unit] : 0
