@@ -124,7 +124,14 @@ export class Backend<T> {
    * @param mayBeLocal `work` can answer from memory, so it also runs during an outage.
    */
   async run<R>(work: (opened: Opened<T>) => R | Promise<R>, mayBeLocal = false): Promise<R> {
-    const opened = await this.opening
+    return this.#run(await this.opening, work, mayBeLocal)
+  }
+
+  async #run<R>(
+    opened: Opened<T>,
+    work: (opened: Opened<T>) => R | Promise<R>,
+    mayBeLocal: boolean,
+  ): Promise<R> {
     try {
       const isReadable = this.#isLoaded || opened.session.hasWholeTree
       if (!mayBeLocal || !isReadable) opened.checkEnsemble()
@@ -143,11 +150,12 @@ export class Backend<T> {
   }
 
   /** Like `run`, for `Store.read` or `ready` with the option `consistency`. */
-  runRead<R>(work: (reader: Store<T>) => Promise<R>): Promise<R> {
-    return this.run(({ reader, checkEnsemble }) => {
-      if (!reader.readsLocally) checkEnsemble()
-      return work(reader)
-    }, true)
+  async runRead<R>(work: (reader: Store<T>) => Promise<R>): Promise<R> {
+    const opened = await this.opening
+    const { session, reader } = opened
+    // A read from memory needs no timer, and must not fail during an outage.
+    if ((this.#isLoaded || session.hasWholeTree) && reader.readsLocally) return work(reader)
+    return this.#run(opened, () => work(reader), false)
   }
 
   #whenLoaded<R>(opened: Opened<T>, work: (opened: Opened<T>) => R | Promise<R>): Promise<R> {

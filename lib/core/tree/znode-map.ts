@@ -43,13 +43,16 @@ export class ZnodeMap implements Znodes {
     return page.traits[at] === undefined ? page.stats[at] : undefined
   }
 
-  /**
-   * Returns the JSON value or the text that an earlier read has decoded and cached. It makes no
-   * `Znode`.
-   */
-  cachedValue(row: number, isJson: boolean): unknown {
+  /** Like `cachedStat`, with the JSON value or the text that an earlier read has decoded. */
+  cachedData(path: string, isJson: boolean): { data: unknown; stat: Stat } | undefined {
+    const row = this.#byPath.get(path)
+    if (row === undefined) return undefined
     const page = this.rows.pageOf(row)
-    return (isJson ? page.jsons : page.texts)[row & (PAGE_ROWS - 1)]
+    const at = row & (PAGE_ROWS - 1)
+    const data = (isJson ? page.jsons : page.texts)[at]
+    const stat = page.stats[at]
+    if (data === undefined || stat === undefined || page.traits[at] !== undefined) return undefined
+    return { data, stat }
   }
 
   has(path: string): boolean {

@@ -153,7 +153,11 @@ export class ReadOrder {
   }
 
   /** Gives the result of a read that was just evaluated, in its round. */
-  deliverRead<T>({ key, round = this.#round }: PendingRead, result: T): T | Promise<T> {
+  deliverRead<T>(
+    key: string | undefined,
+    result: T,
+    round: ReadRound = this.#round,
+  ): T | Promise<T> {
     // Only an event, or a batch that is already sent, could still overtake the read.
     if (this.#listeners.size > 0 || this.#batches.size > 0) round.keys.add(key)
     if (round.keys.size > 0) this.#forgetSoon()
