@@ -59,6 +59,20 @@ test('a deposed leader answers no sync, neither its own nor that of its observer
   t.deepEqual(seen, [true, true])
 })
 
+test('a sync sees a write that a follower has committed before the leader', async (t) => {
+  const story = await Story.begin(3, { networkLatencyMs: LATENCY_MS, canVotersChange: true })
+  const [leader, one = 0, two = 0] = [story.theLeader, ...story.followers]
+  const [writer, reader] = [await story.open(one), await story.open(two)]
+  // The leader gets the question of the reader before either acknowledgement.
+  story.world.network.slow(one, leader, 10)
+  story.world.network.slow(leader, two, 10)
+  for (let version = 1; version <= 5; version++) {
+    await story.settled(writer.setData('/', 'x'))
+    t.is(story.tree(leader).get('/')!.version, version - 1)
+    t.is((await story.settled(reader.sync().then(() => reader.existsSync('/'))))!.version, version)
+  }
+})
+
 test('a sync does not wait for the next batch of delayed txns', async (t) => {
   const pace = { batchMs: 1000, observerMsMax: 1000, diskMs: 1000 }
   const story = await Story.begin(1, { observers: 2, timing: { ...DEFAULT_REPLICA_TIMING, pace } })
