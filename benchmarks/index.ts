@@ -9,6 +9,7 @@ const SIZED = ['restart', 'large-store']
 const HELP = `npm run bench [-- --json FILE]       the read path and the headline rows, within three minutes
 npm run bench -- all [options]       every benchmark, in about an hour
 npm run bench -- NAME … [options]    some of ${NAMES.join(', ')}
+npm run bench -- read-path [--znodes 1000,10000] [--bytes 100] [--writes 0%] [--json]
 npm run bench -- NAME SIZE           ${SIZED.join(' or ')}, with that many znodes or keys
 npm run bench -- publish [PART …]    the manual's figures, in about 15 minutes, or some of ${PART_NAMES.join(', ')}
 npm run bench -- charts              redraws the manual's charts and tables from benchmarks/headline/results.json`

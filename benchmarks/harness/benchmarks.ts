@@ -41,7 +41,7 @@ export async function runBenchmark(
     if (code !== 0) process.exit(1)
   })
   if (otherCores !== undefined && otherCores > BUSY_CORES)
-    console.log(
+    console.error(
       `Other programs used ${otherCores.toFixed(2)} cores, so the figures above may mislead.`,
     )
   return otherCores

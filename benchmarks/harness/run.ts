@@ -1,10 +1,14 @@
 /** A run: a client keeps some requests outstanding for a while, and measures them. */
+import { Deadline } from './deadline.js'
 import { quantile } from './report.js'
 
 /** The znodes of each client. Its requests use them round-robin. */
 export const ZNODES = 100
 /** The mixes of ZooKeeper's paper. */
 export const READS_PER_WRITE: readonly number[] = [2, 10, 100]
+
+/** Vivarium's synchronous reads, which do the same work as a read of Curator's cache. */
+export const SYNC_READS = ['cache.get', 'getDataSync'] as const
 
 export interface Run {
   readonly outstanding: number
@@ -16,6 +20,8 @@ export interface Run {
   readonly readsPerWrite?: number
   /** A client of ZooKeeper reads from Curator's cache. */
   readonly isCached?: boolean
+  /** How Vivarium reads. With this field, it measures no latencies. */
+  readonly read?: 'getData' | (typeof SYNC_READS)[number]
 }
 
 export interface RunResult {
@@ -36,7 +42,7 @@ export interface Writer {
 
 export async function drive(
   run: Run,
-  request: (znode: number, isRead: boolean) => Promise<unknown>,
+  request: (znode: number, isRead: boolean) => Promise<unknown> | undefined,
 ): Promise<RunResult> {
   const { isRead = false, readsPerWrite = 0 } = run
   const latencies: number[] = []
@@ -58,6 +64,23 @@ export async function drive(
     p99Ms: quantile(latencies, 0.99),
     longestMs: quantile(latencies, 1),
   }
+}
+
+/** Like `drive`, but times no single request. A synchronous request returns no promise. */
+export async function driveUntimed(
+  { outstanding, durationMs, isRead = false, readsPerWrite = 0 }: Run,
+  request: (znode: number, isRead: boolean) => Promise<unknown> | undefined,
+): Promise<RunResult> {
+  const deadline = new Deadline(durationMs)
+  let requests = 0
+  const repeat = async (from: number): Promise<void> => {
+    for (let number = from; deadline.allowsCall(); number += 1, requests += 1) {
+      const pending = request(number % ZNODES, isRead || number % (readsPerWrite + 1) > 0)
+      if (pending !== undefined) await pending
+    }
+  }
+  await Promise.all(Array.from({ length: outstanding }, (_, index) => repeat(index)))
+  return { requests, tookMs: deadline.tookMs, medianMs: NaN, p99Ms: NaN, longestMs: NaN }
 }
 
 export function perSecondOf(results: readonly RunResult[]): number {

@@ -1,5 +1,5 @@
 /** The parts of the published run and of the short run. Each starts one benchmark. */
-import { READS_PER_WRITE } from '../harness/run.js'
+import { READS_PER_WRITE, SYNC_READS } from '../harness/run.js'
 
 export interface Part {
   readonly name: string
@@ -35,6 +35,8 @@ export const QUEUE = {
 export const KEPT = { empty: 'kept: drain 10 at a time in each' } as const
 export const ZNODE = {
   getAlone: 'listed: only reads, one caller',
+  getCached: 'cache.get: only reads, one caller',
+  getSync: 'getDataSync: only reads, one caller',
   setAlone: 'listed: only writes, one caller',
   set: 'listed: only writes, 1000 callers',
 } as const
@@ -72,7 +74,7 @@ function partOf(
 }
 
 export const PARTS: readonly Part[] = [
-  { name: 'reads', benchmark: 'read-path', rows: [], published: ['--short'], short: ['--short'] },
+  { name: 'reads', benchmark: 'read-path', rows: [], published: [], short: [] },
   {
     ...partOf('store', 'calls', STORE, { seconds: 0.4 }),
     short: [...SHORT, ...Object.values(STORE)],
@@ -91,7 +93,10 @@ export const PARTS: readonly Part[] = [
   {
     name: 'znodes',
     benchmark: 'read-write-mix',
-    rows: [...Object.values(ZNODE), ...Object.keys(SETUPS).flatMap((setup) => mixesOf(setup))],
+    rows: [
+      ...Object.values(ZNODE),
+      ...[...Object.keys(SETUPS), ...SYNC_READS].flatMap((setup) => mixesOf(setup)),
+    ],
     published: published({ seconds: 0.5 }),
     short: [...SHORT, 'only'],
   },

@@ -54,6 +54,8 @@ export const HEADLINE: readonly Labels[] = [
   read(STORE.getAlone, 'await store.get()', 'one caller', 'Redis GET'),
   cachedRead(STORE.getLocal, 'await store.get()', "'local', 300 callers", 'Redis client cache'),
   read(ZNODE.getAlone, 'await zk.getData()', 'one caller', 'ZooKeeper getData'),
+  cachedRead(ZNODE.getCached, 'cache.get()', 'one caller', 'CuratorCache'),
+  cachedRead(ZNODE.getSync, 'zk.getDataSync()', 'as text, one caller', 'CuratorCache'),
   cachedRead(ZNODE.getAlone, 'await zk.getData()', 'one caller', 'CuratorCache'),
   write(STORE.set, 'await store.set()', '300 callers', 'Redis SET'),
   write(STORE.consume, 'await limit.consume()', '300 callers', 'Redis INCR script'),

@@ -1,7 +1,7 @@
 /** The tables of docs/performance.md that are made from the published run. */
 import { median } from '../harness/report.js'
 import type { LocalRead, Rates } from '../harness/report.js'
-import { READS_PER_WRITE } from '../harness/run.js'
+import { READS_PER_WRITE, SYNC_READS } from '../harness/run.js'
 import { CONSISTENCIES, LOCK, SETUPS, WEB, mixesOf } from './parts.js'
 import type { Results } from './results.js'
 import { HEADLINE, besideOf, figuresOf, ratioWithRange, rounded, rowOf } from './rows.js'
@@ -38,12 +38,14 @@ function mixTables(results: Results): Table[] {
     [name, "`'local'`", 'Redis client cache', ...cellsOf(mixesOf(setup, 'local'), 'cached')],
   ])
   const znodes = Object.entries(SETUPS).flatMap(([setup, name]) => [
-    [name, 'ZooKeeper', ...cellsOf(mixesOf(setup))],
-    [name, 'CuratorCache', ...cellsOf(mixesOf(setup), 'cached')],
+    [name, '`await getData`', 'ZooKeeper', ...cellsOf(mixesOf(setup))],
+    [name, '`await getData`', 'CuratorCache', ...cellsOf(mixesOf(setup), 'cached')],
   ])
+  for (const read of SYNC_READS)
+    znodes.push([SETUPS.listed, `\`${read}\``, 'CuratorCache', ...cellsOf(mixesOf(read), 'cached')])
   return [
     [['Store in', '`consistency`', 'Rival', ...MIXES], ...stores],
-    [['Znodes in', 'Rival', ...MIXES], ...znodes],
+    [['Znodes in', 'Read', 'Rival', ...MIXES], ...znodes],
   ]
 }
 

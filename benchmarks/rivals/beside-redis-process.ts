@@ -6,6 +6,7 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type * as Library from 'vivarium'
+import { Deadline } from '../harness/deadline.js'
 import { listedMember } from '../harness/listed.js'
 
 export type Contender = 'vivarium' | 'redis'
@@ -59,13 +60,13 @@ export async function countCalls(
   { callers, durationMs }: Order,
   call: (caller: number) => Promise<unknown>,
 ): Promise<Count> {
-  const startMs = performance.now()
+  const deadline = new Deadline(durationMs)
   let calls = 0
   const repeat = async (_: unknown, caller: number): Promise<void> => {
-    for (; performance.now() < startMs + durationMs; calls += 1) await call(caller)
+    for (; deadline.allowsCall(); calls += 1) await call(caller)
   }
   await Promise.all(Array.from({ length: callers }, repeat))
-  return { calls, tookMs: performance.now() - startMs }
+  return { calls, tookMs: deadline.tookMs }
 }
 
 export function takeOrders<Work>(

@@ -1,195 +1,169 @@
 /**
  * Reads of the local replica, each beside its floor: `Map.get` of the same keys, and a new result
- * object. The floor of an asynchronous read also awaits a resolved promise.
+ * object. The floor of an asynchronous read also awaits a resolved promise. read-path-options.ts
+ * has the arguments.
  *
  * A read and its floor take turns over the same keys in the same random order, and the table shows
  * the median of their ratios. The Map holds the very strings that are looked up, which is its best
- * case. Decoded values ('utf8', 'json') are those of 10,000 keys, and are decoded before the
- * rounds, as in a cache of configuration.
+ * case. Decoded values, and those of the cache and the store, are those of up to 10,000 keys.
  *
- * `--short` measures only the two smallest sizes.
+ * With writes, each run of reads is followed by its share of writes of the same keys, up to 100 at
+ * a time. A read's time then includes decoding what has changed, and the rate also the writes.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join as joinPath } from 'node:path'
 import { setImmediate as tick } from 'node:timers/promises'
-import { types } from 'node:util'
 import type * as Library from '../../lib/index.js'
 import type { Session } from '../../lib/index.js'
+import type * as Recipes from '../../lib/recipes/index.js'
 import { PUBLISHED } from '../harness/host-process.js'
 import { machineLine, median, printTable, record } from '../harness/report.js'
+import type { LocalRead } from '../harness/report.js'
+import { isJson, sizes, valueBytes, writeShare } from './read-path-options.js'
 
-const { join, op }: typeof Library = await import(PUBLISHED)
+const { open, op }: typeof Library = await import(PUBLISHED)
+const { Cache }: typeof Recipes = await import(new URL('recipes.js', PUBLISHED).href)
 
-const SIZES = process.argv.includes('--short')
-  ? [1_000, 10_000]
-  : [1_000, 10_000, 100_000, 1_000_000]
 const CHILDREN_PER_PARENT = 10
-const ROUNDS = 15
-const READS_PER_ROUND = 50_000
-const WARM_UPS = 5
 const DECODED_KEYS = 10_000
-const OPERATIONS_PER_MULTI = 1000
-const MULTIS_IN_FLIGHT = 8
-
-interface Entry {
-  readonly version: number
-}
+/** The time for one cell. Its first third is a warm-up. */
+const CELL_MS = 300
+const ROUNDS_MIN = 6
+/** A round, and a group of creations, is shorter for large values. */
+const WRITES_AT_ONCE = Math.min(100, Math.ceil(1e6 / valueBytes))
+const READS_PER_ROUND = Math.ceil(WRITES_AT_ONCE * Math.min(100, 1 / writeShare - 1))
+/** Valid as JSON. */
+const VALUE = `"${'x'.repeat(valueBytes - 2)}"`
 
 type Read = (path: string) => unknown
 
 interface Contender {
-  readonly name: string
+  readonly call: string
   readonly paths: readonly string[]
   readonly read: Read
-  readonly floor: Read
+  readonly write?: (path: string) => Promise<unknown>
 }
 
-async function benchReads(): Promise<void> {
-  const dir = await mkdtemp(joinPath(tmpdir(), 'vivarium-bench-'))
-  const zk = await join({ dir })
-  try {
-    const rows: string[][] = []
-    const forest = new Forest(zk)
-    for (const size of SIZES) {
-      await forest.growTo(size)
-      for (const [index, contender] of contenders(zk, forest).entries()) {
-        const row = (rows[index] ??= [contender.name])
-        const { ns, ratio } = await measure(contender)
-        record({ call: contender.name, znodes: size, ns, ratio })
-        row.push(`${ns.toFixed(0)} ns, ${ratio.toFixed(2)}`)
+interface Cell extends LocalRead {
+  /** Reads and writes. */
+  readonly callsPerSecond: number
+}
+
+const dir = await mkdtemp(joinPath(tmpdir(), 'vivarium-bench-'))
+const shared = await open({ dir, timeout: 600_000 })
+const zk = shared.zk as Session
+const store = shared.store('values', { consistency: 'local' })
+const leaves: string[] = []
+const parents: string[] = []
+const map = new Map<string, { readonly version: number }>()
+
+/** Adds parents with ten children each, and the same keys to the Map. */
+async function growTo(size: number): Promise<void> {
+  while (leaves.length < size) {
+    const creations: ReturnType<typeof op.create>[] = []
+    const saves: Promise<unknown>[] = []
+    for (let made = 0; made < WRITES_AT_ONCE && leaves.length < size; made += 1) {
+      const [isHot, child] = [leaves.length < DECODED_KEYS, leaves.length % CHILDREN_PER_PARENT]
+      if (child === 0) {
+        parents.push(flat(`${isHot ? '/hot' : ''}/parent-${parents.length}`))
+        creations.push(op.create(parents.at(-1)!, ''))
       }
+      const path = flat(`${parents.at(-1)}/child-${child}`)
+      leaves.push(path)
+      creations.push(op.create(path, VALUE))
+      if (isHot) saves.push(store.set(path, VALUE))
     }
-    console.log(
-      '\nLocal reads of a session (zk), and their speed beside Map.get with a result object (1.00 is as fast).\n',
-    )
-    const sizes = SIZES.map((size) => ({ title: size.toLocaleString('en'), width: 15 }))
-    printTable([{ title: 'znodes', width: 24 }, ...sizes], rows)
-  } finally {
-    await zk.close()
-    await rm(dir, { recursive: true, force: true })
+    await Promise.all([zk.multi(creations), ...saves])
+    for (const { path } of creations) map.set(path, { version: zk.existsSync(path)!.version })
   }
 }
 
-/** Parents with ten children each, and the same keys in a Map. */
-class Forest {
-  readonly map = new Map<string, Entry>()
-  leaves: string[] = []
-  parents: string[] = []
-  readonly #zk: Session
+/** Each lookup of a concatenated string would take a detour. */
+function flat(text: string): string {
+  return Buffer.from(text).toString()
+}
 
-  constructor(zk: Session) {
-    this.#zk = zk
-  }
-
-  async growTo(size: number): Promise<void> {
-    const operations: ReturnType<typeof op.create>[] = []
-    const paths: string[] = []
-    while (this.map.size + paths.length < size) {
-      const parent = `/parent-${this.parents.length}`
-      this.parents.push(parent)
-      operations.push(op.create(parent, '{}'))
-      paths.push(parent)
-      for (let child = 0; child < CHILDREN_PER_PARENT; child += 1) {
-        const path = `${parent}/child-${child}`
-        operations.push(op.create(path, JSON.stringify({ child, text: 'x'.repeat(80) })))
-        paths.push(path)
-        this.leaves.push(path)
-      }
-    }
-    await this.#create(operations)
-    for (const [index, path] of paths.entries()) {
-      this.map.set(path, { version: 0 })
-      // A stat is made when it is first asked for: not in the rounds.
-      this.#zk.existsSync(path)
-      if (index % READS_PER_ROUND === 0) await tick()
-    }
-    this.leaves = shuffled(this.leaves)
-    this.parents = shuffled(this.parents)
-  }
-
-  async #create(operations: readonly ReturnType<typeof op.create>[]): Promise<void> {
-    let from = 0
-    const createOn = async (): Promise<void> => {
-      while (from < operations.length) {
-        const some = operations.slice(from, from + OPERATIONS_PER_MULTI)
-        from += some.length
-        await this.#zk.multi(some)
-      }
-    }
-    await Promise.all(Array.from({ length: MULTIS_IN_FLIGHT }, createOn))
+function* contenders(): Generator<Contender> {
+  const [all, hot] = [shuffled(leaves), shuffled(leaves.slice(0, DECODED_KEYS))]
+  const folders = shuffled(parents)
+  const [text, json] = [{ encoding: 'utf8' }, { encoding: 'json' }] as const
+  const row = (call: string, paths: string[], read: Read): Contender => ({ call, paths, read })
+  // A tree's keys were decoded from txns, so `Map.get` must compare their characters.
+  const decoded = new Map(Array.from(map, ([path, entry]) => [flat(path), entry]))
+  yield row('Map.get, decoded keys', all, (path) => decoded.get(path))
+  // Its watch must not slow the writes of other rows.
+  const cache = new Cache(zk, '/hot')
+  yield row('cache.get', hot, (path) => cache.get(path))
+  cache.close()
+  yield row('existsSync', all, (path) => zk.existsSync(path))
+  yield row('getDataSync (Buffer)', all, (path) => zk.getDataSync(path))
+  yield row("getDataSync ('utf8')", hot, (path) => zk.getDataSync(path, text))
+  yield row("getDataSync ('json')", hot, (path) => zk.getDataSync(path, json))
+  yield row('getChildrenSync (10)', folders, (path) => zk.getChildrenSync(path))
+  yield row('await exists', all, (path) => zk.exists(path))
+  yield row('await getData (Buffer)', all, (path) => zk.getData(path))
+  yield row("await getData ('json')", hot, (path) => zk.getData(path, json))
+  yield row('await getChildren (10)', folders, (path) => zk.getChildren(path))
+  yield {
+    ...row("await store.get ('local')", hot, (key) => store.get(key)),
+    write: (key) => store.set(key, VALUE),
   }
 }
 
-function contenders(zk: Session, { map, leaves, parents }: Forest): Contender[] {
-  const hot = leaves.slice(0, DECODED_KEYS)
-  const text = { encoding: 'utf8' } as const
-  const json = { encoding: 'json' } as const
-  const floor: Read = (path) => {
-    const stat = map.get(path)
-    return { data: stat?.version, stat }
-  }
-  const sync = (name: string, paths: readonly string[], read: Read): Contender => ({
-    name,
-    paths,
-    read,
-    floor,
-  })
-  const awaited = (name: string, paths: readonly string[], read: Read): Contender => ({
-    name,
-    paths,
-    read,
-    floor: (path) => Promise.resolve(floor(path)),
-  })
-  // A tree's keys were decoded from txns, so `Map.get` must compare their characters. No read can
-  // be faster than this.
-  const decoded = new Map(Array.from(map, ([path, entry]) => [Buffer.from(path).toString(), entry]))
-  return [
-    sync('Map.get, decoded keys', leaves, (path) => decoded.get(path)?.version),
-    sync('existsSync', leaves, (path) => zk.existsSync(path)),
-    sync('getDataSync (Buffer)', leaves, (path) => zk.getDataSync(path)),
-    sync("getDataSync ('utf8')", hot, (path) => zk.getDataSync(path, text)),
-    sync("getDataSync ('json')", hot, (path) => zk.getDataSync(path, json)),
-    sync('getChildrenSync (10)', parents, (path) => zk.getChildrenSync(path)),
-    awaited('await exists', leaves, (path) => zk.exists(path)),
-    awaited('await getData (Buffer)', leaves, (path) => zk.getData(path)),
-    awaited("await getData ('json')", hot, (path) => zk.getData(path, json)),
-  ]
+const floor: Read = (path) => {
+  const stat = map.get(path)
+  return { data: stat?.version, stat }
 }
+const awaitedFloor: Read = (path) => Promise.resolve(floor(path))
 
-async function measure({ paths, read, floor }: Contender): Promise<{ ns: number; ratio: number }> {
-  const ratios: number[] = []
-  const nanos: number[] = []
-  for (let round = 0; round < WARM_UPS + ROUNDS; round += 1) {
+async function measure({ call, paths, read, write }: Contender): Promise<Cell> {
+  const [loop, itsFloor] = call.startsWith('await') ? [awaitAll, awaitedFloor] : [readAll, floor]
+  const rounds: { readMs: number; floorMs: number; writeMs: number; writes: number }[] = []
+  // The first read of a key decodes its value.
+  await loop(read, paths.slice(0, DECODED_KEYS))
+  const endMs = performance.now() + CELL_MS
+  for (let owed = 0; rounds.length < ROUNDS_MIN || performance.now() < endMs; owed %= 1) {
     // A blocked thread would lose its session.
     await tick()
+    const from = rounds.length * READS_PER_ROUND
+    const some = Array.from(
+      { length: READS_PER_ROUND },
+      (_, at) => paths[(from + at) % paths.length]!,
+    )
     // The second loop may find the keys in the processor's cache, so the floor has that place.
-    const took = await nanosPerRead(read, paths, round)
-    ratios.push((await nanosPerRead(floor, paths, round)) / took)
-    nanos.push(took)
+    const [readMs, floorMs] = [await loop(read, some), await loop(itsFloor, some)]
+    owed += (READS_PER_ROUND * writeShare) / (1 - writeShare)
+    const [writes, startMs] = [Math.floor(owed), performance.now()]
+    const written = Array.from({ length: writes }, (_, at) => some[at % some.length]!)
+    await Promise.all(written.map((path) => write?.(path) ?? zk.setData(path, VALUE)))
+    rounds.push({ readMs, floorMs, writeMs: performance.now() - startMs, writes })
   }
-  return { ns: median(nanos.slice(WARM_UPS)), ratio: median(ratios.slice(WARM_UPS)) }
+  const warm = rounds.slice(rounds.length / 3)
+  const calls = warm.reduce((sum, { writes }) => sum + READS_PER_ROUND + writes, 0)
+  const tookMs = warm.reduce((sum, { readMs, writeMs }) => sum + readMs + writeMs, 0)
+  return {
+    call,
+    znodes: leaves.length,
+    ns: (1e6 * median(warm.map(({ readMs }) => readMs))) / READS_PER_ROUND,
+    ratio: median(warm.map(({ readMs, floorMs }) => floorMs / readMs)),
+    callsPerSecond: Math.round((1000 * calls) / tookMs),
+  }
 }
 
-async function nanosPerRead(read: Read, paths: readonly string[], round: number): Promise<number> {
-  const loop = types.isPromise(read(paths[0]!)) ? awaitAll : readAll
-  const start = performance.now()
-  const last = await loop(read, paths, round * READS_PER_ROUND)
-  if (last === null) throw new Error('a znode is missing')
-  return ((performance.now() - start) * 1e6) / READS_PER_ROUND
+/** Returns the time in ms. */
+function readAll(read: Read, paths: readonly string[]): number {
+  const startMs = performance.now()
+  for (const path of paths) if (!read(path)) throw new Error(`${path} is missing`)
+  return performance.now() - startMs
 }
 
-function readAll(read: Read, paths: readonly string[], from: number): unknown {
-  let last: unknown
-  for (let at = from; at < from + READS_PER_ROUND; at += 1) last = read(paths[at % paths.length]!)
-  return last
-}
-
-async function awaitAll(read: Read, paths: readonly string[], from: number): Promise<unknown> {
-  let last: unknown
-  for (let at = from; at < from + READS_PER_ROUND; at += 1)
-    last = await read(paths[at % paths.length]!)
-  return last
+async function awaitAll(read: Read, paths: readonly string[]): Promise<number> {
+  const startMs = performance.now()
+  // V8 cannot optimize an iterator away across an `await`.
+  for (let at = 0; at < paths.length; at += 1)
+    if (!(await read(paths[at]!))) throw new Error(`read ${at} has found nothing`)
+  return performance.now() - startMs
 }
 
 /** Fisher and Yates, with a fixed seed: the same order on every run. */
@@ -206,5 +180,40 @@ function shuffled(paths: readonly string[]): string[] {
   return result
 }
 
-console.log(machineLine())
-await benchReads()
+function print(cells: readonly Cell[]): void {
+  const table = (title: string, textOf: (cell: Cell) => string): void => {
+    console.log(`\n${title}\n`)
+    const columns = sizes.map((size) => ({ title: size.toLocaleString('en'), width: 16 }))
+    const rows = [...new Set(cells.map(({ call }) => call))].map((call) => [
+      call,
+      ...cells.filter((cell) => cell.call === call).map(textOf),
+    ])
+    printTable([{ title: `znodes of ${valueBytes} bytes`, width: 26 }, ...columns], rows)
+  }
+  console.log(machineLine())
+  table(
+    'Local reads, and their speed beside Map.get with a result object (1.00 is as fast).',
+    ({ ns, ratio }) => `${ns.toFixed(0)} ns, ${ratio.toFixed(2)}`,
+  )
+  if (writeShare === 0) return
+  const percent = Number((100 * writeShare).toPrecision(6))
+  table(`Calls per second, of which ${percent} % are durable writes.`, ({ callsPerSecond }) =>
+    callsPerSecond.toLocaleString('en'),
+  )
+}
+
+try {
+  const cells: Cell[] = []
+  await zk.create('/hot')
+  for (const size of sizes) {
+    await growTo(size)
+    for (const contender of contenders()) cells.push(await measure(contender))
+  }
+  for (const cell of cells) record(cell)
+  const all = { machine: machineLine(), valueBytes, writeShare, reads: cells }
+  if (isJson) console.log(JSON.stringify(all, undefined, 2))
+  else print(cells)
+} finally {
+  await shared.close()
+  await rm(dir, { recursive: true, force: true })
+}

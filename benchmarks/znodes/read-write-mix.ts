@@ -3,7 +3,8 @@
  * KiB. harness/options.ts has the arguments.
  *
  * Each contender has three replicas. In a mix, a client at each of them keeps many requests
- * outstanding. In the rows that only read or only write, one client at a follower calls.
+ * outstanding. In the rows that only read or only write, one client at a follower calls. The
+ * contenders `cache.get` and `getDataSync` are the listed members with those reads.
  */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -20,13 +21,19 @@ import {
   warmUpMs,
 } from '../harness/options.js'
 import { machineLine, median, printRow, printTable, record, spread } from '../harness/report.js'
-import { READS_PER_WRITE, perSecondOf } from '../harness/run.js'
+import { READS_PER_WRITE, SYNC_READS, perSecondOf } from '../harness/run.js'
 import type { Run, Writer } from '../harness/run.js'
 import { warmUp } from '../harness/warm-up.js'
 import { comparisonMissing, hasCurator, startZooKeepers } from '../rivals/zookeeper.js'
 
 type Row = Pick<Run, 'outstanding' | 'isRead' | 'readsPerWrite'> & { readonly title: string }
-type Contender = 'listed' | 'directory' | 'other checkout' | 'ZooKeeper' | 'Curator'
+type Contender =
+  | 'listed'
+  | 'directory'
+  | 'other checkout'
+  | 'ZooKeeper'
+  | 'Curator'
+  | (typeof SYNC_READS)[number]
 
 /** Checkpoints and snapshots follow many writes. They must not slow the next contender. */
 const PAUSE_MS = 300
@@ -49,15 +56,27 @@ const rows = chosenOf<Row>([
 ])
 const ensembles = new Map<Contender, readonly Writer[]>()
 
+function readOf(contender: string): NonNullable<Run['read']> {
+  return SYNC_READS.find((read) => read === contender) ?? 'getData'
+}
+
 function takesPart(contender: Contender, { readsPerWrite, isRead = false }: Row): boolean {
   if (readsPerWrite !== undefined) return true
-  return contender === 'Curator' ? isRead : contender !== 'directory'
+  return contender === 'Curator' || readOf(contender) !== 'getData'
+    ? isRead
+    : contender !== 'directory'
 }
 
 async function rateOf(contender: Contender, row: Row): Promise<number> {
   const all = ensembles.get(contender)!
   const members = row.readsPerWrite === undefined ? [all.find(({ isLeader }) => !isLeader)!] : all
-  const run = { ...row, bytes: 1024, durationMs: runMs, isCached: contender === 'Curator' }
+  const run = {
+    ...row,
+    bytes: 1024,
+    durationMs: runMs,
+    isCached: contender === 'Curator',
+    read: readOf(contender),
+  }
   return perSecondOf(await Promise.all(members.map((member) => member.run(run))))
 }
 
@@ -73,7 +92,7 @@ async function compare(row: Row): Promise<void> {
   const { listed = [], ZooKeeper: rival = [], Curator: cached = [] } = rates
   for (const [contender, its] of Object.entries(rates)) {
     const title = `${contender}: ${row.title}`
-    if (contender === 'listed' || contender === 'directory')
+    if (contender === 'listed' || contender === 'directory' || readOf(contender) !== 'getData')
       record({ title, warmUpMs, ours: its, rival, cached })
     const ratio =
       its === listed
@@ -101,6 +120,7 @@ console.log(`${machineLine()}\n`)
 const dir = await mkdtemp(join(tmpdir(), 'vivarium-bench-'))
 try {
   await startVivarium('listed', ownCheckout)
+  for (const read of SYNC_READS) ensembles.set(read, ensembles.get('listed')!)
   await startVivarium('directory', ownCheckout)
   if (otherCheckout !== undefined) await startVivarium('other checkout', otherCheckout)
   const missing = comparisonMissing()
@@ -121,6 +141,6 @@ try {
   printTable(COLUMNS, [])
   for (const row of rows) await compare(row)
 } finally {
-  await Promise.all([...ensembles.values()].flat().map((writer) => writer.close()))
+  await Promise.all([...new Set(ensembles.values())].flat().map((writer) => writer.close()))
   await rm(dir, { recursive: true, force: true })
 }

@@ -15,3 +15,15 @@ test('a benchmark with sizes runs with the given one', async (t) => {
 test('a benchmark without sizes refuses a number', async (t) => {
   await t.throwsAsync(bench('recipes', '32000'), { code: 2, message: /found 32000/ })
 })
+
+test('the read benchmark takes its own load, and prints JSON', async (t) => {
+  t.timeout(300_000)
+  const { stdout } = await bench(
+    ...'read-path --znodes 25 --bytes 7 --writes 10% --json'.split(' '),
+  )
+  const { valueBytes, writeShare, reads } = JSON.parse(stdout)
+  t.deepEqual([valueBytes, writeShare], [7, 0.1])
+  t.like(reads[1], { call: 'cache.get', znodes: 25 })
+  t.true(reads[1].callsPerSecond > 0)
+  await t.throwsAsync(bench('read-path', '--writes', '10'), { message: /such as 1% or 0.01/ })
+})
