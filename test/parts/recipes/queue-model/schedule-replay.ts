@@ -77,7 +77,10 @@ export class ScheduleReplay {
     if (!fits || isDeepStrictEqual(old, next))
       return `a ${isCall ? 'call' : 'worker'} has changed ${change}`
     const expected = lastAt === old?.lastAt ? [] : [{ id: jobId(id, lastAt!), value: next.value }]
-    if (!isDeepStrictEqual(jobs, expected)) return `${JSON.stringify(jobs)} came with ${change}`
+    // A removed schedule of the same id may have left the job of this time in the queue.
+    const isThere = jobs.length === 0 && this.#ends.get(expected[0]?.id) === Infinity
+    if (!isThere && !isDeepStrictEqual(jobs, expected))
+      return `${JSON.stringify(jobs)} came with ${change}`
     for (const job of expected) this.jobs.add(job.id)
     if (!isCall && lastAt === old?.nextAt) this.counts['scheduled jobs'] += 1
     else if (!isCall && skipped !== old?.skipped) this.counts['prevented overlaps'] += 1
