@@ -23,25 +23,40 @@ function shareOf(text: string): number {
   return refuse(`expected a share of up to 90% for --writes, such as 1% or 0.01, found '${text}'`)
 }
 
-// `npm run bench -- all` passes the options of the other benchmarks too.
-const OTHERS = ['short', 'checkout', 'warm-up', 'seconds', 'jobs', 'rounds']
-const options = {
-  znodes: { type: 'string', default: '1000,10000' },
-  bytes: { type: 'string', default: '100' },
-  writes: { type: 'string', default: '0' },
+const TEXT = { type: 'string' } as const
+const OPTIONS = {
+  znodes: { ...TEXT, default: '1000,10000' },
+  bytes: { ...TEXT, default: '100' },
+  writes: { ...TEXT, default: '0' },
   json: { type: 'boolean' },
+  // These have no effect. `npm run bench -- all` passes its options to every benchmark.
+  short: { type: 'boolean' },
+  checkout: TEXT,
+  'warm-up': TEXT,
+  seconds: TEXT,
+  jobs: TEXT,
+  rounds: TEXT,
 } as const
-const { values } = parseArgs({ options, strict: false })
-const unknown = Object.keys(values).find((name) => !(name in options || OTHERS.includes(name)))
-if (unknown !== undefined) refuse(`expected one of the options below, found --${unknown}`)
+
+function parse(): Record<'znodes' | 'bytes' | 'writes', string> & { json?: boolean } {
+  try {
+    return parseArgs({ options: OPTIONS }).values
+  } catch (error) {
+    return refuse((error as Error).message)
+  }
+}
+
+const values = parse()
+if (/,0/.test(values.znodes))
+  refuse(`commas separate the sizes of --znodes, found '${values.znodes}'`)
 
 /** Ascending. */
-export const sizes: readonly number[] = String(values.znodes)
+export const sizes: readonly number[] = values.znodes
   .split(',')
   .map((text) => integerOf('znodes', text, 10, 1_000_000))
   .sort((left, right) => left - right)
-export const valueBytes: number = integerOf('bytes', String(values.bytes), 2, 500_000)
-export const writeShare: number = shareOf(String(values.writes))
+export const valueBytes: number = integerOf('bytes', values.bytes, 2, 500_000)
+export const writeShare: number = shareOf(values.writes)
 export const isJson: boolean = values.json !== undefined
 
 if (sizes.at(-1)! * valueBytes > DATA_BYTES_MAX)

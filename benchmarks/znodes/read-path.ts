@@ -7,7 +7,7 @@
  * the median of their ratios. The Map holds the very strings that are looked up, which is its best
  * case. Decoded values, and those of the cache and the store, are those of up to 10,000 keys.
  *
- * With writes, each run of reads is followed by its share of writes of the same keys, up to 100 at
+ * With writes, each run of reads follows its share of writes of the same keys, up to 100 at
  * a time. A read's time then includes decoding what has changed, and the rate also the writes.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -33,8 +33,8 @@ const ROUNDS_MIN = 6
 /** A round, and a group of creations, is shorter for large values. */
 const WRITES_AT_ONCE = Math.min(100, Math.ceil(1e6 / valueBytes))
 const READS_PER_ROUND = Math.ceil(WRITES_AT_ONCE * Math.min(100, 1 / writeShare - 1))
-/** Valid as JSON. */
-const VALUE = `"${'x'.repeat(valueBytes - 2)}"`
+const TEXT = 'x'.repeat(valueBytes - 2)
+const VALUE = JSON.stringify(TEXT)
 
 type Read = (path: string) => unknown
 
@@ -42,10 +42,13 @@ interface Contender {
   readonly call: string
   readonly paths: readonly string[]
   readonly read: Read
+  readonly floor?: Read
   readonly write?: (path: string) => Promise<unknown>
 }
 
 interface Cell extends LocalRead {
+  /** The number of different znodes or keys that were read. */
+  readonly keys: number
   /** Reads and writes. */
   readonly callsPerSecond: number
 }
@@ -72,7 +75,7 @@ async function growTo(size: number): Promise<void> {
       const path = flat(`${parents.at(-1)}/child-${child}`)
       leaves.push(path)
       creations.push(op.create(path, VALUE))
-      if (isHot) saves.push(store.set(path, VALUE))
+      if (isHot) saves.push(store.set(path, TEXT))
     }
     await Promise.all([zk.multi(creations), ...saves])
     for (const { path } of creations) map.set(path, { version: zk.existsSync(path)!.version })
@@ -94,7 +97,7 @@ function* contenders(): Generator<Contender> {
   yield row('Map.get, decoded keys', all, (path) => decoded.get(path))
   // Its watch must not slow the writes of other rows.
   const cache = new Cache(zk, '/hot')
-  yield row('cache.get', hot, (path) => cache.get(path))
+  yield { ...row('cache.get', hot, (path) => cache.get(path)), floor: (path) => map.get(path) }
   cache.close()
   yield row('existsSync', all, (path) => zk.existsSync(path))
   yield row('getDataSync (Buffer)', all, (path) => zk.getDataSync(path))
@@ -107,7 +110,7 @@ function* contenders(): Generator<Contender> {
   yield row('await getChildren (10)', folders, (path) => zk.getChildren(path))
   yield {
     ...row("await store.get ('local')", hot, (key) => store.get(key)),
-    write: (key) => store.set(key, VALUE),
+    write: (key) => store.set(key, TEXT),
   }
 }
 
@@ -117,8 +120,8 @@ const floor: Read = (path) => {
 }
 const awaitedFloor: Read = (path) => Promise.resolve(floor(path))
 
-async function measure({ call, paths, read, write }: Contender): Promise<Cell> {
-  const [loop, itsFloor] = call.startsWith('await') ? [awaitAll, awaitedFloor] : [readAll, floor]
+async function measure({ call, paths, read, write, floor: own = floor }: Contender): Promise<Cell> {
+  const [loop, itsFloor] = call.startsWith('await') ? [awaitAll, awaitedFloor] : [readAll, own]
   const rounds: { readMs: number; floorMs: number; writeMs: number; writes: number }[] = []
   // The first read of a key decodes its value.
   await loop(read, paths.slice(0, DECODED_KEYS))
@@ -131,13 +134,14 @@ async function measure({ call, paths, read, write }: Contender): Promise<Cell> {
       { length: READS_PER_ROUND },
       (_, at) => paths[(from + at) % paths.length]!,
     )
-    // The second loop may find the keys in the processor's cache, so the floor has that place.
-    const [readMs, floorMs] = [await loop(read, some), await loop(itsFloor, some)]
     owed += (READS_PER_ROUND * writeShare) / (1 - writeShare)
     const [writes, startMs] = [Math.floor(owed), performance.now()]
     const written = Array.from({ length: writes }, (_, at) => some[at % some.length]!)
     await Promise.all(written.map((path) => write?.(path) ?? zk.setData(path, VALUE)))
-    rounds.push({ readMs, floorMs, writeMs: performance.now() - startMs, writes })
+    const writeMs = performance.now() - startMs
+    // The second loop may find the keys in the processor's cache, so the floor has that place.
+    const [readMs, floorMs] = [await loop(read, some), await loop(itsFloor, some)]
+    rounds.push({ readMs, floorMs, writeMs, writes })
   }
   const warm = rounds.slice(rounds.length / 3)
   const calls = warm.reduce((sum, { writes }) => sum + READS_PER_ROUND + writes, 0)
@@ -145,6 +149,7 @@ async function measure({ call, paths, read, write }: Contender): Promise<Cell> {
   return {
     call,
     znodes: leaves.length,
+    keys: paths.length,
     ns: (1e6 * median(warm.map(({ readMs }) => readMs))) / READS_PER_ROUND,
     ratio: median(warm.map(({ readMs, floorMs }) => floorMs / readMs)),
     callsPerSecond: Math.round((1000 * calls) / tookMs),
@@ -192,12 +197,18 @@ function print(cells: readonly Cell[]): void {
   }
   console.log(machineLine())
   table(
-    'Local reads, and their speed beside Map.get with a result object (1.00 is as fast).',
+    'Local reads, and their speed beside Map.get with the same kind of result (1.00 is as fast).',
     ({ ns, ratio }) => `${ns.toFixed(0)} ns, ${ratio.toFixed(2)}`,
   )
+  if (sizes.at(-1)! > DECODED_KEYS)
+    console.log('\nThe cache, the store and the decoded reads use 10,000 of the keys.')
+  if (READS_PER_ROUND < 1000)
+    console.log(
+      `\nOnly ${READS_PER_ROUND} reads are timed at once, so the clock distorts these figures.`,
+    )
   if (writeShare === 0) return
   const percent = Number((100 * writeShare).toPrecision(6))
-  table(`Calls per second, of which ${percent} % are durable writes.`, ({ callsPerSecond }) =>
+  table(`Calls per second, of which ${percent}% are durable writes.`, ({ callsPerSecond }) =>
     callsPerSecond.toLocaleString('en'),
   )
 }

@@ -122,18 +122,17 @@ export class Backend<T> {
    * Calls `work` as soon as the store is open. Calls keep their order.
    *
    * @param mayBeLocal `work` can answer from memory, so it also runs during an outage.
+   * @param isLocal Tells whether it certainly does, and so needs no timer either.
    */
-  async run<R>(work: (opened: Opened<T>) => R | Promise<R>, mayBeLocal = false): Promise<R> {
-    return this.#run(await this.opening, work, mayBeLocal)
-  }
-
-  async #run<R>(
-    opened: Opened<T>,
+  async run<R>(
     work: (opened: Opened<T>) => R | Promise<R>,
-    mayBeLocal: boolean,
+    mayBeLocal = false,
+    isLocal?: (opened: Opened<T>) => boolean,
   ): Promise<R> {
+    const opened = await this.opening
     try {
       const isReadable = this.#isLoaded || opened.session.hasWholeTree
+      if (isReadable && isLocal?.(opened) === true) return await work(opened)
       if (!mayBeLocal || !isReadable) opened.checkEnsemble()
       return await opened.watch(isReadable ? work(opened) : this.#whenLoaded(opened, work))
     } catch (error) {
@@ -150,12 +149,12 @@ export class Backend<T> {
   }
 
   /** Like `run`, for `Store.read` or `ready` with the option `consistency`. */
-  async runRead<R>(work: (reader: Store<T>) => Promise<R>): Promise<R> {
-    const opened = await this.opening
-    const { session, reader } = opened
-    // A read from memory needs no timer, and must not fail during an outage.
-    if ((this.#isLoaded || session.hasWholeTree) && reader.readsLocally) return work(reader)
-    return this.#run(opened, () => work(reader), false)
+  runRead<R>(work: (reader: Store<T>) => Promise<R>): Promise<R> {
+    return this.run(
+      ({ reader }) => work(reader),
+      false,
+      ({ reader }) => reader.readsLocally,
+    )
   }
 
   #whenLoaded<R>(opened: Opened<T>, work: (opened: Opened<T>) => R | Promise<R>): Promise<R> {

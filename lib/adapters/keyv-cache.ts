@@ -124,7 +124,11 @@ export class KeyvCache {
     evaluate: (store: Store<unknown>, key: Key) => R,
   ): Promise<R[]> {
     if (!this.#syncs)
-      return this.#backend.run(({ store }) => keys.map((key) => evaluate(store, key)), true)
+      return this.#backend.run(
+        ({ store }) => keys.map((key) => evaluate(store, key)),
+        true,
+        () => true,
+      )
     const repairs = this.#repairs
     const results = await this.#backend.runRead((reader) =>
       Promise.all(keys.map((key) => reader.read(key, (store) => evaluate(store, key)))),

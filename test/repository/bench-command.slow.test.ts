@@ -26,4 +26,5 @@ test('the read benchmark takes its own load, and prints JSON', async (t) => {
   t.like(reads[1], { call: 'cache.get', znodes: 25 })
   t.true(reads[1].callsPerSecond > 0)
   await t.throwsAsync(bench('read-path', '--writes', '10'), { message: /such as 1% or 0.01/ })
+  await t.throwsAsync(bench('read-path', '--writes', '0.5', '%'), { message: /argument '%'/ })
 })

@@ -34,8 +34,8 @@ function runWith(part: Partial<PartResult>, row: Partial<Rates> = {}): Results {
 
 test('a good run fills the tables, each ratio with its own rival', (t) => {
   const page = expectedDocs(runWith({}))['docs/performance.md']!
-  t.true(page.includes('| three listed members | ZooKeeper | 600 (3 ×) |'))
-  t.true(page.includes('| three listed members | CuratorCache | 600 (0.5 ×) |'))
+  t.true(page.includes('| three listed members | `await getData` | ZooKeeper | 600 (3 ×) |'))
+  t.true(page.includes('| three listed members | `cache.get` | CuratorCache | 600 (0.5 ×) |'))
 })
 
 const REFUSED: Record<string, [Results, RegExp]> = {

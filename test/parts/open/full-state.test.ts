@@ -77,7 +77,7 @@ test('a quota evicts only the results below it', async (t) => {
   await zk.setQuota('/queues/b', { hardBytes: 250_000 })
   await t.throwsAsync(shared.queue('b').put(text(260_000)), FULL)
   const creations = ['x', 'y'].map((name) => op.create(`/queues/b/${name}`, text(200_000)))
-  await t.throwsAsync(zk.multi(creations), FULL)
+  await t.throwsAsync(zk.multi([creations[0]!, op.setData('/queues/b', 'x'), creations[1]!]), FULL)
   await shared.queue('b').put(text(100_000))
   t.is(await kept(), 'a-b')
   await zk.setQuota('/queues/b', { hardCount: 10 })
@@ -185,4 +185,17 @@ test('beside a member that evicts nothing, results leave space for other writes'
   const origin = { ...zk.current.origin, oldestProtocol: () => 11 }
   Object.defineProperty(zk.current, 'origin', { value: origin })
   await t.throwsAsync(keep('abcdefghij'), { message: /three quarters full/ })
+})
+
+test('a multi that frees most of its own space gets the rest from results', async (t) => {
+  const { zk, keep } = await start(t)
+  const kept = await keep('aa')
+  await zk.create('/queues/old', text(400_000))
+  await zk.setQuota('/queues', { hardBytes: 610_000 })
+  await zk.multi([
+    op.create('/queues/small', text(50_000)),
+    op.setData('/queues/old', ''),
+    op.create('/queues/new', text(400_000)),
+  ])
+  t.is(await kept(), '-a')
 })

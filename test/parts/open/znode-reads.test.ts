@@ -79,3 +79,9 @@ inBoth(
     t.deepEqual(new Set(lags), new Set([0]))
   },
 )
+
+inBoth(test, "a read accepts an older polyfill's signal", async (t, { one: { zk } }) => {
+  const signal = Object.assign(new EventTarget(), { aborted: false }) as AbortSignal
+  t.is(await zk.exists('/none', { signal }), null)
+  await t.throwsAsync(zk.getChildren('/none', { signal }), { code: 'NO_NODE' })
+})

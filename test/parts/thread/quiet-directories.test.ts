@@ -30,8 +30,8 @@ function start(t: ExecutionContext) {
 }
 
 test('checks are skipped once a directory has settled, but not for ever', (t) => {
-  const times = [0, 1000, 2000, 2200, 6000, 8000, 8200]
-  t.deepEqual(times.filter(start(t).isSkipped), [2200, 6000, 8200])
+  const times = [0, 1000, 2000, 2200, 6000, 13_000, 13_200]
+  t.deepEqual(times.filter(start(t).isSkipped), [2200, 6000, 13_200])
 })
 
 const CHANGES: Record<string, (at: (name: string) => string) => void> = {

@@ -68,11 +68,21 @@ export function shortageOfMulti(
   later: readonly Operation[],
 ): Shortage {
   const within = later.filter(({ path }) => isWithin(shortage, path))
-  const end = within.findIndex(({ kind }) => kind === 'delete' || kind === 'setData')
-  const growth = greatestGrowthBy(overlay, end < 0 ? within : within.slice(0, end))
-  const sum = (unit: 'count' | 'dataBytes'): number =>
-    shortage[unit] > 0 ? shortage[unit] + growth[unit] : 0
-  return { ...shortage, count: sum('count'), dataBytes: sum('dataBytes') }
+  const sum = (unit: 'count' | 'dataBytes', mayFree: (operation: Operation) => boolean): number => {
+    if (shortage[unit] <= 0) return 0
+    const end = within.findIndex((operation) => operation.kind === 'delete' || mayFree(operation))
+    // Of several writes to one znode, only the last one stays.
+    const last = new Map(
+      within
+        .slice(0, end < 0 ? undefined : end)
+        .map((each) => [each.kind === 'setData' ? each.path : each, each]),
+    )
+    return shortage[unit] + greatestGrowthBy(overlay, [...last.values()])[unit]
+  }
+  const mayShrink = (operation: Operation): boolean =>
+    operation.kind === 'setData' &&
+    (operation.data?.length ?? 0) < (overlay.get(operation.path)?.dataLength ?? Infinity)
+  return { ...shortage, count: sum('count', () => false), dataBytes: sum('dataBytes', mayShrink) }
 }
 
 function isWithin({ root }: Shortage, path: string): boolean {

@@ -14,7 +14,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'cache',
     bug: 'a cache returns the entry from its last event instead of the current state',
     file: 'state/cache.js',
-    edits: [['if (this.#watch.isLive && this.#covers(path))', 'if (false)']],
+    edits: [['mirror.firing === undefined &&', '']],
   },
   {
     name: 'leaving-untold',
