@@ -6,19 +6,17 @@ import { pathToFileURL } from 'node:url'
 import type * as Library from '../../lib/index.js'
 import type * as Recipes from '../../lib/recipes/index.js'
 import { ZNODES, drive, driveUntimed } from './run.js'
-import type { Run } from './run.js'
+import type { Run, RunResult } from './run.js'
 
 export interface Joined {
   readonly id: number
   readonly leader: number
 }
 
-type Request = Parameters<typeof driveUntimed>[1]
-
 const TEXT = { encoding: 'utf8' } as const
 
-function checked(data: { readonly length: number } | undefined): undefined {
-  if (!data?.length) throw new Error('a znode is empty')
+function failEmpty(): never {
+  throw new Error('a znode is empty')
 }
 
 async function serve(): Promise<void> {
@@ -30,30 +28,37 @@ async function serve(): Promise<void> {
   const createAll = async (parent: string): Promise<string[]> => {
     const all = Array.from({ length: ZNODES }, (_, znode) => `${parent}/of-${id}-${znode}`)
     for (const path of all) await zk.createPath(path, Buffer.alloc(1024, 'x'))
-    return all
+    // Each lookup of a concatenated string would take a detour.
+    return all.map((path) => Buffer.from(path).toString())
   }
   const paths = await createAll('')
   let cached: { readonly cache: Recipes.Cache; readonly own: string[] } | undefined
-  const requestOf = async ({ bytes, read }: Run): Promise<Request> => {
-    const data = Buffer.alloc(bytes, 'x')
-    if (read === 'cache.get') {
+  const readTexts = (from: number, count: number): void => {
+    for (let at = from; at < from + count; at++)
+      if (zk.getDataSync(paths[at % ZNODES]!, TEXT).data.length === 0) failEmpty()
+  }
+  const readCached = (from: number, count: number): void => {
+    const { cache, own } = cached!
+    for (let at = from; at < from + count; at++)
+      if (cache.get(own[at % ZNODES]!)!.data!.length === 0) failEmpty()
+  }
+  const measure = async (run: Run): Promise<RunResult> => {
+    const data = Buffer.alloc(run.bytes, 'x')
+    if (run.read === 'cache.get') {
       const { Cache } = (await import(new URL('recipes.js', url).href)) as typeof Recipes
       // As for Curator, it holds the znodes of all members, and does not slow the other runs.
-      cached ??= { own: await createAll('/cached'), cache: new Cache(zk, '/cached') }
-      const { cache, own } = cached
-      return (at, isRead) =>
-        isRead ? checked(cache.get(own[at]!)?.data) : zk.setData(own[at]!, data)
+      const { own } = (cached ??= {
+        own: await createAll('/cached'),
+        cache: new Cache(zk, '/cached'),
+      })
+      return driveUntimed(run, (znode) => zk.setData(own[znode]!, data), readCached)
     }
-    const write = (at: number): Promise<unknown> => zk.setData(paths[at]!, data)
-    if (read === 'getDataSync')
-      return (at, isRead) => (isRead ? checked(zk.getDataSync(paths[at]!, TEXT).data) : write(at))
-    return (at, isRead) => (isRead ? zk.getData(paths[at]!) : write(at))
+    const request = (znode: number, isRead: boolean): Promise<unknown> =>
+      isRead ? zk.getData(paths[znode]!) : zk.setData(paths[znode]!, data)
+    if (run.read === undefined) return drive(run, request)
+    return driveUntimed(run, request, run.read === 'getDataSync' ? readTexts : undefined)
   }
-  process.on('message', (run: Run) => {
-    void requestOf(run)
-      .then((request) => (run.read === undefined ? drive : driveUntimed)(run, request))
-      .then((result) => process.send?.(result))
-  })
+  process.on('message', (run: Run) => void measure(run).then((result) => process.send?.(result)))
   // The parent is done.
   process.on('disconnect', () => void zk.close())
   const joined: Joined = { id, leader }

@@ -42,7 +42,7 @@ export interface Writer {
 
 export async function drive(
   run: Run,
-  request: (znode: number, isRead: boolean) => Promise<unknown> | undefined,
+  request: (znode: number, isRead: boolean) => Promise<unknown>,
 ): Promise<RunResult> {
   const { isRead = false, readsPerWrite = 0 } = run
   const latencies: number[] = []
@@ -66,17 +66,24 @@ export async function drive(
   }
 }
 
-/** Like `drive`, but times no single request. A synchronous request returns no promise. */
+/**
+ * Like `drive`, but times no single request.
+ *
+ * @param readAll Makes the reads between two writes synchronously, in one loop as for Curator.
+ */
 export async function driveUntimed(
   { outstanding, durationMs, isRead = false, readsPerWrite = 0 }: Run,
-  request: (znode: number, isRead: boolean) => Promise<unknown> | undefined,
+  request: (znode: number, isRead: boolean) => Promise<unknown>,
+  readAll?: (from: number, count: number) => void,
 ): Promise<RunResult> {
   const deadline = new Deadline(durationMs)
   let requests = 0
   const repeat = async (from: number): Promise<void> => {
-    for (let number = from; deadline.allowsCall(); number += 1, requests += 1) {
-      const pending = request(number % ZNODES, isRead || number % (readsPerWrite + 1) > 0)
-      if (pending !== undefined) await pending
+    for (let number = from, count; deadline.allowsCall(); number += count, requests += count) {
+      const reads = isRead ? ZNODES : readsPerWrite - (number % (readsPerWrite + 1))
+      count = readAll && reads > 0 ? reads : 1
+      if (readAll && reads > 0) readAll(number, count)
+      else await request(number % ZNODES, reads > 0)
     }
   }
   await Promise.all(Array.from({ length: outstanding }, (_, index) => repeat(index)))
