@@ -139,7 +139,10 @@ export class Transfers implements ArchiveFiles {
     yield* isBytes(data) ? [data] : data
   }
 
-  /** Runs one operation with a timeout, which applies even if the archive ignores its signal. */
+  /**
+   * Runs one operation with a timeout, which applies even if the archive ignores its signal. A
+   * blocked event loop counts too, because a founder must not judge by an outdated listing.
+   */
   async #call<T>(
     what: string,
     timeoutMs: number,

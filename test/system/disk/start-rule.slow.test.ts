@@ -78,6 +78,8 @@ onUnix(
     const names = readdirSync(original).filter((name) => /\.db|^ensemble|^1\.lock/.test(name))
     t.is(names.length, 8)
     for (const left of subsetsOf(names)) {
+      // The other tests of this file need the event loop too.
+      await pause(0)
       const dir = copyOf(t, original, left)
       const check = (): unknown =>
         checkStart({ dir, ensemble: { kind: 'shared', size: 1, observer: false } })
