@@ -51,7 +51,7 @@ export class PendingRead extends ListNode {
   end(): void {
     this.unlink()
     this.saved = undefined
-    this.round?.savedReads.delete(this)
+    this.wake = undefined
   }
 }
 
@@ -112,21 +112,25 @@ export class ReadOrder {
    * For a batch of this session, returns the function to call before each command, and after the
    * last one with the number of commands.
    */
-  betweenCommandsOf(batchId: string | number, copy: Copy): ((index: number) => void) | undefined {
+  betweenCommandsOf(
+    batchId: string | number,
+    version: string,
+    copy: Copy,
+  ): ((index: number) => void) | undefined {
     const writes = this.#batches.get(batchId)
     if (writes === undefined) return undefined
     const copies = new Map<string, Row>()
-    const saved: SavedRows[] = []
+    const saved: Row[] = []
     return (index) => {
       // An eviction can begin a round in the middle of a command.
       if (index > 0) writes[index - 1]!.round = this.#round
       const write = writes[index]
       if (write === undefined) {
-        for (const { rows } of saved) outdateVersions(rows.values(), copy.table)
+        outdateVersions(saved, version, copy.table)
         return this.removeBatch(batchId)
       }
       if (this.#list.next.lastWrite < write.serial)
-        saved.push(this.#saveRows(write.serial, copy, copies))
+        this.#saveRows(write.serial, copy, copies, saved)
       this.addChange(keyOf(write))
     }
   }
@@ -164,28 +168,28 @@ export class ReadOrder {
     return round.whenDue(result)
   }
 
-  /** Returns what it has saved for the reads of single keys. */
-  #saveRows(serial: number, copy: Copy, copies: Map<string, Row>): SavedRows {
+  /** @param saved Gets the copies for the reads of single keys. */
+  #saveRows(serial: number, copy: Copy, copies: Map<string, Row>, saved: Row[]): void {
     const list = this.#list
     const { rows } = copy.table
-    const saved = { rows: new Map<string, Row>(), now: copy.now() }
+    const now = copy.now()
     let all: SavedRows | undefined
     for (let read = list.next; read.lastWrite < serial; read = list.next) {
       if (read.key === undefined) {
-        all ??= { rows: new SavedTable(copy.table, copies), now: saved.now }
+        all ??= { rows: new SavedTable(copy.table, copies), now }
         read.saved = all
       } else {
         const row = rows.get(read.key)
-        if (row !== undefined) saved.rows.set(row.key, copyOf(row))
-        read.saved = saved
+        const own = row && copyOf(row)
+        if (own !== undefined) saved.push(own)
+        read.saved = { rows: new SavedKey(own), now }
       }
       read.unlink()
       if (read.wake === undefined) continue
       read.round = this.#round
-      read.round.savedReads.add(read)
+      read.round.savedReads.push(read)
       read.round.keys.add(read.key)
     }
-    return saved
   }
 
   async #releaseRoundsAfter(first: ReadRound): Promise<void> {
@@ -225,9 +229,9 @@ export class ReadOrder {
  * All values of a batch have one version. If the batch has overwritten a saved value, `ifVersion`
  * must not take that value for the current one.
  */
-function outdateVersions(saved: Iterable<Row>, { rows }: KeyTable): void {
+function outdateVersions(saved: readonly Row[], version: string, { rows }: KeyTable): void {
   for (const row of saved) {
-    const current = rows.get(row.key)
+    const current = row.version === version ? rows.get(row.key) : undefined
     if (current?.version === row.version && current.value !== row.value)
       row.version = row.version.replace('-', '_')
   }
@@ -245,6 +249,23 @@ export function savedRowOf(saved: SavedRows, table: KeyTable, key: string): Row 
   const row = table.rows.get(key)
   if (copy === undefined || row === undefined) return copy
   return isEqual(row, copy) ? row : copy
+}
+
+/** The row for a read of one key, which asks for no other. */
+class SavedKey {
+  readonly #row: Row | undefined
+
+  constructor(row: Row | undefined) {
+    this.#row = row
+  }
+
+  get(): Row | undefined {
+    return this.#row
+  }
+
+  values(): Iterable<Row> {
+    return this.#row === undefined ? [] : [this.#row]
+  }
 }
 
 /**

@@ -10,6 +10,7 @@ type Key = string | undefined
 /** A read that has its rows, and still waits for its sync. */
 interface SavedRead {
   readonly key: Key
+  /** `undefined` once the read has ended. */
   readonly wake: (() => void) | undefined
 }
 
@@ -17,9 +18,9 @@ export class ReadRound {
   /** False while the reads of earlier rounds are on their way to their callers. */
   isDue = false
   next: ReadRound | undefined
-  readonly savedReads: Set<SavedRead> = new Set()
+  savedReads: SavedRead[] = []
   /** The keys of the reads that have their rows, and may not have reached their callers. */
-  readonly keys: Set<Key> = new Set()
+  keys: Set<Key> = new Set()
   /** The same for the local reads that wait for the end of a pause (local-reads.ts). */
   #paused: { readonly pause: Deferred<void>; readonly keys: Set<Key> } | undefined
   readonly #held: (() => void)[] = []
@@ -37,7 +38,10 @@ export class ReadRound {
 
   /** Call this when no microtask is left. */
   forgetDeliveredReads(): void {
-    this.keys.clear()
+    // In V8, each discarded table of a Set points to its successor. So all that passes through a
+    // long-lived Set survives until a full collection.
+    this.keys = new Set()
+    this.savedReads = this.savedReads.filter(({ wake }) => wake !== undefined)
     for (const { key } of this.savedReads) this.keys.add(key)
   }
 
