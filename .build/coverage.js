@@ -8,7 +8,7 @@
 import { spawnSync } from 'node:child_process'
 import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { AVA, BUILD, NPM, from, publicEntries, root } from './shared.js'
+import { AVA, BUILD, NPM, SOURCE_STAMPS, from, publicEntries, root } from './shared.js'
 
 const THREAD = 'shell/thread/replica-thread.bundle.cjs'
 const copy = join(root, 'dist/copy')
@@ -18,6 +18,7 @@ function run(...args) {
 }
 
 if (run(...BUILD) !== 0) process.exit(1)
+rmSync(SOURCE_STAMPS)
 writeFileSync(join(from, THREAD), "import('./replica-thread.js')\n")
 writeFileSync(join(from, 'cluster/worker.bundle.cjs'), "require('./worker.js')\n")
 cpSync(from, copy, { recursive: true })

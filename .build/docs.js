@@ -2,10 +2,8 @@
  * `npm run docs [-- api|build|check]`. The tools have their own package.json in .build/site/, and
  * only this command installs them.
  */
-import { spawnSync } from 'node:child_process'
-import { copyFileSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { BUILD, NPM, root } from './shared.js'
+import { BUILD, installTools, root, runNode } from './shared.js'
 import { problemsOf } from './site/check-html.js'
 import { serve } from './site/serve.js'
 import { HTML, writeSources } from './site/sources.js'
@@ -17,30 +15,14 @@ npm run docs -- check   fails if docs/api/ is outdated, or if the site has a bro
 
 const tools = join(root, '.build/site')
 
-function run(args, cwd) {
-  const { status } = spawnSync(process.execPath, args, { cwd, stdio: 'inherit' })
-  if (status !== 0) process.exit(status ?? 1)
-}
-
-function installTools() {
-  const lock = join(tools, 'package-lock.json')
-  const installed = join(tools, 'node_modules/.installed-lock.json')
-  if (existsSync(installed) && readFileSync(installed).equals(readFileSync(lock))) return
-  run(
-    [NPM, 'ci', '--prefix', tools, '--include=dev', '--ignore-scripts', '--no-audit', '--no-fund'],
-    tools,
-  )
-  copyFileSync(lock, installed)
-}
-
 function loadApiReference() {
-  run(BUILD, root)
+  runNode(BUILD, root)
   return import('./site/api-reference.js')
 }
 
 function build() {
   writeSources()
-  run([join(tools, 'node_modules/vitepress/bin/vitepress.js'), 'build'], tools)
+  runNode([join(tools, 'node_modules/vitepress/bin/vitepress.js'), 'build'], tools)
 }
 
 function report(problems) {
@@ -72,5 +54,5 @@ if (!Object.hasOwn(COMMANDS, command) || rest.length > 0 || NPM === undefined) {
   console.error(USAGE)
   process.exit(2)
 }
-installTools()
+installTools(tools)
 await COMMANDS[command]()

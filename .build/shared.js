@@ -1,15 +1,28 @@
-/** Settings and helpers for both bundles of the library: ES modules and CommonJS. */
-import { readFileSync, writeFileSync } from 'node:fs'
+/** Paths, settings and steps that several scripts of this folder need. */
+import { spawnSync } from 'node:child_process'
+import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 export const root = fileURLToPath(new URL('..', import.meta.url))
 /** The output of `tsc`. */
 export const from = join(root, 'dist/lib')
+export const SOURCES = ['lib', 'test', 'examples', 'benchmarks']
+/** Says from which sources `dist` was made. Delete it to make the next build a complete one. */
+export const SOURCE_STAMPS = join(root, 'dist/.sources.json')
 
-/** Arguments for Node that start npm and AVA. On Windows, their commands would need a shell. */
+/**
+ * These folders start no process or thread, and `--pure` runs only them. The files of each share one process,
+ * because its start takes longer than their tests. So they have no hooks, no samples and no
+ * top-level `await`, and their titles are unique in the folder.
+ */
+export const PURE =
+  /^test\/(parts\/(api|base|copy|link|logging|open|protocol|recipes|replica|session|tree|view|wire|zab)|simulation\/(golden|model|supervisor|sim\/checkers))\//
+
+/** Arguments for Node that start the tools. On Windows, their commands would need a shell. */
 export const NPM = process.env.npm_execpath
 export const AVA = join(root, 'node_modules/ava/entrypoints/cli.mjs')
+export const TSC = join(root, 'node_modules/typescript/bin/tsc')
 export const BUILD = [NPM, 'run', '--silent', 'build']
 
 /** The public entry points, relative to `dist/lib`. */
@@ -24,6 +37,22 @@ export const common = {
   platform: 'node',
   target: 'node20',
   logLevel: 'warning',
+}
+
+/** Ends this process if the program fails. */
+export function runNode(args, cwd = root) {
+  const { status } = spawnSync(process.execPath, args, { cwd, stdio: 'inherit' })
+  if (status !== 0) process.exit(status ?? 1)
+}
+
+/** Installs the packages of a folder that has its own package.json, unless it has them already. */
+export function installTools(folder) {
+  const lock = join(folder, 'package-lock.json')
+  const installed = join(folder, 'node_modules/.installed-lock.json')
+  if (existsSync(installed) && readFileSync(installed).equals(readFileSync(lock))) return
+  const flags = ['--include=dev', '--ignore-scripts', '--no-audit', '--no-fund']
+  runNode([NPM, 'ci', '--prefix', folder, ...flags], folder)
+  copyFileSync(lock, installed)
 }
 
 export function slashed(path) {

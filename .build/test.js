@@ -1,5 +1,5 @@
 /**
- * Runs built tests: `node .build/test.js [--pure | --rest] [PATH …] [flags of AVA]`. A path is a
+ * Builds and runs tests: `node .build/test.js [--pure | --rest] [PATH …] [flags of AVA]`. A path is a
  * source file or a folder.
  *
  * The short set leaves out the files `*.slow.test.ts`. Paths, `--match` and VIVARIUM_THOROUGH=1
@@ -8,15 +8,9 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
-import { AVA, root, slashed } from './shared.js'
+import { updateBundles, updateModules } from './output.js'
+import { AVA, PURE, root, slashed } from './shared.js'
 
-/**
- * These folders start no process, and `--pure` runs only them. The files of each share one process,
- * because its start takes longer than their tests. So they have no hooks, no samples and no
- * top-level `await`, and their titles are unique in the folder.
- */
-const PURE =
-  /^test\/(parts\/(api|base|copy|link|logging|open|protocol|recipes|replica|session|tree|view|wire|zab)|simulation\/(golden|model|supervisor|sim\/checkers))\//
 const FLAG_WITH_VALUE = /^(--(match|timeout|concurrency|config)|-[mTc])$/
 
 const isRest = process.argv.includes('--rest')
@@ -30,7 +24,6 @@ const isWhole =
   paths.length > 0 ||
   flags.some((flag) => /^(-m$|--match)/.test(flag))
 
-/** The build keeps the output of a file that was renamed, so the sources decide. */
 const ALL = readdirSync('test', { recursive: true })
   .map((name) => `test/${slashed(name)}`)
   .filter((file) => file.endsWith('.test.ts'))
@@ -69,6 +62,9 @@ function defaultTests() {
   return [...Array.from(folders, (folder) => together(folder, files)), ...others.map(built)]
 }
 
-const args = [AVA, ...(paths.length > 0 ? paths.flatMap(testsAt) : defaultTests()), ...flags]
+updateModules()
+const chosen = paths.length > 0 ? paths.flatMap(testsAt) : defaultTests()
+if (!chosen.every((file) => PURE.test(file.slice('dist/'.length)))) updateBundles()
+const args = [AVA, ...chosen, ...flags]
 const env = { ...process.env, VIVARIUM_SHORT: isWhole ? '' : '1' }
 process.exitCode = spawnSync(process.execPath, args, { env, stdio: 'inherit' }).status ?? 1

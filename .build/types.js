@@ -1,15 +1,11 @@
 /**
  * Writes the published declaration files: only those that an entry point reaches, and without the
  * members that have the tag `@internal`.
- *
- * This is a separate run of the compiler. The main build keeps internal members in its
- * declarations, because it compares a file's declarations with those of the last build to decide
- * whether to check its importers again.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { publicEntries, root } from './shared.js'
+import { TSC, publicEntries, root } from './shared.js'
 
 const emitted = join(root, 'dist/types')
 /**
@@ -20,9 +16,8 @@ const PUBLISHED = ['dist/module', 'dist/commonjs']
 const COMMENT = /^ *\/\*[^]*?\*\//gm
 const RELATIVE_IMPORT = /(?:from |import[ (])['"](\.[^'"]*)\.js['"]/g
 
-const compiler = join(root, 'node_modules/typescript/bin/tsc')
 const project = join(root, '.build/tsconfig.types.json')
-execFileSync(process.execPath, [compiler, '-p', project], { stdio: 'inherit' })
+execFileSync(process.execPath, [TSC, '-p', project], { stdio: 'inherit' })
 
 const reached = new Set(publicEntries.map((entry) => join(entry.replace(/\.js$/, '.d.ts'))))
 // The loop also visits the files that it adds.

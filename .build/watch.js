@@ -1,31 +1,20 @@
-/**
- * `npm run quick -- [PATH …] [flags of AVA]`: builds, and runs the tests of these files or folders.
- * Without a path it runs the tests that need no real process. With `--watch` it runs them again
- * after each change of a source file.
- */
+/** `npm run watch`: like `npm run quick`, again after each change of a source file. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, statSync, watch } from 'node:fs'
 import { join } from 'node:path'
-import { BUILD, root } from './shared.js'
+import { SOURCES, root } from './shared.js'
 
-const SOURCES = ['lib', 'test', 'examples', 'benchmarks']
 /** An editor saves a file in several steps. */
 const SETTLE_MS = 200
-
-const given = process.argv.slice(2).filter((argument) => argument !== '--watch')
 
 function below(folder) {
   return readdirSync(join(root, folder), { recursive: true }).map((name) => join(folder, name))
 }
 
-async function succeeds(args) {
-  const [code] = await once(spawn(process.execPath, args, { cwd: root, stdio: 'inherit' }), 'exit')
-  return code === 0
-}
-
-async function buildAndTest() {
-  return (await succeeds(BUILD)) && succeeds(['.build/test.js', '--pure', ...given])
+function buildAndTest() {
+  const args = ['.build/test.js', '--pure', ...process.argv.slice(2)]
+  return once(spawn(process.execPath, args, { cwd: root, stdio: 'inherit' }), 'exit')
 }
 
 async function runAfterEachChange() {
@@ -48,5 +37,4 @@ async function runAfterEachChange() {
   }
 }
 
-if (process.argv.includes('--watch')) await runAfterEachChange()
-else process.exitCode = (await buildAndTest()) ? 0 : 1
+await runAfterEachChange()
