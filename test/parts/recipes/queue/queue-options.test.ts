@@ -150,3 +150,20 @@ test('a queue with a path near the limit gives its item or a coded error', async
   await queueOf(4069).put('has no room for its mark')
   for (const bytes of [4069, 4090]) await t.throwsAsync(consume(bytes), { code: 'BAD_ARGUMENTS' })
 })
+
+test('a waiting consumer keeps its place before a later call when one of its jobs ends', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  const ends: (() => void)[] = []
+  const run = (): Promise<void> => new Promise((resolve) => void ends.push(resolve))
+  queue.consume(run, { concurrency: 2 }).catch(() => undefined)
+  await queue.put('first')
+  await world.advance(100)
+  const taking = queue.take()
+  await world.advance(100)
+  ends[0]!()
+  await world.advance(100)
+  await queue.put('second')
+  await queue.put('third')
+  t.is(String(await taking), 'third')
+})
