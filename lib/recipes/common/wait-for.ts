@@ -1,6 +1,5 @@
 /**
- * Waits for a condition, such as a state of a znode or the end of a delay. All recipes wait through
- * `waitFor`.
+ * Waits for a condition, such as a state of a znode or the end of a delay.
  *
  * As with a condition variable, an event only causes the condition to be checked again. So an
  * unrelated event, such as a change of the session's state, never ends a wait (Curator had that

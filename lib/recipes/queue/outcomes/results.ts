@@ -93,7 +93,7 @@ function resultOf(job: ListedItem | CompletedItem | undefined, id: string, path:
 
 /**
  * The calls of one session that wait for the deletion of a znode. They share one listener of the
- * session, because the removal of a listener takes time in proportion to their number.
+ * session, so a waiting call needs less than half of the memory that it would with `waitFor`.
  */
 class DeletionWaits {
   readonly #session: Coordinator
