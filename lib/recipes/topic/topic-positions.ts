@@ -1,6 +1,6 @@
 /**
- * Tracks a client's position in a topic, from the server's stats and the kept writes in the client's
- * cache. It does no I/O: topic-client-feed.ts asks the server, and delivers the writes.
+ * Tracks a client's position in a topic, from the server's stats and the kept writes in its cache.
+ * It does no I/O: topic-client-feed.ts asks the server, and delivers the writes.
  *
  * Sequence numbers overflow in two ways. A gateway's stat has only their low bits, and those of
  * Apache ZooKeeper run out.
