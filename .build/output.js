@@ -75,6 +75,9 @@ function compile(files) {
   }
   const inputs = { include: [], files: files.map((file) => `../${file}`) }
   mkdirSync(join(root, 'dist'), { recursive: true })
-  writeFileSync(project, JSON.stringify({ extends: '../tsconfig.json', compilerOptions, ...inputs }))
+  writeFileSync(
+    project,
+    JSON.stringify({ extends: '../tsconfig.json', compilerOptions, ...inputs }),
+  )
   runNode([TSC, '-p', project])
 }
