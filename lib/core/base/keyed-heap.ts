@@ -19,10 +19,6 @@ export class KeyedHeap<K> {
     return this.#entries.size
   }
 
-  has(key: K): boolean {
-    return this.#byKey.has(key)
-  }
-
   /** Adds the key, or gives it another rank. */
   set(key: K, rank: number): void {
     const entry = this.#byKey.get(key) ?? { key, rank, slot: -1 }
