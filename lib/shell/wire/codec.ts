@@ -1,7 +1,7 @@
 /**
  * Defines a format once for both directions: encoder and decoder follow from one list of fields,
- * which the compiler checks against the type. Txns, requests and znodes are often read in large
- * numbers. So they have faster, hand-written codecs.
+ * which the compiler checks against the type. Znodes, and the common kinds of txns and requests,
+ * are read in large numbers. So they have faster, hand-written codecs.
  */
 import { codeOf, fieldsOf, listOf, optionalOf, unexpected, wordOf } from './field.js'
 import type { Packable } from './pack.js'
@@ -51,8 +51,15 @@ export function record<T extends object>(fields: Fields<T>): Codec<T> {
   }
 }
 
-/** The format of a union: an array of the variant's code and its fields. */
-export function union<T extends { readonly kind: string }>(variants: Variants<T>): Codec<T> {
+/**
+ * The format of a union: an array of the variant's code and its fields.
+ *
+ * @param what Names the type in an error, if it has more kinds than `variants`.
+ */
+export function union<T extends { readonly kind: string }>(
+  variants: Variants<T>,
+  what?: string,
+): Codec<T> {
   const all = Object.entries(
     variants as Readonly<Record<string, readonly [number, NamedFields]>>,
   ).map(([kind, [code, fields]]) => ({ kind, code, fields: namedFieldsOf(fields, { kind }) }))
@@ -67,7 +74,10 @@ export function union<T extends { readonly kind: string }>(variants: Variants<T>
       const code = codeOf(value)
       const variant = byCode.get(code)
       if (variant === undefined)
-        throw unexpected(`the type code of one of ${[...byKind.keys()].join(', ')}`, code)
+        throw unexpected(
+          `the type code of ${what ?? `one of ${[...byKind.keys()].join(', ')}`}`,
+          code,
+        )
       const { kind, fields } = variant
       return decodeFields(fields, fieldsOf(value, fields.length + 1), 1, { kind }) as T
     },

@@ -16,6 +16,7 @@ import type {
   RequestBody,
   SessionRequest,
 } from '../../core/protocol/request.js'
+import { optional, record, union } from './codec.js'
 import type { Codec } from './codec.js'
 import {
   askedAclOf,
@@ -47,23 +48,26 @@ const CREATE_SESSION = 2
 const slabs = new Slabs()
 export const copyData: Part = (bytes, begin, end) => slabs.copy(bytes, begin, end, viewOf)
 
-export const REQUEST: Codec<Request> = { encode: encodeRequest, decode: decodeRequest }
+const OPENING = union<Exclude<Request, SessionRequest>>(
+  {
+    createSession: [
+      CREATE_SESSION,
+      {
+        origin: SESSION_ORIGIN,
+        timeoutMs: timeoutOf,
+        password: optional<Uint8Array>(passwordOf),
+        attach: optional<Attachment>(record<Attachment>({ session: zxidOf, from: zxidOf })),
+      },
+    ],
+  },
+  'a request',
+)
 
-function encodeRequest(request: Request): Packable {
-  switch (request.kind) {
-    case 'request':
-      return encodeSessionRequest(request)
-    case 'createSession':
-      return [
-        CREATE_SESSION,
-        SESSION_ORIGIN.encode(request.origin),
-        request.timeoutMs,
-        request.password,
-        request.attach && [request.attach.session, request.attach.from],
-      ]
-    default:
-      return unreachable(request)
-  }
+export const REQUEST: Codec<Request> = {
+  encode: (request) =>
+    request.kind === 'request' ? encodeSessionRequest(request) : OPENING.encode(request),
+  decode: (value) =>
+    codeOf(value) === SESSION_REQUEST ? decodeSessionRequest(value) : OPENING.decode(value),
 }
 
 /** Writes five fields, and appends `auth` and `attached` if either is set. */
@@ -116,31 +120,6 @@ function timeoutOf(value: unknown): number {
   if (timeoutMs < 1 || timeoutMs > SESSION_TIMEOUT_MS_LIMIT)
     throw unexpected(`a session timeout of 1 to ${SESSION_TIMEOUT_MS_LIMIT} ms`, value)
   return timeoutMs
-}
-
-function decodeRequest(value: unknown): Request {
-  const code = codeOf(value)
-  switch (code) {
-    case SESSION_REQUEST:
-      return decodeSessionRequest(value)
-    case CREATE_SESSION: {
-      const fields = fieldsOf(value, 5)
-      return {
-        kind: 'createSession',
-        origin: SESSION_ORIGIN.decode(fields[1]),
-        timeoutMs: timeoutOf(fields[2]),
-        password: optionalOf(fields[3], passwordOf),
-        attach: optionalOf(fields[4], attachmentOf),
-      }
-    }
-    default:
-      throw unexpected('the type code of a request', code)
-  }
-}
-
-function attachmentOf(value: unknown): Attachment {
-  const fields = fieldsOf(value, 2)
-  return { session: zxidOf(fields[0]), from: zxidOf(fields[1]) }
 }
 
 export const CREATE = 1
