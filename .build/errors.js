@@ -3,8 +3,7 @@
  * (docs/internals/logging.md).
  */
 
-const message =
-  'Name the expected errors with `ignore` or `ignoring` (lib/app/api/ignored-errors.ts).'
+const message = 'Name the expected errors with `ignore` or `ignoring` (docs/internals/logging.md).'
 
 const isUnnamed = (parameter) => !parameter || parameter.name?.startsWith('_')
 

@@ -95,9 +95,8 @@ export const LAYERS = {
   'app/view': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
   'app/session': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
   'app/api': {
-    packages: [NODE, 'debug'],
-    onlyTypes: ['debug'],
-    only: ['shell/wire', 'shell/time', 'core/tree', ...COMMON],
+    packages: [NODE],
+    only: ['shell/wire', 'shell/time', 'shell/logging', 'core/tree', ...COMMON],
   },
 
   'shell/thread': { packages: [NODE, 'debug'] },
@@ -111,7 +110,10 @@ export const LAYERS = {
     packages: [NODE, 'debug', 'node-ipc'],
     onlyTypes: [...REPLICA, 'core/tree'],
   },
-  'shell/platform': { packages: [NODE], only: ['shell/tls', 'shell/time', ...COMMON] },
+  'shell/platform': {
+    packages: [NODE],
+    only: ['shell/tls', 'shell/time', 'shell/logging', ...COMMON],
+  },
   'shell/dns': { packages: [NODE], only: ['shell/time'] },
   'shell/tls': { packages: [NODE] },
   'shell/jute': { only: COMMON },
@@ -121,6 +123,7 @@ export const LAYERS = {
   },
   'shell/memory': { packages: [NODE] },
   'shell/time': { packages: [NODE] },
+  'shell/logging': { packages: [NODE, 'debug'], onlyTypes: ['debug'], only: COMMON },
 
   'core/replica': {},
   'core/zab': { only: COMMON },

@@ -9,6 +9,7 @@ import { fetchChildren } from '../recipes/common/reads.js'
 import { abortable } from '../recipes/common/requests.js'
 import { withTimeout } from '../recipes/common/timeouts.js'
 import { fetchCounts, fetchOldestAgeMs } from '../recipes/queue/index/item-scan.js'
+import { READ_REFUSED, ignoring } from '../app/api/ignored-errors.js'
 import { JSON_TYPE } from './answer.js'
 import { refusedClient } from './guard.js'
 import { JobMetrics } from './job-metrics.js'
@@ -101,7 +102,7 @@ async function fetchAll<T>(
   }
   return withTimeout({ session, path: folder }, { timeout: READ_TIMEOUT_MS }, (signal) =>
     abortable(read(signal), signal),
-  ).catch(() => undefined)
+  ).catch(ignoring('read the znodes of a page', READ_REFUSED, 'TimeoutError'))
 }
 
 /** The result is empty if the queue stores nothing. */

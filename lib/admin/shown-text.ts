@@ -4,6 +4,7 @@
  * stored texts that it may stand for, the *candidates*.
  */
 import { escaped } from '../core/base/brief.js'
+import { ignore } from '../app/api/ignored-errors.js'
 
 /**
  * Reverses the escape sequences that the `vivarium` command prints in tables. Other backslashes are
@@ -49,7 +50,8 @@ function unquoted(text: string): string {
   try {
     const inner = JSON.parse(text) as string
     return QUOTED.test(inner) ? inner : text
-  } catch {
+  } catch (error) {
+    ignore(error, 'parse a quoted text', 'SyntaxError')
     return text
   }
 }

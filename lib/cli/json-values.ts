@@ -4,6 +4,7 @@
  */
 import { decodeUserText } from '../app/api/user-text.js'
 import { reasonOf } from '../core/base/kind.js'
+import { ignore } from '../app/api/ignored-errors.js'
 import { readStdin } from './command.js'
 import { Failure, usageFailure } from './failure.js'
 
@@ -19,7 +20,8 @@ const TOKEN = /\\.|"|(\d+)(?:\.0+)?(?![\d.eE])|\d[\d.eE+-]*/g
 export function tryParseJson(data: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(data).toString())
-  } catch {
+  } catch (error) {
+    ignore(error, 'parse a value', 'SyntaxError')
     return undefined
   }
 }

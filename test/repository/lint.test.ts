@@ -167,6 +167,12 @@ const OTHERS: readonly (Fault & { readonly file: string })[] = [
     source,
     rule: 'errors(named-catch)',
   })),
+  ...['shell/host', 'admin', 'cli'].map((folder) => ({
+    name: `an unnamed error in lib/${folder}`,
+    file: `lib/${folder}/unnamed.ts`,
+    source: 'try { JSON.parse("") } catch {}',
+    rule: 'errors(named-catch)',
+  })),
   {
     name: 'a wide comment',
     file: 'lib/recipes/wide.ts',

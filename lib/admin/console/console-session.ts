@@ -6,6 +6,7 @@
 import { once } from 'node:events'
 import type { ReplicaHandle, Session } from '../../app/session/session.js'
 import { timeoutSignal } from '../../shell/time/real-time.js'
+import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
 
 /**
  * How long a request waits for a new session to open. After that, the request fails with the error
@@ -50,7 +51,9 @@ export class ConsoleSession {
 
   async #open(): Promise<void> {
     // If no session can be opened, the request fails with the error of the expired session.
-    const own = await openLike(this.#appSession, this.#closing.signal).catch(() => undefined)
+    const own = await openLike(this.#appSession, this.#closing.signal).catch(
+      ignoring('open a session for the console', INTERRUPTED, this.#closing.signal),
+    )
     if (own === undefined) return
     for (const old of this.#opened) if (!isOpen(old)) this.#opened.delete(old)
     this.#opened.add(own)

@@ -10,6 +10,7 @@ import { ITEM_PREFIX } from '../../recipes/queue/znodes/queue-format.js'
 import { parseZnodeName } from '../../recipes/store/key-znodes.js'
 import { inSlices } from '../slices.js'
 import { OWN_STATE_SHARE } from '../../recipes/store/key-capacity.js'
+import { READ_REFUSED, ignore } from '../../app/api/ignored-errors.js'
 import type { Query } from './query.js'
 import { QueueCheck, queuePausedBy } from './queue-health.js'
 import type { QueueHealth } from './queue-health.js'
@@ -177,7 +178,8 @@ function troubledFirst(left: Row, right: Row): number {
 function isReadable(session: Session, path: string): boolean {
   try {
     return session.existsSync(path) !== null
-  } catch {
+  } catch (error) {
+    ignore(error, 'read a znode', READ_REFUSED)
     return false
   }
 }

@@ -27,6 +27,7 @@ import {
 } from '../../recipes/queue/znodes/queue-format.js'
 import type { ItemName, Markers } from '../../recipes/queue/znodes/queue-format.js'
 import type { Session } from '../../app/session/session.js'
+import { READ_REFUSED, ignore, ignoring } from '../../app/api/ignored-errors.js'
 import type { OwnerReport, Processes } from './processes.js'
 import type { Contender } from './recipe-znodes.js'
 
@@ -142,7 +143,8 @@ export interface KeysReport {
 export function payloadOf(session: Session, path: string): Payload {
   try {
     return payloadIn(session.getDataSync(path).data, DATA_LENGTH_MAX)
-  } catch {
+  } catch (error) {
+    ignore(error, 'read a payload', READ_REFUSED)
     return {}
   }
 }
@@ -153,7 +155,8 @@ export function payloadIn(bytes: Uint8Array, lengthMax: number): Payload {
     // With `stream`, a multi-byte character that the truncation has split is not an error.
     const start = decoder.decode(bytes.subarray(0, 3 * lengthMax), { stream: true })
     return { bytes: bytes.length, ...(start !== '' && { data: start.slice(0, lengthMax) }) }
-  } catch {
+  } catch (error) {
+    ignore(error, 'decode a payload', 'ERR_ENCODING_INVALID_ENCODED_DATA')
     return { bytes: bytes.length }
   }
 }
@@ -163,7 +166,9 @@ export async function scheduleOf(
   session: Session,
   path: string,
 ): Promise<ScheduleReport | undefined> {
-  const state = await fetchScheduleState(session, path).catch(() => undefined)
+  const state = await fetchScheduleState(session, path).catch(
+    ignoring('read a schedule', READ_REFUSED, 'BAD_DATA'),
+  )
   if (state === undefined) return undefined
   const { lastTime, nextTime, lastRun, ...others } = state
   return { ...others, lastRun: lastTime, nextRun: nextTime, ended: lastRun }
@@ -258,7 +263,8 @@ export function keysOf(session: Session, path: string, kind: KeysKind): KeysRepo
     const count = table && table.rows.size - copy.countExpired(table)
     copy.close()
     return { count, isExact: true, ...sizes }
-  } catch {
+  } catch (error) {
+    ignore(error, 'count keys', READ_REFUSED, 'BAD_DATA')
     return undefined
   }
 }
@@ -269,7 +275,8 @@ function ownersIn(session: Session, path: string): readonly (readonly [string, n
     const paths = session.getChildrenSync(path).children.map((name) => joinPath(path, name))
     const all = paths.map((each) => [each, session.existsSync(each)?.ephemeralOwner ?? 0] as const)
     return all.filter(([, owner]) => owner !== 0)
-  } catch {
+  } catch (error) {
+    ignore(error, 'read the owners of znodes', READ_REFUSED)
     return []
   }
 }
@@ -279,7 +286,8 @@ function fieldsOf(session: Session, path: string): Partial<Record<string, unknow
   try {
     const { data } = session.getDataSync(path, { encoding: 'json' })
     return typeof data === 'object' ? { ...data } : {}
-  } catch {
+  } catch (error) {
+    ignore(error, 'read a JSON object', READ_REFUSED, 'BAD_DATA')
     return {}
   }
 }

@@ -13,6 +13,7 @@ import type { WholeState } from '../../app/view/whole-state.js'
 import type { QueueExtras } from '../queue-extras.js'
 import { QueueTally } from '../queue-tally.js'
 import { inSlices } from '../slices.js'
+import { READ_REFUSED, ignore } from '../../app/api/ignored-errors.js'
 import { Smallest } from './smallest.js'
 import type { OwnerReport, Processes } from './processes.js'
 import type { Query } from './query.js'
@@ -246,7 +247,8 @@ function roundOf(session: Session, path: string): readonly string[] {
   try {
     const { data } = session.getDataSync(`${path === '/' ? '' : path}/ready`, { encoding: 'json' })
     return Array.isArray(data) ? data.filter((name) => typeof name === 'string') : []
-  } catch {
+  } catch (error) {
+    ignore(error, 'read the round of a barrier', READ_REFUSED, 'BAD_DATA')
     return []
   }
 }

@@ -21,6 +21,7 @@ import type { ItemName } from '../../recipes/queue/znodes/queue-format.js'
 import type { ZnodeEntry } from '../../app/view/whole-state.js'
 import { CANCELLED } from '../../recipes/queue/znodes/outcome-format.js'
 import { queueOfCompleted, queueOfProgress, queueOfSchedule, queueOfTimer } from '../queue-paths.js'
+import { ignore } from '../../app/api/ignored-errors.js'
 
 export type RecipeKind =
   | 'lock'
@@ -104,7 +105,8 @@ export function givenNameOf(path: string): string | undefined {
   const [, name] = /^\/(?:queues|schedules|stores|limits)\/([^/]+)$/.exec(path) ?? []
   try {
     return name && decodeName(name)
-  } catch {
+  } catch (error) {
+    ignore(error, 'decode a name', 'BAD_ARGUMENTS')
     return undefined
   }
 }

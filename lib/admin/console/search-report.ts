@@ -10,6 +10,7 @@ import { parseObject } from '../../recipes/queue/znodes/queue-format.js'
 import type { Failure } from '../../recipes/queue/znodes/queue-format.js'
 import { fitsPattern } from '../error-pattern.js'
 import { unescaped } from '../shown-text.js'
+import { READ_REFUSED, ignore } from '../../app/api/ignored-errors.js'
 import type { Query } from './query.js'
 import { inSlices } from '../slices.js'
 import { Smallest } from './smallest.js'
@@ -106,7 +107,8 @@ function excerptOf(data: string, pattern: RegExp): Match['excerpt'] {
 function isVisible(session: Session, path: string): boolean {
   try {
     return session.existsSync(path) !== null && session.existsSync(parentOf(path)) !== null
-  } catch {
+  } catch (error) {
+    ignore(error, 'read a znode', READ_REFUSED)
     return false
   }
 }

@@ -3,6 +3,7 @@ import { codeOf } from '../../core/base/kind.js'
 import { CONTAINER, KEPT } from '../../core/protocol/retention.js'
 import type { Session } from '../../app/session/session.js'
 import { retentionAt } from '../../app/view/whole-state.js'
+import { READ_REFUSED, ignore } from '../../app/api/ignored-errors.js'
 import { Smallest } from './smallest.js'
 import { pathMatcher } from './text-match.js'
 import type { Query } from './query.js'
@@ -132,8 +133,9 @@ function childReport(session: Session, parent: string, name: string): ChildRepor
     const stat = session.existsSync(parent === '/' ? `/${name}` : `${parent}/${name}`)
     const { dataLength: bytes = 0, numChildren: children = 0, ephemeralOwner = 0 } = stat ?? {}
     return { name, bytes, children, session: ephemeralOwner }
-  } catch {
+  } catch (error) {
     // The session may list the children, but may not read this one.
+    ignore(error, 'read a child', READ_REFUSED)
     return { name, bytes: 0, children: 0, session: 0 }
   }
 }
@@ -146,7 +148,8 @@ function dataReport(data: Uint8Array): DataReport {
     const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
     // If the data was cut in the middle of a character, the option `stream` prevents an error.
     return { ...size, text: decoder.decode(bytes, { stream: isCut }) }
-  } catch {
+  } catch (error) {
+    ignore(error, 'decode the data of a znode', 'ERR_ENCODING_INVALID_ENCODED_DATA')
     return { ...size, base64: Buffer.from(bytes).toString('base64') }
   }
 }

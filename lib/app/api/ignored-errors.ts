@@ -1,19 +1,13 @@
-/**
- * Code that continues after an error names the errors that it expects. Any other error is logged to
- * `vivarium:unexpected`. Nothing here throws.
- */
-import { isError } from '../../core/base/kind.js'
-import type { ErrorCode } from '../../core/protocol/error-code.js'
-import { Log, errorName } from './log.js'
+/** Offers `ignore` to the layers that may not import the shell, with the errors of sessions. */
+import type { ErrorName } from '../../shell/logging/ignored-errors.js'
 
-const log = new Log('unexpected')
-const FRAMES_MAX = 4
-
-/** A code of this library or of Node, or the name of an error without a code. */
-type ErrorName = ErrorCode | `E${Uppercase<string>}` | `${string}Error`
-
-/** A signal stands for its reason, once it is aborted. */
-export type Expected = ErrorName | readonly ErrorName[] | AbortSignal | undefined
+export {
+  UNREADABLE,
+  handledElsewhere,
+  ignore,
+  ignoring,
+} from '../../shell/logging/ignored-errors.js'
+export type { Expected } from '../../shell/logging/ignored-errors.js'
 
 /** The errors of each call of a session that has ended. */
 export const SESSION_ENDED: readonly ErrorName[] = [
@@ -30,39 +24,5 @@ export const INTERRUPTED: readonly ErrorName[] = [
   'OUTCOME_UNKNOWN',
 ]
 
-/** @param action What was tried, as in "could not *delete a lock*". */
-export function ignore(error: unknown, action: string, ...expected: Expected[]): undefined {
-  if (!log.isEnabled || expected.some((one) => matches(error, one))) return
-  log.debug('could not %s: %s%s', action, errorName(error), placeOf(error))
-}
-
-/** Returns a function for `catch` that calls `ignore`. */
-export function ignoring(action: string, ...expected: Expected[]): (error: unknown) => undefined {
-  return (error) => ignore(error, action, ...expected)
-}
-
-/** For `catch` on a promise whose rejection another handler or the program gets. */
-export function handledElsewhere(): undefined {}
-
-function matches(error: unknown, expected: Expected): boolean {
-  if (expected === undefined) return false
-  if (typeof expected === 'string') return errorName(error) === expected
-  if ('aborted' in expected) return expected.aborted && error === expected.reason
-  return expected.some((name) => matches(error, name))
-}
-
-/** Returns the error's path and its first stack frames, without its message. */
-function placeOf(error: unknown): string {
-  try {
-    if (!isError(error)) return ''
-    const { stack = '', message } = error
-    const path = 'path' in error && typeof error.path === 'string' ? ` for ${error.path}` : ''
-    const start = stack.indexOf(message)
-    const frames =
-      start < 0 ? null : stack.slice(start + message.length).match(/(?<=\n {3}) at .*/g)
-    return path + (frames ?? []).slice(0, FRAMES_MAX).join(',')
-    // oxlint-disable-next-line errors/named-catch -- a program's getter can throw anything
-  } catch {
-    return ''
-  }
-}
+/** The errors of a read of a znode that may be gone, or hidden from the session. */
+export const READ_REFUSED: readonly ErrorName[] = [...INTERRUPTED, 'NO_NODE', 'NO_AUTH']

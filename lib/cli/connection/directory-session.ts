@@ -124,6 +124,7 @@ async function joinRunningService(
     const isVisitor = neverVotes || size === undefined
     // Read the current voters. A replica that has no tree yet cannot answer, and then only its
     // configured peers are used.
+    // oxlint-disable-next-line errors/named-catch -- any failure means that no voters are known
     const voters = size === undefined ? await live.znode(CONFIG_PATH).then(votersIn, () => []) : []
     const options = joinOptionsFor(dir, size, await live.statuses(), voters, flags)
     // If this process is root, it continues as the owner of the replica's files.

@@ -14,6 +14,7 @@ import { validatePath } from '../../core/protocol/path.js'
 import { isSet, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
 import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
+import { ignoring } from '../../app/api/ignored-errors.js'
 import { GuardedCommand } from './guarded-command.js'
 import type { Outcome } from './guarded-command.js'
 import { LockContender } from './lock-contender.js'
@@ -152,7 +153,7 @@ class LockRun {
         position === undefined ? RETRY_DELAY_MS : Math.max(1, dueMono - now().mono + 1)
       await timers
         .setTimeout(pauseMs, undefined, { signal: this.#wakeUp.signal })
-        .catch(() => undefined)
+        .catch(ignoring('pause', 'ABORT_ERR'))
     }
     return EXIT.ok
   }

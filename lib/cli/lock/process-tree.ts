@@ -5,6 +5,7 @@
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { codeOf } from '../../core/base/kind.js'
+import { UNREADABLE, ignore } from '../../app/api/ignored-errors.js'
 
 interface ProcessRow {
   readonly pid: number
@@ -70,7 +71,8 @@ function livingProcesses(): readonly ProcessRow[] | undefined {
   try {
     if (Number(readlinkSync('/proc/self')) !== process.pid) return undefined
     return readdirSync('/proc').flatMap((name) => (/^\d+$/.test(name) ? rowsOf(name) : []))
-  } catch {
+  } catch (error) {
+    ignore(error, 'list the processes', UNREADABLE)
     return undefined
   }
 }
@@ -80,7 +82,8 @@ function rowsOf(pid: string): readonly ProcessRow[] {
   let text: string
   try {
     text = readFileSync(`/proc/${pid}/stat`, 'latin1')
-  } catch {
+  } catch (error) {
+    ignore(error, 'read the state of a process', UNREADABLE)
     return []
   }
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')

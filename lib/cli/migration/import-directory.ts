@@ -17,6 +17,7 @@ import type { Session } from '../../app/session/session.js'
 import { ClientError } from '../../client/link/client-error.js'
 import type { Flags } from '../command.js'
 import { joinDirectory } from '../connection/directory-session.js'
+import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
 import type { Write } from './import-requests.js'
 import { refusalOf } from './import-target.js'
 import type { ImportTarget } from './import-target.js'
@@ -80,7 +81,9 @@ export class DirectoryTarget implements ImportTarget {
 
   async close(): Promise<void> {
     // If this fails, the session ends after its timeout.
-    await this.#submit({ kind: 'closeSession' }).catch(() => undefined)
+    await this.#submit({ kind: 'closeSession' }).catch(
+      ignoring('close the session of an import', INTERRUPTED),
+    )
     await this.#session?.close()
   }
 

@@ -27,6 +27,7 @@ import { decodeCommands } from '../../recipes/store/key-commands.js'
 import { parseZnodeName } from '../../recipes/store/key-znodes.js'
 import type { CommandBatch } from '../../recipes/store/key-znodes.js'
 import type { WireStat } from '../../shell/jute/records.js'
+import { ignore } from '../../app/api/ignored-errors.js'
 import type { ImportZnode } from './import-scan.js'
 
 interface Znode {
@@ -166,7 +167,8 @@ function hasExpiry(batch: Uint8Array | undefined): boolean {
         command.kind === 'take' ||
         ('ttlMs' in command && command.ttlMs > 0),
     )
-  } catch {
+  } catch (error) {
+    ignore(error, 'parse a batch of commands', 'SyntaxError', 'TypeError', 'BAD_DATA')
     return false
   }
 }

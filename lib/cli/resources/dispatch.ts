@@ -16,6 +16,7 @@ import type { ExitCode } from '../failure.js'
 import { parseJsonArgument } from '../json-values.js'
 import type { Output } from '../output.js'
 import { withSession } from '../connection/recipe-session.js'
+import { ignore } from '../../app/api/ignored-errors.js'
 import { printRecord, printRows, quoted } from './records.js'
 import type { OutputRecord } from './records.js'
 
@@ -174,9 +175,10 @@ function unknownName(
 function nameIn(child: string): string {
   try {
     return decodeName(child)
-  } catch {
+  } catch (error) {
     // The znode's name is the hash of a very long name, or the znode was not created through
     // `open`.
+    ignore(error, 'decode a name', 'BAD_ARGUMENTS')
     return child
   }
 }

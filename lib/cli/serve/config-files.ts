@@ -56,6 +56,7 @@ export function readPassphrase(path: string, keyPath: string): string {
   try {
     createPrivateKey({ key: pemText(readBytes(keyPath)), passphrase: whole })
     return whole
+    // oxlint-disable-next-line errors/named-catch -- OpenSSL has many codes for a wrong passphrase
   } catch {
     return plain
   }

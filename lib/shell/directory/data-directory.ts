@@ -15,6 +15,7 @@ import { dirname, join, resolve } from 'node:path'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { accessErrorOf } from '../storage/file-access.js'
+import { UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 import { keepOutOfGit } from './gitignore.js'
 
 const PRIVATE = 0o700
@@ -54,8 +55,9 @@ export function recreateDirectory(dir: string, { gid, mode }: Pick<Stats, 'gid' 
   try {
     chownSync(dir, -1, gid)
     chmodSync(dir, mode & 0o7777)
-  } catch {
+  } catch (error) {
     // This user is not in that group, or another user's process has just created the directory.
+    ignore(error, 'restore the group of a directory', UNWRITABLE, 'EINVAL')
   }
 }
 

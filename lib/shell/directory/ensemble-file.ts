@@ -22,6 +22,7 @@ import { openNewFile } from '../storage/file-access.js'
 import { isLocked } from '../storage/slot-lock.js'
 import { StorageError } from '../storage/storage-error.js'
 import { linkSync, readText, renameSync, rmSync, syncDirectory } from '../platform/files.js'
+import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
 import { fitsSocketPath } from './shared-directory.js'
 
 export const ENSEMBLE_FILE = 'ensemble.json'
@@ -131,8 +132,9 @@ function incompleteMarkerIn(dir: string): Record<string, unknown> {
   try {
     const value = parse(ENSEMBLE_FILE, readText(join(dir, ENSEMBLE_FILE)))
     return value['version'] === INCOMPLETE_VERSION ? value : {}
-  } catch {
+  } catch (error) {
     // There is no such file, or it is damaged. `read` reports the damage.
+    ignore(error, 'read the ensemble file', UNREADABLE, 'DAMAGED')
     return {}
   }
 }
@@ -255,9 +257,10 @@ function formatted({ formerSizes, resizedAt, ...common }: EnsembleFile): object 
 export function externalSocketDirOf(dir: string): string | undefined {
   try {
     return externalSocketDirIn(dir, read(dir))
-  } catch {
+  } catch (error) {
     // `ensemble.json` is damaged or too new. The caller can still detect running replicas by their
     // lock files.
+    ignore(error, 'read the ensemble file', UNREADABLE, 'DAMAGED', 'NEWER_FORMAT')
     return undefined
   }
 }
@@ -376,8 +379,9 @@ function parse(path: string, text: string): Record<string, unknown> {
   try {
     const value: unknown = JSON.parse(text.replace(/^\ufeff/, ''))
     if (typeof value === 'object' && value !== null) return { ...value }
-  } catch {
+  } catch (error) {
     // The error is thrown below.
+    ignore(error, 'parse the ensemble file', 'SyntaxError')
   }
   throw damaged(path, text)
 }

@@ -4,6 +4,7 @@
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 
 export const GITIGNORE = '.gitignore'
 const HEADING = '# Keeps the files of Vivarium out of git.\n'
@@ -43,8 +44,9 @@ export function keepOutOfGit(dir: string): void {
   const text = HEADING + names.map((name) => `/${name}\n`).join('')
   try {
     writeFileSync(join(dir, GITIGNORE), text, { flag: 'wx', mode: 0o600 })
-  } catch {
+  } catch (error) {
     // Another process has written it, or the disk is full. A replica works without it.
+    ignore(error, 'write .gitignore', 'EEXIST', UNWRITABLE)
   }
 }
 

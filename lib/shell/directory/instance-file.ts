@@ -10,6 +10,7 @@ import { codeOf } from '../../core/base/kind.js'
 import { INSTANCE_BLOCK_IDS, INSTANCE_ID_MIN } from '../../core/protocol/descriptor.js'
 import { StorageError } from '../storage/storage-error.js'
 import { linkSync, readText, rmSync, syncDirectory } from '../platform/files.js'
+import { ignore } from '../logging/ignored-errors.js'
 import { writeJson } from './ensemble-file.js'
 
 export const INSTANCE_FILE = 'vivarium-instance.json'
@@ -86,7 +87,8 @@ function read(path: string): InstanceIds {
 function fieldsIn(text: string): Record<string, unknown> {
   try {
     return { ...(JSON.parse(text.replace(/^\ufeff/, '')) as object) }
-  } catch {
+  } catch (error) {
+    ignore(error, 'parse the instance file', 'SyntaxError')
     return {}
   }
 }

@@ -16,6 +16,7 @@ import { join } from 'node:path'
 import { groupOf } from '../storage/file-access.js'
 import { SocketFile, removeTemporary, temporaryName } from '../transport/socket-file.js'
 import { probeSocket, newEndpoint } from '../platform/sockets.js'
+import { UNREADABLE, UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 import { isAnswered } from './probe.js'
 import { SharedDirectory } from './shared-directory.js'
 
@@ -42,15 +43,17 @@ export function openLivenessSocket(dir: string, id: number): () => void {
     } finally {
       removeTemporary(temporary)
     }
-  } catch {
+  } catch (error) {
     // The disk is full, or its file system does not support sockets.
+    ignore(error, 'create a liveness socket', UNWRITABLE, 'LISTEN_FAILED')
   }
   resetLastStat(dir)
   return () => {
     try {
       file?.release()
-    } catch {
+    } catch (error) {
       // The next holder of the slot deletes the file.
+      ignore(error, 'delete a liveness socket', UNWRITABLE)
     }
     server.close()
     directory?.close()
@@ -66,8 +69,9 @@ export function openLivenessSocket(dir: string, id: number): () => void {
 function resetLastStat(dir: string): void {
   try {
     statSync(dir)
-  } catch {
+  } catch (error) {
     // The directory was removed, and so no socket was found in it.
+    ignore(error, 'stat the data directory', UNREADABLE)
   }
 }
 

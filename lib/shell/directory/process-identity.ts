@@ -11,6 +11,7 @@ import { codeOf } from '../../core/base/kind.js'
 import type { ProcessIdentity } from '../../core/protocol/member.js'
 import { isKnownPid } from '../platform/processes.js'
 import { HAS_PROC } from '../platform/system.js'
+import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
 
 /**
  * Indexes of fields in /proc/<pid>/stat, counted after the command. The command is in parentheses
@@ -70,8 +71,9 @@ function ownMachine(): Pick<ProcessIdentity, 'bootId' | 'pidNamespace'> | undefi
     // The time namespace is included, because start times count from its boot time.
     const namespaces = [readlinkSync('/proc/self/ns/pid'), timeNamespace()]
     return { bootId, pidNamespace: namespaces.join(' ') }
-  } catch {
+  } catch (error) {
     // Access to /proc is restricted.
+    ignore(error, 'read the boot id and the namespaces', UNREADABLE)
     return undefined
   }
 }
@@ -79,8 +81,9 @@ function ownMachine(): Pick<ProcessIdentity, 'bootId' | 'pidNamespace'> | undefi
 function timeNamespace(): string {
   try {
     return readlinkSync('/proc/self/ns/time')
-  } catch {
+  } catch (error) {
     // The kernel has no time namespaces.
+    ignore(error, 'read the time namespace', UNREADABLE)
     return ''
   }
 }

@@ -6,6 +6,7 @@ import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { linkSync, readText, renameSync } from '../platform/files.js'
+import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
 import { ENSEMBLE_FILE, writeText } from './ensemble-file.js'
 import { GITIGNORE, isOwnGitignore } from './gitignore.js'
 import { INSTANCE_FILE } from './instance-file.js'
@@ -84,8 +85,9 @@ function versionOf(path: string): string | undefined {
 function readIfPossible(path: string): string | undefined {
   try {
     return readText(path)
-  } catch {
+  } catch (error) {
     // The file was just deleted, or belongs to another user.
+    ignore(error, 'read a settings file', UNREADABLE)
     return undefined
   }
 }

@@ -14,6 +14,7 @@ import { join } from 'node:path'
 import { SOCKET_PATH_BYTES_MAX } from '../../core/base/limits.js'
 import { renameSync } from '../platform/files.js'
 import { HAS_PROC, HAS_UNIX_SOCKETS } from '../platform/system.js'
+import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
 
 const SOCKET_SUFFIX_BYTES = '/99999.sock'.length
 
@@ -136,7 +137,8 @@ function isSameDirectory(name: string, path: string): boolean {
   try {
     const [left, right] = [`${name}/.`, path].map((each) => statSync(each, { bigint: true }))
     return left?.dev === right?.dev && left?.ino === right?.ino
-  } catch {
+  } catch (error) {
+    ignore(error, 'compare two directories', UNREADABLE)
     return false
   }
 }

@@ -14,6 +14,7 @@
 import { join } from 'node:path'
 import { isLocked } from '../storage/slot-lock.js'
 import { HAS_PROC } from '../platform/system.js'
+import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
 import { isLivenessSocketStale } from './liveness-socket.js'
 import { isAnswered } from './probe.js'
 import { querySocketNameOf } from './query-message.js'
@@ -38,8 +39,9 @@ export async function hasDied(
     if (!isHolderGone({ lockPath }, incarnationKey, isLocal) || isLocked(lockPath)) return false
     const directory = new SharedDirectory(dir)
     return await isSilent(directory, replica).finally(() => directory.close())
-  } catch {
+  } catch (error) {
     // A file that cannot be read proves nothing.
+    ignore(error, 'check the holder of a slot', UNREADABLE, 'STORAGE')
     return false
   }
 }

@@ -12,6 +12,7 @@ import { openNewFile } from '../storage/file-access.js'
 import { readText, rmSync } from '../platform/files.js'
 import { isKnownPid } from '../platform/processes.js'
 import { HAS_PROC } from '../platform/system.js'
+import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
 import type { MemoryUse } from './memory-use.js'
 import { isGone, isStopped, ownProcess } from './process-identity.js'
 import type { Slot } from './slots.js'
@@ -153,8 +154,9 @@ function read(path: string): HolderFile | undefined {
     const { pid, host, identity } = file
     const isValid = Number.isInteger(pid) && pid > 0 && pid < 2 ** 31 && /^[!-~]{0,255}$/.test(host)
     return isValid && (identity === undefined || identity.pid === pid) ? file : undefined
-  } catch {
+  } catch (error) {
     // The file is missing, or its process has not finished writing it.
+    ignore(error, 'read the holder of a slot', UNREADABLE, 'SyntaxError')
     return undefined
   }
 }

@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { readText, renameSync } from '../platform/files.js'
 import { fileIdentityOf, isAt } from '../storage/file-identity.js'
 import type { FileIdentity } from '../storage/file-identity.js'
+import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
 import { writeJson } from './ensemble-file.js'
 
 interface RescueRecord {
@@ -65,8 +66,9 @@ export function recordRescue(path: string, copy: string, clusterId: string): voi
 function readRecord(path: string): RescueRecord | undefined {
   try {
     return JSON.parse(readText(`${path}.rescued`)) as RescueRecord
-  } catch {
+  } catch (error) {
     // Without a readable record, the database is unknown.
+    ignore(error, 'read the record of a rescue', UNREADABLE, 'SyntaxError')
     return undefined
   }
 }

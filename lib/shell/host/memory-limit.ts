@@ -12,6 +12,7 @@ import type { LoadedReplica } from '../../core/replica/loaded-replica.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
 import { ZNODE_BYTES } from '../../core/tree/size.js'
 import type { StateLimit, StateSize } from '../../core/tree/size.js'
+import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
 import { mono } from './clock.js'
 import { heapCapacityBytes, memoryBytes } from '../memory/heap-capacity.js'
 import type { MemoryUse } from '../directory/memory-use.js'
@@ -183,8 +184,9 @@ export class MemoryLimit {
 function groupsOf(pid: number): string {
   try {
     return readFileSync(`/proc/${pid}/cgroup`, 'utf8')
-  } catch {
+  } catch (error) {
     // The process has exited, or access to /proc is restricted.
+    ignore(error, 'read the cgroups of a process', UNREADABLE)
     return ''
   }
 }

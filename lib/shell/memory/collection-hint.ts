@@ -1,4 +1,5 @@
 /** Asks V8 for a garbage collection without any flag. The hint does no harm if V8 ignores it. */
+import { ignore } from '../logging/ignored-errors.js'
 import { free } from './free.js'
 
 /** V8 begins to mark the whole heap when new buffers reach this size. */
@@ -15,7 +16,8 @@ export function askForCollection(): void {
     // V8 checks the size of the new buffers only at the next allocation of one.
     free(new ArrayBuffer(1024))
     free(large)
-  } catch {
+  } catch (error) {
     // The process is at its limit of address space.
+    ignore(error, 'ask for a garbage collection', 'RangeError')
   }
 }

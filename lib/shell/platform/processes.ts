@@ -1,6 +1,7 @@
 /** Asks the system about other processes, and asks cluster workers to shut down. */
 import type { Worker } from 'node:cluster'
 import { codeOf } from '../../core/base/kind.js'
+import { UNREADABLE, ignoring } from '../logging/ignored-errors.js'
 import { HAS_SIGNALS } from './system.js'
 
 /** The IPC message that replaces SIGTERM where there are no signals. */
@@ -29,7 +30,7 @@ export async function socketNamesOf(pid: number): Promise<string[] | undefined> 
       // The exit code is 1 if there is no such socket.
       resolve(error === null || error.code === 1 ? (output.match(/(?<=^n).*/gm) ?? []) : undefined)
     })
-  }).catch(() => undefined)
+  }).catch(ignoring('start lsof', UNREADABLE))
 }
 
 /** Makes the worker emit `SIGTERM`. The worker must have called `acceptTermination`. */

@@ -4,6 +4,7 @@ import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { codeOf } from '../../core/base/kind.js'
 import { clearTimeout, setTimeout } from '../time/real-time.js'
+import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
 import type { Endpoint } from './endpoint.js'
 import { absentPipe, createPipe, pipeAt } from './pipes.js'
 import { HAS_UNIX_SOCKETS } from './system.js'
@@ -33,7 +34,8 @@ function endpointAt(path: string): Endpoint {
   if (HAS_UNIX_SOCKETS) return unixSocket(path)
   try {
     return pipeAt(path)
-  } catch {
+  } catch (error) {
+    ignore(error, 'read the file of a pipe', UNREADABLE, 'EBUSY')
     return absentPipe()
   }
 }

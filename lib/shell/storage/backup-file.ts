@@ -18,6 +18,7 @@ import { randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
 import { WireError } from '../wire/wire-error.js'
 import { openSync, renameSync, rmSync, syncDirectory } from '../platform/files.js'
+import { UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 import {
   BackupEncoder,
   HEADER_BYTES,
@@ -131,8 +132,9 @@ export class BackupWriter {
   discard(): void {
     try {
       if (this.#isOpen) closeSync(this.#file)
-    } catch {
+    } catch (error) {
       // A failed close does not matter, because the file is deleted next.
+      ignore(error, 'close an unfinished backup', UNWRITABLE, 'EIO')
     }
     this.#isOpen = false
     rmSync(this.#temporary, { force: true })

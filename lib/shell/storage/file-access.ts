@@ -16,6 +16,7 @@ import {
 import { dirname } from 'node:path'
 import { linkSync, openSync, rmSync } from '../platform/files.js'
 import { HAS_FILE_MODES } from '../platform/system.js'
+import { UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 import { StorageError, codeOf } from './storage-error.js'
 
 const GROUP_WRITES = 0o020
@@ -53,9 +54,10 @@ export function createFile(path: string): void {
     // Windows needs no link, and could not delete it once another process has opened `path`.
     closeSync(openNewFile(HAS_FILE_MODES ? own : path))
     if (HAS_FILE_MODES) linkSync(own, path)
-  } catch {
+  } catch (error) {
     // Either another process created the file first, or the file system has no modes or hard links.
     // In the second case SQLite creates the file.
+    ignore(error, 'create a file for SQLite', 'EEXIST', UNWRITABLE)
   } finally {
     rmSync(own, { force: true })
   }
@@ -154,8 +156,9 @@ function giveToGroupOf(dir: string, file: number): boolean {
   try {
     fchownSync(file, -1, gid)
     return true
-  } catch {
+  } catch (error) {
     // This user is not in the directory's group, so the group of the file stays unchanged.
+    ignore(error, 'change the group of a file', UNWRITABLE, 'EINVAL')
     return false
   }
 }

@@ -12,6 +12,7 @@ import { toNamespacedPath } from 'node:path'
 import type Database from 'better-sqlite3'
 import { codeOf, isError, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { ignore } from '../logging/ignored-errors.js'
 import { PERMISSIONS_ADVICE } from './file-access.js'
 
 type Sqlite = typeof Database
@@ -101,8 +102,9 @@ function fallbackTo12(versions: Versions, packages: Packages): Sqlite | undefine
   if (!isNode(versions)) return undefined
   try {
     return mayAbort && packages.is12Compiled() ? undefined : packages.load12()
-  } catch {
+  } catch (error) {
     // The caller reports why version 13 cannot be used.
+    ignore(error, 'load better-sqlite3 12', 'MODULE_NOT_FOUND', 'ERR_DLOPEN_FAILED', 'Error')
     return undefined
   }
 }

@@ -10,6 +10,7 @@ import { readFileSync } from 'node:fs'
 import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { ignore } from '../logging/ignored-errors.js'
 import { ownFile } from './own-file.js'
 import { makeBatchCounter } from './thread-options.js'
 import type { AttachMessage, Port } from './thread-options.js'
@@ -80,8 +81,9 @@ function moved(port: MessagePort): MessagePort | undefined {
     port1.postMessage(port, [port])
     const taken: unknown = receiveMessageOnPort(port2)?.message
     return isPort(taken) ? taken : undefined
-  } catch {
+  } catch (error) {
     // The other end of the port is closed, so it cannot be transferred.
+    ignore(error, 'transfer a port', 'DataCloneError')
     return undefined
   } finally {
     port1.close()

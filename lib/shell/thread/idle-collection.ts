@@ -100,6 +100,7 @@ export class ReplicaCollection {
 
   async #stop(): Promise<void> {
     this.#restsUntil = Infinity
+    // oxlint-disable-next-line errors/named-catch -- each runtime refuses the inspector differently
     await this.#heap.collectAtOnce().catch(() => (this.#canStop = false))
     this.#rounds = this.#canStop ? 0 : 1
   }

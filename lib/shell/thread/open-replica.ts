@@ -13,6 +13,7 @@ import {
   unshare,
 } from '../directory/ensemble-file.js'
 import { openLentSlot } from '../directory/lent-slots.js'
+import { UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 import { isTaken, openSlot } from './open-slot.js'
 import type { HostEvents, OpenedSlot } from './open-slot.js'
 import {
@@ -106,8 +107,9 @@ function unsharing(dir: string, memberId: number, events: HostEvents): HostEvent
       isDue = false
       try {
         if (heldSlotsOf(dir).every((id) => id % LISTED_IDS === memberId)) unshare(dir)
-      } catch {
+      } catch (error) {
         // A listed member does not read the file, and the next start tries again.
+        ignore(error, 'mark a directory as not shared', UNWRITABLE, 'STORAGE')
       }
     }
     events.status(report)

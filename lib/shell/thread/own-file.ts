@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { URL, fileURLToPath } from 'node:url'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { ignore } from '../logging/ignored-errors.js'
 
 /**
  * @param moduleUrl  `import.meta.url` of the calling file; `undefined` in a CommonJS bundle.
@@ -30,8 +31,9 @@ export function ownFileFlags(): string[] {
       '--require',
       Reflect.apply(createRequire(import.meta.url).resolve, undefined, ['pnpapi']),
     ]
-  } catch {
+  } catch (error) {
     // Yarn has started this process, but has not installed this copy of the library.
+    ignore(error, 'find the hook of Yarn', 'MODULE_NOT_FOUND')
     return []
   }
 }

@@ -264,6 +264,7 @@ function decodeProcess(value: unknown): ProcessIdentity {
 function parseObject(text: string): Record<string, unknown> {
   try {
     return objectOf(JSON.parse(text))
+    // oxlint-disable-next-line errors/named-catch -- a coded error replaces it
   } catch {
     throw malformed("the identity in the peer's HELLO must be a JSON object")
   }

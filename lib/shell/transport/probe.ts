@@ -114,6 +114,7 @@ export function probe(
       open.on('data', (chunk: Buffer) => {
         try {
           reader.feed(chunk)
+          // oxlint-disable-next-line errors/named-catch -- any failure is the probe's result
         } catch {
           // A replica that refuses a certificate says why in plain text.
           end({ failure: `it sent no node descriptor: ${printable(chunk.toString('latin1'))}` })

@@ -10,6 +10,7 @@ import { FRAME_BYTES_MAX, LINK_QUEUE_BYTES_MAX } from '../../core/base/limits.js
 import type { Member } from '../../core/protocol/member.js'
 import { Acceptor } from '../tls/acceptor.js'
 import { Credentials, type CheckedTls } from '../tls/credentials.js'
+import { handledElsewhere } from '../logging/ignored-errors.js'
 import { addressIn, isLoopback, parseAddress, type Address } from './address.js'
 import { Guests } from './guests.js'
 import {
@@ -248,7 +249,7 @@ export class SocketTransport implements Transport {
 
   async listenAgain(address: string): Promise<void> {
     if (this.#closing !== undefined) return
-    const former = this.#listening?.catch(() => undefined)
+    const former = this.#listening?.catch(handledElsewhere)
     const replace = async (): Promise<Listener> => {
       const closing = (await former)?.close()
       this.#formerListeners = Promise.all([this.#formerListeners, closing]).then(() => undefined)
@@ -273,7 +274,7 @@ export class SocketTransport implements Transport {
     // Unfinished handshakes end before the next `await`, because a HELLO during that wait could add
     // another guest.
     for (const inbound of this.#unproven) inbound.hangUp()
-    const listener = await this.#listening?.catch(() => undefined)
+    const listener = await this.#listening?.catch(handledElsewhere)
     // The sockets of links are not closed here. They close after their last frames.
     this.#acceptor?.close()
     const sockets = [...this.#sockets].map((socket) => closed(socket))

@@ -3,6 +3,7 @@
  * path.
  */
 import { readlinkSync } from 'node:fs'
+import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
 
 export type TransportErrorCode =
   /** The address cannot be parsed, or is not one of this machine. */
@@ -44,7 +45,8 @@ export function realPathsIn(text: string): string {
   return text.replaceAll(/\/proc\/self\/fd\/\d+/g, (name) => {
     try {
       return readlinkSync(name)
-    } catch {
+    } catch (error) {
+      ignore(error, 'resolve the path of a descriptor', UNREADABLE)
       return name
     }
   })
