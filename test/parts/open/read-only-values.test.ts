@@ -6,7 +6,7 @@ import { forgetWarnings } from '../../../lib/app/api/warning.js'
 import type { Shared } from '../../../lib/index.js'
 import { Config, ConfigSet, Store } from '../../../lib/recipes/index.js'
 import { warningsLike } from '../../support.js'
-import { inBoth } from './support.js'
+import { inBoth, services } from './support.js'
 
 interface User {
   credits: number
@@ -329,3 +329,19 @@ inBoth(
     t.is(typeof new Error('a stack').stack, 'string')
   },
 )
+
+test("an update recognizes each of the engine's errors for a frozen value", async (t) => {
+  const { one } = await services(t, 'replicas')
+  const store = one.store<number[]>('s')
+  const edits: ((list: number[]) => unknown)[] = [
+    (list) => (list[0] = 3),
+    (list) => list.push(3),
+    (list) => list.pop(),
+    (list) => Object.defineProperty(list, 0, { value: 3 }),
+  ]
+  for (const edit of edits) {
+    const edited = (list: number[] | undefined): number[] => (edit(list!), list!)
+    await store.set('k', [1, 2])
+    t.deepEqual(await store.update('k', edited), edited([1, 2]))
+  }
+})
