@@ -49,6 +49,11 @@ export class BuildCopy {
     symlinkSync(join(ROOT, 'node_modules'), join(this.#folder, 'node_modules'))
   }
 
+  /** The number of bugs that were planted so far. */
+  get bugs(): number {
+    return this.#bugs
+  }
+
   get #folder(): string {
     return join(this.#parent, String(this.#bugs))
   }

@@ -6,6 +6,7 @@
 import { inspect, parseArgs } from 'node:util'
 import { TODAY, releasedBuilds } from '../../system/releases/builds.js'
 import type { Build } from '../../system/releases/builds.js'
+import { expectProgress } from '../../progress.js'
 import { compare } from './compare.js'
 import { reasonFor } from './known.js'
 import { STAGES } from './stage.js'
@@ -62,3 +63,4 @@ console.log(
   `${older.name} and ${newer.name}: ${observations} observations, ${unlisted} unlisted differences`,
 )
 process.exitCode = unlisted === 0 ? 0 : 1
+expectProgress('observations', observations, 10 * Number(values.seeds) * stages.length)

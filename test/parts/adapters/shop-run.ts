@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import '../../guard.js'
+import { expectProgress } from '../../progress.js'
 import { loadShop } from './shop-load.js'
 
 const { values } = parseArgs({ options: { kills: { type: 'string', default: '40' } } })
@@ -32,3 +33,6 @@ console.log(
     : 'No login was lost, no limit was exceeded, and no message was missing.',
 )
 process.exitCode = faults.length > 0 ? 1 : 0
+for (const name of ['logins', 'refusals', 'messages', 'deliveries'] as const)
+  expectProgress(name, counts[name], kills / 4)
+expectProgress('killed leaders', counts['killed leaders'], kills / 10)

@@ -4,6 +4,7 @@
  * the command line replaces those of the space. The exit code is 1 after a violation.
  */
 import { parseArgs } from 'node:util'
+import { expectProgress } from '../../progress.js'
 import { NO_LIMITS, explore } from './explore.js'
 import type { Explored } from './explore.js'
 import { openLibrary } from './library.js'
@@ -50,9 +51,11 @@ for (const space of SPACES) {
     const explored = explore(space, library, budget, limits)
     total += explored.outcome.states
     print(budget, explored)
+    expectProgress('transitions', explored.outcome.transitions)
   }
 }
 console.log(`${total.toLocaleString('en')} distinct states`)
+expectProgress('states', total)
 
 function print(
   budget: Partial<Budget>,

@@ -5,7 +5,9 @@
  */
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
+import { expectProgress } from '../../progress.js'
 import { PLANTED } from './planted-list.js'
+import { PLANTED as EXPLORED } from '../explore/planted-list.js'
 import { BuildCopy } from '../plant.js'
 
 /** Returns the complaints of the script. */
@@ -31,3 +33,5 @@ for (const { mutant, script } of PLANTED) {
   console.log('  SURVIVED')
   process.exitCode = 1
 }
+// `npm run long -- planted NAME` passes the name to the explorer too.
+if (!EXPLORED.some(({ name }) => name === wanted)) expectProgress('planted bugs', copy.bugs)

@@ -5,6 +5,7 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { BuildCopy } from '../plant.js'
+import { expectProgress } from '../../progress.js'
 import { PLANTED } from './planted-list.js'
 import type { simulate } from './simulation.js'
 
@@ -28,3 +29,4 @@ for (const mutant of PLANTED) {
   console.log(`${mutant.bug} (${mutant.name}): ${violation ?? 'SURVIVED'}`)
   if (violation === undefined) process.exitCode = 1
 }
+expectProgress('planted bugs', build.bugs)

@@ -4,6 +4,7 @@
  */
 import { parseArgs } from 'node:util'
 import { Trace } from '../../../lib/testing/trace.js'
+import { expectProgress } from '../../progress.js'
 import { simulate } from './simulation.js'
 
 const { values } = parseArgs({
@@ -36,3 +37,4 @@ const longestMs = Math.max(...waits)
 console.log(
   `The longest wait of a write in orderly changes was ${longestMs.toFixed(0)} ms, in seed ${first + waits.indexOf(longestMs)}.`,
 )
+expectProgress('writes', totals.get('writes') ?? 0, seeds)

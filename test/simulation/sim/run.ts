@@ -21,6 +21,7 @@ import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { expectProgress } from '../../progress.js'
 import { caseOf, keep, optionsOf, readCase } from './case.js'
 import { ThreadPool } from './thread-pool.js'
 import { drawOptions } from './options.js'
@@ -174,4 +175,5 @@ async function runMany(takeAny: () => Task | undefined): Promise<void> {
   clearInterval(timer)
   totals.print(say)
   process.exitCode = totals.isGreen ? 0 : 1
+  expectProgress('writes', totals.counts.get('writes') ?? 0, totals.seeds)
 }

@@ -4,6 +4,7 @@
  */
 import { pathToFileURL } from 'node:url'
 import { BuildCopy } from '../plant.js'
+import { expectProgress } from '../../progress.js'
 import { PLANTED } from './planted-list.js'
 import type { simulate } from './simulation.js'
 
@@ -23,3 +24,4 @@ for (const planted of PLANTED) {
   })
   console.log(`${planted.bug}: ${found}`)
 }
+expectProgress('planted bugs', build.bugs)

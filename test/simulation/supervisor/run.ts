@@ -3,6 +3,7 @@
  * `--seed 7` prints the story of one, to which `DEBUG=vivarium:workers` adds each decision.
  */
 import { parseArgs } from 'node:util'
+import { expectProgress } from '../../progress.js'
 import { simulate } from './simulation.js'
 
 const text = { type: 'string' } as const
@@ -23,4 +24,6 @@ console.log(
     .map(([name, count]) => `${count} ${name}`)
     .join(', '),
 )
-process.exitCode = seeds > 0 && totals['violations'] === 0 ? 0 : 1
+process.exitCode = totals['violations'] === 0 ? 0 : 1
+expectProgress('seeds', seeds)
+if (seeds >= 100) expectProgress('takeovers', totals['takeovers'] ?? 0, seeds / 100)

@@ -3,15 +3,20 @@
  * if a write was lost.
  */
 import { parseArgs } from 'node:util'
+import { expectProgress } from '../../progress.js'
 import { enterGround } from './ground.js'
 import { Rounds } from './rounds.js'
+
+/** A shorter run may lack disk faults, so that it works on every system. */
+const FULL_RUN_ROUNDS = 100
 
 const { values } = parseArgs({
   options: { rounds: { type: 'string', default: '200' }, seed: { type: 'string' } },
 })
 const count = Number(values.rounds)
 const seed = Number(values.seed ?? Date.now() % 2 ** 31)
-const rounds = new Rounds(enterGround(), seed)
+const ground = enterGround()
+const rounds = new Rounds(ground, seed)
 console.log(`seed ${seed}, ${count} rounds`)
 
 let round = 0
@@ -22,6 +27,14 @@ try {
   }
   console.log(rounds.tally)
   console.log('nothing that was resolved is lost, nothing was applied twice, every ensemble opened')
+  const writes = Object.entries(rounds.tally).filter(([name]) => name.endsWith('resolved writes'))
+  expectProgress(
+    'checked writes',
+    writes.reduce((sum, [, each]) => sum + each, 0),
+    count,
+  )
+  const diskFaults = Number(ground.mayFill) + Number(ground.shim !== undefined)
+  if (count >= FULL_RUN_ROUNDS) expectProgress('kinds of disk faults', diskFaults, 2)
 } catch (error) {
   console.log(rounds.tally)
   console.error(`round ${round}:`, error)

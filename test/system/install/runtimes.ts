@@ -13,6 +13,7 @@ import {
 import { basename, delimiter, dirname, join } from 'node:path'
 import { rootPath } from '../../support.js'
 import { PROGRAMS as MANUAL_PROGRAMS, patternOf } from '../examples/manual.js'
+import { expectProgress } from '../../progress.js'
 import { NEEDS_ADDON, lendAddon } from './addon.js'
 import { Command, base, project, row, said } from './commands.js'
 import type { Place } from './commands.js'
@@ -60,7 +61,7 @@ export async function checkRuntimes(
     }
   }
   if (installed === undefined)
-    return console.log('skipped  Bun and Deno: pass a Node from 22.14 on')
+    return expectProgress('Nodes from 22.14 on, which Bun and Deno need', 0)
   await checkMixed(installed.dir, installed.node)
 }
 

@@ -8,6 +8,7 @@
  * or a watch was lost.
  */
 import { parseArgs } from 'node:util'
+import { expectProgress } from '../../progress.js'
 import { failover } from './failover.js'
 import { VivariumEnsemble } from './vivarium.js'
 
@@ -31,6 +32,7 @@ try {
       `${kind}: ${sorted.length} of ${rounds} kept session, ephemeral and watches; without a server for ` +
         `${median.toFixed(0)} ms (median), ${longest.toFixed(0)} ms (longest)`,
     )
+    expectProgress('failovers', written.length, rounds)
   }
 } finally {
   await ensemble.stop()

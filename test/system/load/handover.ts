@@ -3,6 +3,7 @@
  * handover-run.ts.
  */
 import { parseArgs } from 'node:util'
+import { expectProgress } from '../../progress.js'
 import { FORMS, handovers } from './handover-run.js'
 
 const { values } = parseArgs({
@@ -24,6 +25,9 @@ try {
     `${options.kills} kills in ${report.handovers} handovers: no call failed, none of ${report.writes} resolved writes is lost, ` +
       `and ${report.holders} holders had the lock one at a time. The slowest write took ${report.slowestWriteMs} ms`,
   )
+  expectProgress('handovers', report.handovers)
+  expectProgress('writes', report.writes, options.kills)
+  expectProgress('holders of the lock', report.holders, options.kills / 10)
 } finally {
   for (const teardown of teardowns) await teardown()
 }

@@ -11,6 +11,7 @@ import { parseArgs } from 'node:util'
 import { serve } from '../../../lib/gateway/index.js'
 import { open } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
+import { expectProgress } from '../../progress.js'
 
 const LIMIT_BYTES = 8 * 2 ** 20
 const QUEUES = 20
@@ -50,8 +51,8 @@ for (let minute = 1; minute <= Number(values.minutes); minute++) {
     `minute ${minute}: ${jobs} jobs and logins, state ${mib(replica.status().bytes)} MiB, process ${mib(process.memoryUsage.rss())} MiB`,
   )
 }
-assert(peakBytes > 0.95 * LIMIT_BYTES, 'the run was too short to fill the state')
+expectProgress('bytes of state', peakBytes, 0.95 * LIMIT_BYTES)
 await client.close()
 await gateway.close()
 await server.close()
-console.log('passed')
+console.log('no call was refused, and no result was missing')

@@ -2,6 +2,7 @@
  * `npm run long -- survive`: eight processes, three votes; then twelve processes and one vote.
  * Prints how long the others had to wait.
  */
+import { expectProgress } from '../../progress.js'
 import { survival } from './survival-run.js'
 import type { Blow, SurvivalOptions } from './survival-run.js'
 
@@ -24,6 +25,7 @@ for (const { title, ...options } of RUNS) {
     console.log(
       `  ${left} are left; none of ${writes} resolved writes is lost; all have digest ${digest}`,
     )
+    expectProgress('writes', writes, options.single)
   } finally {
     for (const teardown of teardowns) await teardown()
   }

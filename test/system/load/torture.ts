@@ -1,5 +1,6 @@
 /** `npm run long -- torture [--minutes 5] [--seed n]`: the torture for as long as wanted. */
 import { parseArgs } from 'node:util'
+import { expectProgress } from '../../progress.js'
 import { torture } from './torture-run.js'
 
 const { values } = parseArgs({
@@ -20,6 +21,8 @@ try {
   )
   console.log(report)
   console.log('nothing lost, each applied exactly once, digests equal')
+  expectProgress('kills of the leader', report.leaderKills, Number(values.minutes))
+  expectProgress('created znodes', report.created, 100 * Number(values.minutes))
 } finally {
   for (const teardown of teardowns) await teardown()
 }

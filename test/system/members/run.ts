@@ -13,6 +13,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { expectProgress } from '../../progress.js'
 import { Rounds } from './rounds.js'
 
 const { values } = parseArgs({
@@ -32,11 +33,12 @@ const seed = Number(values.seed ?? Date.now() % 2 ** 31)
 const dir = mkdtempSync(join(tmpdir(), 'vivarium-members-'))
 const rounds = new Rounds(dir, seed, Number(values.rate), values.shared)
 console.log(`seed ${seed}`)
-let [writes, longestGapMs, longestStopMs] = [0, 0, 0]
+let [writes, kills, longestGapMs, longestStopMs] = [0, 0, 0, 0]
 try {
   for (let number = 1; number <= Number(values.rounds); number += 1) {
     const round = await rounds.run()
     writes += round.writes
+    kills += round.kills
     longestGapMs = Math.max(longestGapMs, round.longestGapMs)
     longestStopMs = Math.max(longestStopMs, round.longestStopMs)
     const rate = Math.round(round.writes / round.seconds)
@@ -46,6 +48,9 @@ try {
     )
   }
   console.log(`none of ${writes} writes is lost; ${gapOf(longestGapMs, longestStopMs)}`)
+  // A round takes at least twelve seconds, and must have the writes of half a second.
+  expectProgress('writes', writes, (Number(values.rounds) * Number(values.rate)) / 2)
+  expectProgress('kills', kills, Number(values.rounds) / 2)
 } finally {
   await rounds.close()
   rmSync(dir, { recursive: true, force: true })

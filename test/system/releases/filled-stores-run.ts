@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import '../../guard.js'
+import { expectProgress } from '../../progress.js'
 import { releasedBuilds } from './builds.js'
 import { fillAndOpen } from './filled-stores.js'
 
@@ -24,6 +25,7 @@ const { values } = parseArgs({ options: { 'heap-mib': { type: 'string', default:
 const { builds, missing } = await releasedBuilds()
 if (missing !== undefined) throw new Error(missing)
 
+let [stores, readable] = [0, 0]
 for (const heapMib of values['heap-mib'].split(',').map(Number)) {
   // The two builds of 0.1.0 have no `Store`.
   for (const release of builds.slice(2)) {
@@ -32,6 +34,8 @@ for (const heapMib of values['heap-mib'].split(',').map(Number)) {
       const outcome = await fillAndOpen(release, dir, heapMib, shape)
       rmSync(dir, { recursive: true, force: true })
       const { stored, keys, keysAfter = 0 } = outcome
+      stores += 1
+      if (stored !== undefined && stored > 0) readable += 1
       // The new key of a full cache replaces a few old ones.
       const isRight = stored === undefined || (keys === stored && keysAfter >= stored - 3)
       if (!isRight) process.exitCode = 1
@@ -40,3 +44,4 @@ for (const heapMib of values['heap-mib'].split(',').map(Number)) {
     }
   }
 }
+expectProgress('stores that their release can read', readable, stores / 4)

@@ -3,6 +3,7 @@
  * load in each form, or in one. Ends with 1 if a write failed, was lost or was applied twice.
  */
 import { parseArgs } from 'node:util'
+import { expectProgress } from '../../progress.js'
 import { releasedBuilds } from './builds.js'
 import { FORMS } from './ensemble.js'
 import { upgrade } from './upgrade-run.js'
@@ -23,6 +24,7 @@ if (last === undefined) throw new Error(missing)
 for (const form of forms) {
   console.log(`${form}: five processes, three of which vote`)
   const teardowns: (() => unknown)[] = []
+  let rounds = 0
   try {
     const { writes, longestGapMs, failures } = await upgrade(
       { teardown: (run) => void teardowns.unshift(run) },
@@ -33,12 +35,17 @@ for (const form of forms) {
         last,
         rounds: Number(values.rounds),
         forMs: Number(values.seconds) * 1000,
-        tell: (line) => console.log(`  ${line}`),
+        tell: (line) => {
+          rounds += 1
+          console.log(`  ${line}`)
+        },
       },
     )
     for (const failure of failures) console.log(`  ${failure}`)
     console.log(`  ${writes} writes, ${failures.length} failed, longest gap ${longestGapMs} ms`)
     if (failures.length > 0) process.exitCode = 1
+    // Each round waits for writes of every process.
+    expectProgress('rounds', rounds)
   } finally {
     for (const teardown of teardowns) await teardown()
   }

@@ -13,6 +13,7 @@ import '../../guard.js'
 import { startWorkers } from '../../../lib/cluster/index.js'
 import { open } from '../../../lib/index.js'
 import { eventually, freePorts, pause, rootPath } from '../../support.js'
+import { expectProgress } from '../../progress.js'
 import { Customers, PERIOD_MS, STUCK_MS } from './customers.js'
 import type { Start } from './journal.js'
 import { judge } from './verdict.js'
@@ -124,6 +125,8 @@ try {
     console.log(`${fault}: ${ids.length}`, ...ids.slice(0, 10))
     if (ids.length > 0) process.exitCode = 1
   }
+  for (const name of ['completed', 'scheduled times', 'downloads', 'cancelled'])
+    expectProgress(name, counts[name] ?? 0, kills / 10)
 } finally {
   await workers.close()
 }

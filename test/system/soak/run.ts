@@ -15,6 +15,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Random } from '../../../lib/core/base/random.js'
 import { eventually } from '../../support.js'
+import { expectProgress } from '../../progress.js'
 import * as checks from './checks.js'
 import { excuseOf, FAULTS, inflict } from './faults.js'
 import type { Window } from './faults.js'
@@ -28,6 +29,8 @@ import { Load } from './load.js'
 const CALM_MS = 12_000
 /** In a shorter run the log has not reached its full size. */
 const VERDICT_MINUTES_MIN = 30
+/** The verdict compares thirds of the samples. */
+const VERDICT_SAMPLES_MIN = 15
 const SHOWN_MAX = 20
 
 const { values } = parseArgs({
@@ -61,8 +64,8 @@ const startMs = nowMs()
 try {
   const problems = await soak()
   for (const problem of problems.slice(0, SHOWN_MAX)) console.log(`PROBLEM ${problem}`)
-  console.log(problems.length === 0 ? 'passed' : `failed with ${problems.length} problems`)
-  process.exitCode = problems.length === 0 ? 0 : 1
+  if (problems.length > 0) process.exitCode = 1
+  console.log(process.exitCode === 1 ? `failed with ${problems.length} problems` : 'passed')
 } finally {
   await fleet.workers.close()
   rmSync(root, { recursive: true, force: true })
@@ -81,11 +84,14 @@ async function soak(): Promise<string[]> {
     problems.push(`the service did not recover: ${String(error)}`)
   }
   await load.stop()
+  expectProgress('faults', windows.length, listed?.length ?? minutes / 2)
+  expectProgress('answered requests', load.sent - load.failures.length, listed ? 1 : 60 * minutes)
   problems.push(...unexcused(load), ...(await finalProblems(load)), ...fleet.crashes)
   if (listed !== undefined || minutes < VERDICT_MINUTES_MIN) {
     console.log(`A verdict on growth needs a run of ${VERDICT_MINUTES_MIN} minutes.`)
     return problems
   }
+  expectProgress('samples', samples.length, VERDICT_SAMPLES_MIN)
   for (const { text, isLevel } of verdictsOf(samples)) {
     console.log(text)
     if (!isLevel) problems.push(text)

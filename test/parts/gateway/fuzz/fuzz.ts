@@ -14,6 +14,7 @@ import { parseArgs } from 'node:util'
 import { join } from '../../../../lib/index.js'
 import type { Session } from '../../../../lib/app/session/session.js'
 import { ensemble } from '../../../../lib/testing/index.js'
+import { expectProgress } from '../../../progress.js'
 import { fuzzDecoders } from './fuzz-decoders.js'
 import { fuzzGateway } from './fuzz-gateway.js'
 
@@ -48,6 +49,8 @@ const { zk, leave } = values.memory ? await inMemory() : await onDisk()
 try {
   const totals = await fuzzGateway(zk, seed, cases)
   console.log('gateway', totals)
+  expectProgress('hostile sessions', totals.connected, cases / 10_000)
+  expectProgress('rounds of the healthy client', totals.neighbour.rounds, cases / 10_000)
   const { early, late } = totals
   const growth = late.heap - early.heap - HEAP_PER_TREE * (late.tree - early.tree)
   if (!values.memory && growth > GROWTH_MIB_MAX) fail('memory', `${growth} MiB more than before`)

@@ -12,6 +12,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { join } from '../../../../lib/index.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
+import { expectProgress } from '../../../progress.js'
 
 const CALLS_AT_ONCE = 200
 const STEPS = 10
@@ -55,6 +56,7 @@ async function pass(path: string, use: (key: string) => Promise<unknown>): Promi
     steps.push({ heap: heapUsed, znodes: most })
     const row = [keys, (performance.now() - begun) / 1000, heapUsed / MIB, rss / MIB, most]
     console.log(`| ${row.map(Math.round).join(' | ')} |`)
+    expectProgress('znodes in this tenth', most)
   }
   for (const name of ['heap', 'znodes'] as const) {
     const all = steps.map((step) => step[name])

@@ -10,6 +10,7 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { BuildCopy } from '../../../simulation/plant.js'
+import { expectProgress } from '../../../progress.js'
 import { PLANTED } from './planted-list.js'
 import type { PlantedBug } from './planted-list.js'
 
@@ -27,6 +28,7 @@ for (const planted of PLANTED) {
   const { recipe, bug, name } = planted
   console.log(`| ${recipe} | ${bug} (${name}) | ${violation} | ${seed ?? SEEDS} |`)
 }
+expectProgress('planted bugs', copy.bugs)
 
 function hunt(
   { recipe }: PlantedBug,

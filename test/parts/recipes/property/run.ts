@@ -10,6 +10,7 @@
  * `--until-red` ends with the first violation. The exit code is 1 if there was one.
  */
 import { parseArgs } from 'node:util'
+import { expectProgress } from '../../../progress.js'
 import { runProperty } from './frame.js'
 import type { Property } from './frame.js'
 import { PROPERTIES } from './all.js'
@@ -33,6 +34,11 @@ const outside: string[] = []
 process.on('uncaughtException', (error) => outside.push(error.stack ?? error.message))
 process.on('unhandledRejection', (error) => {
   outside.push(error instanceof Error ? (error.stack ?? error.message) : 'no error')
+})
+// These listeners also get the errors of this program, which no seed reports.
+process.on('exit', () => {
+  for (const error of outside) console.error(error)
+  if (outside.length > 0) process.exitCode = 1
 })
 
 const wanted = PROPERTIES.filter(
@@ -72,6 +78,7 @@ async function runAll(property: Property): Promise<void> {
   console.log(
     `${property.name}: ${seeds} seeds, ${red} red, ${achieved} times achieved, ${seconds} s; ${told.join(', ')}`,
   )
+  expectProgress(`successes of ${property.name}`, achieved, seeds)
 }
 
 function outsideError(): string | undefined {

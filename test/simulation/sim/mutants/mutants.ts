@@ -11,6 +11,7 @@
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { expectProgress } from '../../../progress.js'
 import { MUTANTS } from './mutant-list.js'
 import type { Mutant } from './mutant-list.js'
 import { BuildCopy } from '../../plant.js'
@@ -43,6 +44,7 @@ for (const mutant of MUTANTS) {
     console.log(`| ${mutant.bug} (${mutant.name}) | STALE: ${String(error)} | | |`)
   }
 }
+expectProgress('planted bugs', copy.bugs)
 
 async function huntAndReport(mutant: Mutant, folder: string): Promise<void> {
   const verdict = await hunt(mutant, folder)
@@ -72,7 +74,8 @@ async function hunt({ needs = [] }: Mutant, folder: string): Promise<Verdict> {
       needs.join(),
     ],
     (line) => {
-      found ??= /^seed (\d+): (.*)$/.exec(line)
+      // A seed that runs out of real time may only show a busy machine.
+      found ??= /^seed (\d+): (?!hang: no answer within)(.*)$/.exec(line)
       seeds = Number(/^\d+ s: (\d+) seeds/.exec(line)?.[1] ?? seeds)
     },
   )

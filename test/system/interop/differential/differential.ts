@@ -13,6 +13,7 @@
 import { parseArgs } from 'node:util'
 import { startZooKeeper, zooKeeperMissing } from '../apache-zookeeper.js'
 import type { Server } from '../apache-zookeeper.js'
+import { expectProgress } from '../../../progress.js'
 import { compare } from './compare.js'
 import type { Comparison } from './compare.js'
 import { generate } from './generate.js'
@@ -61,10 +62,7 @@ const OPTIONS = {
 async function main(): Promise<void> {
   const { values } = parseArgs({ options: OPTIONS })
   const missing = zooKeeperMissing()
-  if (missing !== undefined) {
-    console.log(`skipped: ${missing}`)
-    return
-  }
+  if (missing !== undefined) throw new Error(missing)
   const ours = values.ensemble ? startThree : startVivarium
   const starts: [Start, Start] = [startZooKeeper, values.itself ? startZooKeeper : ours]
   const count = Number(values.seeds)
@@ -86,12 +84,15 @@ async function main(): Promise<void> {
     const start = performance.now()
     const comparison = await differ(steps, starts)
     report(`seed ${seed}`, steps, comparison, performance.now() - start)
-    if (comparison.differences.length === 0) continue
+    if (comparison.differences.length === 0) {
+      expectProgress('compared lines', comparison.compared, steps.length / 10)
+      continue
+    }
     differing += 1
     if (values.shrink) print(await shrink(steps, (fewer) => differ(fewer, starts)))
   }
   console.log(`${seeds.length} seeds, ${differing} differ`)
-  process.exitCode = differing === 0 ? 0 : 1
+  expectProgress('seeds', seeds.length)
 }
 
 function report(
@@ -102,6 +103,7 @@ function report(
 ): void {
   const rules = [...used].map(([name, times]) => `${name} ${times}`).join(', ')
   const [first] = differences
+  if (first !== undefined) process.exitCode = 1
   const verdict = first === undefined ? 'equal' : `DIFFERS from step ${first.step} on`
   const counts = `${steps.length} steps, ${compared} lines, ${events} events`
   console.log(`${title}: ${verdict}: ${counts}, ${Math.round(ms)} ms; ${rules}`)

@@ -98,7 +98,7 @@ export class RealTrial implements Trial {
 
   endFaults(): void {
     this.#phase = 'calm'
-    this.counts.achievedInFaults = this.#achieved
+    this.counts.achievedInFaults = this.achieved
   }
 
   /** Checks that the users make progress, and stops them. Their sessions stay open. */
@@ -112,7 +112,7 @@ export class RealTrial implements Trial {
     )
     this.#phase = 'stopping'
     await this.#until('rest: a user did not stop', () => this.#acting === 0)
-    this.counts.achieved = this.#achieved
+    this.counts.achieved = this.achieved
     if (this.violation !== undefined) return
     // The ephemerals of expired sessions go meanwhile.
     await pause(2 * SESSION_TIMEOUT_MS)
@@ -146,7 +146,7 @@ export class RealTrial implements Trial {
     await Promise.all(this.#proxies.flat().map((proxy) => proxy.stop()))
   }
 
-  get #achieved(): number {
+  get achieved(): number {
     const present = [...this.#users.values()].reduce((sum, user) => sum + user.achieved, 0)
     return this.#past + present
   }

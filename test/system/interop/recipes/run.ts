@@ -16,6 +16,7 @@ import { PROPERTIES } from '../../../parts/recipes/property/all.js'
 import { QUEUE_VARIANTS } from '../../../parts/recipes/queue-model/property.js'
 import { eventually, pause } from '../../../support.js'
 import { zooKeeperMissing } from '../apache-zookeeper.js'
+import { expectProgress } from '../../../progress.js'
 import { Quorum } from './quorum.js'
 import { RealTrial } from './real-trial.js'
 
@@ -29,6 +30,8 @@ const PROBE_MS = 200
 const PROBES = 9
 /** A group ends this long after its faults at the latest. */
 const REST_MS_MAX = 400_000
+/** The faults go on for up to this much longer, until each recipe has had a success during them. */
+const EXTRA_MS_MAX = 300_000
 
 const { values } = parseArgs({
   options: {
@@ -52,24 +55,24 @@ const wanted = (values.recipe?.split(',') ?? available.map(({ name }) => name)).
 const missing = zooKeeperMissing()
 if (missing !== undefined) throw new Error(missing)
 
+const quorum = await Quorum.create()
 const failures: string[] = []
 const onError = (error: unknown): number =>
   failures.push(`outside: ${error instanceof Error ? error.stack : String(error)}`)
 process.on('uncaughtException', onError).on('unhandledRejection', onError)
 
-const quorum = await Quorum.create()
 // The users of a failed group may leave watches, which would fail the next group too.
 for (let first = 0; first < wanted.length && failures.length === 0; first += GROUP_SIZE) {
-  const overdue = pause(faultMs + REST_MS_MAX).then(() => {
+  const overdue = pause(faultMs + EXTRA_MS_MAX + REST_MS_MAX).then(() => {
     throw new Error('the run has not ended')
   })
   await Promise.race([run(wanted.slice(first, first + GROUP_SIZE)), overdue]).catch(onError)
 }
-await quorum.stop()
+await quorum.stop().catch(onError)
 for (const failure of failures) console.log(failure)
 console.log(failures.length === 0 ? 'no violation' : `${failures.length} violations`)
 // After a violation, users may still wait.
-process.exit(failures.length === 0 ? 0 : 1)
+process.exit(failures.length === 0 ? process.exitCode : 1)
 
 async function run(group: typeof wanted): Promise<void> {
   const dice = new Random(seed)
@@ -80,7 +83,7 @@ async function run(group: typeof wanted): Promise<void> {
   const trials = group.map((each) => new RealTrial(each, quorum.ports, seed, dice.fork(each.name)))
   await Promise.all(trials.map((trial) => trial.start()))
   void measureWrites(direct, trials)
-  const kills = await killOften(dice)
+  const kills = await killOften(dice, trials)
   await direct.close()
   for (const trial of trials) trial.endFaults()
   await Promise.all(trials.map((trial) => trial.finish()))
@@ -89,9 +92,9 @@ async function run(group: typeof wanted): Promise<void> {
   await Promise.all(trials.map((trial) => trial.close()))
   console.table(Object.fromEntries(trials.map(({ name, counts }) => [name, counts])))
   console.log(`${kills} servers were killed, every second one the leader`)
-  const idle = trials.filter(({ counts }) => counts.achievedInFaults === 0).map(({ name }) => name)
-  if (idle.length > 0)
-    console.log(`no success during the faults, so run these longer or alone: ${idle.join()}`)
+  expectProgress('kills', kills)
+  for (const { name, counts } of trials)
+    expectProgress(`successes of ${name} during the faults`, counts.achievedInFaults)
   for (const { name, violation } of trials)
     if (violation !== undefined) failures.push(`${name}: ${violation}`)
 }
@@ -109,12 +112,15 @@ async function measureWrites(client: Client, trials: readonly RealTrial[]): Prom
   }
 }
 
-async function killOften(dice: Random): Promise<number> {
+async function killOften(dice: Random, trials: readonly RealTrial[]): Promise<number> {
   const end = performance.now() + faultMs
   for (let kills = 0; ; kills++) {
     const leader = await quorum.whenWhole()
-    await pause(Math.max(Math.min(WHOLE_MS, end - performance.now()), 0))
-    if (performance.now() >= end - 1) return kills
+    await pause(WHOLE_MS)
+    const isEnough =
+      kills > 0 &&
+      trials.every(({ achieved, violation }) => achieved > 0 || violation !== undefined)
+    if (performance.now() >= end + (isEnough ? 0 : EXTRA_MS_MAX)) return kills
     const victim = (leader + (kills % 2) * dice.range(1, 2)) % quorum.ports.length
     await quorum.kill(victim)
     await pause(dice.integer(2000))
