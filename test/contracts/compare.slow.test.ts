@@ -3,7 +3,7 @@
  * runs more of them.
  */
 import { TODAY } from '../system/releases/builds.js'
-import { FIFTH, FOURTH, LAST, RELEASED, SIXTH, test } from '../system/releases/test.js'
+import { LAST, V0_3_0, V0_4_0, V0_5_0, V0_6_0, test } from '../system/releases/test.js'
 import { compare } from './compare/compare.js'
 import { reasonFor } from './compare/known.js'
 import { STAGES } from './compare/stage.js'
@@ -26,7 +26,7 @@ for (const stage of STAGES) {
 }
 
 test('the comparison finds the programs of 0.3.0 that 0.4.0 has broken', async (t) => {
-  const { differences } = await compare(FOURTH, FIFTH, 'simulated', 1)
+  const { differences } = await compare(V0_3_0, V0_4_0, 'simulated', 1)
   const found = differences.map(({ label }) => label).join('\n')
   for (const pattern of [
     /context of queue.work/,
@@ -38,7 +38,7 @@ test('the comparison finds the programs of 0.3.0 that 0.4.0 has broken', async (
 })
 
 test('the comparison finds the outdated reads of a store in 0.6.0', async (t) => {
-  const { differences } = await compare(SIXTH, RELEASED[6]!, 'simulated', 1)
+  const { differences } = await compare(V0_5_0, V0_6_0, 'simulated', 1)
   t.true(
     differences.some(
       ({ label, newer }) => /^storeOrder.*outdated read/.test(label) && newer === true,

@@ -1,7 +1,7 @@
 /**
  * `npm run long -- compare [--seeds 30] [--first 1] [--stage simulated|replica|client] [--older
- * COMMIT] [--newer COMMIT]`: runs random programs on the last release and on this build. Ends with
- * 1 if they differ in a way that known.ts does not list.
+ * VERSION] [--newer VERSION]`: runs random programs on the last release and on this build. Ends
+ * with 1 if they differ in a way that known.ts does not list.
  */
 import { inspect, parseArgs } from 'node:util'
 import { TODAY, releasedBuilds } from '../../system/releases/builds.js'
@@ -26,11 +26,11 @@ const stages = STAGES.filter((stage) => (values.stage ?? stage) === stage)
 if (stages.length === 0)
   throw new Error(`--stage is one of ${STAGES.join(', ')}, not ${values.stage}`)
 
-function released(commit: string): Build {
-  const build = builds.find(({ name }) => commit.startsWith(name))
+function released(version: string): Build {
+  const build = builds.find(({ name }) => name === version)
   if (build !== undefined) return build
   throw new Error(
-    `expected one of the releases ${builds.map(({ name }) => name).join(', ')}, not ${commit}`,
+    `expected one of the releases ${builds.map(({ name }) => name).join(', ')}, not ${version}`,
   )
 }
 

@@ -9,12 +9,12 @@ import { serve } from '../../../lib/gateway/index.js'
 import { eventually, temporaryDirectory } from '../../support.js'
 import { TODAY } from '../../system/releases/builds.js'
 import type { Build } from '../../system/releases/builds.js'
-import { RELEASED, test } from '../../system/releases/test.js'
+import { V0_2_0, test } from '../../system/releases/test.js'
 import { connected, counts, digestOf, listen, next, record } from './socket-support.js'
 
 const TIMEOUT_MS = 100_000
 /** 0.2.0 is the only release whose adapter cannot join parts. */
-const OLD: Build = RELEASED[2] ?? TODAY
+const OLD: Build = V0_2_0
 
 /**
  * Servers of 0.2.0, of today, and of today on a client with small requests. Each has one client.

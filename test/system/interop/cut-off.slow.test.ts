@@ -38,6 +38,7 @@ async function cutOff(t: ExecutionContext, command: readonly string[]): Promise<
 
 const ours = (program: string): string[] => [process.execPath, program, 'serve']
 const { builds, missing } = await releasedBuilds()
+const release = builds.find(({ name }) => name === '0.1.0')
 
 test.serial('at a gateway, `held` is false before another process gets the lock', (t) =>
   cutOff(t, ours(rootPath('dist/module/cli.js'))),
@@ -45,7 +46,7 @@ test.serial('at a gateway, `held` is false before another process gets the lock'
 
 const withRelease = missing === undefined ? test.serial : test.serial.skip
 withRelease('at a gateway of 0.1.0, `held` is false in time too', (t) =>
-  cutOff(t, ours(fileURLToPath(`${builds[1]?.library}cli/index.js`))),
+  cutOff(t, ours(fileURLToPath(`${release?.library}cli/index.js`))),
 )
 
 const withApache = zooKeeperMissing() === undefined ? test.serial : test.serial.skip

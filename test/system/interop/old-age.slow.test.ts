@@ -27,7 +27,7 @@ import type { ApacheServer } from './apache-zookeeper.js'
 const missing = zooKeeperMissing()
 const run = missing === undefined ? test.serial : test.serial.skip
 /** 0.4.0, the last release that knows only numbered batches and messages. */
-const earlier = (await releasedBuilds()).builds[4]
+const earlier = (await releasedBuilds()).builds.find(({ name }) => name === '0.4.0')
 const runMixed = earlier === undefined ? test.serial.skip : run
 
 /** For each root, the number of children and the version. */

@@ -7,13 +7,13 @@ import type { Session } from '../../../lib/app/session/session.js'
 import { eventually, temporaryDirectory, warningsLike } from '../../support.js'
 import { Service } from '../discover/service.js'
 import type { Build } from './builds.js'
-import { FIFTH, LAST, SIXTH, test } from './test.js'
+import { LAST, V0_4_0, V0_5_0, test } from './test.js'
 
 async function releasedJoin(build: Build): Promise<typeof join> {
   return ((await import(`${build.library}index.js`)) as { join: typeof join }).join
 }
 
-for (const build of [FIFTH, SIXTH, LAST]) {
+for (const build of [V0_4_0, V0_5_0, LAST]) {
   test(`${build.name} and today's code restore from each other, and replace each other in one ensemble`, async (t) => {
     const [archive, old] = [temporaryDirectory(t), await releasedJoin(build)]
     const warnings = warningsLike(t, /^(?!.*waits for).*archive/)

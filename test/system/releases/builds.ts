@@ -21,19 +21,19 @@ import { IS_WINDOWS } from '../../../lib/shell/platform/system.js'
  * `compile` take its package-lock.json too and run `npm ci` in its folder: Node finds packages
  * there first.
  */
-const RELEASED: readonly string[] = [
-  '8c11f43e69f9a766db00029bc542ac34acc1d384',
-  '9143eb1ecd57eeda25b6901014c8773c844f35d5',
-  '7015cbdf565dfba5781dbf991e9f1d6ba7e9f1ea',
-  '7ed7f3d0ea648364d45c5d0f67297c87d76d23f3',
-  'cbbba14cebc3c855dcaddb6fee896fed7d9a4508',
-  '54c9cc10194dd383523254a53a691d4d4c4788e3',
-  '747f5b728df6c1297e3e2ab7634555f574f679d9',
-]
+const RELEASED: Readonly<Record<string, string>> = {
+  '0.1.0-early': '8c11f43e69f9a766db00029bc542ac34acc1d384',
+  '0.1.0': '9143eb1ecd57eeda25b6901014c8773c844f35d5',
+  '0.2.0': '7015cbdf565dfba5781dbf991e9f1d6ba7e9f1ea',
+  '0.3.0': '7ed7f3d0ea648364d45c5d0f67297c87d76d23f3',
+  '0.4.0': 'cbbba14cebc3c855dcaddb6fee896fed7d9a4508',
+  '0.5.0': '54c9cc10194dd383523254a53a691d4d4c4788e3',
+  '0.6.0': '747f5b728df6c1297e3e2ab7634555f574f679d9',
+}
 
 /**
  * The files that releases start as threads or processes, in their places of all releases. From
- * `9143eb1` on, they are bundles.
+ * 0.1.0 on, they are bundles.
  */
 const PROGRAMS: readonly string[] = [
   'host/replica-thread',
@@ -49,6 +49,7 @@ const CACHE: string = join(realpathSync(rootPath('node_modules')), '.cache/vivar
 
 /** A compiled library that a process can load. */
 export interface Build {
+  /** The version, or `today`. */
   readonly name: string
   /** URL of the compiled `lib/`. */
   readonly library: string
@@ -63,7 +64,7 @@ export async function releasedBuilds(): Promise<{
 }> {
   if (IS_WINDOWS) return { builds: [], missing: 'the releases up to 0.3.0 refuse Windows' }
   try {
-    return { builds: await Promise.all(RELEASED.map(releasedBuild)) }
+    return { builds: await Promise.all(Object.entries(RELEASED).map(releasedBuild)) }
   } catch (error) {
     if (!(error instanceof MissingCommit) || process.env.CI === 'true') throw error
     return { builds: [], missing: error.message }
@@ -73,13 +74,12 @@ export async function releasedBuilds(): Promise<{
 /** The history does not reach back to a release: a shallow clone, or files without a repository. */
 class MissingCommit extends Error {}
 
-async function releasedBuild(commit: string): Promise<Build> {
-  const name = commit.slice(0, 7)
+async function releasedBuild([name, commit]: [string, string]): Promise<Build> {
   const folder = join(CACHE, `${commit}-${SQLITE_PACKAGE}`)
   if (!existsSync(folder)) {
     const git = ['-C', rootPath(), 'cat-file', '-e', `${commit}^{commit}`]
     await run('git', git).catch(() => {
-      throw new MissingCommit(`commit ${name} is not in this repository: fetch its whole history`)
+      throw new MissingCommit(`release ${name} is not in this repository: fetch its whole history`)
     })
     await compile(commit, folder)
   }

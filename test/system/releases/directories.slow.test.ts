@@ -13,11 +13,11 @@ import { IS_THOROUGH } from '../../thorough.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { Ensemble } from './ensemble.js'
-import { FIRST, LAST, RELEASED, SECOND, test } from './test.js'
+import { LAST, RELEASED, V0_1_0, V0_1_0_EARLY, test } from './test.js'
 
 /** Everything in the files of a replica that does not run, as a build reads it. */
 async function stateIn(dir: string, id: number, build: Build): Promise<unknown> {
-  const file = [FIRST, SECOND].includes(build) ? 'host/inspect.js' : 'app/tools/inspect.js'
+  const file = [V0_1_0_EARLY, V0_1_0].includes(build) ? 'host/inspect.js' : 'app/tools/inspect.js'
   const { recoverState } = (await import(`${build.library}${file}`)) as typeof Inspection
   const { digest, lastZxid, znodes } = (await recoverState(dir, id)).tree
   const shown = Array.from(znodes, ([path, { stat, data, acl }]) => ({ path, stat, data, acl }))
@@ -29,7 +29,7 @@ test('no release starts a replica in a directory whose restore was interrupted',
   markIncomplete(dir, [1])
   for (const release of RELEASED) {
     const { join: joinAsBefore } = (await import(`${release.library}index.js`)) as typeof Vivarium
-    const code = release === FIRST ? 'NEWER_FORMAT' : 'DAMAGED'
+    const code = release === V0_1_0_EARLY ? 'NEWER_FORMAT' : 'DAMAGED'
     await t.throwsAsync(joinAsBefore({ dir }), { code })
   }
 })
@@ -41,7 +41,9 @@ test('the first release starts no replica in a directory whose size was changed,
   await zk.replica.reconfigure({ size: 2 })
   await zk.replica.reconfigure({ size: 1 })
   await zk.close()
-  const { join: joinAsBefore } = (await import(`${FIRST.library}index.js`)) as typeof Vivarium
+  const { join: joinAsBefore } = (await import(
+    `${V0_1_0_EARLY.library}index.js`
+  )) as typeof Vivarium
   await t.throwsAsync(joinAsBefore({ dir }), { code: 'NEWER_FORMAT' })
   const again = await join({ dir })
   t.teardown(() => again.close())

@@ -12,7 +12,7 @@ import { eventually, temporaryDirectory } from '../../support.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { Ensemble } from './ensemble.js'
-import { FIRST, LAST, SECOND, test } from './test.js'
+import { LAST, V0_1_0, V0_1_0_EARLY, test } from './test.js'
 
 function otherThan(build: Build): Build {
   return build === TODAY ? LAST : TODAY
@@ -63,8 +63,8 @@ test('a leader that has trimmed its log sends a snapshot to a member on the othe
 
 // The last voter to come is the first leader.
 for (const builds of [
-  [TODAY, TODAY, FIRST],
-  [FIRST, TODAY, TODAY],
+  [TODAY, TODAY, V0_1_0_EARLY],
+  [V0_1_0_EARLY, TODAY, TODAY],
 ]) {
   const names = builds.map(({ name }) => name).join(', ')
   test(`the voters do not change while one is on the first release (${names})`, async (t) => {
@@ -128,7 +128,7 @@ test('the first release follows a leader whose database was once started with wr
   await misled.call('create', '/kept', '')
   await Promise.all([first!.kill(), misled.kill()])
   await start([2, 3])
-  const { join }: typeof Library = await import(`${FIRST.library}index.js`)
+  const { join }: typeof Library = await import(`${V0_1_0_EARLY.library}index.js`)
   const zk = await join({ ...listed(root, 1), signal: AbortSignal.timeout(60_000) })
   t.teardown(() => zk.close())
   t.truthy(zk.existsSync('/kept'))
@@ -152,7 +152,7 @@ test('a member on the first release understands a refusal by the limit on the st
     return zk
   }
   const leader = await start(TODAY, 1, { maxStateBytes: 100_000 })
-  const old = await start(FIRST, 2, { observer: true })
+  const old = await start(V0_1_0_EARLY, 2, { observer: true })
   const data = Buffer.alloc(100_000)
   await t.throwsAsync(old.create('/a', data), { code: 'QUOTA_EXCEEDED' })
   const refused = await t.throwsAsync(old.transaction().create('/a').create('/b', data).commit())
@@ -188,12 +188,12 @@ test('0.1.0 follows and then leads with the line of an observer and an ACL of ce
   const leader = await start(TODAY, 1)
   await leader.create('/private', '', { acl: [{ perms: 31, scheme: 'x509', id: 'CN=client' }] })
   t.like(await change(leader), { kind: 'ok' })
-  const old = await start(SECOND, 2)
+  const old = await start(V0_1_0, 2)
   await t.throwsAsync(old.getData('/private'), { code: 'NO_AUTH' })
   await old.close()
   await leader.close()
 
-  const oldLeader = await start(SECOND, 1)
+  const oldLeader = await start(V0_1_0, 1)
   const observer = await start(TODAY, 2)
   t.deepEqual(oldLeader.replica.status().voters, [1])
   await t.throwsAsync(observer.setData('/private', 'x'), { code: 'NO_AUTH' })

@@ -5,7 +5,7 @@ import { temporaryDirectory } from '../../support.js'
 import { ageDatabase } from '../disk/aged-database.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
-import { FIFTH, test } from './test.js'
+import { V0_4_0, test } from './test.js'
 
 const LATE = EPOCH_MAX - EPOCHS_LOW + 1
 
@@ -19,10 +19,10 @@ test('0.4.0 observes a voter that keeps its epoch, and takes over its directory'
     t.teardown(() => zk.close({ timeout: 0 }))
     return zk
   }
-  let voter = await start(FIFTH, 1)
-  const observer = await start(FIFTH, 2)
+  let voter = await start(V0_4_0, 1)
+  const observer = await start(V0_4_0, 2)
   const epochs = []
-  for (const [round, build] of [TODAY, TODAY, TODAY, FIFTH, TODAY].entries()) {
+  for (const [round, build] of [TODAY, TODAY, TODAY, V0_4_0, TODAY].entries()) {
     await voter.close()
     if (round === 0) ageDatabase(`${base}/1`, 1, { starts: 10_000 })
     if (round === 1) ageDatabase(`${base}/1`, 1, { epoch: LATE })

@@ -7,7 +7,7 @@ import { eventually, pause, programPath, temporaryDirectory } from '../../suppor
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import type { Message, Run } from './job-outcomes-program.js'
-import { SEVENTH, SIXTH, test } from './test.js'
+import { V0_5_0, V0_6_0, test } from './test.js'
 
 interface Worker {
   readonly pid: number
@@ -65,7 +65,7 @@ function untilEmpty(worker: Worker): Promise<void> {
 
 test('a worker of 0.5.0 does what the manual says about it', async (t) => {
   const service = new Service(t)
-  const old = await service.start(SIXTH)
+  const old = await service.start(V0_5_0)
   const today = await service.start(TODAY)
 
   await today.call('work', { delayMs: 3_600_000 })
@@ -119,7 +119,7 @@ test('a worker of 0.5.0 does what the manual says about it', async (t) => {
 
 test('a rolling upgrade from 0.5.0 and back loses no job, result or schedule', async (t) => {
   const service = new Service(t)
-  const workers = [await service.start(SIXTH), await service.start(SIXTH)]
+  const workers = [await service.start(V0_5_0), await service.start(V0_5_0)]
   for (const worker of workers) await worker.call('work')
   const expectedRuns = new Map<string, number>()
 
@@ -146,7 +146,7 @@ test('a rolling upgrade from 0.5.0 and back loses no job, result or schedule', a
 
   for (const index of [0, 1]) await replace(index, TODAY)
   await eventually('a scheduled job runs', () => ticks().length > 0)
-  for (const index of [0, 1]) await replace(index, SIXTH)
+  for (const index of [0, 1]) await replace(index, V0_5_0)
   await untilEmpty(workers[0]!)
   for (const worker of workers) await worker.call('drain')
 
@@ -164,7 +164,7 @@ test('a rolling upgrade from 0.5.0 and back loses no job, result or schedule', a
 
 test('a worker of 0.6.0 ignores overlap: false and resets the count, but keeps the option', async (t) => {
   const service = new Service(t)
-  const [old, today] = [await service.start(SEVENTH), await service.start(TODAY)]
+  const [old, today] = [await service.start(V0_6_0), await service.start(TODAY)]
   const tick = ['tick', { every: 1000 }, 'flaky']
   const listed = async (): Promise<QueueSchedule> =>
     (await today.call<QueueSchedule[]>('schedules'))[0]!

@@ -8,7 +8,7 @@ import type * as Recipes from '../../../lib/recipes/index.js'
 import { eventually, temporaryDirectory } from '../../support.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
-import { FOURTH, SECOND, test } from './test.js'
+import { V0_1_0, V0_3_0, test } from './test.js'
 
 test('a store and the keys of a rate limiter work while 0.1.0 leads', async (t) => {
   const base = temporaryDirectory(t)
@@ -20,7 +20,7 @@ test('a store and the keys of a rate limiter work while 0.1.0 leads', async (t) 
     t.teardown(() => zk.close())
     return zk
   }
-  await start(SECOND, 1)
+  await start(V0_1_0, 1)
   const zk = await start(TODAY, 2)
   const store = new Store(zk, '/store')
   const limiter = new RateLimiter(zk, '/limits', { limit: 1, interval: 60_000 })
@@ -46,8 +46,8 @@ test('beside an observer of 0.3.0, another observer stores as many keys as that 
     return zk
   }
   await start(TODAY, 1)
-  const [old, zk] = [await start(FOURTH, 2), await start(TODAY, 3)]
-  const { Store: OldStore } = (await import(`${FOURTH.library}recipes/index.js`)) as typeof Recipes
+  const [old, zk] = [await start(V0_3_0, 2), await start(TODAY, 3)]
+  const { Store: OldStore } = (await import(`${V0_3_0.library}recipes/index.js`)) as typeof Recipes
   const fill = async (store: Store): Promise<[size: number, refusal: string]> => {
     for (let keys = 1000; ; keys += 50) {
       const writes = Array.from({ length: 50 }, (_, n) => store.set(`${keys + n}`, 'value'))

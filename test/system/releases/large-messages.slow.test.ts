@@ -11,7 +11,7 @@ import { temporaryDirectory, warningsLike } from '../../support.js'
 import { checkLargeJobs, checkLongQueue } from '../interop/large-queues.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
-import { FIFTH, test } from './test.js'
+import { V0_4_0, test } from './test.js'
 
 async function start(t: ExecutionContext, ofGateway: Build, ofClient: Build) {
   const { join } = (await import(`${ofGateway.library}index.js`)) as typeof Library
@@ -27,17 +27,17 @@ async function start(t: ExecutionContext, ofGateway: Build, ofClient: Build) {
 }
 
 test('a queue with over 16 MiB of names can be counted and cleared at a gateway of 0.4.0', async (t) => {
-  await checkLongQueue(t, (await start(t, FIFTH, TODAY)).client, 9 * 2 ** 20)
+  await checkLongQueue(t, (await start(t, V0_4_0, TODAY)).client, 9 * 2 ** 20)
 })
 
 test('a job that is too large to be moved at a gateway of 0.4.0 holds up no other', async (t) => {
-  await checkLargeJobs(t, (await start(t, FIFTH, TODAY)).client)
+  await checkLargeJobs(t, (await start(t, V0_4_0, TODAY)).client)
 })
 
 test('a replica of 0.4.0 finishes the large jobs that a client could not move', async (t) => {
   const warnings = warningsLike(t, /too large to be moved/)
-  const { zk, client } = await start(t, FIFTH, TODAY)
-  const recipes = (await import(`${FIFTH.library}recipes/index.js`)) as { Queue: typeof Queue }
+  const { zk, client } = await start(t, V0_4_0, TODAY)
+  const recipes = (await import(`${V0_4_0.library}recipes/index.js`)) as { Queue: typeof Queue }
   const [old, queue] = [new recipes.Queue(zk, '/jobs'), new Queue(client, '/jobs')]
   for (const id of ['dead', 'aside']) await old.put(Buffer.alloc(2 ** 20), { id })
   await old.put('', { id: 'small' })
@@ -66,7 +66,7 @@ test('a replica of 0.4.0 finishes the large jobs that a client could not move', 
 })
 
 test('a client of 0.4.0 gets a long listing in one answer', async (t) => {
-  const { zk, client } = await start(t, TODAY, FIFTH)
+  const { zk, client } = await start(t, TODAY, V0_4_0)
   const names = Array.from({ length: 50 }, (_, at) => `${at}`.padEnd(4000, 'x'))
   await zk.create('/a')
   await Promise.all(names.map((name) => zk.create(`/a/${name}`)))

@@ -4,7 +4,7 @@ import { Locks, Topic } from '../../../lib/recipes/index.js'
 import { temporaryDirectory } from '../../support.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
-import { SECOND, test } from './test.js'
+import { V0_1_0, test } from './test.js'
 
 test('topics and locks work while 0.1.0 leads, and another member on it follows', async (t) => {
   const base = temporaryDirectory(t)
@@ -23,8 +23,8 @@ test('topics and locks work while 0.1.0 leads, and another member on it follows'
     t.teardown(() => zk.close())
     return zk
   }
-  await start(SECOND, 1)
-  const [zk, follower] = await Promise.all([start(TODAY, 2), start(SECOND, 3)])
+  await start(V0_1_0, 1)
+  const [zk, follower] = await Promise.all([start(TODAY, 2), start(V0_1_0, 3)])
   const topic = new Topic(zk, '/rooms/a')
   const messages = topic.subscribe()
   const locks = new Locks(zk, '/all/locks')

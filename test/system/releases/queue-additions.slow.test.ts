@@ -5,15 +5,15 @@ import type * as Gateway from '../../../lib/gateway/index.js'
 import type * as Library from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { temporaryDirectory } from '../../support.js'
-import { FIFTH, test } from './test.js'
+import { V0_4_0, test } from './test.js'
 
 const HOUR_MS = 3_600_000
 
 /** Returns one queue at a replica of 0.4.0, and at a client of today. */
 async function queues(t: ExecutionContext) {
-  const { join } = (await import(`${FIFTH.library}index.js`)) as typeof Library
-  const { serve } = (await import(`${FIFTH.library}gateway/index.js`)) as typeof Gateway
-  const recipes = (await import(`${FIFTH.library}recipes/index.js`)) as { Queue: typeof Queue }
+  const { join } = (await import(`${V0_4_0.library}index.js`)) as typeof Library
+  const { serve } = (await import(`${V0_4_0.library}gateway/index.js`)) as typeof Gateway
+  const recipes = (await import(`${V0_4_0.library}recipes/index.js`)) as { Queue: typeof Queue }
   const zk = await join({ dir: temporaryDirectory(t), size: 1, sessionTimeout: 60_000 })
   t.teardown(() => zk.close({ timeout: 0 }))
   const gateway = await serve(zk.replica, { port: 0, host: '127.0.0.1' })

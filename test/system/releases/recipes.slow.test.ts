@@ -11,7 +11,17 @@ import { eventually, temporaryDirectory } from '../../support.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { HANG_MS } from './member.js'
-import { FIFTH, FOURTH, LAST, RELEASED, SECOND, SIXTH, THIRD, UP_TO_THIRD, test } from './test.js'
+import {
+  BEFORE_0_3_0,
+  LAST,
+  RELEASED,
+  V0_1_0,
+  V0_2_0,
+  V0_3_0,
+  V0_4_0,
+  V0_5_0,
+  test,
+} from './test.js'
 
 async function start(
   t: ExecutionContext,
@@ -28,12 +38,12 @@ async function start(
 }
 
 for (const builds of [
-  [THIRD, TODAY],
-  [TODAY, THIRD],
-  [FOURTH, TODAY],
-  [TODAY, FOURTH],
-  [FIFTH, TODAY],
-  [TODAY, FIFTH],
+  [V0_2_0, TODAY],
+  [TODAY, V0_2_0],
+  [V0_3_0, TODAY],
+  [TODAY, V0_3_0],
+  [V0_4_0, TODAY],
+  [TODAY, V0_4_0],
   [LAST, TODAY],
   [TODAY, LAST],
 ] as const) {
@@ -83,7 +93,7 @@ for (const build of RELEASED) {
   })
 }
 
-for (const build of UP_TO_THIRD) {
+for (const build of BEFORE_0_3_0) {
   test(`${build.name} serves ids and keys as a leader, and its consumers pass over such items`, async (t) => {
     const base = temporaryDirectory(t)
     const { Queue } = (await import(`${build.library}recipes/index.js`)) as typeof recipes
@@ -135,7 +145,7 @@ async function withDeadLetter(
 }
 
 test('0.2.0 lists and deletes a dead letter with an id and a key, but cannot put it back', async (t) => {
-  const [old, queue] = await withDeadLetter(t, THIRD)
+  const [old, queue] = await withDeadLetter(t, V0_2_0)
   const [letter] = await old.deadLetters()
   t.deepEqual([String(letter!.data), letter!.error], ['tagged', 'broken'])
   await t.throwsAsync(letter!.retry(), { name: 'InvariantError' })
@@ -144,7 +154,7 @@ test('0.2.0 lists and deletes a dead letter with an id and a key, but cannot put
   t.deepEqual(await queue.deadLetters(), [])
 })
 
-for (const build of [FOURTH, FIFTH, SIXTH, LAST]) {
+for (const build of [V0_3_0, V0_4_0, V0_5_0, LAST]) {
   test(`${build.name} puts a dead letter back with its id, and takes it`, async (t) => {
     const [old, queue] = await withDeadLetter(t, build)
     await (await old.deadLetters())[0]!.retry()
@@ -154,7 +164,7 @@ for (const build of [FOURTH, FIFTH, SIXTH, LAST]) {
 }
 
 test('0.1.0 puts a dead letter back without its id and its key', async (t) => {
-  const [old, queue] = await withDeadLetter(t, SECOND)
+  const [old, queue] = await withDeadLetter(t, V0_1_0)
   await (await old.deadLetters())[0]!.retry()
   t.not(await queue.put('next', { id: 'a', key: 'k' }), undefined)
   t.is(String(await old.take()), 'tagged')
@@ -162,10 +172,10 @@ test('0.1.0 puts a dead letter back without its id and its key', async (t) => {
 })
 
 for (const builds of [
-  [FOURTH, TODAY],
-  [TODAY, FOURTH],
-  [FIFTH, TODAY],
-  [TODAY, FIFTH],
+  [V0_3_0, TODAY],
+  [TODAY, V0_3_0],
+  [V0_4_0, TODAY],
+  [TODAY, V0_4_0],
   [LAST, TODAY],
   [TODAY, LAST],
 ] as const) {
@@ -229,7 +239,7 @@ for (const builds of [
   })
 }
 
-for (const build of [FOURTH, FIFTH, SIXTH, LAST]) {
+for (const build of [V0_3_0, V0_4_0, V0_5_0, LAST]) {
   test(`a schedule moves to ${build.name} and back, and no time has two runs`, async (t) => {
     const base = temporaryDirectory(t)
     const old = (await import(`${build.library}recipes/index.js`)) as typeof recipes
@@ -250,7 +260,7 @@ for (const build of [FOURTH, FIFTH, SIXTH, LAST]) {
       })
       const count = times.length + 2
       await eventually('it runs twice', () => times.length >= count)
-      const isRecorded = !isOld || build !== FOURTH
+      const isRecorded = !isOld || build !== V0_3_0
       t.regex(
         (await recipes.requestRun(zk, path)).outcome,
         isRecorded ? /started|busy/ : /unsupported/,
@@ -263,7 +273,7 @@ for (const build of [FOURTH, FIFTH, SIXTH, LAST]) {
   })
 }
 
-for (const build of [FOURTH, FIFTH, SIXTH, LAST]) {
+for (const build of [V0_3_0, V0_4_0, V0_5_0, LAST]) {
   test(`a consumer of ${build.name} runs items with their own options, and the replacement of its running one`, async (t) => {
     const [old, queue] = await withDeadLetter(t, build)
     await queue.put('own options', { attempts: 9 })

@@ -8,12 +8,12 @@ import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { compare } from './ledger.js'
 import { HANG_MS, Member } from './member.js'
-import { FOURTH, test } from './test.js'
+import { V0_3_0, test } from './test.js'
 
 type Version = { readonly build: Build } & Pick<JoinOptions, 'secret' | 'acceptSecret'>
 
 /** The rollouts begin and end on a release that has no `acceptSecret`. */
-const OLD: Version = { build: FOURTH, secret: 'old' }
+const OLD: Version = { build: V0_3_0, secret: 'old' }
 const BOTH: Version = { build: TODAY, secret: 'new', acceptSecret: 'old\n' }
 const NEW: Version = { build: TODAY, secret: 'new' }
 

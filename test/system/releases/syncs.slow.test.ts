@@ -9,7 +9,7 @@ import { eventually, temporaryDirectory } from '../../support.js'
 import { Remote } from '../remote.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
-import { LAST, THIRD, UP_TO_THIRD, test } from './test.js'
+import { BEFORE_0_3_0, LAST, V0_2_0, test } from './test.js'
 
 async function start(build: Build, dir: string): Promise<Library.Session> {
   const { join } = (await import(`${build.library}index.js`)) as typeof Library
@@ -17,13 +17,13 @@ async function start(build: Build, dir: string): Promise<Library.Session> {
 }
 
 for (const [leading, other] of [
-  [THIRD, TODAY],
-  [TODAY, THIRD],
+  [V0_2_0, TODAY],
+  [TODAY, V0_2_0],
   [LAST, TODAY],
   [TODAY, LAST],
 ] as const) {
   const release = leading === TODAY ? other : leading
-  const isTxn = release === THIRD
+  const isTxn = release === V0_2_0
   test(`a sync of ${other.name} is fresh${isTxn ? ', and a txn,' : ''} while ${leading.name} leads`, async (t) => {
     const dir = temporaryDirectory(t)
     // One process cannot hold two versions.
@@ -50,7 +50,7 @@ for (const [leading, other] of [
   })
 }
 
-for (const build of canPublish ? UP_TO_THIRD : []) {
+for (const build of canPublish ? BEFORE_0_3_0 : []) {
   test(`the zxid of a killed voter no longer counts when ${build.name} has its slot`, async (t) => {
     const dir = temporaryDirectory(t)
     const voter = await Remote.join(t, { dir })

@@ -11,26 +11,26 @@ import { HANG_MS } from './member.js'
 const { builds, missing } = await releasedBuilds()
 if (missing !== undefined) ava.skip(`skipped, ${missing}`, (t) => t.fail())
 
+function release(version: string): Build {
+  return missing === undefined ? builds.find(({ name }) => name === version)! : TODAY
+}
+
 export const RELEASED: readonly Build[] = builds
 /** The first release. It cannot change the voters, and knows no restore. */
-export const FIRST: Build = builds[0] ?? TODAY
+export const V0_1_0_EARLY: Build = release('0.1.0-early')
 /** The later build of 0.1.0. Its gateway tells no lease, and it knows no listed observers. */
-export const SECOND: Build = builds[1] ?? TODAY
-/** 0.2.0. Its queue knows no ids and no keys. */
-export const THIRD: Build = builds[2] ?? TODAY
-/**
- * 0.3.0. It has no `acceptSecret`, its schedules record no runs, and its leader knows no multi with
- * parts.
- */
-export const FOURTH: Build = builds[3] ?? TODAY
-/** 0.4.0. It has no timed pause, no large messages and no kept backups, and keeps no epoch. */
-export const FIFTH: Build = builds[4] ?? TODAY
-/** 0.5.0. Its queue has no results, no progress and no stored schedules. */
-export const SIXTH: Build = builds[5] ?? TODAY
-/** 0.6.0. Its stored schedules have no option `overlap`. */
-export const SEVENTH: Build = builds[6] ?? TODAY
-/** The releases before 0.3.0. */
-export const UP_TO_THIRD: readonly Build[] = builds.slice(0, 3)
+export const V0_1_0: Build = release('0.1.0')
+/** Its queue knows no ids and no keys. */
+export const V0_2_0: Build = release('0.2.0')
+/** It has no `acceptSecret`, its schedules record no runs, and it knows no multi with parts. */
+export const V0_3_0: Build = release('0.3.0')
+/** It has no timed pause, no large messages and no kept backups, and keeps no epoch. */
+export const V0_4_0: Build = release('0.4.0')
+/** Its queue has no results, no progress and no stored schedules. */
+export const V0_5_0: Build = release('0.5.0')
+/** Its stored schedules have no option `overlap`. */
+export const V0_6_0: Build = release('0.6.0')
+export const BEFORE_0_3_0: readonly Build[] = builds.slice(0, 3)
 
 /** The last release; where there is none no test uses it. */
 export const LAST: Build = builds.at(-1) ?? TODAY

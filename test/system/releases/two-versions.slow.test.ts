@@ -7,7 +7,7 @@ import type * as Testing from '../../../lib/testing/index.js'
 import { simulated } from '../../parts/client/simulated.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
-import { SEVENTH, SIXTH, test } from './test.js'
+import { V0_5_0, V0_6_0, test } from './test.js'
 
 async function replicaOf(t: ExecutionContext, { library }: Build): Promise<Coordinator> {
   const { ensemble } = (await import(`${library}testing/index.js`)) as typeof Testing
@@ -50,9 +50,9 @@ async function useRecipes(t: ExecutionContext, { library }: Build, zk: Coordinat
 }
 
 for (const [recipes, session] of [
-  [SIXTH, TODAY],
-  [SEVENTH, TODAY],
-  [TODAY, SEVENTH],
+  [V0_5_0, TODAY],
+  [V0_6_0, TODAY],
+  [TODAY, V0_6_0],
 ] as const) {
   test(`the recipes of ${recipes.name} work with a replica's session of ${session.name}`, async (t) =>
     useRecipes(t, recipes, await replicaOf(t, session)))
