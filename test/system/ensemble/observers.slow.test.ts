@@ -3,9 +3,8 @@ import test from 'ava'
 import { listed } from '../listed.js'
 import { Remote, RemoteError, agreed, ensemble } from '../remote.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
-import { serialSample } from '../../sample.js'
 
-serialSample(
+test.serial(
   'a process beyond the size observes: it reads, writes and watches like any other',
   async (t) => {
     const dir = temporaryDirectory(t)

@@ -8,15 +8,12 @@ import { Authority, HAS_OPENSSL, type Issued } from '../../parts/tls/authority.j
 import { releasedBuilds } from '../releases/builds.js'
 import { Remote } from '../remote.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
-import { sample } from '../../sample.js'
-import { IS_SHORT } from '../../thorough.js'
 import { IS_LINUX } from '../../systems.js'
 
 // Every address of 127.0.0.0/8 is this machine's on Linux only.
 const canRun = HAS_OPENSSL && IS_LINUX
 const test = (canRun ? anyTest : anyTest.skip) as TestFn
-const tlsSample = canRun ? sample : anyTest.skip
-const builds = IS_SHORT ? [] : (await releasedBuilds()).builds
+const { builds } = await releasedBuilds()
 const withRelease = builds.length > 0 ? test : anyTest.skip
 
 const authority = canRun ? new Authority() : (undefined as unknown as Authority)
@@ -51,28 +48,25 @@ async function ensemble(
   }
 }
 
-tlsSample(
-  'three members form an ensemble over TLS, and one whose certificate has expired waits and says why',
-  async (t) => {
-    const start = await ensemble(t)
-    const old = authority.issue('old', `IP:${hostOf(3)}`, {
-      from: '20200101000000Z',
-      until: '20210101000000Z',
-    })
-    const third = await start(3, old)
-    await start(1, certificateOf(1))
-    await start(2, certificateOf(2))
-    const waitsFor = (): string => third.replica.status().waitingFor ?? ''
-    await eventually('the reason', () =>
-      /refused this replica: the certificate has expired/.test(waitsFor()),
-    )
-    await third.close()
-    const renewed = await start(3, certificateOf(3))
-    await eventually('a leader', () => renewed.replica.status().established)
-    await renewed.create('/a', 'over TLS')
-    t.is((await renewed.getData('/a', { encoding: 'utf8' })).data, 'over TLS')
-  },
-)
+test('three members form an ensemble over TLS, and one whose certificate has expired waits and says why', async (t) => {
+  const start = await ensemble(t)
+  const old = authority.issue('old', `IP:${hostOf(3)}`, {
+    from: '20200101000000Z',
+    until: '20210101000000Z',
+  })
+  const third = await start(3, old)
+  await start(1, certificateOf(1))
+  await start(2, certificateOf(2))
+  const waitsFor = (): string => third.replica.status().waitingFor ?? ''
+  await eventually('the reason', () =>
+    /refused this replica: the certificate has expired/.test(waitsFor()),
+  )
+  await third.close()
+  const renewed = await start(3, certificateOf(3))
+  await eventually('a leader', () => renewed.replica.status().established)
+  await renewed.create('/a', 'over TLS')
+  t.is((await renewed.getData('/a', { encoding: 'utf8' })).data, 'over TLS')
+})
 
 test('join refuses certificates that cannot be used, before it opens anything', async (t) => {
   const dir = joinPaths(temporaryDirectory(t), 'new')

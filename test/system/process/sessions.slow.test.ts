@@ -8,7 +8,6 @@ import type { ExecutionContext } from 'ava'
 import { listed } from '../listed.js'
 import { Remote, RemoteError, agreed, ensemble, sorted } from '../remote.js'
 import { eventually, pause, temporaryDirectory } from '../../support.js'
-import { serialSample } from '../../sample.js'
 
 /** The tests run serially, because each starts several processes. */
 const test = ava.serial
@@ -57,28 +56,25 @@ test('sessions of one replica end independently, and all end with the first', as
   t.is(await remote.release(), 0)
 })
 
-serialSample(
-  'until the quorum returns, a session is suspended, serves reads from memory and queues writes',
-  async (t) => {
-    const dir = temporaryDirectory(t)
-    const remotes = await threeListed(t, dir)
-    const [leader, first, second] = await sorted(remotes)
-    await leader.call('create', '/a', 'before')
-    await agreed(remotes)
-    await Promise.all([first!.kill(), second!.kill()])
-    await eventually('it is suspended', async () => {
-      return (await leader.call('state')).state === 'suspended'
-    })
-    t.is(await leader.call('data', '/a'), 'before')
-    const waiting = leader.call('setData', '/a', 'after')
-    t.is((await leader.call('status')).leader, undefined)
+test('until the quorum returns, a session is suspended, serves reads from memory and queues writes', async (t) => {
+  const dir = temporaryDirectory(t)
+  const remotes = await threeListed(t, dir)
+  const [leader, first, second] = await sorted(remotes)
+  await leader.call('create', '/a', 'before')
+  await agreed(remotes)
+  await Promise.all([first!.kill(), second!.kill()])
+  await eventually('it is suspended', async () => {
+    return (await leader.call('state')).state === 'suspended'
+  })
+  t.is(await leader.call('data', '/a'), 'before')
+  const waiting = leader.call('setData', '/a', 'after')
+  t.is((await leader.call('status')).leader, undefined)
 
-    await Remote.join(t, listed(dir, first!.id))
-    await waiting
-    t.is(await leader.call('data', '/a'), 'after')
-    t.deepEqual((await statesOf(leader)).slice(0, 3), ['connected', 'suspended', 'connected'])
-  },
-)
+  await Remote.join(t, listed(dir, first!.id))
+  await waiting
+  t.is(await leader.call('data', '/a'), 'after')
+  t.deepEqual((await statesOf(leader)).slice(0, 3), ['connected', 'suspended', 'connected'])
+})
 
 test('without a leader a join with readOnly answers from the disk, and its session is committed later', async (t) => {
   const dir = temporaryDirectory(t)

@@ -10,7 +10,6 @@ import { join } from '../../../lib/index.js'
 import type { JoinOptions, Session } from '../../../lib/index.js'
 import { Store } from '../../../lib/recipes/index.js'
 import { canPublish } from '../../parts/directory/publishing.js'
-import { serialSample } from '../../sample.js'
 import { eventually, pause, temporaryDirectory } from '../../support.js'
 import { Remote } from '../remote.js'
 
@@ -39,11 +38,8 @@ async function quietTimesIn(dir: string): Promise<string[]> {
   }
 }
 
-for (const [name, run] of [
-  ['a shared directory', serialSample],
-  ['listed members', test.serial],
-] as const) {
-  run(`fresh reads of replicas and clients write to no disk, with ${name}`, async (t) => {
+for (const name of ['a shared directory', 'listed members']) {
+  test.serial(`fresh reads of replicas and clients write to no disk, with ${name}`, async (t) => {
     const dir = temporaryDirectory(t)
     const peers = Object.fromEntries([1, 2, 3].map((id) => [id, `unix:${dir}/${id}.sock`]))
     const placeOf = (id: number): JoinOptions =>

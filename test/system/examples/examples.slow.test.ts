@@ -6,11 +6,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '../../support.js'
 import { Program } from './program.js'
-import { sample } from '../../sample.js'
 
 const built = fileURLToPath(new URL('../../../examples/', import.meta.url))
 
-sample('the cluster demo verifies all its claims and exits with 0', async (t) => {
+test('the cluster demo verifies all its claims and exits with 0', async (t) => {
   t.timeout(180_000)
   const program = new Program(join(built, 'cluster.js'), [], tmpdir())
   t.teardown(() => program.kill('SIGTERM'))

@@ -9,7 +9,6 @@ import { digestIdentity } from '../../../lib/app/api/auth.js'
 import { COMMAND, vivarium } from '../../parts/cli/support.js'
 import { Remote, agreed } from '../remote.js'
 import { codeOf, eventually, temporaryDirectory } from '../../support.js'
-import { serialSample } from '../../sample.js'
 
 /** One after the other, so that they take slots 1, 2, 3 and so on. */
 async function joinProcesses(t: ExecutionContext, dir: string, count: number): Promise<Remote[]> {
@@ -18,7 +17,7 @@ async function joinProcesses(t: ExecutionContext, dir: string, count: number): P
   return remotes
 }
 
-serialSample('1, 3, 5 and again 1 voters: writes and all sessions go on', async (t) => {
+test.serial('1, 3, 5 and again 1 voters: writes and all sessions go on', async (t) => {
   const dir = temporaryDirectory(t)
   const remotes = await joinProcesses(t, dir, 5)
   for (const [index, remote] of remotes.entries()) {

@@ -3,7 +3,7 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { io } from 'socket.io-client'
-import { serialSample, thorough } from '../../sample.js'
+import { thorough } from '../../sample.js'
 import { eventually, pause } from '../../support.js'
 import { zooKeeperMissing } from '../interop/apache-zookeeper.js'
 import { Customer } from './shop-customer.js'
@@ -238,9 +238,8 @@ async function restartAndEnd(t: ExecutionContext, shop: Shop): Promise<void> {
   t.like(await primary.end(), { code: 0, stderr: '' })
 }
 
-serialSample(
-  'the processes of a directory share logins, limit, cache, orders and chat',
-  async (t) => checkFeatures(t, await inDirectory(t)),
+test.serial('the processes of a directory share logins, limit, cache, orders and chat', async (t) =>
+  checkFeatures(t, await inDirectory(t)),
 )
 
 const missing = zooKeeperMissing()

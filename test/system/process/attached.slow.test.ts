@@ -8,7 +8,6 @@ import { RawClient } from '../../parts/gateway/raw-client.js'
 import { Attached, Blockade } from './attached.js'
 import { Remote } from '../remote.js'
 import { codeOf, eventually, temporaryDirectory } from '../../support.js'
-import { serialSample } from '../../sample.js'
 
 /** A session timeout so long that no test can pass by waiting for an expiry. */
 const LONG = 3_600_000
@@ -26,7 +25,7 @@ async function alone({ replica }: Session): Promise<void> {
   })
 }
 
-serialSample(
+test.serial(
   'a worker reads its own writes from its memory, and watches fire before the new state can be read',
   async (t) => {
     const zk = await joined(t)
