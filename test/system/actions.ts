@@ -65,7 +65,7 @@ export interface Actions {
   block(ms: number): BlockReport
   /** Creates `<path>.begun`, then blocks the main thread until `path` exists. */
   blockUntil(path: string): BlockReport
-  startWriter(path: string): void
+  startWriter(path: string, pauseMs?: number): void
   stopWriter(): WriterReport
   /** Reads the file and closes it again, as a backup script would. */
   readFile(path: string): number

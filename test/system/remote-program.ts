@@ -3,6 +3,7 @@
  * rejection ends it with the code 99, so that none is missed.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
 import { join } from 'vivarium'
 import type { Session } from 'vivarium'
 import type { JoinInternals } from '../../lib/app/join/join.js'
@@ -43,7 +44,7 @@ function adopt(session: Session): SessionNumber {
 }
 
 /** Writes sequentially, and records the longest gap between two writes. */
-async function write(path: string): Promise<void> {
+async function write(path: string, pauseMs: number): Promise<void> {
   let last = performance.now()
   while (writer.isRunning) {
     await sessionOf().setData(path, String(writer.writes))
@@ -51,6 +52,7 @@ async function write(path: string): Promise<void> {
     writer.longestGapMs = Math.max(writer.longestGapMs, now - last)
     writer.writes += 1
     last = now
+    if (pauseMs > 0) await delay(pauseMs)
   }
 }
 
@@ -137,9 +139,9 @@ const handlers: Handlers = {
       while (!existsSync(path)) standStill(20)
     })
   },
-  startWriter: (path) => {
+  startWriter: (path, pauseMs = 0) => {
     Object.assign(writer, { isRunning: true, writes: 0, longestGapMs: 0 })
-    writer.ended = write(path)
+    writer.ended = write(path, pauseMs)
   },
   stopWriter: async () => {
     writer.isRunning = false

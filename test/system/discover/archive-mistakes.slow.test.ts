@@ -113,7 +113,7 @@ test("a directory can be claimed under Node's permission model", async (t) => {
 test('the warning of a failed last save is printed before `drain` resolves', async (t) => {
   const root = temporaryDirectory(t)
   const { stderr } = await runProgram(`
-    import { open } from '/lib/index.js'
+    import { open } from '/module/index.js'
     const shared = await open(${JSON.stringify({ dir: root, archive: pathOf(root, 'missing') })})
     await shared.drain()
     process.exit()`)
@@ -164,7 +164,7 @@ test.serial('three voters in one directory end in order', async (t) => {
   const [archive, dir] = [temporaryDirectory(t), temporaryDirectory(t)]
   for (const run of [1, 2]) {
     const program = `
-      import { join } from '/lib/index.js'
+      import { join } from '/module/index.js'
       const zk = await join(${JSON.stringify({ dir, archive, size: 3 })})
       await zk.create('/run-', '', { sequential: true })
       const count = () => zk.getChildrenSync('/').children.filter((name) => name.startsWith('run-')).length
@@ -197,7 +197,7 @@ test.serial('`join` resolves when the state file is written, so `rm -r` can foll
   const { stdout } = await runProgram(`
     import fs from 'node:fs'
     import { syncBuiltinESMExports } from 'node:module'
-    import { join } from '/lib/index.js'
+    import { join } from '/module/index.js'
     const { rename } = fs.promises
     fs.promises.rename = async (...paths) => {
       await new Promise((resolve) => setTimeout(resolve, 200))
@@ -256,7 +256,7 @@ test.serial(
     for (const name of ['._00000001.claim', '._x.backup']) writeFileSync(pathOf(archive, name), '')
     const options = { dir: pathOf(root, 'new'), archive, autoRestore: true, size: 3 }
     const program = `
-    import { join } from '/lib/index.js'
+    import { join } from '/module/index.js'
     const zk = await join(${JSON.stringify(options)})
     console.log(zk.existsSync('/old') !== null)
     await zk.create('/new-', '', { sequential: true })

@@ -155,7 +155,7 @@ test('a file that is not a database, or belongs to another program, is refused a
   database.close()
   const bytes = readFileSync(join(other, '1.db'))
   t.regex(await refusalOf(t, { dir: other }), /^DAMAGED: .*not a database of vivarium/)
-  t.deepEqual(readFileSync(join(other, '1.db')), bytes)
+  t.true(readFileSync(join(other, '1.db')).equals(bytes))
 })
 
 test('a newer format is refused and not changed', async (t) => {

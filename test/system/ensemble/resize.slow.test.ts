@@ -23,7 +23,7 @@ test.serial('1, 3, 5 and again 1 voters: writes and all sessions go on', async (
   for (const [index, remote] of remotes.entries()) {
     await remote.call('create', `/own-${index}`, '', { ephemeral: true })
     await remote.call('create', `/written-${index}`, '')
-    await remote.call('startWriter', `/written-${index}`)
+    await remote.call('startWriter', `/written-${index}`, 50)
   }
   for (const size of [3, 5, 1]) {
     const voters = await remotes[size % 4]!.call('reconfigure', { size })

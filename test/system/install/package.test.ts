@@ -175,24 +175,17 @@ test('TypeScript finds its types with each setting for modules', async (t) => {
   }
 })
 
-test('a file that uses the whole API compiles with default and with strict options', async (t) => {
+test('the whole API, and TypeScript that was written for each release, compile with default and with strict options', async (t) => {
   const files = ['whole-api.mts', 'misused.mts']
+  for (const [version, program] of Object.entries(RELEASED_TYPES)) {
+    write(`for-${version}.mts`, program)
+    files.push(`for-${version}.mts`)
+  }
   for (const options of EXTREMES) {
     const flags = options.split(' ').filter(Boolean)
     t.is(await compile('--noEmit', ...flags, ...files), '', options)
   }
 })
-
-for (const [version, program] of Object.entries(RELEASED_TYPES)) {
-  test(`TypeScript that was written for ${version} compiles`, async (t) => {
-    const file = `for-${version}.mts`
-    write(file, program)
-    for (const options of EXTREMES) {
-      const flags = options.split(' ').filter(Boolean)
-      t.is(await compile('--noEmit', ...flags, file), '', options)
-    }
-  })
-}
 
 test('the main declarations need no types that are missing after the installation', (t) => {
   const lib = join(own, 'dist/module')

@@ -2,8 +2,8 @@
  * A process that waits for the lock `/lock` at a server. It prints the machine's monotonic time at
  * which it got it.
  */
-import { connect } from '../../../lib/client/index.js'
-import { Lock } from '../../../lib/recipes/index.js'
+import { connect } from 'vivarium/client'
+import { Lock } from 'vivarium/recipes'
 
 const zk = await connect(process.argv[2] ?? '', { sessionTimeout: 60_000 })
 const acquiring = new Lock(zk, '/lock').acquire()

@@ -43,7 +43,7 @@ test('while the leader’s main thread is blocked for 3 s, others write without 
   // subtracted, or measured again.
   for (let round = 1; round <= 5 && gap > 500; round += 1) {
     const machine = watchTheMachine()
-    await writer!.call('startWriter', '/a')
+    await writer!.call('startWriter', '/a', 10)
     await leader.call('block', 3000)
     const { longestGapMs, writes } = await writer!.call('stopWriter')
     const stoodStillMs = machine.end()

@@ -4,8 +4,8 @@
  */
 import { once } from 'node:events'
 import type { Worker } from 'node:worker_threads'
-import { join, open } from '../../../lib/index.js'
-import { Cache, schedule } from '../../../lib/recipes/index.js'
+import { join, open } from 'vivarium'
+import { Cache, schedule } from 'vivarium/recipes'
 
 const [dir = '', way] = process.argv.slice(2)
 const idle = (): void => undefined

@@ -3,8 +3,8 @@
  */
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { admin } from '../../../lib/admin/index.js'
-import { join } from '../../../lib/index.js'
+import { admin } from 'vivarium/admin'
+import { join } from 'vivarium'
 
 const zk = await join({ dir: process.argv[2] ?? '' })
 zk.replica.on('quorum', (established) => console.log(`quorum ${established}`))

@@ -20,7 +20,13 @@ async function stateIn(dir: string, id: number, build: Build): Promise<unknown> 
   const file = [V0_1_0_EARLY, V0_1_0].includes(build) ? 'host/inspect.js' : 'app/tools/inspect.js'
   const { recoverState } = (await import(`${build.library}${file}`)) as typeof Inspection
   const { digest, lastZxid, znodes } = (await recoverState(dir, id)).tree
-  const shown = Array.from(znodes, ([path, { stat, data, acl }]) => ({ path, stat, data, acl }))
+  // AVA needs seconds to compare a large Buffer.
+  const shown = Array.from(znodes, ([path, { stat, data, acl }]) => ({
+    path,
+    stat,
+    data: data && Buffer.from(data).toString('latin1'),
+    acl,
+  }))
   return { digest, lastZxid, znodes: shown }
 }
 
