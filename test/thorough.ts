@@ -6,3 +6,10 @@ export const IS_THOROUGH: boolean = process.env['VIVARIUM_THOROUGH'] === '1'
  * or titles (.build/test.js).
  */
 export const IS_SHORT: boolean = process.env['VIVARIUM_SHORT'] === '1'
+
+/** Returns these further cases of a test in the thorough run, and none in other runs. */
+export function ifThorough<const Cases extends readonly unknown[]>(
+  ...cases: Cases
+): readonly Cases[number][] {
+  return IS_THOROUGH ? cases : []
+}

@@ -25,6 +25,7 @@ import type { JoinOptions } from '../../../lib/app/join/join-options.js'
 import { restore } from '../../../lib/app/tools/backup.js'
 import { holderOf } from '../../../lib/shell/directory/slot-holder.js'
 import { eventually, freePorts, pause, rootPath, temporaryDirectory } from '../../support.js'
+import { IS_THOROUGH, ifThorough } from '../../thorough.js'
 import { onLinux, onUnix as test } from '../../systems.js'
 import { listed } from '../listed.js'
 import { Remote } from '../remote.js'
@@ -45,6 +46,8 @@ interface Deployment {
   readonly processes: (root: string) => JoinOptions[] | Promise<JoinOptions[]>
   /** The first process is killed before the deletions, so that another one hosts its slot. */
   readonly isAdopted?: boolean
+  /** Only the thorough run deletes its files. */
+  readonly isThorough?: boolean
 }
 
 function sharing(count: number, size: number) {
@@ -55,7 +58,7 @@ function sharing(count: number, size: number) {
 const DEPLOYMENTS: Record<string, Deployment> = {
   'one voter and an observer': { processes: sharing(2, 1) },
   'an adopted voter': { processes: sharing(2, 1), isAdopted: true },
-  'three voters in one directory': { processes: sharing(3, 3) },
+  'three voters in one directory': { processes: sharing(3, 3), isThorough: true },
   'three listed members': { processes: (root) => [1, 2, 3].map((id) => listed(root, id)) },
   'a listed member with a second process and its socket in the directory': {
     processes: (root) => {
@@ -143,7 +146,8 @@ async function rescuedBy(t: ExecutionContext, remote: Remote) {
   return children
 }
 
-for (const [title, { processes, isAdopted }] of Object.entries(DEPLOYMENTS)) {
+for (const [title, { processes, isAdopted, isThorough }] of Object.entries(DEPLOYMENTS)) {
+  if (isThorough === true && !IS_THOROUGH) continue
   test(`every deleted file comes back, alone and together, and no write is lost: ${title}`, async (t) => {
     t.timeout(300_000)
     const all = await processes(temporaryDirectory(t))
@@ -187,7 +191,7 @@ for (const [title, { processes, isAdopted }] of Object.entries(DEPLOYMENTS)) {
   })
 }
 
-for (const size of [1, 3]) {
+for (const size of [1, ...ifThorough(3)]) {
   serial(
     `if another ensemble takes the directory, all processes give up their locks and write a backup: size ${size}`,
     async (t) => {
@@ -258,11 +262,7 @@ test('a database that is replaced by an old copy is put back, and the copy is ke
   t.is(await (await Remote.join(t, { dir })).call('data', '/order'), 'paid')
 })
 
-for (const [ending, size] of [
-  ['close', 1],
-  ['close', 3],
-  ['exit', 1],
-] as const) {
+for (const [ending, size] of [...ifThorough(['close', 1]), ['close', 3], ['exit', 1]] as const) {
   serial(
     `a test that deletes its directory before ${ending} is quiet, and leaves nothing behind: size ${size}`,
     async (t) => {

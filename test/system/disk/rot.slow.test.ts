@@ -10,6 +10,7 @@ import { connect } from '../../../lib/shell/storage/sqlite.js'
 import { listed } from '../listed.js'
 import { Remote, agreed, ensemble, sorted } from '../remote.js'
 import { eventually, pause, temporaryDirectory } from '../../support.js'
+import { ifThorough } from '../../thorough.js'
 
 /** The tests run serially, because each starts several processes. */
 const test = ava.serial
@@ -39,8 +40,10 @@ const HARMS: readonly Harm[] = [
     (path) => flipBit(`${path}-wal`, walMiddle(path)),
     true,
   ],
-  ['a database cut in half', (path) => truncateSync(path, statSync(path).size >> 1), true],
-  ['a missing WAL', (path) => rmSync(`${path}-wal`), true],
+  ...ifThorough<Harm[]>(
+    ['a database cut in half', (path) => truncateSync(path, statSync(path).size >> 1), true],
+    ['a missing WAL', (path) => rmSync(`${path}-wal`), true],
+  ),
   ['a missing database', (path) => rmSync(path), false],
 ]
 

@@ -1,8 +1,9 @@
 /** A few kills during handovers; `npm run long -- handover` makes 200. */
 import test from 'ava'
 import { FORMS, handovers } from './handover-run.js'
+import { IS_THOROUGH } from '../../thorough.js'
 
-for (const form of FORMS) {
+for (const form of IS_THOROUGH ? FORMS : FORMS.slice(0, 1)) {
   test.serial(
     `${form}: kills during a handover lose no write, and a lock has one holder`,
     async (t) => {

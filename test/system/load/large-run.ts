@@ -1,6 +1,6 @@
 /**
  * A large tree: filled, snapshotted while it is being written, and recovered by a new process. Used
- * by the test with a tenth of it, and by the command with all of it.
+ * by the test with a part of it, and by the command with all of it.
  */
 import { statSync } from 'node:fs'
 import { join } from 'node:path'

@@ -12,7 +12,7 @@ import type { Ended, StartOptions } from '../../support.js'
 import { serialSample } from '../../sample.js'
 import { onUnix } from '../../systems.js'
 
-const ROUNDS = Number(process.env['VIVARIUM_EXIT_ROUNDS'] ?? (IS_THOROUGH ? 6 : 3))
+const ROUNDS = Number(process.env['VIVARIUM_EXIT_ROUNDS'] ?? (IS_THOROUGH ? 6 : 2))
 
 function start(
   t: ExecutionContext,

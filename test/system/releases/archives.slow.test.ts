@@ -5,6 +5,7 @@ import { Listing } from '../../../lib/app/archive/listing.js'
 import { join } from '../../../lib/app/join/join.js'
 import type { Session } from '../../../lib/app/session/session.js'
 import { eventually, temporaryDirectory, warningsLike } from '../../support.js'
+import { ifThorough } from '../../thorough.js'
 import { Service } from '../discover/service.js'
 import type { Build } from './builds.js'
 import { LAST, V0_4_0, V0_5_0, test } from './test.js'
@@ -13,7 +14,7 @@ async function releasedJoin(build: Build): Promise<typeof join> {
   return ((await import(`${build.library}index.js`)) as { join: typeof join }).join
 }
 
-for (const build of [V0_4_0, V0_5_0, LAST]) {
+for (const build of [V0_4_0, ...ifThorough(V0_5_0), LAST]) {
   test(`${build.name} and today's code restore from each other, and replace each other in one ensemble`, async (t) => {
     const [archive, old] = [temporaryDirectory(t), await releasedJoin(build)]
     const warnings = warningsLike(t, /^(?!.*waits for).*archive/)
@@ -39,7 +40,9 @@ for (const build of [V0_4_0, V0_5_0, LAST]) {
     }
     t.deepEqual(await warnings(), [])
   })
+}
 
+for (const build of [V0_4_0, ...ifThorough(V0_5_0, LAST)]) {
   test(`a snapshot is noticed in an archive of ${build.name}, which then prunes no kept copy`, async (t) => {
     const [archive, root, old] = [
       temporaryDirectory(t),

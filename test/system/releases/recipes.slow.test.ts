@@ -8,6 +8,7 @@ import { connect } from '../../../lib/client/index.js'
 import type * as Library from '../../../lib/index.js'
 import * as recipes from '../../../lib/recipes/index.js'
 import { eventually, temporaryDirectory } from '../../support.js'
+import { IS_THOROUGH, ifThorough } from '../../thorough.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { HANG_MS } from './member.js'
@@ -23,6 +24,15 @@ import {
   test,
 } from './test.js'
 
+const SINCE_0_3_0: readonly Build[] = [V0_3_0, ...ifThorough(V0_4_0, V0_5_0), LAST]
+const PAIRS: readonly (readonly [leader: Build, observer: Build])[] = [
+  ...ifThorough([V0_3_0, TODAY], [V0_4_0, TODAY]),
+  [TODAY, V0_3_0],
+  [TODAY, V0_4_0],
+  [LAST, TODAY],
+  [TODAY, LAST],
+]
+
 async function start(
   t: ExecutionContext,
   build: Build,
@@ -37,16 +47,7 @@ async function start(
   return zk
 }
 
-for (const builds of [
-  [V0_2_0, TODAY],
-  [TODAY, V0_2_0],
-  [V0_3_0, TODAY],
-  [TODAY, V0_3_0],
-  [V0_4_0, TODAY],
-  [TODAY, V0_4_0],
-  [LAST, TODAY],
-  [TODAY, LAST],
-] as const) {
+for (const builds of [[V0_2_0, TODAY], [TODAY, V0_2_0], ...PAIRS] as const) {
   test(`${builds[1].name} counts together with its leader ${builds[0].name}`, async (t) => {
     const base = temporaryDirectory(t)
     const users = []
@@ -154,7 +155,7 @@ test('0.2.0 lists and deletes a dead letter with an id and a key, but cannot put
   t.deepEqual(await queue.deadLetters(), [])
 })
 
-for (const build of [V0_3_0, V0_4_0, V0_5_0, LAST]) {
+for (const build of SINCE_0_3_0) {
   test(`${build.name} puts a dead letter back with its id, and takes it`, async (t) => {
     const [old, queue] = await withDeadLetter(t, build)
     await (await old.deadLetters())[0]!.retry()
@@ -171,14 +172,7 @@ test('0.1.0 puts a dead letter back without its id and its key', async (t) => {
   t.deepEqual(await queue.counts(), { waiting: 1, running: 0, delayed: 0, dead: 0 })
 })
 
-for (const builds of [
-  [V0_3_0, TODAY],
-  [TODAY, V0_3_0],
-  [V0_4_0, TODAY],
-  [TODAY, V0_4_0],
-  [LAST, TODAY],
-  [TODAY, LAST],
-] as const) {
+for (const builds of PAIRS) {
   const startBoth = async (t: ExecutionContext) => {
     const base = temporaryDirectory(t)
     const users = []
@@ -189,29 +183,6 @@ for (const builds of [
     }
     return users
   }
-
-  test(`a consumer of ${builds[1].name} shares failing items with its leader ${builds[0].name}`, async (t) => {
-    const users = await startBoth(t)
-    const numbers = [...Array(300).keys()]
-    for (const n of numbers) await users[n % 2]!.queue.put(`${n}`, { id: `${n}`, key: `${n % 30}` })
-    const [done, running, workers] = [[] as number[], new Set<number>(), new Set<unknown>()]
-    for (const { queue } of users) {
-      const job: recipes.Consumer = async (data, { attempt }) => {
-        const key = Number(data) % 30
-        t.false(running.has(key))
-        running.add(key)
-        workers.add(queue)
-        await new Promise((resolve) => setTimeout(resolve, 2))
-        running.delete(key)
-        if (attempt < 3) throw new Error('not yet')
-        done.push(Number(data))
-      }
-      void queue.consume(job, { attempts: 3, retryDelay: 5, concurrency: 8 })
-    }
-    await eventually('all are done', () => done.length >= numbers.length, HANG_MS)
-    const byKey = (left: number, right: number): number => (left % 30) - (right % 30)
-    t.deepEqual([done.toSorted(byKey), workers.size], [numbers.toSorted(byKey), 2])
-  })
 
   test(`${builds[0].name} runs the items that ${builds[1].name} has left in every state`, async (t) => {
     const [next, first] = await startBoth(t)
@@ -237,9 +208,33 @@ for (const builds of [
     await eventually('all have run', () => runs.length >= ids.length, HANG_MS)
     t.deepEqual(runs.toSorted(), ['dead 1', 'delayed 1', 'failed 2', 'running 1', 'waiting 1'])
   })
+
+  if (!IS_THOROUGH && !builds.includes(LAST)) continue
+  test(`a consumer of ${builds[1].name} shares failing items with its leader ${builds[0].name}`, async (t) => {
+    const users = await startBoth(t)
+    const numbers = [...Array(300).keys()]
+    for (const n of numbers) await users[n % 2]!.queue.put(`${n}`, { id: `${n}`, key: `${n % 30}` })
+    const [done, running, workers] = [[] as number[], new Set<number>(), new Set<unknown>()]
+    for (const { queue } of users) {
+      const job: recipes.Consumer = async (data, { attempt }) => {
+        const key = Number(data) % 30
+        t.false(running.has(key))
+        running.add(key)
+        workers.add(queue)
+        await new Promise((resolve) => setTimeout(resolve, 2))
+        running.delete(key)
+        if (attempt < 3) throw new Error('not yet')
+        done.push(Number(data))
+      }
+      void queue.consume(job, { attempts: 3, retryDelay: 5, concurrency: 8 })
+    }
+    await eventually('all are done', () => done.length >= numbers.length, HANG_MS)
+    const byKey = (left: number, right: number): number => (left % 30) - (right % 30)
+    t.deepEqual([done.toSorted(byKey), workers.size], [numbers.toSorted(byKey), 2])
+  })
 }
 
-for (const build of [V0_3_0, V0_4_0, V0_5_0, LAST]) {
+for (const build of SINCE_0_3_0) {
   test(`a schedule moves to ${build.name} and back, and no time has two runs`, async (t) => {
     const base = temporaryDirectory(t)
     const old = (await import(`${build.library}recipes/index.js`)) as typeof recipes
@@ -273,7 +268,7 @@ for (const build of [V0_3_0, V0_4_0, V0_5_0, LAST]) {
   })
 }
 
-for (const build of [V0_3_0, V0_4_0, V0_5_0, LAST]) {
+for (const build of SINCE_0_3_0) {
   test(`a consumer of ${build.name} runs items with their own options, and the replacement of its running one`, async (t) => {
     const [old, queue] = await withDeadLetter(t, build)
     await queue.put('own options', { attempts: 9 })

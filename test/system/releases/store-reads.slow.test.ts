@@ -8,6 +8,7 @@ import { once } from 'node:events'
 import type { ExecutionContext } from 'ava'
 import type { Consistency } from '../../parts/recipes/store-model/model.js'
 import { eventually, programPath, temporaryDirectory } from '../../support.js'
+import { ifThorough } from '../../thorough.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import type { Request, Task } from './store-reads-program.js'
@@ -117,12 +118,15 @@ async function indexOfLeader(processes: readonly StoreProcess[]): Promise<number
   return index
 }
 
-for (const voters of ['one voter', 'three voters']) {
-  for (const builds of [
-    [TODAY, TODAY, TODAY],
-    [LAST, TODAY, TODAY],
-    [TODAY, LAST, LAST],
-  ]) {
+const ALL_NEW = [TODAY, TODAY, TODAY]
+const ONE_OLD = [LAST, TODAY, TODAY]
+const TWO_OLD = [TODAY, LAST, LAST]
+
+for (const [voters, mixes] of Object.entries({
+  'one voter': [ONE_OLD, ...ifThorough(ALL_NEW, TWO_OLD)],
+  'three voters': [ALL_NEW, ...ifThorough(ONE_OLD, TWO_OLD)],
+})) {
+  for (const builds of mixes) {
     const names = builds.map(({ name }) => name).join(', ')
     test(`no read of a store is stale across kills of the leader, with ${voters} and the builds ${names}`, async (t) => {
       t.timeout(KILLS * 60_000)

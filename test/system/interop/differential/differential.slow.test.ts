@@ -12,7 +12,7 @@ import { SCENARIOS } from './scenarios.js'
 import type { Step } from '../script.js'
 
 const SEEDS = IS_THOROUGH ? [101, 102] : [101]
-const OPERATIONS = 1500
+const OPERATIONS = IS_THOROUGH ? 1500 : 500
 
 const MISSING = zooKeeperMissing()
 const SKIPPED = MISSING === undefined ? '' : `: skipped, ${MISSING}`
