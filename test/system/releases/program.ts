@@ -3,7 +3,8 @@
  * and serves ZooKeeper's clients. It records each resolved write in a file, synchronously.
  * `node program.js <settings as JSON>`
  */
-import { openSync, writeSync } from 'node:fs'
+import { existsSync, openSync, writeSync } from 'node:fs'
+import type * as Joining from '../../../lib/app/join/join.js'
 import type * as Gateway from '../../../lib/gateway/index.js'
 import type * as Vivarium from '../../../lib/index.js'
 
@@ -62,7 +63,7 @@ const { acl, join } = (await import(`${library}index.js`)) as typeof Vivarium
 const { serve } = (await import(`${library}gateway/index.js`)) as typeof Gateway
 
 const file = openSync(notes, 'a')
-const zk = await join(options)
+const zk = await (isLarge ? joinWithShortLog() : join(options))
 zk.replica.on('divergence', (zxid) => note('failed', `the state differed at ${zxid}`))
 const gateway = await serve(zk.replica, { port: 0 })
 const own = await furnish()
@@ -82,6 +83,14 @@ process.on('message', (command: Command) => {
     return undefined
   })
 })
+
+/** With the default bounds, the first snapshot would need about 20 MiB of writes. */
+async function joinWithShortLog(): Promise<Vivarium.Session> {
+  const folder = existsSync(new URL('app', library)) ? 'app/join' : 'session'
+  const { joinWith } = (await import(`${library}${folder}/join.js`)) as typeof Joining
+  const bounds = { logBytesBeforeSnapshot: 2 * DATA.length, logBytesRetained: DATA.length }
+  return joinWith(options, { bounds })
+}
 
 function die(): void {
   process.kill(process.pid, 'SIGKILL')
