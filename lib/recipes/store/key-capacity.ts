@@ -84,6 +84,8 @@ const MARGIN_SHARE = 1 / 8
 const MOVED_BYTES = 4 * 1024 * 1024
 const MOVING_SHARE = 1 / 8
 const MAP_ENTRY_BYTES = 28
+/** Kept results go a little before the limit, because some batches cannot wait for that. */
+const RESULTS_EVICTED_FULLNESS = 0.95
 const WARNING_FULLNESS = 0.8
 /** When a set's fullness drops below this value, its warnings are enabled again. */
 const REARM_FULLNESS = 0.7
@@ -162,6 +164,14 @@ export class KeyCapacity {
     this.#stateShare = new KeyShare(keySet.session.context.of(Pool))
     this.#oldLimits = new OldLimits(keySet.session)
     this.isLimit = keySet.kind === 'limits'
+  }
+
+  /** True if the heap, and not the state, is about to make this set refuse new keys. */
+  get lacksHeap(): boolean {
+    if (this.evicts) return false
+    const { limit } = this.#measure()
+    const { bytes, heapBytes } = this.#counted
+    return heapBytes >= RESULTS_EVICTED_FULLNESS * limit.heapBytes && bytes < limit.bytes
   }
 
   get mayCompact(): boolean {

@@ -27,6 +27,7 @@ import { Write } from './key-calls.js'
 import type { CallOptions, Convert, Read } from './key-calls.js'
 import type { Command } from './key-commands.js'
 import type { Result } from './key-table.js'
+import { evictResults, needsEviction } from './result-eviction.js'
 import { PendingKeys } from './pending-keys.js'
 import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import { nameOf } from '../../core/protocol/path.js'
@@ -186,6 +187,13 @@ export class KeyWrites {
     microtask(() => void this.#run(isEmpty).then(endJob))
   }
 
+  get #needsHeap(): boolean {
+    const { capacity, table } = this.#copy
+    const grows = (call: Write | Read): boolean =>
+      call instanceof Write && !call.evicts && table.growthBy(call.command) !== undefined
+    return needsEviction(this.#keySet.session, capacity) && this.#waiting.toArray().some(grows)
+  }
+
   async #run(isEmpty: boolean): Promise<void> {
     const { clock } = this.#keySet.session
     if (isEmpty) await this.#send([], true)
@@ -197,6 +205,7 @@ export class KeyWrites {
       if (isWriting) await new Promise<void>((resolve) => clock.afterTurn(resolve))
       const preparing = this.#hooks.beforeWrite()
       if (preparing !== undefined) await preparing
+      if (this.#needsHeap) await evictResults(this.#keySet, this.#copy.capacity)
       const sentEarly = this.#sentEarly
       this.#sentEarly = undefined
       await (sentEarly ?? this.#sendNext())

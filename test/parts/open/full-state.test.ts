@@ -199,3 +199,27 @@ test('a multi that frees most of its own space gets the rest from results', asyn
   ])
   t.is(await kept(), '-a')
 })
+
+// The budget of the heap belongs to the thread.
+test.serial(
+  'a store that needs the heap evicts the oldest results, and a cache does not',
+  async (t) => {
+    const { world, shared, zk } = await start(t)
+    const queues = [shared.queue('a'), shared.queue('b')]
+    for (const queue of queues) {
+      await using _ = queue.work(() => 1, { concurrency: 100, keepCompleted: { count: 1000 } })
+      await Promise.all(Array.from({ length: 400 }, (_item, id) => queue.put(0, { id: `${id}` })))
+      await queue.result('399')
+    }
+    await world.advance(2000)
+    zk.scope.core.localState.heapBytes = 700_000
+    const kept = () =>
+      queues.map(({ path }) => zk.scope.state.results.folders.get(`${path}/completed`)?.paths.size)
+    const cache = shared.store('cache', { evict: true })
+    for (let key = 0; key < 15; key++) await cache.set(`${key}`, text(10_000))
+    t.deepEqual(kept(), [400, 400])
+    await cache.clear()
+    for (let key = 0; key < 15; key++) await shared.store('logins').set(`${key}`, text(10_000))
+    t.deepEqual(kept(), [400 - 256, 400])
+  },
+)
