@@ -10,6 +10,7 @@ import { connect } from '../../../lib/shell/storage/sqlite.js'
 import { Random } from '../../../lib/core/base/random.js'
 import { claimPath } from '../../../lib/shell/directory/claim.js'
 import { StorageError } from '../../../lib/shell/storage/storage-error.js'
+import { assertEqual } from '../wire/equal.js'
 import { plain } from '../wire/plain.js'
 import { entriesOf, sqliteIn, temporaryDirectory, zxids, zxidsOf } from './support.js'
 
@@ -38,7 +39,7 @@ test('all acknowledged writes survive a kill -9, also after a tool has opened th
   t.log(`${KILLS} kills, ${acknowledged} entries acknowledged, ${recovered.entries.length} found`)
   t.true(acknowledged > KILLS)
   t.true(recovered.entries.length >= acknowledged)
-  t.deepEqual(plain(recovered.entries), entriesOf(1, 1, recovered.entries.length, 500))
+  assertEqual(t, plain(recovered.entries), entriesOf(1, 1, recovered.entries.length, 500))
 })
 
 test('after the disk was full nothing more is written, and acknowledged writes survive', (t) => {

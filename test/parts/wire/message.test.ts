@@ -14,6 +14,7 @@ import { pack } from '../../../lib/shell/wire/pack.js'
 import { WireError } from '../../../lib/shell/wire/wire-error.js'
 import { MESSAGES, message } from './arbitrary-message.js'
 import { times } from './arbitrary.js'
+import { assertEqual } from './equal.js'
 import { plain } from './plain.js'
 import { IS_THOROUGH } from '../../thorough.js'
 
@@ -22,7 +23,7 @@ for (const [kind, make] of Object.entries(MESSAGES)) {
     const random = new Random(1)
     for (let round = 0; round < (IS_THOROUGH ? 60 : 10); round++) {
       const sent = [make(random), make(random)]
-      t.deepEqual(plain(decodeMessages(encodeMessages(sent))), sent)
+      assertEqual(t, plain(decodeMessages(encodeMessages(sent))), sent)
     }
   })
 }
@@ -33,7 +34,7 @@ test('decoded messages do not refer to the frame', (t) => {
   const frame = encodeMessages(sent)
   const received = decodeMessages(frame)
   frame.fill(0xff)
-  t.deepEqual(plain(received), sent)
+  assertEqual(t, plain(received), sent)
 })
 
 function setData(data: Uint8Array, version: number) {

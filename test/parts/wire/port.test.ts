@@ -12,6 +12,7 @@ import {
 } from '../../../lib/shell/wire/port.js'
 import { VIEW_INPUTS, VIEW_OUTPUTS } from './arbitrary-message.js'
 import { times } from './arbitrary.js'
+import { assertEqual } from './equal.js'
 import { plain } from './plain.js'
 
 for (const [kind, make] of Object.entries(VIEW_INPUTS)) {
@@ -19,7 +20,7 @@ for (const [kind, make] of Object.entries(VIEW_INPUTS)) {
     const random = new Random(1)
     for (let round = 0; round < 30; round++) {
       const sent = times(random.integer(4), () => make(random))
-      t.deepEqual(plain(decodeViewInputs(encodeViewInputs(sent))), sent)
+      assertEqual(t, plain(decodeViewInputs(encodeViewInputs(sent))), sent)
     }
   })
 }
@@ -29,7 +30,7 @@ for (const [kind, make] of Object.entries(VIEW_OUTPUTS)) {
     const random = new Random(2)
     for (let round = 0; round < 30; round++) {
       const sent = times(random.integer(4), () => make(random))
-      t.deepEqual(decodeViewOutputs(encodeViewOutputs(sent)), sent)
+      assertEqual(t, decodeViewOutputs(encodeViewOutputs(sent)), sent)
     }
   })
 }
@@ -40,7 +41,7 @@ test('the messages of a tick are transferred in their own buffer, and the encode
   const buffer = encodeViewInputs(sent)
   const moved = structuredClone(buffer, { transfer: [buffer] })
   t.is(buffer.byteLength, 0)
-  t.deepEqual(plain(decodeViewInputs(encodeViewInputs(sent))), sent)
-  t.deepEqual(plain(decodeViewInputs(moved)), sent)
+  assertEqual(t, plain(decodeViewInputs(encodeViewInputs(sent))), sent)
+  assertEqual(t, plain(decodeViewInputs(moved)), sent)
   t.is(encodeViewInputs(sent).byteLength, moved.byteLength)
 })

@@ -16,6 +16,7 @@ import {
 import { decodeTxn, encodeTxn, storeTxn } from '../../../lib/shell/wire/txn.js'
 import { WireError } from '../../../lib/shell/wire/wire-error.js'
 import { tail, times, txn, znode } from './arbitrary.js'
+import { assertEqual } from './equal.js'
 import { plain } from './plain.js'
 
 const ORIGIN = { replica: 2, incarnationKey: 0xfedcba98, view: 1, number: 7 }
@@ -148,7 +149,7 @@ test('a txn is decoded as it was encoded', (t) => {
   const random = new Random(1)
   for (let round = 0; round < 500; round++) {
     const sent = txn(random)
-    t.deepEqual(plain(decodeTxn(Uint8Array.from(encodeTxn(sent)))), sent)
+    assertEqual(t, plain(decodeTxn(Uint8Array.from(encodeTxn(sent)))), sent)
   }
 })
 
@@ -207,9 +208,9 @@ test('a batch of znodes and the tail of a snapshot are decoded as they were enco
   const random = new Random(5)
   for (let round = 0; round < 60; round++) {
     const nodes = times(random.integer(20), () => znode(random))
-    t.deepEqual(unpackZnodes(packZnodes(nodes)), nodes)
+    assertEqual(t, unpackZnodes(packZnodes(nodes)), nodes)
     const end = tail(random)
-    t.deepEqual(unpackSnapshotTail(packSnapshotTail(end)), end)
+    assertEqual(t, unpackSnapshotTail(packSnapshotTail(end)), end)
   }
 })
 

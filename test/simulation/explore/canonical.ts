@@ -5,7 +5,8 @@
  * and random numbers (fixed here). Absolute values that the code only compares become relative:
  * times to now, tickets to the last durable one.
  */
-import { inspect } from 'node:util'
+import { createHash } from 'node:crypto'
+import { inspect, types } from 'node:util'
 import { LAID_OPEN } from './library.js'
 
 export interface Now {
@@ -136,8 +137,8 @@ function writeCollection(value: object, now: Now, seen: Seen, parts: string[]): 
     parts.push(')')
     return true
   }
-  if (value instanceof Uint8Array) {
-    parts.push(value.toString())
+  if (types.isTypedArray(value)) {
+    parts.push(createHash('sha1').update(value).digest('base64'))
     return true
   }
   // The position of a walk is given by its remaining entries.

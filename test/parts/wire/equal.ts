@@ -1,0 +1,9 @@
+/** Compares values that hold many bytes. */
+import { isDeepStrictEqual } from 'node:util'
+import type { ExecutionContext } from 'ava'
+
+/** AVA's own comparison is slow for bytes, so it runs only to show a difference. */
+export function assertEqual(t: ExecutionContext, actual: unknown, expected: unknown): void {
+  if (isDeepStrictEqual(actual, expected)) t.pass()
+  else t.deepEqual(actual, expected)
+}
