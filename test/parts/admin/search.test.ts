@@ -93,18 +93,22 @@ test('each filter finds a name as it was given', async (t) => {
   }
 })
 
-test('an error is found with its line breaks as spaces, cut short, with stars, and at its greatest length', async (t) => {
-  const { zk, get } = await consoleOf(t)
-  const queue = new Queue(zk, '/q')
-  const long = 'a "b" '.repeat(1500).trim()
-  for (const error of ['order 17 failed:\n  no "stock"', long]) {
-    await queue.put('')
-    await (await queue.takeLocked()).bury(new Error(error))
-  }
-  const texts = ['failed: no "stock"', 'order 17 failed:\\n  n…', 'order * failed: no "stock"']
-  for (const text of [...texts, long.slice(0, 7000)])
-    t.like(await get('search', { text }), { total: 1 }, text.slice(0, 50))
-})
+// Its longest search blocks the event loop for seconds.
+test.serial(
+  'an error is found with its line breaks as spaces, cut short, with stars, and at its greatest length',
+  async (t) => {
+    const { zk, get } = await consoleOf(t)
+    const queue = new Queue(zk, '/q')
+    const long = 'a "b" '.repeat(1500).trim()
+    for (const error of ['order 17 failed:\n  no "stock"', long]) {
+      await queue.put('')
+      await (await queue.takeLocked()).bury(new Error(error))
+    }
+    const texts = ['failed: no "stock"', 'order 17 failed:\\n  n…', 'order * failed: no "stock"']
+    for (const text of [...texts, long.slice(0, 7000)])
+      t.like(await get('search', { text }), { total: 1 }, text.slice(0, 50))
+  },
+)
 
 test('the report of a znode has its time to live, and says if it is a container', async (t) => {
   const zk = await (await world(t, { size: 1 })).join(1)

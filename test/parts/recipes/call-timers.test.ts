@@ -46,18 +46,22 @@ test('a blocked thread does not restart the timer of a call', (t) => {
   t.true(hasFired)
 })
 
-test("a finished call neither keeps the process running nor lends its context to another's timer", async (t) => {
-  const session = { clock: LINK_CLOCK, context: new Context() }
-  const storage = new AsyncLocalStorage<string>()
-  t.teardown(() => storage.disable())
-  const before = process.getActiveResourcesInfo()
-  storage.run('first', () => setCallTimer(session, 300, () => t.fail())).cancel()
-  t.deepEqual(process.getActiveResourcesInfo(), before)
-  // A real client has a socket that keeps the process running.
-  const running = setInterval(() => undefined, 1000)
-  t.teardown(() => clearInterval(running))
-  const seen = await new Promise((resolve) => {
-    setCallTimer(session, 300, () => resolve(storage.getStore()))
-  })
-  t.is(seen, undefined)
-})
+// An enabled AsyncLocalStorage slows down each promise of the tests beside it.
+test.serial(
+  "a finished call neither keeps the process running nor lends its context to another's timer",
+  async (t) => {
+    const session = { clock: LINK_CLOCK, context: new Context() }
+    const storage = new AsyncLocalStorage<string>()
+    t.teardown(() => storage.disable())
+    const before = process.getActiveResourcesInfo()
+    storage.run('first', () => setCallTimer(session, 300, () => t.fail())).cancel()
+    t.deepEqual(process.getActiveResourcesInfo(), before)
+    // A real client has a socket that keeps the process running.
+    const running = setInterval(() => undefined, 1000)
+    t.teardown(() => clearInterval(running))
+    const seen = await new Promise((resolve) => {
+      setCallTimer(session, 300, () => resolve(storage.getStore()))
+    })
+    t.is(seen, undefined)
+  },
+)

@@ -94,22 +94,26 @@ test('keys get the ACL of their path', async (t) => {
   t.throws(() => new Store(stranger, '/s').get('k'), { code: 'NO_AUTH' })
 })
 
-test('a store stops growing before it fills the state, and can be emptied in a full state', async (t) => {
-  await using zk = await join({ dir: temporaryDirectory(t), maxStateBytes: 3_000_000 })
-  const store = new Store(zk, '/s')
-  for (let n = 0; n < 3; n++) await store.set(`k${n}`, LARGE)
-  t.is(await codeOf(store.set('k3', LARGE)), 'QUOTA_EXCEEDED')
-  t.true(await store.set('k2', 'short'))
-  // A later compaction would free space in the full state.
-  await eventually('it is compacted', () => namesIn(zk, '/s').every((name) => /keys/.test(name)))
-  for (const bytes of [500_000, 20_000, 0]) {
-    const fill = (): Promise<string> => zk.create('/f', Buffer.alloc(bytes), { sequential: true })
-    while (await fill().catch(() => false));
-  }
-  const calls = [codeOf(store.set('k2', 'a'.repeat(20_000))), store.delete('k0'), store.clear()]
-  t.deepEqual(await Promise.all(calls), ['QUOTA_EXCEEDED', true, undefined])
-  await eventually('no znode is left', () => namesIn(zk, '/s').length === 0)
-})
+// It runs in real time, and the simulations of other tests would block it for seconds.
+test.serial(
+  'a store stops growing before it fills the state, and can be emptied in a full state',
+  async (t) => {
+    await using zk = await join({ dir: temporaryDirectory(t), maxStateBytes: 3_000_000 })
+    const store = new Store(zk, '/s')
+    for (let n = 0; n < 3; n++) await store.set(`k${n}`, LARGE)
+    t.is(await codeOf(store.set('k3', LARGE)), 'QUOTA_EXCEEDED')
+    t.true(await store.set('k2', 'short'))
+    // A later compaction would free space in the full state.
+    await eventually('it is compacted', () => namesIn(zk, '/s').every((name) => /keys/.test(name)))
+    for (const bytes of [500_000, 20_000, 0]) {
+      const fill = (): Promise<string> => zk.create('/f', Buffer.alloc(bytes), { sequential: true })
+      while (await fill().catch(() => false));
+    }
+    const calls = [codeOf(store.set('k2', 'a'.repeat(20_000))), store.delete('k0'), store.clear()]
+    t.deepEqual(await Promise.all(calls), ['QUOTA_EXCEEDED', true, undefined])
+    await eventually('no znode is left', () => namesIn(zk, '/s').length === 0)
+  },
+)
 
 test('znodes of the first format are read', async (t) => {
   const { sessions } = await scene(t)

@@ -42,7 +42,7 @@ test('batches that find their path deleted keep their order', async (t) => {
   t.is(store.get('k'), 2)
 })
 
-test('batches that are in flight count towards the share of a store', async (t) => {
+test.serial('batches that are in flight count towards the share of a store', async (t) => {
   await using zk = await join({ dir: temporaryDirectory(t), maxStateBytes: 3_000_000 })
   const store = new Store(zk, '/s')
   const calls = Array.from({ length: 10 }, (_, n) => [

@@ -47,7 +47,7 @@ test('a step back of the clocks does not keep a key over its limit', async (t) =
   t.true((await limiter.consume('k')).allowed)
 })
 
-test('keys and values count with the bytes that they take in the state', async (t) => {
+test.serial('keys and values count with the bytes that they take in the state', async (t) => {
   await using zk = await join({ dir: temporaryDirectory(t), maxStateBytes: 3_000_000 })
   for (const [key, value] of [
     ['\u0001'.repeat(1000), 1],
