@@ -8,8 +8,9 @@ import { queueProperty } from './property.js'
 /**
  * The first two have clients and busy ids. The first has faults, and the second a long calm time
  * with a failing receiver. The third has results, progress, cancellations and a computed backoff.
+ * The fourth asks for the result of an id that has several dead letters.
  */
-const SHORT_SEEDS = [1, 74, 138]
+const SHORT_SEEDS = [1, 74, 138, 10]
 const SEEDS = IS_THOROUGH ? Array.from({ length: 30 }, (_, at) => at + 1) : SHORT_SEEDS
 
 for (const seed of SEEDS) {
