@@ -4,6 +4,7 @@
  */
 import { TODAY } from '../system/releases/builds.js'
 import { LAST, V0_3_0, V0_4_0, V0_5_0, V0_6_0, test } from '../system/releases/test.js'
+import { IS_THOROUGH } from '../thorough.js'
 import { compare } from './compare/compare.js'
 import { reasonFor } from './compare/known.js'
 import { STAGES } from './compare/stage.js'
@@ -13,7 +14,7 @@ process.removeAllListeners('warning')
 
 for (const stage of STAGES) {
   test(`a program observes only the listed differences from the last release: ${stage}`, async (t) => {
-    for (const seed of [1, 2]) {
+    for (const seed of IS_THOROUGH ? [1, 2] : [stage === 'simulated' ? 2 : 1]) {
       const { observations, differences } = await compare(LAST, TODAY, stage, seed)
       t.true(observations > 200)
       t.deepEqual(

@@ -4,6 +4,7 @@
  * The rows are in cost/.
  */
 import test from 'ava'
+import { IS_THOROUGH } from '../thorough.js'
 import { gapsIn } from './calls.js'
 import * as keys from './cost/keys.js'
 import * as outcomes from './cost/outcomes.js'
@@ -45,6 +46,18 @@ const UNAVOIDABLE = [
   /^client message RateLimiter\.\{constructor,ready\}/,
 ]
 
+/**
+ * In these scenarios a replica differs most from a client. Only the thorough run has the others on
+ * a replica too.
+ */
+const ON_REPLICA = [
+  queues.queue,
+  keys.permanentKeys,
+  znodes.znodes,
+  znodes.copies,
+  znodes.contenders,
+]
+
 test('each call costs as much as its subject, however many others exist', async (t) => {
   t.timeout(900_000)
   const titles: string[] = []
@@ -57,6 +70,7 @@ test('each call costs as much as its subject, however many others exist', async 
     ...znodes,
   })) {
     for (const kind of KINDS) {
+      if (kind === 'replica' && !IS_THOROUGH && !ON_REPLICA.includes(scenario)) continue
       const result = await compare(scenario, kind)
       titles.push(...result.titles)
       for (const { rule, title, figures } of result.violations)

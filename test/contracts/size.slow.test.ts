@@ -6,6 +6,7 @@
 import { inspect } from 'node:util'
 import test from 'ava'
 import { temporaryDirectory } from '../support.js'
+import { IS_THOROUGH } from '../thorough.js'
 import { gapsIn } from './calls.js'
 import { move } from './size/migration.js'
 import type { Sample } from './size/migration.js'
@@ -18,7 +19,7 @@ process.removeAllListeners('warning')
 
 /**
  * A quote is escaped in JSON, and the euro sign has three bytes. Only the first one goes through
- * real directories.
+ * real directories. A replica gets the others only in the thorough run.
  */
 const CHARACTERS = ['x', '"', '€']
 /** The limits above this length count bytes, so the euro sign would only take time. */
@@ -91,11 +92,12 @@ test('the largest text that a call accepts survives every later step', async (t)
           .replace(/(.)\1{20,}/g, '$1…')
           .slice(0, 2000),
       )
+    const characters = kind === 'client' || IS_THOROUGH ? CHARACTERS : CHARACTERS.slice(0, 1)
     const samples: Sample[] = []
     for (const [title, row] of Object.entries(ROWS)) {
       try {
         const texts: string[] = []
-        for (const character of CHARACTERS) {
+        for (const character of characters) {
           if (character === '€' && texts[0]!.length > LONG) break
           texts.push(await largestText(row, kind, character))
           await simulateSteps(row, kind, texts.at(-1)!)

@@ -8,7 +8,7 @@ import { parseProperties } from '../../../lib/cli/serve/properties.js'
 import { parseZooCfg } from '../../../lib/cli/serve/zoo-cfg.js'
 import { IS_THOROUGH } from '../../thorough.js'
 
-const ROUNDS = IS_THOROUGH ? 50_000 : 2000
+const ROUNDS = IS_THOROUGH ? 50_000 : 500
 const MODULE = 'org.apache.zookeeper.server.auth.DigestLoginModule'
 const LOGIN = `Server {\n  ${MODULE} required /* users */\n  user_a="hunter2" user_b='x';\n};\n`
 const ZOO_CFG = `dataDir=/d\nclientPort=1\ninitLimit=1\nsyncLimit=1\nserver.1=[::1]:1:2:observer;a:3

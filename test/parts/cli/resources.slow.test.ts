@@ -8,6 +8,7 @@ import { escaped } from '../../../lib/core/base/brief.js'
 import { acl, join, open } from '../../../lib/index.js'
 import type { Shared } from '../../../lib/index.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
+import { IS_THOROUGH } from '../../thorough.js'
 import type { Result } from './command-process.js'
 import { COMMAND, jsonOf, serve, vivarium } from './support.js'
 
@@ -115,6 +116,9 @@ for (const flag of ['--dir', '--connect']) {
       t.deepEqual(await queue.counts(), { waiting: 4, running: 0, delayed: 0, dead: 1 })
     },
   )
+
+  // Each command with --dir starts a replica, and the test above covers that.
+  if (flag === '--dir' && !IS_THOROUGH) continue
 
   test.serial(`stores, limits and schedules are changed by name (${flag})`, async (t) => {
     const { shared, run, json } = await service(t, flag)

@@ -12,6 +12,7 @@ import { Random } from '../../../lib/core/base/random.js'
 import { makeZxid } from '../../../lib/core/protocol/zxid.js'
 import type { Write } from '../../../lib/core/replica/effect.js'
 import type { Recovered } from '../../../lib/core/replica/load.js'
+import { IS_THOROUGH } from '../../thorough.js'
 import { MemoryDisk, MemoryStorage } from './memory-storage.js'
 import type { Meta } from '../../../lib/core/zab/entry.js'
 import {
@@ -27,7 +28,7 @@ import {
 
 const WAL_HEADER_BYTES = 32
 const FRAME_HEADER_BYTES = 24
-const SEEDS = 4
+const SEEDS = IS_THOROUGH ? 4 : 2
 const WRITES = 50
 
 /**

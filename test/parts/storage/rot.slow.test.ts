@@ -9,6 +9,7 @@ import type { Recovered } from '../../../lib/core/replica/load.js'
 import { StorageError } from '../../../lib/shell/storage/storage-error.js'
 import { checkWal } from '../../../lib/shell/storage/wal-check.js'
 import type { ZnodeRecord } from '../../../lib/core/tree/record.js'
+import { IS_THOROUGH } from '../../thorough.js'
 import {
   append,
   copyFiles,
@@ -20,7 +21,7 @@ import {
   zxidsOf,
 } from './support.js'
 
-const FLIPS = 120
+const FLIPS = IS_THOROUGH ? 120 : 40
 const TRANSACTIONS = 30
 /** Number of entries in the last transaction. */
 const LAST = 4

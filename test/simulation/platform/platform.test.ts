@@ -3,7 +3,6 @@
  * `npm run long -- platform` runs 500 seeds.
  */
 import test from 'ava'
-import { sample } from '../../sample.js'
 import { IS_THOROUGH } from '../../thorough.js'
 import { CARELESS } from './careless-episodes.js'
 import { begin, stop } from './episodes.js'
@@ -29,11 +28,11 @@ function votersOf(platform: Platform): InstanceHost[] {
   return platform.instances.filter(({ id }) => leaderOf(platform)?.voterIds.includes(id))
 }
 
-/** The short set has seeds with few instances, which take the least time. */
+/** CI has seeds with few instances, which take the least time. */
 const SEEDS = IS_THOROUGH ? Array.from({ length: 40 }, (_, index) => index + 1) : [5, 23, 24]
 
 for (const seed of SEEDS) {
-  sample(`instances keep their ensemble on a changing platform: seed ${seed}`, async (t) => {
+  test(`instances keep their ensemble on a changing platform: seed ${seed}`, async (t) => {
     const { violation } = await simulate(seed)
     t.is(violation, undefined, `replay with: npm run long -- platform --seed ${seed}`)
   })
@@ -187,7 +186,7 @@ test('a voter returns with its disk at a new address while the others have a lea
 
 for (const episode of CARELESS) {
   test(`the ensemble needs no operator after the episode ${episode.name}`, async (t) => {
-    for (const seed of [1, 2, 3, 4]) {
+    for (const seed of IS_THOROUGH ? [1, 2, 3, 4] : [1]) {
       const platform = new Platform({ seed, size: 3, founders: 1, zones: 1 })
       platform.start()
       const { clusterId } = await becomesHealthy(platform)

@@ -1,11 +1,14 @@
 import test from 'ava'
 import { IS_THOROUGH } from '../../thorough.js'
+import { drawOptions } from './options.js'
 import { differenceOf, simulateTwice } from './twice.js'
 import type { Run } from './twice.js'
 
+const OPTIONS = IS_THOROUGH ? {} : { size: 3, observers: 1, faultMs: 3000 }
+
 test('two runs of one seed give the same trace, line by line', async (t) => {
   for (const seed of IS_THOROUGH ? [13, 29] : [13]) {
-    const { violation } = await simulateTwice(seed)
+    const { violation } = await simulateTwice(seed, { ...drawOptions(seed), ...OPTIONS })
     t.is(violation?.message, undefined, `seed ${seed}`)
   }
 })

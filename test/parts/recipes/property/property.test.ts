@@ -1,21 +1,29 @@
 // Runs a few seeds of each property of the recipes. run.ts runs many.
 import test from 'ava'
-import { IS_SHORT, IS_THOROUGH } from '../../../thorough.js'
+import { IS_THOROUGH } from '../../../thorough.js'
 import { PROPERTIES } from './all.js'
 import { runProperty } from './frame.js'
 import { LOCK_PROPERTIES } from './locks.js'
 
 const OPTIONS = IS_THOROUGH ? {} : { faultMs: 2500 }
-/** `npm test` runs only these properties. */
-const SHORT = ['locks', 'consume', 'schedule']
+/** These take the most time, so only the thorough run has them without resume too. */
+const COSTLY = [
+  'lock-per-key',
+  'cache',
+  'group-membership',
+  'config-set',
+  'config-ready',
+  'config',
+  'store',
+]
 
 for (const property of PROPERTIES) {
   // Its seeds choose their own options, and it has its own test.
   if (property.optionsOf !== undefined) continue
-  if (IS_SHORT && !SHORT.includes(property.name)) continue
   const isLock = LOCK_PROPERTIES.some(({ name }) => name === property.name)
   const seeds = IS_THOROUGH ? (isLock ? 6 : 3) : 1
   for (const resume of [false, true]) {
+    if (!resume && !IS_THOROUGH && COSTLY.includes(property.name)) continue
     const title = `${property.name} keeps its property under faults, ${resume ? 'with' : 'without'} resume`
     test.serial(title, async (t) => {
       for (let seed = 1; seed <= seeds; seed += 1) {
