@@ -10,9 +10,8 @@ import { Output } from '../../../lib/cli/output.js'
 import { acl, join } from '../../../lib/index.js'
 import { Child, eventually, freePorts, temporaryDirectory } from '../../support.js'
 import { COMMAND, jsonOf, vivarium } from './support.js'
-import { sample } from '../../sample.js'
 
-sample('create, set, rm and watch need only the directory, and ignore ACLs', async (t) => {
+test('create, set, rm and watch need only the directory, and ignore ACLs', async (t) => {
   const dir = temporaryDirectory(t)
   const zk = await join({ dir })
   t.teardown(() => zk.close({ timeout: 0 }))
