@@ -1,0 +1,135 @@
+// The parts that keep the calls of a store in order.
+import test from 'ava'
+import { setImmediate as turn } from 'node:timers/promises'
+import { Deferred } from '../../../../lib/app/api/deferred.js'
+import { ReadPauses } from '../../../../lib/recipes/store/local-reads.js'
+import { PendingKeys } from '../../../../lib/recipes/store/pending-keys.js'
+import { ReadRound } from '../../../../lib/recipes/store/read-round.js'
+import { ALL_KEYS, UpdateOrder } from '../../../../lib/recipes/store/update-order.js'
+import { errorWith, fakeSession } from '../fake-session.js'
+
+test('a read waits for the earlier writes of its key and for clear, but not for later ones', async (t) => {
+  const pending = new PendingKeys()
+  const touch = { kind: 'touch', key: 'a', ttlMs: 0 } as const
+  pending.add({ kind: 'take', key: 'b', count: 1, limit: 1, intervalMs: 1 })
+  const ended: number[] = []
+  const groups = [touch, touch, touch, { kind: 'clear', key: '' } as const].map((command, at) => {
+    t.is(pending.whenWritten('b'), undefined)
+    const group = pending.add(command)
+    void pending.whenWritten('a')!.then(() => ended.push(at))
+    return group
+  })
+  for (const [at, expected] of [
+    [1, ''],
+    [0, '01'],
+    [3, '01'],
+    [2, '0123'],
+  ] as const) {
+    t.true(pending.has('a'))
+    pending.remove(groups[at])
+    await turn()
+    t.is(ended.join(''), expected)
+  }
+  t.true(pending.isEmpty)
+})
+
+test('a round knows the keys of the reads that are still on their way', (t) => {
+  const round = new ReadRound()
+  const known = (): unknown[] => ['a', 'b', undefined].filter((key) => round.hasReadOf(key))
+  const pause = new Deferred<void>()
+  round.addPausedRead('b', new Deferred())
+  round.addPausedRead('a', pause)
+  round.addPausedRead('c', pause)
+  t.deepEqual(known(), ['a', undefined])
+  round.wakeReads()
+  t.deepEqual(known(), [])
+  round.keys.add(undefined)
+  t.deepEqual(known(), ['a', 'b', undefined])
+  round.savedReads.push({ key: 'a', wake: undefined }, { key: 'b', wake: () => undefined })
+  round.forgetDeliveredReads()
+  t.deepEqual(known(), ['b', undefined])
+})
+
+test('after 250 local reads, results and errors wait for the event loop', async (t) => {
+  const session = fakeSession()
+  const pauses = new ReadPauses(session)
+  for (const ms of [0, 1]) {
+    for (let reads = 0; reads < 250; reads++) await pauses.run(() => reads)
+    t.is(pauses.pause, undefined)
+    const result = pauses.run(() => 'late')
+    t.truthy(pauses.pause)
+    const failure = t.throwsAsync(
+      pauses.run(() => {
+        throw errorWith('BAD_DATA')
+      }),
+      { code: 'BAD_DATA' },
+    )
+    t.is(session.clock.timers.size, 1)
+    await session.clock.advance(0)
+    t.is(session.clock.timers.size, ms, 'only a clock that stands still needs a timer')
+    await session.clock.advance(ms)
+    t.is(await result, 'late')
+    await failure
+  }
+})
+
+test('behind an update, another request starts only the calls that it must not overtake', async (t) => {
+  // A call is a write, an update, a read or a linearizable read, of a key or of all keys.
+  // The bars stand for another request, and for the end of an earlier update of `a`.
+  const rows = [
+    ['wa ub ua', 'ub | wa ua |'],
+    ['w* ub', '| w* ub |'],
+    ['ra', '| ra |'],
+    ['la ua ub', 'ub | | la ua'],
+    ['l* ub', '| | l* ub'],
+    ['la wb', '| wb | la'],
+    ['la ua wa', '| la ua wa |'],
+    ['l* wb', '| l* wb |'],
+    ['la lb w*', '| la lb w* |'],
+    ['la wa ua', '| la wa ua |'],
+  ] as const
+  for (const [calls, expected] of rows) {
+    const events: string[] = []
+    const holders = new Set<() => void>()
+    const held = {
+      hold: (start: () => void) => holders.add(start),
+      release: (start: () => void) => holders.delete(start),
+      submitAll: () => undefined,
+    }
+    const order = new UpdateOrder(
+      fakeSession({ jobs: { begin: () => () => events.push('idle') } }, { held }),
+      '/s',
+      () => undefined,
+    )
+    const first = new Deferred<void>()
+    void order.update('a', undefined, () => first.promise)
+    t.deepEqual(
+      [
+        order.hasCallsOf('a'),
+        order.hasCallsOf('b'),
+        order.hasCallsOf(ALL_KEYS),
+        order.mustWait('b'),
+      ],
+      [true, false, true, false],
+    )
+    for (const call of calls.split(' ')) {
+      const [kind, name] = [call[0], call[1]!]
+      const key = name === '*' ? ALL_KEYS : name
+      const run = async (): Promise<number> => events.push(call)
+      if (kind === 'u') void order.update(name, undefined, run)
+      else if (kind === 'w') void order.write(key, undefined, run)
+      else void order.read(key, kind === 'l', undefined, run)
+    }
+    t.deepEqual([order.mustWait('c'), order.hasCallsOf('b')], [true, /[b*]/.test(calls)])
+    await turn()
+    events.push('|')
+    for (const start of holders) start()
+    events.push('|')
+    first.resolve()
+    await turn()
+    t.deepEqual(
+      [events.join(' '), holders.size, order.hasCallsOf('a')],
+      [`${expected} idle`, 0, false],
+    )
+  }
+})
