@@ -15,18 +15,11 @@
  * - The declaration files, in `dist/module` and `dist/commonjs` (types.js).
  */
 import { build } from 'esbuild'
-import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { writeModules } from './modules.js'
-import { common, escapeToAscii, publicEntries, from, places, root, slashed } from './shared.js'
-
-const commonjs = {
-  ...common,
-  format: 'cjs',
-  // As CommonJS, only this file of msgpackr does not load its native addon
-  // (lib/shell/wire/pack.ts).
-  alias: { 'msgpackr/pack': 'msgpackr/index-no-eval' },
-}
+import { commonjs, writeBundle } from './programs.js'
+import { common, publicEntries, from, places, root, slashed } from './shared.js'
 
 await writeModules()
 await writeBundle('shell/thread/replica-thread')
@@ -42,21 +35,6 @@ await build({
   outfile: join(root, 'dist/module/examples/s3-archive.mjs'),
 })
 await import('./types.js')
-
-async function writeBundle(name) {
-  const file = `${name}.bundle.cjs`
-  await build({
-    ...commonjs,
-    entryPoints: [join(from, `${name}.js`)],
-    outfile: join(from, file),
-    define: { 'import.meta.url': 'ownUrl' },
-    banner: { js: "const ownUrl = require('node:url').pathToFileURL(__filename).href" },
-  })
-  escapeToAscii(join(from, file))
-  const copy = join(root, 'dist/module', file)
-  mkdirSync(dirname(copy), { recursive: true })
-  copyFileSync(join(from, file), copy)
-}
 
 async function writeCommonjs(to) {
   rmSync(to, { recursive: true, force: true })

@@ -2,7 +2,6 @@
  * Keeps `dist` up to date, without checking types. Only changed files are compiled, which is
  * possible because the output of a file depends on no other one (`verbatimModuleSyntax`).
  */
-import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, readdirSync } from 'node:fs'
 import { rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,6 +9,7 @@ import { SOURCES, SOURCE_STAMPS, TSC, from, root, runNode } from './shared.js'
 
 /** Exists while the bundles and the published declarations match `lib`. */
 const BUNDLED = join(root, 'dist/.bundled')
+const THREAD = 'shell/thread/replica-thread'
 const BUNDLED_SOURCE = /^(lib\/|examples\/s3-archive)/
 
 /** Ends this process if a file has a syntax error. */
@@ -28,8 +28,7 @@ export function updateModules() {
   for (const file of [...changed, ...deleted]) rmSync(outputOf(file), { force: true })
   if ([...changed, ...deleted].some((file) => BUNDLED_SOURCE.test(file))) {
     rmSync(BUNDLED, { force: true })
-    // A test that starts a thread after all must fail, and not run outdated code.
-    rmSync(join(from, 'shell/thread/replica-thread.bundle.cjs'), { force: true })
+    rmSync(join(from, `${THREAD}.bundle.cjs`), { force: true })
   }
   if (changed.length > 0) compile(changed)
   writeFileSync(SOURCE_STAMPS, JSON.stringify(stamps))
@@ -40,6 +39,12 @@ export function updateBundles() {
   if (existsSync(BUNDLED)) return
   runNode([join(root, '.build/bundle.js')])
   writeFileSync(BUNDLED, '')
+}
+
+/** Enough for tests that import only the modules, and start no process. */
+export async function updateThreadBundle() {
+  if (!existsSync(join(from, `${THREAD}.bundle.cjs`)))
+    await (await import('./programs.js')).writeBundle(THREAD)
 }
 
 function sourcesBelow(folder) {

@@ -12,7 +12,7 @@ export const SOURCES = ['lib', 'test', 'examples', 'benchmarks']
 export const SOURCE_STAMPS = join(root, 'dist/.sources.json')
 
 /**
- * These folders start no process or thread, and `--pure` runs only them. The files of each share one process,
+ * These folders start no process, and `--pure` runs only them. The files of each share one process,
  * because its start takes longer than their tests. So they have no hooks, no samples and no
  * top-level `await`, and their titles are unique in the folder.
  */

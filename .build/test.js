@@ -8,7 +8,7 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
-import { updateBundles, updateModules } from './output.js'
+import { updateBundles, updateModules, updateThreadBundle } from './output.js'
 import { AVA, PURE, root, slashed } from './shared.js'
 
 const FLAG_WITH_VALUE = /^(--(match|timeout|concurrency|config)|-[mTc])$/
@@ -62,9 +62,15 @@ function defaultTests() {
   return [...Array.from(folders, (folder) => together(folder, files)), ...others.map(built)]
 }
 
+function needsBundles(file) {
+  const isPure = PURE.test(file.slice('dist/'.length)) && !file.endsWith('.slow.test.js')
+  return !isPure || readFileSync(file, 'utf8').includes('dist/module')
+}
+
 updateModules()
 const chosen = paths.length > 0 ? paths.flatMap(testsAt) : defaultTests()
-if (!chosen.every((file) => PURE.test(file.slice('dist/'.length)))) updateBundles()
+if (paths.length === 0 || chosen.some(needsBundles)) updateBundles()
+else await updateThreadBundle()
 const args = [AVA, ...chosen, ...flags]
 const env = { ...process.env, VIVARIUM_SHORT: isWhole ? '' : '1' }
 process.exitCode = spawnSync(process.execPath, args, { env, stdio: 'inherit' }).status ?? 1
