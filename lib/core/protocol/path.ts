@@ -15,6 +15,8 @@ const DOT = 0x2e
 const SEQUENCE_DIGITS = '0000000000'
 /** For a longer path, the engine's own functions are faster than a loop. */
 const LOOPED_UNITS_MAX = 40
+/** A scan from the front would make a walk over the ancestors of a deep path quadratic. */
+const SCANNED_UNITS_MAX = 256
 /** A valid path in ASCII, of which no component begins with a dot. */
 const USUAL_PATH = /^(?:\/[ -\-0-~][ -.0-~]*)+$/
 
@@ -62,6 +64,7 @@ export function validateSequentialPath(path: string): string | undefined {
 
 /** The same as `path.lastIndexOf('/')`, but faster. */
 export function lastSlashOf(path: string): number {
+  if (path.length > SCANNED_UNITS_MAX) return path.lastIndexOf('/')
   if (path.length > LOOPED_UNITS_MAX) {
     let last = -1
     for (let at = path.indexOf('/'); at >= 0; at = path.indexOf('/', at + 1)) last = at

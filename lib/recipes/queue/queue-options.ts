@@ -146,8 +146,8 @@ export interface ConsumeOptions<Delay = number> extends RequestOptions, RetryOpt
   readonly rate?: JobRate | undefined
   /**
    * The retention of dead letters. While this consumer runs, it deletes the oldest ones beyond
-   * `count` and those older than `age`. It checks once a second, or less often if there are
-   * thousands. By default all dead letters are kept.
+   * `count` and those older than `age`. It checks once a second. By default all dead letters are
+   * kept.
    */
   readonly keepDead?: KeepDead | undefined
   /**
