@@ -51,6 +51,17 @@ test('every path that the documentation names exists', (t) => {
   }
 })
 
+test('each folder of the library has a folder of tests with its name', (t) => {
+  const layers = ['app', 'core', 'shell']
+  const folders = ['', ...layers]
+    .flatMap((layer) => readdirSync(join(root, 'lib', layer), { withFileTypes: true }))
+    .filter((entry) => entry.isDirectory() && !layers.includes(entry.name))
+    .map(({ name }) => name)
+  const recipes = readdirSync(join(root, 'lib/recipes')).filter((name) => !name.includes('.'))
+  for (const folder of [...folders, ...recipes.map((name) => `recipes/${name}`)])
+    t.true(existsSync(join(root, 'test/parts', folder)), folder)
+})
+
 test('a path that does not exist is found', (t) => {
   const text = 'See `lib/core/base/heap.ts`, `lib/gone.ts`, `lib/`.'
   t.deepEqual(missingPaths(text), ['lib/gone.ts'])

@@ -4,6 +4,5 @@ import type { ExecutionContext } from 'ava'
 
 /** AVA's own comparison is slow for bytes, so it runs only to show a difference. */
 export function assertEqual(t: ExecutionContext, actual: unknown, expected: unknown): void {
-  if (isDeepStrictEqual(actual, expected)) t.pass()
-  else t.deepEqual(actual, expected)
+  t.true(isDeepStrictEqual(actual, expected) || t.deepEqual(actual, expected))
 }
