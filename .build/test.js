@@ -1,6 +1,6 @@
 /**
- * Builds and runs tests: `node .build/test.js [--pure | --rest] [PATH …] [flags of AVA]`. A path is a
- * source file or a folder.
+ * Builds and runs tests: `node .build/test.js [--pure | --rest] [PATH …] [flags of AVA]`. A path
+ * is a source file or a folder.
  *
  * The short set leaves out the files `*.slow.test.ts`. Paths, `--match` and VIVARIUM_THOROUGH=1
  * include them. `--rest` runs the files that the short set leaves out or runs only in part.

@@ -29,7 +29,8 @@ export async function runTests(dir, { files, titles = [], code = '', env, timeou
   })
   let failure
   const kill = () => {
-    if (child.exitCode === null && child.signalCode === null) process.kill(-child.pid, 'SIGKILL')
+    if (child.exitCode === null && child.signalCode === null)
+      process.kill(-Number(child.pid), 'SIGKILL')
   }
   const timer = setTimeout(() => {
     failure ??= `no end within ${Math.round(timeoutMs / 1000)} s: ${files.join(' ')}`
