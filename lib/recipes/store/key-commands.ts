@@ -172,3 +172,18 @@ function runOf(commands: readonly Tuple[]): Run {
   const [kind, , , ...options] = commands[0]!
   return [kind, commands.map((each) => each[1]), commands.map((each) => each[2]), ...options]
 }
+
+/**
+ * An upper bound for the bytes of a command without its key and value, plus the bytes of an empty
+ * batch.
+ */
+export const COMMAND_BYTES = 256
+
+/**
+ * JSON needs at most six bytes for a UTF-16 code unit of a key, and three for a unit of a value
+ * that is itself JSON text.
+ */
+export function bytesAtMost(command: Command): number {
+  const text = 'value' in command && typeof command.value === 'string' ? command.value : ''
+  return COMMAND_BYTES + 6 * command.key.length + 3 * text.length
+}

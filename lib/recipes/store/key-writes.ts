@@ -25,9 +25,10 @@ import { checkPoints } from './key-points.js'
 import type { Consumption } from './key-points.js'
 import { Write } from './key-calls.js'
 import type { CallOptions, Convert, Read } from './key-calls.js'
+import { COMMAND_BYTES, bytesAtMost } from './key-commands.js'
 import type { Command } from './key-commands.js'
 import type { Result } from './key-table.js'
-import { evictResults, needsEviction } from './result-eviction.js'
+import { evictResultsFor } from './result-eviction.js'
 import { PendingKeys } from './pending-keys.js'
 import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import { nameOf } from '../../core/protocol/path.js'
@@ -38,11 +39,6 @@ import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
 import { failureText, log, logQuota } from './key-log.js'
 
 const COMMANDS_MAX = 1000
-/**
- * An upper bound for the bytes of a command without its key and value, plus the bytes of an empty
- * batch.
- */
-const COMMAND_BYTES = 256
 
 /**
  * The dummy key that triggers an eviction in a rate limiter. No caller can use this key, because it
@@ -187,13 +183,6 @@ export class KeyWrites {
     microtask(() => void this.#run(isEmpty).then(endJob))
   }
 
-  get #needsHeap(): boolean {
-    const { capacity, table } = this.#copy
-    const grows = (call: Write | Read): boolean =>
-      call instanceof Write && !call.evicts && table.growthBy(call.command) !== undefined
-    return needsEviction(this.#keySet.session, capacity) && this.#waiting.toArray().some(grows)
-  }
-
   async #run(isEmpty: boolean): Promise<void> {
     const { clock } = this.#keySet.session
     if (isEmpty) await this.#send([], true)
@@ -205,7 +194,8 @@ export class KeyWrites {
       if (isWriting) await new Promise<void>((resolve) => clock.afterTurn(resolve))
       const preparing = this.#hooks.beforeWrite()
       if (preparing !== undefined) await preparing
-      if (this.#needsHeap) await evictResults(this.#keySet, this.#copy.capacity)
+      const evicting = evictResultsFor(this.#waiting, this.#keySet, this.#copy)
+      if (evicting !== undefined) await evicting
       const sentEarly = this.#sentEarly
       this.#sentEarly = undefined
       await (sentEarly ?? this.#sendNext())
@@ -545,13 +535,4 @@ function isClear({ command: { kind } }: Write): boolean {
 
 function isDeletion({ command: { kind } }: Write): boolean {
   return kind === 'delete' || kind === 'clear'
-}
-
-/**
- * JSON needs at most six bytes for a UTF-16 code unit of a key, and three for a unit of a value
- * that is itself JSON text.
- */
-function bytesAtMost(command: Command): number {
-  const text = 'value' in command && typeof command.value === 'string' ? command.value : ''
-  return COMMAND_BYTES + 6 * command.key.length + 3 * text.length
 }

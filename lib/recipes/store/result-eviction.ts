@@ -2,30 +2,40 @@
  * Deletes the oldest kept results of jobs when a store needs their part of the heap. The leader
  * evicts results only for the state's limit, because it does not know the heaps of the processes.
  */
+import type { Fifo } from '../../core/base/fifo.js'
 import { EVICTED_MAX, RESULT_KEPT_MS_MIN } from '../../core/base/limits.js'
 import { codeOf } from '../../core/base/kind.js'
 import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import { op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { peekStat } from '../common/reads.js'
+import { Write } from './key-calls.js'
+import type { Read } from './key-calls.js'
 import type { KeyCapacity } from './key-capacity.js'
+import type { KeyCopy } from './key-copy.js'
 import { log } from './key-log.js'
 import type { KeySetRef } from './key-znodes.js'
 
-export function needsEviction(
-  { hasWholeTree, scope }: Coordinator,
-  capacity: KeyCapacity,
-): boolean {
+/** Returns `undefined` if these calls need no eviction. */
+export function evictResultsFor(
+  calls: Fifo<Write | Read>,
+  keySet: KeySetRef,
+  { capacity, table }: KeyCopy,
+): Promise<void> | undefined {
+  if (!needsEviction(keySet.session, capacity)) return undefined
+  const grows = (call: Write | Read): boolean =>
+    call instanceof Write && !call.evicts && table.growthBy(call.command) !== undefined
+  return calls.toArray().some(grows) ? evictResults(keySet, capacity) : undefined
+}
+
+function needsEviction({ hasWholeTree, scope }: Coordinator, capacity: KeyCapacity): boolean {
   // A session of 0.6.0 has no index of results.
   const { results }: Partial<typeof scope.state> = scope.state
   return hasWholeTree && results !== undefined && results.folders.size > 0 && capacity.lacksHeap
 }
 
 /** Never rejects. If nothing can be deleted, the store's limit applies. */
-export async function evictResults(
-  { session, path }: KeySetRef,
-  capacity: KeyCapacity,
-): Promise<void> {
+async function evictResults({ session, path }: KeySetRef, capacity: KeyCapacity): Promise<void> {
   while (needsEviction(session, capacity)) {
     try {
       const ops = oldestResults(session).map((result) => op.delete(result))

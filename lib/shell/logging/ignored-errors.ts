@@ -13,6 +13,7 @@ const FRAMES_MAX = 4
 export type ErrorName =
   | ErrorCode
   | 'ABORT_ERR'
+  | 'LISTEN_FAILED'
   | 'MODULE_NOT_FOUND'
   | `SQLITE_${string}`
   | `E${Uppercase<string>}`
