@@ -84,8 +84,6 @@ const MARGIN_SHARE = 1 / 8
 const MOVED_BYTES = 4 * 1024 * 1024
 const MOVING_SHARE = 1 / 8
 const MAP_ENTRY_BYTES = 28
-/** Kept results go a little before the limit, because some batches cannot wait for that. */
-const RESULTS_EVICTED_FULLNESS = 0.95
 const WARNING_FULLNESS = 0.8
 /** When a set's fullness drops below this value, its warnings are enabled again. */
 const REARM_FULLNESS = 0.7
@@ -166,12 +164,22 @@ export class KeyCapacity {
     this.isLimit = keySet.kind === 'limits'
   }
 
-  /** True if the heap, and not the state, is about to make this set refuse new keys. */
-  get lacksHeap(): boolean {
-    if (this.evicts) return false
-    const { limit } = this.#measure()
-    const { bytes, heapBytes } = this.#counted
-    return heapBytes >= RESULTS_EVICTED_FULLNESS * limit.heapBytes && bytes < limit.bytes
+  /**
+   * Returns by how much this set exceeds its part of the heap, if only that refuses one of the
+   * commands. Otherwise returns 0.
+   */
+  missingHeapBytes(commands: () => readonly Command[]): number {
+    const { limit, fullness, mayGrow } = this.#measure()
+    const excess = (of: keyof Size): number =>
+      this.#counted[of] + this.#inFlight[of] + 1 - limit[of]
+    if (fullness < 1 || excess('bytes') >= 0) return 0
+    const isRefused = commands().some((command) => this.#needsSpace(command, mayGrow))
+    return isRefused ? Math.max(excess('heapBytes'), 1) : 0
+  }
+
+  #needsSpace(command: Command, mayGrow: boolean): boolean {
+    const growth = this.#table?.growthBy(command)
+    return growth === 'new' || (growth === 'longer' && !mayGrow)
   }
 
   get mayCompact(): boolean {
@@ -309,8 +317,10 @@ export class KeyCapacity {
   /**
    * Emits the warning near the limit. For a full set, returns a function that gives the error for
    * each command that does not fit. Returns `undefined` if all commands fit.
+   *
+   * @param isFreeing Space is being freed, so new keys may use the reserve too.
    */
-  refusals(): ((command: Command) => Error | undefined) | undefined {
+  refusals(isFreeing = false): ((command: Command) => Error | undefined) | undefined {
     const { fullness, mayGrow, describe } = this.#measure()
     if (fullness < REARM_FULLNESS && this.warned.ofLimit)
       this.warned.ofLimit = this.warned.ofRefusal = false
@@ -322,11 +332,10 @@ export class KeyCapacity {
           `${describe()}. At the limit, new keys are refused. With 'evict', they replace old ones`,
         )
     }
-    if (fullness < 1) return undefined
+    if (fullness < 1 || (isFreeing && mayGrow)) return undefined
     const error = refusalError({ code: 'QUOTA_EXCEEDED', message: describe() })
     return (command) => {
-      const growth = this.#table?.growthBy(command)
-      if (growth === undefined || (growth === 'longer' && mayGrow)) return undefined
+      if (!this.#needsSpace(command, mayGrow)) return undefined
       this.onRefusal(error.message)
       return error
     }

@@ -28,7 +28,7 @@ import type { CallOptions, Convert, Read } from './key-calls.js'
 import { COMMAND_BYTES, bytesAtMost } from './key-commands.js'
 import type { Command } from './key-commands.js'
 import type { Result } from './key-table.js'
-import { evictResultsFor } from './result-eviction.js'
+import { ResultEviction } from './result-eviction.js'
 import { PendingKeys } from './pending-keys.js'
 import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import { nameOf } from '../../core/protocol/path.js'
@@ -65,6 +65,7 @@ export class KeyWrites {
   readonly pending: PendingKeys = new PendingKeys()
   readonly #keySet: KeySet
   readonly #copy: KeyCopy
+  readonly #eviction: ResultEviction
   readonly #hooks: BatchHooks
   readonly #waiting = new Fifo<Write | Read>()
   #isBusy = false
@@ -89,6 +90,7 @@ export class KeyWrites {
   constructor(keySet: KeySet, copy: KeyCopy, hooks: BatchHooks) {
     this.#keySet = keySet
     this.#copy = copy
+    this.#eviction = new ResultEviction(keySet, copy)
     this.#hooks = hooks
   }
 
@@ -194,7 +196,7 @@ export class KeyWrites {
       if (isWriting) await new Promise<void>((resolve) => clock.afterTurn(resolve))
       const preparing = this.#hooks.beforeWrite()
       if (preparing !== undefined) await preparing
-      const evicting = evictResultsFor(this.#waiting, this.#keySet, this.#copy)
+      const evicting = this.#eviction.startFor(this.#waiting)
       if (evicting !== undefined) await evicting
       const sentEarly = this.#sentEarly
       this.#sentEarly = undefined
@@ -226,7 +228,7 @@ export class KeyWrites {
    */
   readonly #sendAll = (): void => {
     while (this.#waiting.length > 0) {
-      const calls = this.#takeCalls()
+      const calls = this.#takeCalls(this.#eviction.startFor(this.#waiting) !== undefined)
       const commands = calls.writes.map(({ command }) => command)
       const endReservation = this.#copy.capacity.reserve(commands)
       const sending = this.#sendNext(calls).then(endReservation)
@@ -300,11 +302,11 @@ export class KeyWrites {
     for (const { answer } of calls) rejectCall(answer, this.#keySet.session, undefined, error)
   }
 
-  #takeCalls(): { writes: Write[]; reads: Read[] } {
+  #takeCalls(isFreeing = false): { writes: Write[]; reads: Read[] } {
     const { session } = this.#keySet
     const writes: Write[] = []
     const reads: Read[] = []
-    const refusals = this.#copy.capacity.refusals()
+    const refusals = this.#copy.capacity.refusals(isFreeing)
     const bytesMax = payloadBytesOf(session) - 2 * (COMMAND_BYTES + NO_KEY.length)
     // During an outage a call with a timeout gets a batch of its own, so that the timeout can
     // cancel that batch.

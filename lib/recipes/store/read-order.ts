@@ -120,17 +120,17 @@ export class ReadOrder {
     const writes = this.#batches.get(batchId)
     if (writes === undefined) return undefined
     const copies = new Map<string, Row>()
-    const saved: Row[] = []
+    const saved: SavedRows[] = []
     return (index) => {
       // An eviction can begin a round in the middle of a command.
       if (index > 0) writes[index - 1]!.round = this.#round
       const write = writes[index]
       if (write === undefined) {
-        outdateVersions(saved, version, copy.table)
+        for (const { rows } of saved) outdateVersions(rows.values(), version, copy.table)
         return this.removeBatch(batchId)
       }
       if (this.#list.next.lastWrite < write.serial)
-        this.#saveRows(write.serial, copy, copies, saved)
+        saved.push(this.#saveRows(write.serial, copy, copies))
       this.addChange(keyOf(write))
     }
   }
@@ -168,21 +168,20 @@ export class ReadOrder {
     return round.whenDue(result)
   }
 
-  /** @param saved Gets the copies for the reads of single keys. */
-  #saveRows(serial: number, copy: Copy, copies: Map<string, Row>, saved: Row[]): void {
+  /** Returns what it has saved for the reads of single keys. */
+  #saveRows(serial: number, copy: Copy, copies: Map<string, Row>): SavedRows {
     const list = this.#list
     const { rows } = copy.table
-    const now = copy.now()
+    const saved = { rows: new Map<string, Row>(), now: copy.now() }
     let all: SavedRows | undefined
     for (let read = list.next; read.lastWrite < serial; read = list.next) {
       if (read.key === undefined) {
-        all ??= { rows: new SavedTable(copy.table, copies), now }
+        all ??= { rows: new SavedTable(copy.table, copies), now: saved.now }
         read.saved = all
       } else {
         const row = rows.get(read.key)
-        const own = row && copyOf(row)
-        if (own !== undefined) saved.push(own)
-        read.saved = { rows: new SavedKey(own), now }
+        if (row !== undefined) saved.rows.set(row.key, copyOf(row))
+        read.saved = saved
       }
       read.unlink()
       if (read.wake === undefined) continue
@@ -190,6 +189,7 @@ export class ReadOrder {
       read.round.savedReads.push(read)
       read.round.keys.add(read.key)
     }
+    return saved
   }
 
   async #releaseRoundsAfter(first: ReadRound): Promise<void> {
@@ -229,7 +229,7 @@ export class ReadOrder {
  * All values of a batch have one version. If the batch has overwritten a saved value, `ifVersion`
  * must not take that value for the current one.
  */
-function outdateVersions(saved: readonly Row[], version: string, { rows }: KeyTable): void {
+function outdateVersions(saved: Iterable<Row>, version: string, { rows }: KeyTable): void {
   for (const row of saved) {
     const current = row.version === version ? rows.get(row.key) : undefined
     if (current?.version === row.version && current.value !== row.value)
@@ -249,23 +249,6 @@ export function savedRowOf(saved: SavedRows, table: KeyTable, key: string): Row 
   const row = table.rows.get(key)
   if (copy === undefined || row === undefined) return copy
   return isEqual(row, copy) ? row : copy
-}
-
-/** The row for a read of one key, which asks for no other. */
-class SavedKey {
-  readonly #row: Row | undefined
-
-  constructor(row: Row | undefined) {
-    this.#row = row
-  }
-
-  get(): Row | undefined {
-    return this.#row
-  }
-
-  values(): Iterable<Row> {
-    return this.#row === undefined ? [] : [this.#row]
-  }
 }
 
 /**

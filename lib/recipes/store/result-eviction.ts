@@ -5,63 +5,89 @@
 import type { Fifo } from '../../core/base/fifo.js'
 import { EVICTED_MAX, RESULT_KEPT_MS_MIN } from '../../core/base/limits.js'
 import { codeOf } from '../../core/base/kind.js'
+import { parentOf } from '../../core/protocol/path.js'
 import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import { op } from '../../app/api/op.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
+import { failedOp } from '../common/multis.js'
 import { peekStat } from '../common/reads.js'
 import { Write } from './key-calls.js'
 import type { Read } from './key-calls.js'
-import type { KeyCapacity } from './key-capacity.js'
+import type { Command } from './key-commands.js'
 import type { KeyCopy } from './key-copy.js'
 import { log } from './key-log.js'
 import type { KeySetRef } from './key-znodes.js'
 
-/** Returns `undefined` if these calls need no eviction. */
-export function evictResultsFor(
-  calls: Fifo<Write | Read>,
-  keySet: KeySetRef,
-  { capacity, table }: KeyCopy,
-): Promise<void> | undefined {
-  if (!needsEviction(keySet.session, capacity)) return undefined
-  const grows = (call: Write | Read): boolean =>
-    call instanceof Write && !call.evicts && table.growthBy(call.command) !== undefined
-  return calls.toArray().some(grows) ? evictResults(keySet, capacity) : undefined
-}
+export class ResultEviction {
+  readonly #keySet: KeySetRef
+  readonly #copy: KeyCopy
+  /** The folders in which an ACL has refused a deletion. */
+  readonly #protected = new Set<string>()
+  #running: Promise<void> | undefined
 
-function needsEviction({ hasWholeTree, scope }: Coordinator, capacity: KeyCapacity): boolean {
-  // A session of 0.6.0 has no index of results.
-  const { results }: Partial<typeof scope.state> = scope.state
-  return hasWholeTree && results !== undefined && results.folders.size > 0 && capacity.lacksHeap
-}
+  constructor(keySet: KeySetRef, copy: KeyCopy) {
+    this.#keySet = keySet
+    this.#copy = copy
+  }
 
-/** Never rejects. If nothing can be deleted, the store's limit applies. */
-async function evictResults({ session, path }: KeySetRef, capacity: KeyCapacity): Promise<void> {
-  while (needsEviction(session, capacity)) {
-    try {
-      const ops = oldestResults(session).map((result) => op.delete(result))
-      if (ops.length === 0) return
+  /**
+   * Evicts results while one of these calls would be refused. Returns `undefined` if that is
+   * needless or cannot help. Never rejects.
+   */
+  startFor(calls: Fifo<Write | Read>): Promise<void> | undefined {
+    if (this.#running !== undefined) return this.#running
+    const { hasWholeTree, scope } = this.#keySet.session
+    // A session of 0.6.0 has no index of results.
+    const { results }: Partial<typeof scope.state> = scope.state
+    if (!hasWholeTree || !results?.folders.size) return undefined
+    let known: Command[] | undefined
+    const commands = (): Command[] => (known ??= calls.toArray().flatMap(refusableCommandOf))
+    const paths = this.#choose(commands)
+    if (paths.length > 0) this.#running = this.#evict(paths, commands)
+    return this.#running
+  }
+
+  async #evict(first: string[], commands: () => Command[]): Promise<void> {
+    const { session, path } = this.#keySet
+    for (let paths = first; paths.length > 0; paths = this.#choose(commands)) {
+      const ops = paths.map((result) => op.delete(result))
       log.debug('%s: deletes %d kept results, to free the heap', path, ops.length)
-      await session.scope.held.overtake(() => session.patient.multi(ops))
-    } catch (error) {
-      // Another process may have deleted some of them.
-      if (codeOf(error) !== 'NO_NODE') return ignore(error, 'evict results', 'NO_AUTH', INTERRUPTED)
+      try {
+        await session.scope.held.overtake(() => session.patient.multi(ops))
+      } catch (error) {
+        ignore(error, 'evict results', 'NO_AUTH', 'NO_NODE', INTERRUPTED)
+        const failed = failedOp(ops, error)
+        if (failed === undefined) break
+        if (codeOf(error) !== 'NO_NODE') this.#protected.add(parentOf(failed.path))
+      }
     }
+    this.#running = undefined
+  }
+
+  /** Returns the oldest results, or none if all together take less heap than is missing. */
+  #choose(commands: () => Command[]): string[] {
+    const { session } = this.#keySet
+    const { scope, clock } = session
+    let missingBytes = this.#copy.capacity.missingHeapBytes(commands)
+    if (missingBytes === 0 || !scope.isReadable) return []
+    const found: { path: string; czxid: number }[] = []
+    for (const [folder, { paths, bytes, dataBytes }] of scope.state.results.folders) {
+      if (!folder.startsWith(`${scope.prefix}/`)) continue
+      if (this.#protected.has(scope.toClientPath(folder))) continue
+      missingBytes -= bytes - dataBytes
+      const end = found.length + EVICTED_MAX
+      for (const treePath of paths) {
+        const path = scope.toClientPath(treePath)
+        const stat = peekStat(session, path)
+        if (stat?.numChildren !== 0) continue
+        if (found.length === end || Math.abs(clock.wall() - stat.ctime) < RESULT_KEPT_MS_MIN) break
+        found.push({ path, czxid: stat.czxid })
+      }
+    }
+    found.sort((one, other) => one.czxid - other.czxid)
+    return missingBytes > 0 ? [] : found.slice(0, EVICTED_MAX).map(({ path }) => path)
   }
 }
 
-function oldestResults(session: Coordinator): string[] {
-  const { scope, clock } = session
-  const found: { path: string; czxid: number }[] = []
-  for (const [folder, { paths }] of scope.state.results.folders) {
-    if (!folder.startsWith(`${scope.prefix}/`)) continue
-    const end = found.length + EVICTED_MAX
-    for (const treePath of paths) {
-      const path = scope.toClientPath(treePath)
-      const { ctime, czxid, numChildren } = peekStat(session, path)!
-      if (found.length === end || Math.abs(clock.wall() - ctime) < RESULT_KEPT_MS_MIN) break
-      if (numChildren === 0) found.push({ path, czxid })
-    }
-  }
-  found.sort((one, other) => one.czxid - other.czxid)
-  return found.slice(0, EVICTED_MAX).map(({ path }) => path)
+function refusableCommandOf(call: Write | Read): Command[] {
+  return call instanceof Write && !call.evicts && call.answer.isOpen ? [call.command] : []
 }

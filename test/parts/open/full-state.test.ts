@@ -221,5 +221,10 @@ test.serial(
     await cache.clear()
     for (let key = 0; key < 15; key++) await shared.store('logins').set(`${key}`, text(10_000))
     t.deepEqual(kept(), [400 - 256, 400])
+    // Another request sends the batch early, and an ACL protects the older results.
+    await zk.setACL('/queues/a/completed', [{ scheme: 'world', id: 'anyone', perms: 1 }])
+    for (let key = 0; key < 10; key++)
+      await Promise.all([shared.store('carts').set(`${key}`, text(10_000)), zk.setData('/', '')])
+    t.deepEqual(kept(), [400 - 256, 400 - 256])
   },
 )

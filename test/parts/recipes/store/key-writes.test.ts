@@ -260,7 +260,7 @@ test('a read between two writes sees its own key as it was, with a version only 
   }
 })
 
-test('only a growing store evicts results: old ones without children, in its namespace', async (t) => {
+test('a store evicts results only if that can help: old ones without children, in its namespace', async (t) => {
   const { world, zk } = await oneVoter(t)
   const keep = (queue: string, id: number): Promise<unknown> =>
     zk.createPath(`${queue}/completed/1.${id}`, '{"id":0,"createdAt":1,"startedAt":1}')
@@ -271,19 +271,32 @@ test('only a growing store evicts results: old ones without children, in its nam
   const session = zk.namespace('/n')
   const store = new Store(session, '/s')
   await store.set('k', 1)
-  override(SharedKeys.of(session, '/s', 'store').copy.capacity, { lacksHeap: true })
+  let missingBytes = 0
+  override(SharedKeys.of(session, '/s', 'store').copy.capacity, {
+    missingHeapBytes: () => missingBytes,
+  })
   const { multis, faults } = recordMultis(session)
   const evictions = (): string[] =>
     multis
       .splice(0)
       .filter(([first]) => first?.kind !== 'create')
       .map((ops) => ops.map(({ path }) => path.at(-1)).join(''))
-  await Promise.all([store.set('k', 2), store.delete('k'), store.ready()])
+  for (missingBytes of [0, 10_000]) await store.add('k')
   t.deepEqual(evictions(), [])
-  faults.push('NO_AUTH')
+  missingBytes = 1
+  faults.push('CONNECTION_LOSS')
   t.true(await store.set('a', 1))
   t.deepEqual(evictions(), ['123'])
-  faults.push('NO_NODE')
+  faults.push(() => session.scope.held.overtake(() => zk.delete('/n/b/completed/1.2')))
   await Promise.all([store.delete('k'), store.set('b', 1)])
-  t.deepEqual([evictions(), namesIn(zk, '/n/a/completed')], [['123', '123'], ['1.5']])
+  await world.advance(100)
+  t.deepEqual([evictions(), namesIn(zk, '/n/a/completed')], [['123', '13'], ['1.5']])
+})
+
+test('reads of one key before a write share their value', async (t) => {
+  const { store } = await start(t)
+  await store.set('k', {})
+  const get = (): Promise<unknown> => store.read('k', () => store.get('k'))
+  const [one, other] = await Promise.all([get(), get(), store.set('k', 2)])
+  t.is(one, other)
 })
