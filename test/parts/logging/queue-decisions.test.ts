@@ -2,7 +2,7 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { op } from '../../../lib/index.js'
-import { bury, fail, oneVoter, permit, work } from '../recipes/queue/one-voter.js'
+import { bury, fail, oneVoter, permit, work } from '../recipes/queue/small-state.js'
 import { logged } from './support.js'
 
 async function start(t: ExecutionContext) {

@@ -15,6 +15,8 @@ test('fallback timers fire after their delay, repeat, and stay silent once clear
     }, 5)
   })
   const begun = performance.now()
+  // The delay counts from the event loop's cached time, which a real timer renews.
+  await new Promise((resolve) => globalThis.setTimeout(resolve, 1))
   await new Promise<void>((resolve) => setTimeout(resolve, 30))
   t.true(performance.now() - begun >= 29)
   t.deepEqual(fired, ['immediate', 'interval', 'interval', 'interval'])

@@ -1,5 +1,5 @@
 // The shop runs unchanged in each deployment, and no request hangs while the majority is lost. The
-// bounds here suit a busy machine. test/parts/open/timeouts.test.ts has the exact ones.
+// bounds here suit a busy machine. test/parts/open/timeouts.slow.test.ts has the exact ones.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { io } from 'socket.io-client'

@@ -4,7 +4,7 @@ import { Queue } from '../../../../lib/recipes/index.js'
 import { encodeProgress } from '../../../../lib/recipes/queue/dequeuing/progress.js'
 import { checkConsume, checkPause, checkPut } from '../../../../lib/recipes/queue/queue-options.js'
 import { checkDefinition } from '../../../../lib/recipes/queue/schedules/schedule-options.js'
-import { clientOf, fail, oneVoter } from './one-voter.js'
+import { clientOf, fail, oneVoter } from './small-state.js'
 
 const DAY_MS = 86_400_000
 const DECADE_MS = 3650 * DAY_MS

@@ -10,7 +10,7 @@ import { writingStep } from '../../../../lib/recipes/queue/management/bulk-chang
 import { evictCompleted } from '../../../../lib/recipes/queue/outcomes/retention.js'
 import { warningsLike } from '../../../support.js'
 import { namesIn, watchesOf } from '../support.js'
-import { bury, fail, listenersOf, oneVoter, permit, work } from './one-voter.js'
+import { bury, fail, listenersOf, oneVoter, permit, work } from './small-state.js'
 import { valuesIn } from './support.js'
 
 const KEEP = { keepCompleted: { count: 9 } }

@@ -11,7 +11,7 @@ import { RetryTimes, backoffMs } from '../../../../lib/recipes/queue/znodes/back
 import * as outcome from '../../../../lib/recipes/queue/znodes/outcome-format.js'
 import * as format from '../../../../lib/recipes/queue/znodes/queue-format.js'
 import { namesIn } from '../support.js'
-import { bury, fail, oneVoter, pretendZooKeeper, work } from './one-voter.js'
+import { bury, fail, oneVoter, pretendZooKeeper, work } from './small-state.js'
 
 const NAME = 'item-0100-0000000007'
 const ITEM = format.parseItemName(NAME)!

@@ -13,7 +13,7 @@ import { MissedFailures } from '../../../../lib/recipes/queue/index/missed-failu
 import { ItemRecords } from '../../../../lib/recipes/queue/index/item-records.js'
 import { RetryScheduler } from '../../../../lib/recipes/queue/index/retry-scheduler.js'
 import { VirtualClock } from '../../session/virtual-clock.js'
-import { oneVoter } from './one-voter.js'
+import { oneVoter } from './small-state.js'
 
 function entryOf(name: string, order = 0, rank = 2): IndexEntry {
   const unset = { id: undefined, key: undefined, retry: undefined, repeat: undefined }

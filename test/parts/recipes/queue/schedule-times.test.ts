@@ -6,7 +6,7 @@ import type { Definition } from '../../../../lib/recipes/queue/schedules/schedul
 import { dueTimes, firstTime } from '../../../../lib/recipes/queue/schedules/schedule-times.js'
 import { warningsLike } from '../../../support.js'
 import { namesIn, watchesOf } from '../support.js'
-import { fail, oneVoter, permit, work } from './one-voter.js'
+import { fail, oneVoter, permit, work } from './small-state.js'
 import { HOUR_MS } from './support.js'
 
 const EVERY = { every: 1000 }

@@ -18,7 +18,7 @@ import {
   permit,
   pretendZooKeeper,
   work,
-} from './one-voter.js'
+} from './small-state.js'
 import { valuesIn } from './support.js'
 
 const code = 'QUOTA_EXCEEDED'

@@ -17,7 +17,7 @@ import {
   permit,
   pretendZooKeeper,
   work,
-} from './one-voter.js'
+} from './small-state.js'
 
 test('a session registers its greatest retry delay exactly while a job has failed', async (t) => {
   const { world, zk, queue } = await oneVoter(t)

@@ -10,7 +10,7 @@ import { ConsumeLoop } from '../../../../lib/recipes/queue/consuming/consume-loo
 import { LateResults } from '../../../../lib/recipes/queue/consuming/late-results.js'
 import { checkConsume } from '../../../../lib/recipes/queue/queue-options.js'
 import { failure, outcomeOf, tick } from '../scripted-session.js'
-import { oneVoter, permit, work } from './one-voter.js'
+import { oneVoter, permit, work } from './small-state.js'
 import { ScriptedQueue } from './scripted-queue.js'
 
 /** Calls `listener` before each write of a worker, with the locks that the write asks for. */

@@ -1,14 +1,14 @@
 // `PositionTracker`: a client's position in a topic, also where sequence numbers overflow.
 import test from 'ava'
-import { nameOf } from '../../../lib/core/protocol/path.js'
+import { nameOf } from '../../../../lib/core/protocol/path.js'
 import {
   SEQUENCE_MODULUS,
   ZOOKEEPER_SEQUENCE_HIGH,
   ZOOKEEPER_SEQUENCE_LAST,
-} from '../../../lib/core/protocol/sequence.js'
-import type { Stat } from '../../../lib/core/protocol/stat.js'
-import { keptPath, subscribersPath } from '../../../lib/recipes/topic/topic-messages.js'
-import { PositionTracker } from '../../../lib/recipes/topic/topic-positions.js'
+} from '../../../../lib/core/protocol/sequence.js'
+import type { Stat } from '../../../../lib/core/protocol/stat.js'
+import { keptPath, subscribersPath } from '../../../../lib/recipes/topic/topic-messages.js'
+import { PositionTracker } from '../../../../lib/recipes/topic/topic-positions.js'
 
 const PATH = '/messages'
 

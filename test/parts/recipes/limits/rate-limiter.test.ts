@@ -1,9 +1,9 @@
 // `RateLimiter`: at most the limit within any interval, with few writes. No call starves, and
 // nothing stays.
 import test from 'ava'
-import type { Session } from '../../../lib/index.js'
-import { RateLimiter } from '../../../lib/recipes/index.js'
-import { codeOf, namesIn, reasonOf, scene, stepClock, watchesOf } from './support.js'
+import type { Session } from '../../../../lib/index.js'
+import { RateLimiter } from '../../../../lib/recipes/index.js'
+import { codeOf, namesIn, reasonOf, scene, stepClock, watchesOf } from '../support.js'
 
 const LIMIT = 100
 const INTERVAL = 10_000

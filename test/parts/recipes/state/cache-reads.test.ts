@@ -1,13 +1,13 @@
 // `Cache.get` skips its checks for known entries. It must still answer like `getDataSync`.
 import { isDeepStrictEqual } from 'node:util'
 import test from 'ava'
-import { codeOf } from '../../../lib/core/base/kind.js'
-import { Random } from '../../../lib/core/base/random.js'
-import { op } from '../../../lib/index.js'
-import type { Session } from '../../../lib/index.js'
-import { Cache } from '../../../lib/recipes/index.js'
-import { ensemble } from '../../../lib/testing/index.js'
-import { IS_THOROUGH } from '../../thorough.js'
+import { codeOf } from '../../../../lib/core/base/kind.js'
+import { Random } from '../../../../lib/core/base/random.js'
+import { op } from '../../../../lib/index.js'
+import type { Session } from '../../../../lib/index.js'
+import { Cache } from '../../../../lib/recipes/index.js'
+import { ensemble } from '../../../../lib/testing/index.js'
+import { IS_THOROUGH } from '../../../thorough.js'
 
 const TEXT = { encoding: 'utf8' } as const
 const PATHS = ['/app', '/app/a', '/app/b', '/app/a/c']

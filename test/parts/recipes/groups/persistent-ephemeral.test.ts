@@ -1,7 +1,7 @@
 // `PersistentEphemeral`: an ephemeral znode that is created again after an expiry.
 import test from 'ava'
-import { PersistentEphemeral } from '../../../lib/recipes/index.js'
-import { codeOf, scene } from './support.js'
+import { PersistentEphemeral } from '../../../../lib/recipes/index.js'
+import { codeOf, scene } from '../support.js'
 
 const OPTIONS = { sessionTimeout: 2000 }
 

@@ -1,7 +1,7 @@
 // `GroupMembership`: the members of a group.
 import test from 'ava'
-import { GroupMembership } from '../../../lib/recipes/index.js'
-import { codeOf, namesIn, scene, watchesOf } from './support.js'
+import { GroupMembership } from '../../../../lib/recipes/index.js'
+import { codeOf, namesIn, scene, watchesOf } from '../support.js'
 
 test('members join with their metadata, and leave when their process ends', async (t) => {
   const { world, sessions } = await scene(t)

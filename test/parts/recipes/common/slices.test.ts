@@ -1,9 +1,9 @@
 // How far a long loop runs ahead of its reads, and how it gives way to other calls.
 import test from 'ava'
 import { setImmediate as nextTick } from 'node:timers/promises'
-import { Deferred } from '../../../lib/app/api/deferred.js'
-import { SLICE_SIZE, inSlices } from '../../../lib/recipes/common/slices.js'
-import type { Pacing } from '../../../lib/recipes/common/slices.js'
+import { Deferred } from '../../../../lib/app/api/deferred.js'
+import { SLICE_SIZE, inSlices } from '../../../../lib/recipes/common/slices.js'
+import type { Pacing } from '../../../../lib/recipes/common/slices.js'
 
 /** Begins a loop over five slices. The visits of a slice wait for its answer. */
 function loop(pacing: Pacing) {

@@ -1,10 +1,10 @@
 /** The timers of calls, on clocks that have weak timers as the machine's clock does. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import test from 'ava'
-import { Context } from '../../../lib/app/session/state/context.js'
-import { LINK_CLOCK } from '../../../lib/client/link/network.js'
-import { setCallTimer } from '../../../lib/recipes/common/call-timers.js'
-import { VirtualClock } from '../session/virtual-clock.js'
+import { Context } from '../../../../lib/app/session/state/context.js'
+import { LINK_CLOCK } from '../../../../lib/client/link/network.js'
+import { setCallTimer } from '../../../../lib/recipes/common/call-timers.js'
+import { VirtualClock } from '../../session/virtual-clock.js'
 
 class MachineClock extends VirtualClock {
   setWeakTimer(delayMs: number, fire: () => void): void {

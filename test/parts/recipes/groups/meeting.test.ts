@@ -1,8 +1,8 @@
 // `Rendezvous`, `Barrier`, `DoubleBarrier` and `Counter`: recipes with which processes wait for
 // each other, and count.
 import test from 'ava'
-import { Barrier, Counter, DoubleBarrier, Rendezvous } from '../../../lib/recipes/index.js'
-import { codeOf, namesIn, scene, watchesOf } from './support.js'
+import { Barrier, Counter, DoubleBarrier, Rendezvous } from '../../../../lib/recipes/index.js'
+import { codeOf, namesIn, scene, watchesOf } from '../support.js'
 
 test('all processes get the first offer', async (t) => {
   const { sessions } = await scene(t)

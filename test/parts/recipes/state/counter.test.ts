@@ -2,9 +2,9 @@
 // alone.
 import test from 'ava'
 
-import type { Session } from '../../../lib/index.js'
-import { Counter } from '../../../lib/recipes/index.js'
-import { codeOf, scene } from './support.js'
+import type { Session } from '../../../../lib/index.js'
+import { Counter } from '../../../../lib/recipes/index.js'
+import { codeOf, scene } from '../support.js'
 
 const MAX = Number.MAX_SAFE_INTEGER
 

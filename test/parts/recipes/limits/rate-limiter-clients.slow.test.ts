@@ -1,12 +1,12 @@
 // A rate limiter on clients of a server that refuses a time to live, as Apache ZooKeeper does by
 // default.
 import test from 'ava'
-import type { Client } from '../../../lib/client/index.js'
-import { ZooKeeperError } from '../../../lib/index.js'
-import { RateLimiter } from '../../../lib/recipes/index.js'
-import { ClientMachine } from '../../simulation/clients/client-machine.js'
-import { connectFrom, simulated } from '../client/simulated.js'
-import { namesIn } from './support.js'
+import type { Client } from '../../../../lib/client/index.js'
+import { ZooKeeperError } from '../../../../lib/index.js'
+import { RateLimiter } from '../../../../lib/recipes/index.js'
+import { ClientMachine } from '../../../simulation/clients/client-machine.js'
+import { connectFrom, simulated } from '../../client/simulated.js'
+import { namesIn } from '../support.js'
 
 function refuseTtl({ patient }: Client): void {
   const multi = patient.multi.bind(patient)

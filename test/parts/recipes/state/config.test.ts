@@ -1,8 +1,8 @@
 // `Config`: a live value that is validated. `ConfigSet`: several values that change together.
 import test from 'ava'
-import { Config, ConfigSet } from '../../../lib/recipes/index.js'
-import { warningsLike } from '../../support.js'
-import { codeOf, reasonOf, scene, watchesOf } from './support.js'
+import { Config, ConfigSet } from '../../../../lib/recipes/index.js'
+import { warningsLike } from '../../../support.js'
+import { codeOf, reasonOf, scene, watchesOf } from '../support.js'
 
 interface Limits {
   readonly perSecond: number

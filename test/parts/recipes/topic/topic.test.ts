@@ -1,13 +1,13 @@
 // `Topic`: order, sharing of writes, missed messages, and what stays behind.
 import test from 'ava'
-import { acl } from '../../../lib/index.js'
-import type { Session } from '../../../lib/index.js'
-import { Topic } from '../../../lib/recipes/index.js'
-import type { SubscribeOptions } from '../../../lib/recipes/index.js'
-import { startEnsemble } from '../../../lib/testing/ensemble.js'
-import { checkEnsembleOptions } from '../../../lib/testing/ensemble-options.js'
-import { codeOf, namesIn, scene, watchesOf } from './support.js'
-import type { Scene } from './support.js'
+import { acl } from '../../../../lib/index.js'
+import type { Session } from '../../../../lib/index.js'
+import { Topic } from '../../../../lib/recipes/index.js'
+import type { SubscribeOptions } from '../../../../lib/recipes/index.js'
+import { startEnsemble } from '../../../../lib/testing/ensemble.js'
+import { checkEnsembleOptions } from '../../../../lib/testing/ensemble-options.js'
+import { codeOf, namesIn, scene, watchesOf } from '../support.js'
+import type { Scene } from '../support.js'
 
 const ZNODE = '/events/topic-messages'
 

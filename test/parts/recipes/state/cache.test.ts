@@ -1,7 +1,7 @@
 // `Cache`: a live Map of a subtree, with the same state as a read of the session.
 import test from 'ava'
-import { Cache } from '../../../lib/recipes/index.js'
-import { codeOf, scene, watchesOf } from './support.js'
+import { Cache } from '../../../../lib/recipes/index.js'
+import { codeOf, scene, watchesOf } from '../support.js'
 
 test('a cache shows the present subtree, from the start and after each change', async (t) => {
   const { world, sessions } = await scene(t)
