@@ -3,7 +3,7 @@
  * only this command installs them.
  */
 import { join } from 'node:path'
-import { BUILD, installTools, root, runNode } from './shared.js'
+import { BUILD, NPM, installTools, root, runNode } from './shared.js'
 import { problemsOf } from './site/check-html.js'
 import { serve } from './site/serve.js'
 import { HTML, writeSources } from './site/sources.js'

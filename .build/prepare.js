@@ -22,7 +22,7 @@ buildAddon()
 if (['typescript', 'esbuild'].every(isInstalled)) {
   // Deletes old output, so that renamed files are not published. The next `npm run build` compiles
   // everything again.
-  for (const old of ['lib', 'types', '.sources.json'])
+  for (const old of ['lib', 'test', 'types', '.sources.json'])
     rmSync(join(root, 'dist', old), { recursive: true, force: true })
   execSync('tsc -p .build && node .build/bundle.js', { cwd: root, stdio: 'inherit' })
 } else {

@@ -28,7 +28,7 @@ const ignorer = {
   },
 }
 
-/** Returns the mutants and the test files. A change of `lib` discards all earlier measurements. */
+/** Returns the mutants and the test files. A change of mutated code discards all measurements. */
 export async function prepareCopy(dir) {
   const files = execFileSync('git', ['ls-files', '-zco', '--exclude-standard'], { cwd: root })
     .toString()

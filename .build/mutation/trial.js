@@ -13,13 +13,14 @@ export async function tryMutant(mutant, { dir, mutants, tests, budgetMs }) {
   const reaching = left.length
   for (const share of ROUNDS) {
     for (const batch of takeBatches(left, share * budgetMs)) {
-      const failure = await runTests(dir, {
+      const run = {
         files: [...new Set(batch.map(({ file }) => file))],
         titles: batch.map(({ title }) => title),
-        env: { VIVARIUM_MUTANT: String(mutant.id) },
         timeoutMs: batch.reduce((sum, { ms }) => sum + 3 * ms, 30_000),
-      })
-      if (failure !== undefined) return { failure }
+      }
+      const failure = await runTests(dir, { ...run, env: { VIVARIUM_MUTANT: String(mutant.id) } })
+      // Tests can also fail because they run without the others of their files.
+      if (failure !== undefined && (await runTests(dir, run)) === undefined) return { failure }
     }
   }
   return { tried: reaching - left.length, reaching }
