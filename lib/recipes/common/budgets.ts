@@ -57,6 +57,11 @@ export class HeapBudget {
     return HEAP_SHARE_MIN * scope.state.heapRoomBytes
   }
 
+  /** Lowers the measurements, which would show freed memory only after a garbage collection. */
+  onFreed(bytes: number): void {
+    this.#otherBytes = this.#otherBytes.map((each) => each - bytes)
+  }
+
   /** True if the process would soon run out of heap after allocating `moreBytes`. */
   isOverflowing({ scope: { state } }: Coordinator, moreBytes: number): boolean {
     const { heapBytes, heapRoomBytes } = state

@@ -6,9 +6,11 @@ import type { Fifo } from '../../core/base/fifo.js'
 import { EVICTED_MAX, RESULT_KEPT_MS_MIN } from '../../core/base/limits.js'
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
+import { ZNODE_BYTES } from '../../core/tree/size.js'
 import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import { op } from '../../app/api/op.js'
 import { failedOp } from '../common/multis.js'
+import { heapBudget } from '../common/budgets.js'
 import { peekStat } from '../common/reads.js'
 import { Write } from './key-calls.js'
 import type { Read } from './key-calls.js'
@@ -17,11 +19,17 @@ import type { KeyCopy } from './key-copy.js'
 import { log } from './key-log.js'
 import type { KeySetRef } from './key-znodes.js'
 
+/** A znode really takes at least this share of the heap that the state counts for it. */
+const REAL_SHARE = 0.5
+/** A store's limit grows by at least this share of the counted heap that is freed. */
+const GAIN_SHARE = 0.4
+const PROTECTED_MS = 60_000
+
 export class ResultEviction {
   readonly #keySet: KeySetRef
   readonly #copy: KeyCopy
-  /** The folders in which an ACL has refused a deletion. */
-  readonly #protected = new Set<string>()
+  /** The folders in which an ACL has refused a deletion, each with the time of the next attempt. */
+  readonly #protected = new Map<string, number>()
   #running: Promise<void> | undefined
 
   constructor(keySet: KeySetRef, copy: KeyCopy) {
@@ -39,8 +47,8 @@ export class ResultEviction {
     // A session of 0.6.0 has no index of results.
     const { results }: Partial<typeof scope.state> = scope.state
     if (!hasWholeTree || !results?.folders.size) return undefined
-    let known: Command[] | undefined
-    const commands = (): Command[] => (known ??= calls.toArray().flatMap(refusableCommandOf))
+    let known: (Write | Read)[] | undefined
+    const commands = (): Command[] => (known ??= calls.toArray()).flatMap(refusableCommandOf)
     const paths = this.#choose(commands)
     if (paths.length > 0) this.#running = this.#evict(paths, commands)
     return this.#running
@@ -53,38 +61,40 @@ export class ResultEviction {
       log.debug('%s: deletes %d kept results, to free the heap', path, ops.length)
       try {
         await session.scope.held.overtake(() => session.patient.multi(ops))
+        heapBudget.onFreed(REAL_SHARE * ZNODE_BYTES * ops.length)
       } catch (error) {
         ignore(error, 'evict results', 'NO_AUTH', 'NO_NODE', INTERRUPTED)
         const failed = failedOp(ops, error)
         if (failed === undefined) break
-        if (codeOf(error) !== 'NO_NODE') this.#protected.add(parentOf(failed.path))
+        if (codeOf(error) !== 'NO_NODE')
+          this.#protected.set(parentOf(failed.path), session.clock.mono() + PROTECTED_MS)
       }
     }
     this.#running = undefined
   }
 
-  /** Returns the oldest results, or none if all together take less heap than is missing. */
+  /** Returns the oldest results, or none if all together would free too little. */
   #choose(commands: () => Command[]): string[] {
     const { session } = this.#keySet
     const { scope, clock } = session
-    let missingBytes = this.#copy.capacity.missingHeapBytes(commands)
-    if (missingBytes === 0 || !scope.isReadable) return []
+    const missingBytes = this.#copy.capacity.missingHeapBytes(commands)
+    if (missingBytes === 0 || session.state !== 'connected' || !scope.isReadable) return []
+    const needed = missingBytes / (GAIN_SHARE * ZNODE_BYTES)
     const found: { path: string; czxid: number }[] = []
-    for (const [folder, { paths, bytes, dataBytes }] of scope.state.results.folders) {
+    for (const [folder, { paths }] of scope.state.results.folders) {
       if (!folder.startsWith(`${scope.prefix}/`)) continue
-      if (this.#protected.has(scope.toClientPath(folder))) continue
-      missingBytes -= bytes - dataBytes
-      const end = found.length + EVICTED_MAX
+      if (clock.mono() < (this.#protected.get(scope.toClientPath(folder)) ?? -Infinity)) continue
+      const end = found.length + Math.max(needed, EVICTED_MAX)
       for (const treePath of paths) {
         const path = scope.toClientPath(treePath)
         const stat = peekStat(session, path)
         if (stat?.numChildren !== 0) continue
-        if (found.length === end || Math.abs(clock.wall() - stat.ctime) < RESULT_KEPT_MS_MIN) break
+        if (found.length >= end || Math.abs(clock.wall() - stat.ctime) < RESULT_KEPT_MS_MIN) break
         found.push({ path, czxid: stat.czxid })
       }
     }
     found.sort((one, other) => one.czxid - other.czxid)
-    return missingBytes > 0 ? [] : found.slice(0, EVICTED_MAX).map(({ path }) => path)
+    return found.length < needed ? [] : found.slice(0, EVICTED_MAX).map(({ path }) => path)
   }
 }
 

@@ -320,6 +320,12 @@ test('the heap budget is 90 % minus the lower of the last two measurements, and 
       [false, true],
     )
   }
+  for (const _ of [1, 2]) {
+    asked.pop()!(400)
+    budget.bytesFor(session)
+  }
+  budget.onFreed(50)
+  t.is(budget.bytesFor(session), 650)
   budget.usedBytes = 99
   t.is(budget.bytesFor(session), 700)
   state.heapBytes = Infinity
