@@ -6,7 +6,6 @@ import type { Fifo } from '../../core/base/fifo.js'
 import { EVICTED_MAX, RESULT_KEPT_MS_MIN } from '../../core/base/limits.js'
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
-import { ZNODE_BYTES } from '../../core/tree/size.js'
 import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
 import { op } from '../../app/api/op.js'
 import { failedOp } from '../common/multis.js'
@@ -19,10 +18,10 @@ import type { KeyCopy } from './key-copy.js'
 import { log } from './key-log.js'
 import type { KeySetRef } from './key-znodes.js'
 
-/** A znode really takes at least this share of the heap that the state counts for it. */
-const REAL_SHARE = 0.5
-/** A store's limit grows by at least this share of the counted heap that is freed. */
-const GAIN_SHARE = 0.4
+/** A result takes about this much heap, which is half of what the state counts for it. */
+const FREED_BYTES = 320
+/** The eviction of a result raises a store's limit by up to about this much. */
+const GAINED_BYTES_MAX = 540
 const PROTECTED_MS = 60_000
 
 export class ResultEviction {
@@ -61,7 +60,7 @@ export class ResultEviction {
       log.debug('%s: deletes %d kept results, to free the heap', path, ops.length)
       try {
         await session.scope.held.overtake(() => session.patient.multi(ops))
-        heapBudget.onFreed(REAL_SHARE * ZNODE_BYTES * ops.length)
+        heapBudget.onFreed(FREED_BYTES * ops.length)
       } catch (error) {
         ignore(error, 'evict results', 'NO_AUTH', 'NO_NODE', INTERRUPTED)
         const failed = failedOp(ops, error)
@@ -79,7 +78,7 @@ export class ResultEviction {
     const { scope, clock } = session
     const missingBytes = this.#copy.capacity.missingHeapBytes(commands)
     if (missingBytes === 0 || session.state !== 'connected' || !scope.isReadable) return []
-    const needed = missingBytes / (GAIN_SHARE * ZNODE_BYTES)
+    const needed = missingBytes / GAINED_BYTES_MAX
     const found: { path: string; czxid: number }[] = []
     for (const [folder, { paths }] of scope.state.results.folders) {
       if (!folder.startsWith(`${scope.prefix}/`)) continue
