@@ -26,10 +26,14 @@ export async function withReserve<T>(
   } catch (refusal) {
     if (codeOf(refusal) !== 'QUOTA_EXCEEDED') throw refusal
     log.debug('%s: retries a write in the reserved space after QUOTA_EXCEEDED', parent)
-    const path = joinPath(parent, 'vivarium-reserve')
-    const reserving = [op.create(path, '', { ephemeral: true }), op.delete(path)]
-    return send(reserving).catch((error: unknown) => {
+    return send(reservingOps(parent)).catch((error: unknown) => {
       throw codeOf(error) === 'NO_AUTH' ? refusal : error
     })
   }
+}
+
+/** With these operations, a multi may use the reserved space. */
+export function reservingOps(parent: string): Op[] {
+  const path = joinPath(parent, 'vivarium-reserve')
+  return [op.create(path, '', { ephemeral: true }), op.delete(path)]
 }

@@ -19,7 +19,7 @@ import { log } from './key-log.js'
 import type { KeySetRef } from './key-znodes.js'
 
 /** A result takes about this much heap, which is half of what the state counts for it. */
-const FREED_BYTES = 320
+const FREED_BYTES = 300
 /** The eviction of a result raises a store's limit by up to about this much. */
 const GAINED_BYTES_MAX = 540
 const PROTECTED_MS = 60_000

@@ -158,7 +158,7 @@ test('a worker keeps a retry delay that a full quota lets nobody store', async (
   t.deepEqual(attempts, [1, 2])
 })
 
-test('a failure in a full state counts although the session closes at once', async (t) => {
+test('a failure in a full state counts, with its delay, although the session closes at once', async (t) => {
   const { world, shared, zk, join, fill } = await start(t)
   await shared.queue('hooks').put(0, { id: 'a', retryDelay: 60_000 })
   await fill()
@@ -167,7 +167,7 @@ test('a failure in a full state counts although the session closes at once', asy
     throw new Error('down')
   })
   await world.advance(3000)
-  t.like(await (await join(2)).queue('hooks').get('a'), { attempts: 1 })
+  t.like(await (await join(2)).queue('hooks').get('a'), { attempts: 1, state: 'delayed' })
 })
 
 test('the failures of large jobs evict no result', async (t) => {

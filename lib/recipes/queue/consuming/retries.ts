@@ -16,6 +16,7 @@ import type { Coordinator } from '../../../app/session/coordinator.js'
 import { isStateAbove } from '../../common/budgets.js'
 import type { Results, Write } from '../../common/batches.js'
 import { fetchZnode, textOf } from '../../common/reads.js'
+import { reservingOps } from '../../common/reserve.js'
 import type { Claim } from '../index/claim.js'
 import {
   ALONE,
@@ -175,7 +176,7 @@ export function storeFailure(
       waitMs === undefined
         ? writeChecked(ops)
         : writeAfterOverride(place, waitMs, ops, writeChecked).finally(
-            sendAtClose(claim, [...checks, ...ops]),
+            sendAtClose(place, waitMs, checks, ops),
           )
     const [result] = await writing.catch(async (refusal: unknown) => {
       if (codeOf(refusal) !== 'DATA_TOO_LARGE') throw refusal
@@ -216,11 +217,21 @@ async function writeAfterOverride(
 }
 
 /**
- * Lets `close` count a failure that still waits for its delay to be stored. The write just fails if
- * the item is unlocked by then. Returns the function that cancels this.
+ * Lets `close` count a failure that still waits for its delay to be stored. No answer can be
+ * awaited then, so the override uses the reserve. The writes just fail if the item is unlocked by
+ * then. Returns the function that cancels this.
  */
-function sendAtClose({ session, path }: Claim, ops: readonly Op[]): () => void {
-  const onClose = (): void => void refusalOf(session.patient.multi(ops))
+function sendAtClose(
+  { claim: { session, queue, entry, path }, stat }: LockedItem,
+  waitMs: number,
+  checks: readonly Op[],
+  ops: readonly Op[],
+): () => void {
+  const onClose = (): void => {
+    const override = pathIn(queue, RETRIES, overrideName(entry.name, stat.version + 1, waitMs))
+    for (const some of [[op.create(override, ''), ...reservingOps(queue)], ops])
+      void refusalOf(session.patient.multi([...checks, ...some]))
+  }
   return session.jobs.begin({ name: `the item ${path}`, onClose })
 }
 
@@ -230,7 +241,7 @@ async function refusalOf(writing: Promise<unknown>): Promise<unknown> {
     return void (await writing)
   } catch (error) {
     const what = 'store the failure of a job'
-    ignore(error, what, 'NO_NODE', 'BAD_VERSION', 'QUOTA_EXCEEDED', INTERRUPTED)
+    ignore(error, what, 'NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'QUOTA_EXCEEDED', INTERRUPTED)
     return codeOf(error)
   }
 }
