@@ -73,8 +73,6 @@ function compile(files) {
     noResolve: true,
     lib: ['es5'],
     types: [],
-    declaration: false,
-    isolatedDeclarations: false,
     incremental: false,
     tsBuildInfoFile: null,
   }
