@@ -14,7 +14,7 @@ process.removeAllListeners('warning')
 
 for (const stage of STAGES) {
   test(`a program observes only the listed differences from the last release: ${stage}`, async (t) => {
-    for (const seed of IS_THOROUGH ? [1, 2] : [stage === 'simulated' ? 2 : 1]) {
+    for (const seed of IS_THOROUGH || stage === 'simulated' ? [1, 2] : [1]) {
       const { observations, differences } = await compare(LAST, TODAY, stage, seed)
       t.true(observations > 200)
       t.deepEqual(
