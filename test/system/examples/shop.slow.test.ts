@@ -5,7 +5,6 @@ import type { ExecutionContext } from 'ava'
 import { io } from 'socket.io-client'
 import { thorough } from '../../sample.js'
 import { eventually, pause } from '../../support.js'
-import { IS_THOROUGH } from '../../thorough.js'
 import { zooKeeperMissing } from '../interop/apache-zookeeper.js'
 import { Customer } from './shop-customer.js'
 import type { Answer } from './shop-customer.js'
@@ -30,7 +29,7 @@ const AT_ONCE_MS = TIMEOUT_MS / 5
 const WAITED_MS = 0.8 * TIMEOUT_MS
 const RECOVERY_MS = 100_000
 const TEST_MS = 400_000
-const CALLERS = IS_THOROUGH ? 36 : 12
+const CALLERS = 36
 const LIMIT = 20
 
 /** Callers on all routes. One more asks at a fixed rate, also while all others wait. */
