@@ -11,7 +11,7 @@ const rankOf = (file) =>
 
 export default {
   files: ['dist/test/**/*.test.js'],
-  require: ['./dist/test/guard.js', './dist/test/late-optimization.js'],
+  require: ['./dist/test/guard.js', './dist/test/node-settings.js'],
   // The longest files start first, so that no core is idle at the end.
   sortTestFiles: (left, right) => rankOf(left) - rankOf(right) || left.localeCompare(right),
   workerThreads: false,

@@ -9,6 +9,7 @@ const { printWidth } = JSON.parse(
   readFileSync(new URL('../.oxfmtrc.json', import.meta.url), 'utf8'),
 )
 
+const WIDE_COMMENT = new RegExp(`^(?= *[/*]).{${printWidth + 1}}`, 'm')
 const VERBATIM = /^\s*($|\||```|oxlint-|@ts-|prints:)|\S {3}/
 const ITEM = /^\s*([-*]|\d+\.) /
 const TAG = /^@/
@@ -89,9 +90,8 @@ function commentsOf(sourceCode) {
   return found
 }
 
-const width = {
-  meta: { fixable: 'whitespace' },
-  create: (context) => ({
+function widthCheck(context) {
+  return {
     Program() {
       for (const { start, end, loc } of commentsOf(context.sourceCode)) {
         const source = context.sourceCode.text.slice(start, end)
@@ -106,7 +106,13 @@ const width = {
         })
       }
     },
-  }),
+  }
+}
+
+const width = {
+  meta: { fixable: 'whitespace' },
+  // Without a visitor, the linter builds no syntax tree in JavaScript.
+  create: (context) => (WIDE_COMMENT.test(context.sourceCode.text) ? widthCheck(context) : {}),
 }
 
 export default { meta: { name: 'comments' }, rules: { width } }

@@ -7,11 +7,14 @@
  */
 import { spawnSync } from 'node:child_process'
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
-import { relative, resolve } from 'node:path'
+import { posix, relative, resolve } from 'node:path'
 import { updateBundles, updateModules, updateThreadBundle } from './output.js'
 import { AVA, PURE, root, slashed } from './shared.js'
 
 const FLAG_WITH_VALUE = /^(--(match|timeout|concurrency|config)|-[mTc])$/
+/** Hooks, samples, fake timers and changes of the process would affect the tests of other files. */
+const NEEDS_PROCESS =
+  /\.(before|after)(Each)?[(.]|\bsample\b|fake-process|\bmock\.|\bprocess\.(env|on|remove|chdir)|cluster\.fork/
 
 const isRest = process.argv.includes('--rest')
 const given = process.argv.slice(2).filter((word) => word !== '--pure' && word !== '--rest')
@@ -42,10 +45,16 @@ function testsAt(typed) {
   return process.exit(2)
 }
 
-/** Returns a file that imports those of `files` that are in the folder. */
+/** Returns the folder whose process the file shares, or `undefined` if it needs its own. */
+function folderOf(file) {
+  if (PURE.test(file)) return PURE.exec(file)[0]
+  if (file.endsWith('.slow.test.ts') || NEEDS_PROCESS.test(readFileSync(file, 'utf8'))) return
+  return `${posix.dirname(file)}/`
+}
+
+/** Returns a file that imports these files of the folder. */
 function together(folder, files) {
-  const own = files.filter((file) => file.startsWith(folder))
-  const imports = own.map((file) => `import './${built(file).slice(`dist/${folder}`.length)}'\n`)
+  const imports = files.map((file) => `import './${built(file).slice(`dist/${folder}`.length)}'\n`)
   writeFileSync(`dist/${folder}together.js`, imports.join(''))
   return `dist/${folder}together.js`
 }
@@ -56,10 +65,15 @@ function isSelected(file) {
 }
 
 function defaultTests() {
-  const files = ALL.filter(isSelected)
-  const folders = new Set(files.flatMap((file) => PURE.exec(file)?.[0] ?? []))
-  const others = process.argv.includes('--pure') ? [] : files.filter((file) => !PURE.test(file))
-  return [...Array.from(folders, (folder) => together(folder, files)), ...others.map(built)]
+  const isPureRun = process.argv.includes('--pure')
+  const folders = new Map()
+  for (const file of ALL.filter((each) => isSelected(each) && (!isPureRun || PURE.test(each)))) {
+    const folder = folderOf(file)
+    folders.set(folder, [...(folders.get(folder) ?? []), file])
+  }
+  return [...folders].flatMap(([folder, files]) =>
+    folder === undefined || files.length === 1 ? files.map(built) : together(folder, files),
+  )
 }
 
 function needsBundles(file) {
@@ -72,5 +86,9 @@ const chosen = paths.length > 0 ? paths.flatMap(testsAt) : defaultTests()
 if (paths.length === 0 || chosen.some(needsBundles)) updateBundles()
 else await updateThreadBundle()
 const args = [AVA, ...chosen, ...flags]
-const env = { ...process.env, VIVARIUM_SHORT: isWhole ? '' : '1' }
+const env = {
+  ...process.env,
+  VIVARIUM_SHORT: isWhole ? '' : '1',
+  VIVARIUM_TEST_SOURCE_MAPS: paths.length > 0 ? '1' : '',
+}
 process.exitCode = spawnSync(process.execPath, args, { env, stdio: 'inherit' }).status ?? 1

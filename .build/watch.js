@@ -18,18 +18,17 @@ function buildAndTest() {
 }
 
 async function runAfterEachChange() {
-  const watched = new Set()
+  let watchers = []
   let isChanged = true
   for (;;) {
     if (isChanged) {
       isChanged = false
       // Each folder has its own watcher, because Node 20 loses files in a recursive one.
-      for (const path of SOURCES.flatMap((folder) => [folder, ...below(folder)])) {
-        if (watched.has(path) || statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true)
-          continue
-        watched.add(path)
-        watch(path, (_, name) => (isChanged ||= !/^\.|~$/.test(name ?? '')))
-      }
+      // They are replaced, because a folder may have been deleted and created again.
+      for (const watcher of watchers) watcher.close()
+      watchers = SOURCES.flatMap((folder) => [folder, ...below(folder)])
+        .filter((path) => statSync(path, { throwIfNoEntry: false })?.isDirectory())
+        .map((path) => watch(path, (_, name) => (isChanged ||= !/^\.|~$/.test(name ?? ''))))
       await buildAndTest()
       console.log('Waiting for a change. Ctrl-C ends this.')
     }

@@ -1,0 +1,12 @@
+/** Saves processor time. AVA loads this file before each test file (ava.config.js). */
+import { setFlagsFromString } from 'node:v8'
+
+// Node 20 spends a fifth of a short test on optimizing code that is hardly used again. Later
+// versions lack the flag.
+if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=700000')
+
+// Source maps slow down each import and each stack trace, also in the processes that a test forks.
+if (!process.env['VIVARIUM_TEST_SOURCE_MAPS']) {
+  process.setSourceMapsEnabled(false)
+  process.execArgv = process.execArgv.filter((flag) => flag !== '--enable-source-maps')
+}
