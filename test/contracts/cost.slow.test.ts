@@ -1,5 +1,5 @@
 /**
- * The cost table. A call about one item or key does the same work with 1,000 and with 10,000
+ * The cost table. A call about one item or key does the same work with ten times as many
  * others, a call about all of them grows linearly, and no request or answer grows without bound.
  * The rows are in cost/.
  */
@@ -10,6 +10,7 @@ import * as keys from './cost/keys.js'
 import * as outcomes from './cost/outcomes.js'
 import * as queues from './cost/queues.js'
 import { compare } from './cost/scenario.js'
+import type { Scenario } from './cost/scenario.js'
 import * as schedules from './cost/schedules.js'
 import * as znodes from './cost/znodes.js'
 import { KINDS } from './stage.js'
@@ -58,6 +59,24 @@ const ON_REPLICA = [
   znodes.contenders,
 ]
 
+/** The number of others in the smaller run of a scenario. */
+const OTHERS = 1000
+/** The numbers in CI. With too few others, a batch that is still filling up looks unbounded. */
+const FEWER_OTHERS = new Map<Scenario, number>([
+  [outcomes.results, 400],
+  ...[
+    schedules.schedules,
+    znodes.znodes,
+    znodes.copies,
+    znodes.groups,
+    keys.expiringKeys,
+    keys.expiredKeys,
+    keys.fullCache,
+    keys.logins,
+    keys.hits,
+  ].map((scenario) => [scenario, 300] as const),
+])
+
 test('each call costs as much as its subject, however many others exist', async (t) => {
   t.timeout(900_000)
   const titles: string[] = []
@@ -71,7 +90,8 @@ test('each call costs as much as its subject, however many others exist', async 
   })) {
     for (const kind of KINDS) {
       if (kind === 'replica' && !IS_THOROUGH && !ON_REPLICA.includes(scenario)) continue
-      const result = await compare(scenario, kind)
+      const count = IS_THOROUGH ? OTHERS : (FEWER_OTHERS.get(scenario) ?? OTHERS)
+      const result = await compare(scenario, kind, count)
       titles.push(...result.titles)
       for (const { rule, title, figures } of result.violations)
         found.set(`${kind} ${rule} ${title}`, figures)

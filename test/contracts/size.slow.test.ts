@@ -19,11 +19,18 @@ process.removeAllListeners('warning')
 
 /**
  * A quote is escaped in JSON, and the euro sign has three bytes. Only the first one goes through
- * real directories. A replica gets the others only in the thorough run.
+ * real directories.
  */
 const CHARACTERS = ['x', '"', '€']
 /** The limits above this length count bytes, so the euro sign would only take time. */
 const LONG = 100_000
+
+/**
+ * CI runs each row on a client with the first character. Only these also get a replica, and on a
+ * client the other characters. The thorough run has all combinations.
+ */
+const MAIN_ROWS =
+  /^(Queue\.(put|consume)|Store\.set|Shared\.(store|lock)|Topic\.publish|Coordinator\.create)\b/
 
 const EXEMPT = {
   'It only gives another type to a queue or to its method.':
@@ -92,9 +99,12 @@ test('the largest text that a call accepts survives every later step', async (t)
           .replace(/(.)\1{20,}/g, '$1…')
           .slice(0, 2000),
       )
-    const characters = kind === 'client' || IS_THOROUGH ? CHARACTERS : CHARACTERS.slice(0, 1)
     const samples: Sample[] = []
     for (const [title, row] of Object.entries(ROWS)) {
+      const isMain = MAIN_ROWS.test(title)
+      if (kind === 'replica' && !IS_THOROUGH && !isMain) continue
+      const characters =
+        IS_THOROUGH || (kind === 'client' && isMain) ? CHARACTERS : CHARACTERS.slice(0, 1)
       try {
         const texts: string[] = []
         for (const character of characters) {

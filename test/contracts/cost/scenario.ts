@@ -1,6 +1,6 @@
 /**
- * Runs a scenario of the cost table with 1,000 and with 10,000 others, and compares the costs of
- * each row.
+ * Runs a scenario of the cost table with some others and with ten times as many, and compares the
+ * costs of each row.
  */
 import { finished, onStage } from '../stage.js'
 import type { Kind, Stage } from '../stage.js'
@@ -38,23 +38,24 @@ export interface Violation {
   readonly figures: string
 }
 
-const [FEW, MANY] = [1000, 10_000]
 const FILL_BATCH = 500
 /** Work that a call leaves to the background counts, if it begins within this time. */
 const AFTERMATH_MS = 100
 /** The factor by which the work may grow with ten times the others. */
 const GROWTH_MAX = { one: 1.25, all: 12.5 }
 /**
- * A batch may still be filling up with 1,000 others, but a message without a bound grows tenfold.
+ * A batch may still be filling up with few others, but a message without a bound grows tenfold.
  */
 const MESSAGE_GROWTH_MAX = 5
 /**
  * The work that may come on top. For `one` that is a heartbeat or a timer. For `all` it is a
  * further pass over the others, such as a checkpoint that a smaller store does not write yet.
  */
-const EXTRA: Readonly<Record<Row['about'], Cost>> = {
-  one: { reads: 20, steps: 500, requests: 5, bytes: 1000, largest: 5000 },
-  all: { reads: MANY, steps: 2 * MANY, requests: 100, bytes: 600 * MANY, largest: 5000 },
+function extraWork(many: number): Record<Row['about'], Cost> {
+  return {
+    one: { reads: 20, steps: 500, requests: 5, bytes: 1000, largest: 5000 },
+    all: { reads: many, steps: 2 * many, requests: many / 100, bytes: 600 * many, largest: 5000 },
+  }
 }
 
 function rowsOf(scenario: Scenario, kind: Kind, count: number): Promise<Map<string, Row>> {
@@ -90,14 +91,17 @@ function rowsOf(scenario: Scenario, kind: Kind, count: number): Promise<Map<stri
 export async function compare(
   scenario: Scenario,
   kind: Kind,
+  count: number,
 ): Promise<{ titles: string[]; violations: Violation[] }> {
-  const [few, many] = [await rowsOf(scenario, kind, FEW), await rowsOf(scenario, kind, MANY)]
+  const few = await rowsOf(scenario, kind, count)
+  const many = await rowsOf(scenario, kind, 10 * count)
+  const extra = extraWork(10 * count)
   const violations: Violation[] = []
   for (const [title, { about, cost: before }] of few) {
     const after = many.get(title)!.cost
     const check = (rule: Violation['rule'], factor: number, units: (keyof Cost)[]): void => {
       const figures = units
-        .filter((unit) => after[unit] > factor * before[unit] + EXTRA[about][unit])
+        .filter((unit) => after[unit] > factor * before[unit] + extra[about][unit])
         .map((unit) => `${unit} grew from ${before[unit]} to ${after[unit]}`)
       if (figures.length > 0) violations.push({ title, rule, figures: figures.join(', ') })
     }

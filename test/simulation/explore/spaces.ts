@@ -315,6 +315,7 @@ export const SPACES: readonly Space[] = [
   {
     name: 'resubmission',
     about: 'requests of a replica that is caught up by SNAP (whole replicas)',
+    isSlow: true,
     budgets: [
       { elections: 1, crashes: 1 },
       { elections: 1, breaks: 1, asks: 1 },

@@ -29,7 +29,7 @@ function votersOf(platform: Platform): InstanceHost[] {
 }
 
 /** CI has seeds with few instances, which take the least time. */
-const SEEDS = IS_THOROUGH ? Array.from({ length: 40 }, (_, index) => index + 1) : [5, 23, 24]
+const SEEDS = IS_THOROUGH ? Array.from({ length: 40 }, (_, index) => index + 1) : [5, 23]
 
 for (const seed of SEEDS) {
   test(`instances keep their ensemble on a changing platform: seed ${seed}`, async (t) => {
