@@ -24,6 +24,8 @@ export interface Scene {
 
 interface SceneOptions extends ConnectOptions {
   readonly seed?: number
+  /** The number of voters. One takes much less processor time than the usual three. */
+  readonly size?: number
   readonly chroot?: string
   readonly gateway?: GatewayOptions
 }
@@ -38,7 +40,7 @@ export function connectFrom(
 }
 
 export async function simulated(t: ExecutionContext, options?: SceneOptions): Promise<Scene> {
-  const world = await ensemble({ seed: options?.seed ?? 1 })
+  const world = await ensemble({ seed: options?.seed ?? 1, size: options?.size })
   t.teardown(() => world.close())
   const gateways = new Gateways(world, options?.gateway)
   const machine = new ClientMachine(gateways, 'one')

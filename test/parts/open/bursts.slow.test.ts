@@ -67,8 +67,8 @@ test('a burst that has blocked the thread gets its whole timeout afterwards', as
 })
 
 test('many quick calls do not extend the timeout of one that hangs', async (t) => {
-  const { world, one } = await withShortDefault(t, 'replicas', { timeout: 500 })
-  const endAt = world.now + 1000
+  const { world, one } = await withShortDefault(t, 'replicas', { timeout: 200 })
+  const endAt = world.now + 400
   const load = many(150, async (at) => {
     while (world.now < endAt) await one.store('load').set(`${at}`, 1)
   })

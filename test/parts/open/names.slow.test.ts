@@ -100,7 +100,7 @@ test('the same name gives the same object, until its options differ', async (t) 
 })
 
 test.serial('a name keeps its options after its object is collected', async (t) => {
-  const { one } = await services(t, 'replicas')
+  const { one } = await services(t, 'replicas', { size: 1 })
   const dropped = new WeakRef(one.store('s', { ttl: 1000, validate: mailSchema }))
   await collect()
   t.is(dropped.deref(), undefined)
@@ -110,7 +110,7 @@ test.serial('a name keeps its options after its object is collected', async (t) 
 })
 
 test.serial('10,000 names keep their options, and none gets those of another', async (t) => {
-  const { one } = await services(t, 'replicas')
+  const { one } = await services(t, 'replicas', { size: 1 })
   for (let n = 0; n < 10_000; n++) one.store(`s${n}`, { ttl: 1000, validate: mailSchema })
   one.store('late', { ttl: 5000 })
   const initial = { user: '' }
@@ -136,7 +136,7 @@ test.serial('10,000 names keep their options, and none gets those of another', a
 test.serial(
   'a name whose options have found no free space warns, also after a collection',
   async (t) => {
-    const { one } = await services(t, 'replicas')
+    const { one } = await services(t, 'replicas', { size: 1 })
     const warned: string[] = []
     const onWarning = ({ message }: Error): void => {
       if (message.includes('as long as its object')) warned.push(message.split(' ')[0]!)
@@ -156,7 +156,7 @@ test.serial(
 )
 
 test.serial('names that are no longer used keep no watch and no znode', async (t) => {
-  const { world, one, zk } = await services(t, 'replicas')
+  const { world, one, zk } = await services(t, 'replicas', { size: 1 })
   const changes: unknown[] = []
   const use = async (name: string): Promise<void> => {
     await one.settings(name, { initial: 1 })

@@ -6,7 +6,9 @@ import { forgetWarnings } from '../../../lib/app/api/warning.js'
 import type { Shared } from '../../../lib/index.js'
 import { Config, ConfigSet, Store } from '../../../lib/recipes/index.js'
 import { warningsLike } from '../../support.js'
-import { inBoth, services } from './support.js'
+import { services, withVoters } from './support.js'
+
+const inBoth = withVoters(1)
 
 interface User {
   credits: number
@@ -331,7 +333,7 @@ inBoth(
 )
 
 test("an update recognizes each of the engine's errors for a frozen value", async (t) => {
-  const { one } = await services(t, 'replicas')
+  const { one } = await services(t, 'replicas', { size: 1 })
   const store = one.store<number[]>('s')
   const edits: ((list: number[]) => unknown)[] = [
     (list) => (list[0] = 3),

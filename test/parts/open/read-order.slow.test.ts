@@ -74,8 +74,9 @@ for (const consistency of [undefined, 'linearizable', 'local'] as const) {
     await world.partition([1], [2], [3])
     await world.advance(40_000)
     t.deepEqual(await read(), Array(4).fill(isLocal ? 1 : 'TimeoutError'))
+    if (!isLocal) return
     await world.advance(40_000)
-    if (isLocal) t.deepEqual(await read(), [1, 1, 1, undefined], 'the window has expired')
+    t.deepEqual(await read(), [1, 1, 1, undefined], 'the window has expired')
   })
 }
 

@@ -2,7 +2,9 @@
 import test from 'ava'
 import { once } from 'node:events'
 import { warningsLike } from '../../support.js'
-import { inBoth, services } from './support.js'
+import { services, withVoters } from './support.js'
+
+const inBoth = withVoters(1)
 
 const YEARLY = '0 0 1 1 *'
 const hang = (): Promise<never> => new Promise(() => undefined)
@@ -104,7 +106,7 @@ inBoth(test, 'the timeout of a run outlasts an expiry', async (t, { world, one, 
 
 test.serial('only a run that holds up a later one gets a warning, and only one', async (t) => {
   const warnings = warningsLike(t, /\/schedules\/(often|seldom) .* holds up/)
-  const { world, one } = await services(t, 'replicas')
+  const { world, one } = await services(t, 'replicas', { size: 1 })
   one.schedule('often', '* * * * * *', hang)
   one.schedule('seldom', YEARLY, hang)
   await world.advance(1000)
@@ -117,7 +119,7 @@ test.serial('only a run that holds up a later one gets a warning, and only one',
 })
 
 test('a schedule goes on if its runs find no free space in its znode', async (t) => {
-  const { world, one, zk, errors } = await services(t, 'replicas')
+  const { world, one, zk, errors } = await services(t, 'replicas', { size: 1 })
   await zk.create('/schedules')
   await zk.setQuota('/schedules', { hardBytes: 150 })
   let runs = 0

@@ -22,19 +22,21 @@ type Run = (t: ExecutionContext, services: Services) => Promise<void>
 export async function services(
   t: ExecutionContext,
   kind: 'replicas' | 'clients',
-  options?: OpenOptions,
+  { size = 3, ...options }: OpenOptions & { readonly size?: number } = {},
 ): Promise<Services> {
-  const { world, gateways, other: zk } = await simulated(t)
+  const { world, gateways, other: zk } = await simulated(t, { size })
   const errors: string[] = []
   const onError: OpenOptions['onError'] = (error, context) => {
     const { code, message } = error as { code?: unknown; message: string }
     errors.push(`${context.kind} ${context.name}: ${typeof code === 'string' ? code : message}`)
   }
   const machines = new Map<Coordinator, ClientMachine>()
+  const join = (id: number): Promise<Session> =>
+    id <= size ? world.join(id, { resume: true }) : zk.replica.openSession({ resume: true })
   const start = async (id: number): Promise<Shared> => {
     const machine = new ClientMachine(gateways, `client ${id}`)
     const session: Coordinator = await (kind === 'replicas'
-      ? world.join(id, { resume: true })
+      ? join(id)
       : connectFrom(machine, gateways.connectString, { resume: true }))
     machines.set(session, machine)
     return open({ session, onError, ...options })
@@ -57,7 +59,13 @@ export function inBoth(
   test: (title: string, run: (t: ExecutionContext) => Promise<void>) => void,
   title: string,
   run: Run,
+  size = 3,
 ): void {
   for (const kind of ['replicas', 'clients'] as const)
-    test(`${title} (${kind})`, async (t) => run(t, await services(t, kind)))
+    test(`${title} (${kind})`, async (t) => run(t, await services(t, kind, { size })))
+}
+
+/** Returns `inBoth` for an ensemble with that many voters. */
+export function withVoters(size: number): typeof inBoth {
+  return (test, title, run) => inBoth(test, title, run, size)
 }

@@ -94,21 +94,21 @@ inBoth(
     const { world, one, two } = scene
     const hold = (ms: number) => () =>
       new Promise<void>((resolve) => one.zk.clock.setTimer(ms, resolve))
-    const first = one.lock('l', hold(60_000))
+    const first = one.lock('l', hold(20_000))
     await world.advance(100)
     const start = world.now
     const granted = two.lock('l', () => world.now)
-    await world.advance(60_000)
-    t.true((await granted) - start > 59_000)
+    await world.advance(20_000)
+    t.true((await granted) - start > 19_000)
     await first
-    const second = one.lock('l', hold(60_000))
+    const second = one.lock('l', hold(40_000))
     await world.advance(100)
     const waiting = reasonOf(two.lock('l', () => t.fail()))
     await world.advance(20_000)
     await world.partition([1], [2], [3])
     const cutAt = world.now
     const endedAt = waiting.then(() => world.now)
-    await world.advance(60_000)
+    await world.advance(20_000)
     t.like(await waiting, { name: 'TimeoutError' })
     t.true((await endedAt) - cutAt < 3 * TIMEOUT_MS)
     await second
@@ -201,7 +201,7 @@ inBoth(test, 'a timeout says what the call waited for', async (t, { world, one }
   await world.partition([1], [2], [3])
   await says(store.set('k', 2, options), /is unknown: .* 200 ms: it waited for a response/)
   await world.until(() => one.zk.state === 'suspended')
-  await says(queue.put(3, { timeout: 60_000 }), /for the ensemble, and the session is suspended$/)
+  await says(queue.put(3, { timeout: 10_000 }), /for the ensemble, and the session is suspended$/)
 })
 
 test('calls that fail fast do not call an ensemble silent that keeps answering', async (t) => {

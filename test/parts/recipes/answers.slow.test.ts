@@ -273,7 +273,7 @@ test('a change without checks is not repeated because of a later one', async (t)
 
 test('`replace` resolves with its values in the copy, wherever an expiry comes', async (t) => {
   for (const at of [850, 1050, 1250]) {
-    const { world, machine, client } = await simulated(t, { resume: true })
+    const { world, machine, client } = await simulated(t, { size: 1, resume: true })
     const set = new ConfigSet(client, '/prices', { ready: true })
     await set.replace({ a: 1 })
     machine.delayMs = { up: 100, down: 100 }
@@ -287,7 +287,7 @@ test('`replace` resolves with its values in the copy, wherever an expiry comes',
 })
 
 test('all writers of a protected counter get their sums, also a distant one', async (t) => {
-  const { world, machine, client, other } = await simulated(t, { auth: 'owner:password' })
+  const { world, machine, client, other } = await simulated(t, { size: 1, auth: 'owner:password' })
   await other.addAuth('digest', 'owner:password')
   await other.create('/invoices', '0', { acl: OWNERS })
   let isDone = false
@@ -369,7 +369,7 @@ test('`ready` of a cache does not resolve with old values while its session clos
 })
 
 test("a client's store takes a fifth of the state", async (t) => {
-  const { world, client } = await simulated(t)
+  const { world, client } = await simulated(t, { size: 1 })
   for (const { view } of insideOf(world).replicas.values())
     Object.defineProperty(view, 'stateLimitBytes', { value: 10_000_000 })
   await world.advance(TIMEOUT_MS)
@@ -380,7 +380,7 @@ test("a client's store takes a fifth of the state", async (t) => {
 })
 
 test('stores and topics divide their writes by `maxRequestBytes`', async (t) => {
-  const { world, client, other } = await simulated(t, { maxRequestBytes: 16_384 })
+  const { world, client, other } = await simulated(t, { size: 1, maxRequestBytes: 16_384 })
   const [store, topic] = [new Store(client, '/users'), new Topic(client, '/events')]
   const { got } = collect(new Topic(other, '/events'))
   const numbers = Array.from({ length: 500 }, (_, n) => n)
@@ -392,7 +392,7 @@ test('stores and topics divide their writes by `maxRequestBytes`', async (t) => 
 })
 
 test('a distant client gets its sums while compactions come faster than its round trips', async (t) => {
-  const { world, machine, client, other } = await simulated(t)
+  const { world, machine, client, other } = await simulated(t, { size: 1 })
   const [near, far] = [new Store(other, '/pages'), new Store(client, '/pages')]
   machine.distanceMs = 150
   await far.add('visits')
@@ -409,7 +409,7 @@ test('a distant client gets its sums while compactions come faster than its roun
 })
 
 test('a distant client that finds the compaction lock taken asks again within three round trips', async (t) => {
-  const { world, machine, client, other } = await simulated(t)
+  const { world, machine, client, other } = await simulated(t, { size: 1 })
   const [near, far] = [new Store(other, '/pages'), new Store(client, '/pages')]
   const lock = '/pages/store-compacting'
   machine.distanceMs = 150
@@ -441,7 +441,7 @@ test('a distant client that finds the compaction lock taken asks again within th
 for (const hasCaughtUp of [true, false]) {
   const who = hasCaughtUp ? 'has just missed batches' : 'is behind'
   test(`a distant client that ${who} leaves the compaction to the others`, async (t) => {
-    const { world, machine, client, other } = await simulated(t)
+    const { world, machine, client, other } = await simulated(t, { size: 1 })
     const [near, far] = [new Store(other, '/pages'), new Store(client, '/pages')]
     const set = (n: number): Promise<unknown> => near.set(`page${n % 3}`, 'x'.repeat(400_000))
     machine.distanceMs = 150
@@ -516,7 +516,7 @@ test('a limiter that has asked for priority can still replace its log', async (t
 })
 
 test('a reader that is cut off does not keep a store from being compacted', async (t) => {
-  const { world, machine, client, other } = await simulated(t, { sessionTimeout: 20_000 })
+  const { world, machine, client, other } = await simulated(t, { size: 1, sessionTimeout: 20_000 })
   const [near, far] = [new Store(other, '/store'), new Store(client, '/store')]
   await far.ready()
   machine.delayMs = { up: 150, down: 150 }
@@ -633,7 +633,7 @@ test('a limiter keeps its limit in fixed intervals if it may not write below /zo
 })
 
 test('a distant client that may not add gets its refusal while another keeps adding', async (t) => {
-  const { machine, client, other } = await simulated(t)
+  const { machine, client, other } = await simulated(t, { size: 1 })
   await other.addAuth('digest', 'billing:example')
   await other.create('/count', '0', { acl: [...acl.creatorAll, ...acl.readOnly] })
   machine.delayMs = { up: 20, down: 20 }
@@ -648,7 +648,7 @@ test('a distant client that may not add gets its refusal while another keeps add
 })
 
 test('a distant client that may not update a config gets its refusal while another keeps writing', async (t) => {
-  const { machine, client, other } = await simulated(t)
+  const { machine, client, other } = await simulated(t, { size: 1 })
   await other.addAuth('digest', 'billing:example')
   await other.create('/limit', '0', { acl: [...acl.creatorAll, ...acl.readOnly] })
   machine.delayMs = { up: 20, down: 20 }

@@ -12,6 +12,7 @@ import { ensemble } from '../../../lib/testing/index.js'
 import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import { Gateways } from '../../simulation/clients/gateways.js'
 import { restore } from '../../simulation/clients/restore.js'
+import { IS_THOROUGH } from '../../thorough.js'
 import { connectFrom } from '../client/simulated.js'
 import type { Scene } from '../client/simulated.js'
 import { AGED_ZXID, USES, WRITES, agedBackup, agesBelow } from './old-age.js'
@@ -19,10 +20,11 @@ import type { Ages } from './old-age.js'
 import { namesIn } from './support.js'
 
 async function aged(t: ExecutionContext, ages: Ages): Promise<Scene> {
-  const world = await ensemble({ seed: 1 })
+  const world = await ensemble({ seed: 1, size: IS_THOROUGH ? 3 : 1 })
   t.teardown(() => world.close())
+  const { running } = world
   await restore(world, agedBackup(ages))
-  await Promise.all([1, 2, 3].map((id) => world.restart(id)))
+  await Promise.all(running.map((id) => world.restart(id)))
   const gateways = new Gateways(world)
   const machine = new ClientMachine(gateways, 'one')
   const other = await world.join(1)

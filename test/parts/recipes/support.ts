@@ -12,13 +12,18 @@ import { ViewHost } from '../../../lib/testing/view-host.js'
 
 export interface Scene {
   readonly world: Ensemble
-  /** One session in each process. */
+  /** One session in each process. With `size: 1`, all are in the same one. */
   readonly sessions: readonly [Session, Session, Session]
 }
 
 export async function scene(t: ExecutionContext, options?: EnsembleOptions): Promise<Scene> {
   const world = await ensemble({ seed: 7, sessionTimeout: 4000, ...options })
   t.teardown(() => world.close())
+  if (world.running.length === 1) {
+    const first = await world.join(1)
+    const open = (): Promise<Session> => first.replica.openSession({ timeout: first.timeout })
+    return { world, sessions: [first, await open(), await open()] }
+  }
   const [one, two, three] = await Promise.all([1, 2, 3].map((id) => world.join(id)))
   if (one === undefined || two === undefined || three === undefined) throw new Error('three join')
   return { world, sessions: [one, two, three] }

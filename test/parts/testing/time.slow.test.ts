@@ -75,7 +75,7 @@ test('the run does not depend on what else the event loop has to do between two 
     if (isDisturbed) await pause(30)
     const zk = await three.join(1)
     await zk.create('/a')
-    await three.advance(100_000)
+    await three.advance(20_000)
     await three.close()
     return seen
   }
@@ -112,11 +112,11 @@ test('`advance` lets exactly the given time pass, with all events that are due b
 })
 
 test('virtual time passes faster than real time', async (t) => {
-  const three = await world(t)
-  const zk = await three.join(1)
+  const single = await world(t, { size: 1 })
+  const zk = await single.join(1)
   const tenMinutesMs = 600_000
   const start = performance.now()
-  await three.advance(tenMinutesMs)
+  await single.advance(tenMinutesMs)
   t.true(zk.alive)
   t.true(performance.now() - start < tenMinutesMs)
 })

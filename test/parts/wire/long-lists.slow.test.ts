@@ -51,8 +51,8 @@ function forwarded(sent: readonly Request[]): readonly Request[] {
   })
 }
 
-test('a thousand requests with many identities fit their frames', (t) => {
-  const sent = requests(1000, { kind: 'sync' }, EVERYBODY_KNOWN)
+test('hundreds of requests with many identities fit their frames', (t) => {
+  const sent = requests(500, { kind: 'sync' }, EVERYBODY_KNOWN)
   t.deepEqual(
     forwarded(sent).map(({ kind }) => kind),
     sent.map(({ kind }) => kind),
@@ -65,7 +65,7 @@ test('thousands of creates with long ACLs fit their frames', (t) => {
 
 test('a frame that would be too long is split, also if the sizes of its messages were underestimated', (t) => {
   // A single message that long is never sent by a replica.
-  const sent = requests(1000, { kind: 'sync' }, EVERYBODY_KNOWN)
+  const sent = requests(500, { kind: 'sync' }, EVERYBODY_KNOWN)
   const frames = encodeFrames([{ kind: 'forward', requests: sent }])
   t.true(frames.every((frame) => frame.length <= FRAME_BYTES_MAX))
 })

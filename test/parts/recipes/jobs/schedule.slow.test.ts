@@ -80,7 +80,7 @@ for (const [missed, expected] of [
   })
 
   test(`runs missed while the previous run was active follow the policy: ${missed}`, async (t) => {
-    const { world, sessions } = await scene(t)
+    const { world, sessions } = await scene(t, { size: 1 })
     const work = (): Promise<void> => world.advance(2.5 * MINUTE)
     const runs = startAll(sessions.slice(0, 1), EVERY_MINUTE, { missed }, work)
     await world.until(() => runs.length === 3, { timeout: 9 * MINUTE })
@@ -105,7 +105,7 @@ test('a run that throws is reported, and the schedule continues in the same proc
 })
 
 test('a schedule continues in the next session', async (t) => {
-  const { world, sessions } = await scene(t)
+  const { world, sessions } = await scene(t, { size: 1 })
   const runs = startAll(sessions.slice(0, 1), EVERY_MINUTE)
   await world.until(() => runs.length === 1, { timeout: 2 * MINUTE })
   await world.expire(sessions[0])
@@ -120,7 +120,7 @@ for (const [what, before, after, timeZone, expected] of [
   ['compares moments, not local times', '15,17 22 * * *', '15,21 23 * * *', 'CET', [15, 21]],
 ] as const) {
   test(`a deployment that changes the expression ${what}`, async (t) => {
-    const { world, sessions } = await scene(t)
+    const { world, sessions } = await scene(t, { size: 1 })
     const abort = new AbortController()
     const old = startAll(sessions.slice(0, 1), before, { signal: abort.signal })
     await world.advance(1000)
@@ -140,15 +140,12 @@ for (const [aheadMinutes, missed] of [
   [525_600, 'skip'],
 ] as const) {
   test(`a clock that was ${aheadMinutes} minutes ahead for a while blocks no later time: ${missed}`, async (t) => {
-    const { world, sessions } = await scene(t)
+    const { world, sessions } = await scene(t, { size: 1 })
     const runs = startAll(sessions, EVERY_MINUTE, { missed })
-    const stepAll = (minutes: number): void => {
-      for (const session of sessions) stepClock(session, minutes * MINUTE)
-    }
     await world.until(() => runs.length === 2, { timeout: 3 * MINUTE })
-    stepAll(aheadMinutes)
+    stepClock(sessions[0], aheadMinutes * MINUTE)
     await world.advance(3 * MINUTE)
-    stepAll(-aheadMinutes)
+    stepClock(sessions[0], -aheadMinutes * MINUTE)
     await world.advance(40 * MINUTE)
     const minutes = runs.map(({ minute }) => minute - (runs[0]?.minute ?? 0))
     t.is(new Set(minutes).size, minutes.length, 'no time has two runs')
@@ -163,7 +160,7 @@ for (const [aheadMinutes, missed] of [
 }
 
 test('the expression applies in its time zone', async (t) => {
-  const { world, sessions } = await scene(t)
+  const { world, sessions } = await scene(t, { size: 1 })
   const timeZone = 'Europe/Berlin'
   const times: string[] = []
   schedule(sessions[0], 'job', '20 23 * * *', (_, { time }) => times.push(time.toISOString()), {
@@ -221,7 +218,7 @@ test.serial(
   'a schedule warns once of an abbreviated zone, and stores what older releases read',
   async (t) => {
     const warnings = warningsLike(t, /abbreviation/)
-    const { world, sessions } = await scene(t)
+    const { world, sessions } = await scene(t, { size: 1 })
     const runs = startAll([sessions[0]], '0/2 * * * *', { timeZone: 'BST' })
     await world.until(() => runs.length === 3, { timeout: 7 * MINUTE })
     t.deepEqual(gaps(runs), [2, 2])

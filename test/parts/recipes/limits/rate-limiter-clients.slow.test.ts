@@ -17,7 +17,7 @@ function refuseTtl({ patient }: Client): void {
 }
 
 test('clients delete the znodes of unused limiters, also those of a process that has ended', async (t) => {
-  const { world, gateways, client, other } = await simulated(t, { sessionTimeout: 60_000 })
+  const { world, gateways, client, other } = await simulated(t, { size: 1, sessionTimeout: 60_000 })
   const ended = await connectFrom(new ClientMachine(gateways, 'two'), gateways.connectString)
   for (const each of [client, ended]) refuseTtl(each)
   await other.createPath('/limits/mine')

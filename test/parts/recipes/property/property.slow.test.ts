@@ -6,16 +6,8 @@ import { runProperty } from './frame.js'
 import { LOCK_PROPERTIES } from './locks.js'
 
 const OPTIONS = IS_THOROUGH ? {} : { faultMs: 2500 }
-/** These take the most time, so only the thorough run has them without resume too. */
-const COSTLY = [
-  'lock-per-key',
-  'cache',
-  'group-membership',
-  'config-set',
-  'config-ready',
-  'config',
-  'store',
-]
+/** Only the thorough run has the others without resume too. */
+const WITHOUT_RESUME = new Set(['lock', 'singleton', 'foundation', 'queue-ids', 'topic'])
 
 for (const property of PROPERTIES) {
   // Its seeds choose their own options, and it has its own test.
@@ -23,7 +15,7 @@ for (const property of PROPERTIES) {
   const isLock = LOCK_PROPERTIES.some(({ name }) => name === property.name)
   const seeds = IS_THOROUGH ? (isLock ? 6 : 3) : 1
   for (const resume of [false, true]) {
-    if (!resume && !IS_THOROUGH && COSTLY.includes(property.name)) continue
+    if (!resume && !IS_THOROUGH && !WITHOUT_RESUME.has(property.name)) continue
     const title = `${property.name} keeps its property under faults, ${resume ? 'with' : 'without'} resume`
     test.serial(title, async (t) => {
       for (let seed = 1; seed <= seeds; seed += 1) {

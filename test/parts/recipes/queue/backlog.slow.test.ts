@@ -32,7 +32,7 @@ function putMany(queue: Queue<Coordinator>, count: number, optionsOf?: (at: numb
 
 for (const kind of ['replica', 'client']) {
   test(`failed items cost a ${kind} one ephemeral, keep their errors, and follow the next consumer's delay`, async (t) => {
-    const { world, client, other } = await simulated(t)
+    const { world, client, other } = await simulated(t, { size: 1 })
     const session: Coordinator = kind === 'client' ? client : other
     const queue = new Queue(session, '/jobs', { temporary: true })
     await putMany(queue, 30, (at) => ({ key: `${at}` }))
@@ -83,7 +83,7 @@ for (const kind of ['replica', 'client']) {
   })
 
   test(`a ${kind} that loads a long queue in slices keeps priorities and keys`, async (t) => {
-    const { client, other } = await simulated(t)
+    const { client, other } = await simulated(t, { size: 1 })
     const producer = new Queue(other, '/jobs', { temporary: true })
     await putMany(producer, 600, (at) => ({ key: 'one', priority: 700 - at }))
     await producer.put('urgent', { priority: 0 })
@@ -185,7 +185,7 @@ test('a time that has passed means now', async (t) => {
 })
 
 test('a producer forgets the delayed items that another process has cancelled', async (t) => {
-  const { world, machine, client, other } = await simulated(t)
+  const { world, machine, client, other } = await simulated(t, { size: 1 })
   await putMany(new Queue(client, '/jobs'), 40, (at) => ({ id: `${at}`, delay: 90_000 }))
   for (let at = 0; at < 40; at++) t.true(await new Queue(other, '/jobs').cancel(`${at}`))
   await world.advance(65_000)
@@ -271,7 +271,7 @@ test('a consumer ends when a quota leaves no space for any lock', async (t) => {
 })
 
 test('failing jobs near a quota do not wait long for the space for their locks', async (t) => {
-  const { world, sessions } = await scene(t)
+  const { world, sessions } = await scene(t, { size: 1 })
   const queue = new Queue(sessions[0], '/jobs')
   await putMany(queue, 60)
   await sessions[0].setQuota('/jobs', { hardCount: 75 })

@@ -5,7 +5,9 @@ import type { Coordinator, JobContext } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { simulated } from '../../client/simulated.js'
 import { namesIn } from '../support.js'
-import { HOUR_MS, inBoth, valuesIn } from './support.js'
+import { HOUR_MS, valuesIn, withVoters } from './support.js'
+
+const inBoth = withVoters(1)
 
 const NONE = { waiting: 0, running: 0, delayed: 0, dead: 0 }
 
@@ -160,7 +162,7 @@ for (const end of ['success', 'failure', 'burial', 'requeue']) {
 
 for (const interval of [1000, 20_000]) {
   test(`a rate of 5 in ${interval} ms holds for all consumers, with their retries`, async (t) => {
-    const { world, client, other } = await simulated(t)
+    const { world, client, other } = await simulated(t, { size: 1 })
     const queue = new Queue(other, '/jobs')
     await Promise.all(Array.from({ length: 40 }, () => queue.put('')))
     const times: number[] = []
@@ -268,7 +270,7 @@ inBoth('a process without a consumer follows long folders', async (t, { world, q
 test('get rejects if its client closes while it loads the names', async (t) => {
   const outcomes = new Set<unknown>()
   for (let lateMs = 100; lateMs <= 300; lateMs += 50) {
-    const { world, client, machine, other } = await simulated(t)
+    const { world, client, machine, other } = await simulated(t, { size: 1 })
     const queue = new Queue(other, '/jobs')
     await Promise.all(Array.from({ length: 120 }, (_, at) => queue.put('', { id: String(at) })))
     void queue.consume(callReceiver, { attempts: 1, concurrency: 50 })

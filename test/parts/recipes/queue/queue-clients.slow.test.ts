@@ -65,7 +65,7 @@ for (const bytes of [10, 3000]) {
 }
 
 test('a client that is loading a long queue counts it without a second listing', async (t) => {
-  const { client, other, machine } = await simulated(t)
+  const { client, other, machine } = await simulated(t, { size: 1 })
   const producer = new Queue(other, '/jobs')
   await Promise.all(Array.from({ length: 3100 }, () => producer.put('')))
   await producer.put('', { delay: 60_000 })
@@ -82,7 +82,7 @@ test('a client that is loading a long queue counts it without a second listing',
 })
 
 test('a client counts the failed items of a long queue also if a quota leaves them no error records', async (t) => {
-  const { world, client, other } = await simulated(t)
+  const { world, client, other } = await simulated(t, { size: 1 })
   const queue = new Queue(other, '/jobs', { temporary: true })
   await Promise.all(
     Array.from({ length: 1010 }, (_, at) => queue.put('', { id: `${at}`, key: `${at % 7}` })),
@@ -109,7 +109,7 @@ test('the first failures of many jobs at once need no request for each', async (
 
 for (const call of ['clear', 'retryAll']) {
   test(`${call} begins no write after its timeout, and does not claim to have written nothing`, async (t) => {
-    const { world, client, other, machine } = await simulated(t)
+    const { world, client, other, machine } = await simulated(t, { size: 1 })
     const [queue, far] = [new Queue(other, '/jobs'), new Queue(client, '/jobs')]
     await Promise.all(Array.from({ length: 210 }, () => queue.put('')))
     for (let count = 0; count < 210; count++) await (await queue.takeLocked()).bury('bad')
@@ -124,7 +124,7 @@ for (const call of ['clear', 'retryAll']) {
 }
 
 test('an abort between two batches of clear says that the call has written', async (t) => {
-  const queue = new Queue((await simulated(t)).other, '/jobs')
+  const queue = new Queue((await simulated(t, { size: 1 })).other, '/jobs')
   await Promise.all(Array.from({ length: 210 }, () => queue.put('')))
   const stop = new AbortController()
   const clearing = queue.clear('waiting', { signal: stop.signal, onProgress: () => stop.abort() })
@@ -199,7 +199,7 @@ test('a client buries an item on which processes have died, and sweeps the deliv
 })
 
 test("near the end of Apache's sequence numbers, a client puts temporary items", async (t) => {
-  const { client, other } = await simulated(t)
+  const { client, other } = await simulated(t, { size: 1 })
   await other.createPath('/jobs/items')
   const { patient } = client
   const create = patient.create.bind(patient)

@@ -43,7 +43,7 @@ for (const [title, work] of Object.entries(WORKS)) {
   for (const kind of ['replica', 'client']) {
     const unit = kind === 'client' ? 'bytes' : 'reads'
     test(`ten times the ${title} cost a ${kind} ten times the ${unit}`, async (t) => {
-      const { machine, client, other } = await simulated(t)
+      const { machine, client, other } = await simulated(t, { size: 1 })
       const costOfOne = async (path: string, count: number): Promise<number> => {
         const queue = new Queue<Coordinator>(kind === 'client' ? client : other, path)
         const names = Array.from({ length: count }, (_, index) => String(10_000 + index))
@@ -61,7 +61,7 @@ for (const [title, work] of Object.entries(WORKS)) {
 }
 
 test('a consumer of a long queue counts like any other process, without a listing', async (t) => {
-  const { world, machine, client, other } = await simulated(t)
+  const { world, machine, client, other } = await simulated(t, { size: 1 })
   const [queue, worker] = [new Queue(other, '/jobs'), new Queue(client, '/jobs')]
   await Promise.all(
     Array.from({ length: 3100 }, (_, at) => queue.put(`${at}`, { delay: at === 9 ? 1e7 : 0 })),

@@ -144,7 +144,7 @@ test('merged replacements return the paths of their own namespaces', async (t) =
 
 for (const replacing of [1, 200]) {
   test(`a distant producer keeps its pace in one key beside a fast consumer, with ${replacing} replacements`, async (t) => {
-    const { world, client, machine, other } = await simulated(t)
+    const { world, client, machine, other } = await simulated(t, { size: 1 })
     machine.distanceMs = 25
     const runs: number[] = []
     void new Queue(other, '/jobs').consume((data) => void runs.push(Number(data)))

@@ -6,7 +6,9 @@ import { Queue } from '../../../../lib/recipes/index.js'
 import { warningsLike } from '../../../support.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf, namesIn, scene, stepClock } from '../support.js'
-import { HOUR_MS, inBoth, valuesIn } from './support.js'
+import { HOUR_MS, valuesIn, withVoters } from './support.js'
+
+const inBoth = withVoters(1)
 
 const SECONDLY = { every: 1000 }
 
@@ -139,7 +141,7 @@ async function restrict(zk: Session, path: string, perms: number): Promise<() =>
 for (const [name, obstruct] of Object.entries(OBSTACLES)) {
   for (const kind of ['other', 'client'] as const) {
     test(`a worker warns once of ${name}, keeps working and recovers (${kind === 'client' ? kind : 'replica'})`, async (t) => {
-      const { world, ...sessions } = await simulated(t)
+      const { world, ...sessions } = await simulated(t, { size: 1 })
       const queue = new Queue<Coordinator>(sessions[kind], `/${name} ${kind}`)
       await queue.schedule('a', SECONDLY, 'x'.repeat(1000))
       const warnings = warningsLike(t, new RegExp(`a worker of ${queue.path}`))

@@ -20,15 +20,21 @@ interface Scene {
 export function inBoth(
   title: string,
   run: (t: ExecutionContext, scene: Scene) => Promise<void>,
+  size = 3,
 ): void {
   for (const kind of ['replica', 'client']) {
     test(`${title} (${kind})`, async (t) => {
-      const { world, client, other: zk } = await simulated(t)
+      const { world, client, other: zk } = await simulated(t, { size })
       const [one, two] = kind === 'client' ? [client, zk] : [zk, client]
       const queue = new Queue<Coordinator>(one, '/jobs', { temporary: true })
       await run(t, { world, zk, queue, worker: new Queue<Coordinator>(two, '/jobs') })
     })
   }
+}
+
+/** Returns `inBoth` for an ensemble with that many voters. */
+export function withVoters(size: number): typeof inBoth {
+  return (title, run) => inBoth(title, run, size)
 }
 
 export async function valuesIn(

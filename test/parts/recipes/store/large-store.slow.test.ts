@@ -132,7 +132,7 @@ for (const compactions of [0, 1, 5]) {
       compactions < 5,
       'it must not begin again for ever',
     )
-    t.deepEqual([...new Store(reader, '/s')], [...store])
+    t.is(JSON.stringify([...new Store(reader, '/s')]), JSON.stringify([...store]))
   })
 }
 

@@ -8,6 +8,7 @@ import { heapBudget } from '../../../../lib/recipes/common/budgets.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
 import { insideOf } from '../../../../lib/testing/ensemble.js'
 import { warningsLike } from '../../../support.js'
+import { IS_THOROUGH, ifThorough } from '../../../thorough.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf, reasonOf, scene } from '../support.js'
 
@@ -166,7 +167,7 @@ test.serial('the adapter for limits evicts without `maxKeys`', async (t) => {
 })
 
 test.serial('many full stores leave space in the state for other recipes', async (t) => {
-  const { world, other } = await simulated(t)
+  const { world, other } = await simulated(t, { size: 1 })
   limitState(world)
   let bytes = 0
   for (let n = 0; n < 6; n++) {
@@ -216,7 +217,7 @@ test.serial("the application's own heap leaves less space for keys", async (t) =
 })
 
 test.serial('a flood of names keeps few stores open', async (t) => {
-  const { other } = await simulated(t)
+  const { other } = await simulated(t, { size: 1 })
   limitHeap(other)
   for (let n = 0; n < 200; n++) await new Store(other, `/carts/${n}`).set('tea', n)
   t.true(other.replica.status().watches < 40)
@@ -229,7 +230,7 @@ test.serial('writers of several full caches leave space for their compactions', 
   let bytesMax = 0
   const write = async (session: Coordinator, path: string): Promise<void> => {
     const cache = new Store(session, path, { evict: true })
-    for (let n = 0; n < 80; n++) {
+    for (let n = 0; n < (IS_THOROUGH ? 80 : 30); n++) {
       await Promise.all([cache.set(`${session.id} ${n}`, 'x'.repeat(50_000)), session.sync()])
       bytesMax = Math.max(bytesMax, session.scope.state.bytes)
     }
@@ -283,7 +284,7 @@ test.serial('keys that do not fit into the heap give an error until they are few
 })
 
 test.serial('long values that have left a full heap are read and replaced as usual', async (t) => {
-  const { other, client } = await simulated(t)
+  const { other, client } = await simulated(t, { size: 1 })
   t.teardown(() => client.close())
   const values = Array.from({ length: 120 }, (_, n) =>
     `${n}`.padEnd(n % 2 ? 10_000 : 5000, n % 2 ? 'é' : '€'),
@@ -374,7 +375,7 @@ test.serial('a key can be deleted from a cache that overflows the heap', async (
   t.false((await large.ready()).has('stranger-1'))
 })
 
-for (const appMib of [0.2, 2.4, 4, 6]) {
+for (const appMib of [0.2, ...ifThorough(2.4, 4), 6]) {
   test.serial(
     `beside an application of ${appMib} MiB, each flooded store leaves the next its assured size`,
     async (t) => {

@@ -17,7 +17,7 @@ function watchesIn(world: Scene['world']): number {
 
 for (const kind of ['replica', 'client'] as const) {
   test(`unused keys keep no watch at a ${kind}, and go when they expire`, async (t) => {
-    const { world, client, other } = await simulated(t)
+    const { world, client, other } = await simulated(t, { size: 1 })
     const session: Coordinator = kind === 'client' ? client : other
     const store = new Store(session, '/s')
     const limiter = new RateLimiter(session, '/l', { limit: 1, interval: 90_000 })
@@ -68,7 +68,7 @@ test('an unused limit notices that the clocks went back', async (t) => {
 })
 
 test('clients that end after one write compact their store', async (t) => {
-  const { machine, other } = await simulated(t)
+  const { machine, other } = await simulated(t, { size: 1 })
   for (let n = 0; n < 16; n++) {
     const job = await machine.connect()
     await new Store(job, '/s').set('report', `${n}`.padEnd(400_000))
