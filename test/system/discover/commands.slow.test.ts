@@ -3,14 +3,16 @@ import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join as pathOf } from 'node:path'
-import test from 'ava'
+import ava from 'ava'
 import { admin } from '../../../lib/admin/index.js'
 import type { Session } from '../../../lib/app/session/session.js'
-import { vivarium } from '../../parts/cli/support.js'
+import { LONG_TIMEOUT, vivarium } from '../../parts/cli/support.js'
 import { eventually, warningsLike } from '../../support.js'
 import type { Scope } from '../../support.js'
 import { Remote } from '../remote.js'
 import { Service, idOf, votersAre } from './service.js'
+
+const test = ava.serial
 
 async function probesOf(scope: Scope, zk: Session): Promise<() => Promise<string>> {
   const server = createServer(admin(zk))
@@ -76,7 +78,16 @@ test('commands read, write and back up by the directory of an instance, and a re
     return `${code} ${stdout}${stderr}`
   }
   t.regex(
-    await run('create', '/kept', 'data', '--dir', at('a'), '--secret-file', at('secret')),
+    await run(
+      'create',
+      '/kept',
+      'data',
+      '--dir',
+      at('a'),
+      '--secret-file',
+      at('secret'),
+      ...LONG_TIMEOUT,
+    ),
     /^0 /,
   )
   t.regex(await run('get', '/kept', '--dir', at('a'), '--id', `${idOf(zk)}`), /^0 data/)

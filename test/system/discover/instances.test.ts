@@ -3,15 +3,18 @@
  */
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join as pathOf } from 'node:path'
-import test from 'ava'
+import ava from 'ava'
 import { join } from '../../../lib/app/join/join.js'
 import { Authority, HAS_OPENSSL } from '../../parts/tls/authority.js'
-import { sample } from '../../sample.js'
+import { serialSample } from '../../sample.js'
 import { Child, codeOf, eventually, freePorts, programPath, warningsLike } from '../../support.js'
 import type { Scope } from '../../support.js'
 import { Remote } from '../remote.js'
 import { Service, idOf, votersAre } from './service.js'
 import { Lock } from '../../../lib/recipes/index.js'
+
+// Together, these tests would run about fifty replicas, which starve each other and other files.
+const test = ava.serial
 
 const ALONE = { founders: 1 }
 
@@ -21,7 +24,7 @@ function warned(scope: Scope, pattern: RegExp, count = 1): () => Promise<void> {
     eventually(`a warning like ${pattern}`, async () => (await warnings()).length >= count)
 }
 
-sample(
+serialSample(
   'when all voters drain at once, the instance that stays has the data and the only vote',
   async (t) => {
     const service = new Service(t)
@@ -337,11 +340,10 @@ withOpenssl(
 )
 
 test('the example counts each visit once through scaling and a deployment', async (t) => {
-  const { code, stdout, stderr } = await Child.start(
-    t,
-    programPath('../examples/instances/demo.js'),
-    [],
-  ).end(180_000)
+  const demo = Child.start(t, programPath('../examples/instances/demo.js'), [])
+  // After SIGKILL, its instances would keep its output open, and the teardown would never end.
+  t.teardown(() => demo.kill('SIGTERM'))
+  const { code, stdout, stderr } = await demo.end(180_000)
   t.regex(stdout, /replaced every instance: 5 running[^]*counted exactly once/, stderr)
   t.is(code, 0)
 })

@@ -4,7 +4,7 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { io } from 'socket.io-client'
 import { thorough } from '../../sample.js'
-import { eventually, pause } from '../../support.js'
+import { eventually, pause, withoutSlowWarnings } from '../../support.js'
 import { zooKeeperMissing } from '../interop/apache-zookeeper.js'
 import { Customer } from './shop-customer.js'
 import type { Answer } from './shop-customer.js'
@@ -235,7 +235,8 @@ async function restartAndEnd(t: ExecutionContext, shop: Shop): Promise<void> {
   t.deepEqual(failed.slice(0, 3), [])
   await checkFeatures(t, shop)
   primary.process.kill('SIGTERM')
-  t.like(await primary.end(), { code: 0, stderr: '' })
+  const { code, stderr } = await primary.end()
+  t.deepEqual([code, withoutSlowWarnings(stderr)], [0, ''])
 }
 
 test.serial('the processes of a directory share logins, limit, cache, orders and chat', async (t) =>
