@@ -22,6 +22,8 @@ export interface Shape {
   readonly observers?: number
   /** Name of the directory of all files. */
   readonly folder?: string
+  /** The time between two bursts of writes of a process. */
+  readonly pauseMs?: number
 }
 
 /** Long enough that no session expires on a slow machine. */
@@ -75,7 +77,7 @@ export class Ensemble {
   /** Does not wait until it has joined. */
   start(place: number, build: Build, isLarge = false): Member {
     const options = this.#optionsOf(place)
-    const settings = { notes: this.#notes, options, isLarge }
+    const settings = { notes: this.#notes, options, isLarge, pauseMs: this.#shape.pauseMs }
     const member = new Member(this.#scope, build, settings, this.#root)
     this.#members.set(place, member)
     return member

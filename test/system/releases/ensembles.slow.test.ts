@@ -89,7 +89,10 @@ for (const from of [LAST, TODAY]) {
     await ensemble.written()
     ensemble.start(2, to)
     await ensemble.written()
-    const [port = 0, nextPort = 0] = [1, 2].map((place) => ensemble.member(place).report?.port)
+    const servers = ensemble.places.map((place) => ensemble.member(place))
+    for (const server of servers) server.send('serve')
+    await ensemble.until('both serve', () => servers.every(({ report }) => report?.port))
+    const [port = 0, nextPort = 0] = servers.map(({ report }) => report?.port)
     const client = await RawClient.connected(port, { timeoutMs: 40_000 })
     const mine = { kind: 'create', path: '/mine', data: undefined, acl: OPEN, flags: 1 } as const
     await client.ask(mine)

@@ -1,6 +1,7 @@
 /** Opens a queue with one build, and makes the calls that job-outcomes.slow.test.ts sends. */
 import { EventEmitter, once } from 'node:events'
 import type * as Library from '../../../lib/index.js'
+import { entryPointOf } from './entry-point.js'
 
 /** A `flaky` job fails at its first attempt. A `held` job waits for `release`, and then fails. */
 export type Job = 'plain' | 'flaky' | 'held'
@@ -16,7 +17,7 @@ export interface Run {
 export type Message = { run: Run } | { call: number; result?: unknown }
 
 const [library, dir] = process.argv.slice(2)
-const { open } = (await import(`${library}index.js`)) as typeof Library
+const { open } = (await import(entryPointOf(library!))) as typeof Library
 const shared = await open({ dir: dir!, timeout: Infinity, onError: () => undefined })
 const queue = shared.queue<Job>('jobs')
 const hasOutcomes = typeof queue.result === 'function'

@@ -1,12 +1,13 @@
 /**
  * An application on any build of the library: it has a znode of each kind, writes without pause,
- * and serves ZooKeeper's clients. It records each resolved write in a file, synchronously.
+ * and can serve ZooKeeper's clients. It records each resolved write in a file, synchronously.
  * `node program.js <settings as JSON>`
  */
 import { existsSync, openSync, writeSync } from 'node:fs'
 import type * as Joining from '../../../lib/app/join/join.js'
 import type * as Gateway from '../../../lib/gateway/index.js'
 import type * as Vivarium from '../../../lib/index.js'
+import { entryPointOf } from './entry-point.js'
 
 export interface Settings {
   /** URL of the build's `lib/`. */
@@ -16,14 +17,16 @@ export interface Settings {
   readonly options: Vivarium.JoinOptions
   /** First writes so much that its replica takes a snapshot and trims its log, as the others do. */
   readonly isLarge: boolean
+  /** The time between two bursts of writes. */
+  readonly pauseMs?: number | undefined
 }
 
 /** The periodic report of the process. */
 export interface Report {
   readonly status: Vivarium.Status
   readonly metrics: Readonly<Record<string, number>>
-  /** For ZooKeeper's clients. */
-  readonly port: number
+  /** For ZooKeeper's clients; `undefined` before the command `serve`. */
+  readonly port: number | undefined
   /** The number of resolved writes. */
   readonly writes: number
   /**
@@ -44,38 +47,37 @@ export interface Counter {
 
 /**
  * `rest`: write no more. `leave`: close everything and end. `change`: remove the first voter, which
- * must be refused.
+ * must be refused. `serve`: start a gateway, which is not possible with `isLarge`.
  */
-export type Command = 'rest' | 'leave' | 'change'
+export type Command = 'rest' | 'leave' | 'change' | 'serve'
 
-const REPORT_MS = 100
 /** The number of writes in flight, so that some are undecided whenever a leader dies. */
 const BURST = 4
-const PAUSE_MS = 60
 /** Data of the maximum size. */
 const DATA: string = 'x'.repeat(2 ** 20)
 
 // The test is gone.
 process.on('disconnect', die)
 
-const { library, notes, options, isLarge } = JSON.parse(process.argv[2] ?? '') as Settings
-const { acl, join } = (await import(`${library}index.js`)) as typeof Vivarium
-const { serve } = (await import(`${library}gateway/index.js`)) as typeof Gateway
+const settings = JSON.parse(process.argv[2] ?? '') as Settings
+const { library, notes, options, isLarge, pauseMs = 200 } = settings
+const { acl, join } = (await import(entryPointOf(library))) as typeof Vivarium
 
 const file = openSync(notes, 'a')
 const zk = await (isLarge ? joinWithShortLog() : join(options))
 zk.replica.on('divergence', (zxid) => note('failed', `the state differed at ${zxid}`))
-const gateway = await serve(zk.replica, { port: 0 })
 const own = await furnish()
+let gateway: Gateway.Gateway | undefined
 let writes = 0
 let isStopping = false
 let isResting = false
 let refusal: string | undefined
 const written = write()
-const reporting = setInterval(report, REPORT_MS)
+const reporting = setInterval(report, pauseMs)
 
 process.on('message', (command: Command) => {
   if (command === 'change') return void change()
+  if (command === 'serve') return void startGateway()
   isStopping = true
   void written.then(() => {
     if (command === 'leave') return leave()
@@ -94,6 +96,11 @@ async function joinWithShortLog(): Promise<Vivarium.Session> {
 
 function die(): void {
   process.kill(process.pid, 'SIGKILL')
+}
+
+async function startGateway(): Promise<void> {
+  const { serve } = (await import(entryPointOf(library, 'gateway'))) as typeof Gateway
+  gateway = await serve(zk.replica, { port: 0 })
 }
 
 async function change(): Promise<void> {
@@ -135,7 +142,7 @@ async function write(): Promise<void> {
   let number = 0
   while (!isStopping) {
     await Promise.all(Array.from({ length: BURST }, () => set((number += 1))))
-    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
+    await new Promise((resolve) => setTimeout(resolve, pauseMs))
   }
 }
 
@@ -154,7 +161,7 @@ function report(): void {
   const told: Report = {
     status: zk.replica.status(),
     metrics: zk.replica.metrics(),
-    port: gateway.port,
+    port: gateway?.port,
     writes,
     counters: isResting ? counters() : undefined,
     refusal,
@@ -172,7 +179,7 @@ function counters(): Counter[] {
 
 async function leave(): Promise<void> {
   clearInterval(reporting)
-  await gateway.close()
+  await gateway?.close()
   await zk.close()
   process.off('disconnect', die)
   process.disconnect()

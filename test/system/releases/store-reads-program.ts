@@ -1,6 +1,7 @@
 /** Opens a store with one build, and makes the calls that store-reads.slow.test.ts sends. */
 import type * as Library from '../../../lib/index.js'
 import type { Consistency } from '../../parts/recipes/store-model/model.js'
+import { entryPointOf } from './entry-point.js'
 
 export interface Task {
   readonly library: string
@@ -12,7 +13,7 @@ export type Request =
   | { readonly kind: 'add' | 'get'; readonly key: string; readonly consistency: Consistency }
 
 const { library, options } = JSON.parse(process.argv[2]!) as Task
-const { open } = (await import(`${library}index.js`)) as typeof Library
+const { open } = (await import(entryPointOf(library))) as typeof Library
 const shared = await open({ ...options, timeout: Infinity, sessionTimeout: 60_000 })
 const plain = shared.store<number>('counters')
 

@@ -21,7 +21,7 @@ export interface UpgradeOptions extends Shape {
 
 export async function upgrade(scope: Scope, options: UpgradeOptions): Promise<Tally> {
   const { last, rounds, forMs = 0, tell } = options
-  const ensemble = await Ensemble.create(scope, options)
+  const ensemble = await Ensemble.create(scope, { pauseMs: 60, ...options })
   for (const place of ensemble.places) ensemble.start(place, last)
   await ensemble.written()
   const end = performance.now() + forMs
