@@ -15,6 +15,7 @@ import type { Archive } from '../../../lib/index.js'
 import { start } from '../../../lib/open/start.js'
 import { Child, eventually, rootPath, temporaryDirectory, warningsLike } from '../../support.js'
 import type { Scope } from '../../support.js'
+import { IS_THOROUGH } from '../../thorough.js'
 import { Remote } from '../remote.js'
 import { Service } from './service.js'
 
@@ -36,7 +37,7 @@ test.serial('an orderly end of all instances loses no write, and tokens grow', a
   const archive = temporaryDirectory(t)
   const warnings = warningsLike(t, /without a last save|cannot save|new, empty|only copy/)
   const written = new Map<string, number>()
-  for (let round = 0; round < 3; round++) {
+  for (let round = 0; round < (IS_THOROUGH ? 3 : 2); round++) {
     const all = await new Service(t).startAll('a b c', { archive })
     const { stat } = await all[0]!.create('/here', '', { ephemeral: true, stat: true })
     t.true([...written].every(([path, zxid]) => all[0]!.existsSync(path) && zxid < stat.czxid))
@@ -154,7 +155,7 @@ test.serial('workers without a listener for SIGTERM make the last save', async (
     const zk = await join(${JSON.stringify({ dir, archive })})
     for (;;) await zk.setData('/', '').catch(() => process.exit(1))`
   writeFileSync(exec, program)
-  await (await startWorkers({ exec, workers: 2, stopTimeout: 60_000 })).close()
+  await (await startWorkers({ exec, execArgv: [], workers: 2, stopTimeout: 60_000 })).close()
   t.true(new Listing(readdirSync(archive)).hasEndedInOrder)
 })
 

@@ -1,11 +1,14 @@
 // The examples do what they say: each is run as a reader would run it, in processes of its own.
-import test from 'ava'
+import ava from 'ava'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '../../support.js'
 import { Program } from './program.js'
+
+// The load of one example would slow the start of the others, and so last longer itself.
+const test = ava.serial
 
 const built = fileURLToPath(new URL('../../../examples/', import.meta.url))
 

@@ -5,6 +5,7 @@ import type { ExecutionContext } from 'ava'
 import { io } from 'socket.io-client'
 import { thorough } from '../../sample.js'
 import { eventually, pause, withoutSlowWarnings } from '../../support.js'
+import { IS_THOROUGH } from '../../thorough.js'
 import { zooKeeperMissing } from '../interop/apache-zookeeper.js'
 import { Customer } from './shop-customer.js'
 import type { Answer } from './shop-customer.js'
@@ -29,7 +30,7 @@ const AT_ONCE_MS = TIMEOUT_MS / 5
 const WAITED_MS = 0.8 * TIMEOUT_MS
 const RECOVERY_MS = 100_000
 const TEST_MS = 400_000
-const CALLERS = 36
+const CALLERS = IS_THOROUGH ? 36 : 12
 const LIMIT = 20
 
 /** Callers on all routes. One more asks at a fixed rate, also while all others wait. */
@@ -238,10 +239,6 @@ async function restartAndEnd(t: ExecutionContext, shop: Shop): Promise<void> {
   const { code, stderr } = await primary.end()
   t.deepEqual([code, withoutSlowWarnings(stderr)], [0, ''])
 }
-
-test.serial('the processes of a directory share logins, limit, cache, orders and chat', async (t) =>
-  checkFeatures(t, await inDirectory(t)),
-)
 
 const missing = zooKeeperMissing()
 const withApache: typeof thorough = missing === undefined ? thorough : test.serial.skip

@@ -28,6 +28,7 @@ import { MISUSED, TYPED, WHOLE_API } from './programs.js'
 import { RELEASED_TYPES } from './released-types.js'
 import { SQLITE_PACKAGE } from './sqlite-package.js'
 import { withLinks } from '../../systems.js'
+import { IS_THOROUGH } from '../../thorough.js'
 import { IS_WINDOWS } from '../../../lib/shell/platform/system.js'
 
 const test = withLinks
@@ -79,7 +80,8 @@ function lend(name: string, to: string): void {
 /** A project in which the package is installed, perhaps without one of its dependencies. */
 function otherProject(t: ExecutionContext, without?: string): string {
   const dir = temporaryDirectory(t)
-  cpSync(own, join(dir, 'node_modules/vivarium'), { recursive: true })
+  const filter = (path: string): boolean => !/\.(ts|md)$/.test(path)
+  cpSync(own, join(dir, 'node_modules/vivarium'), { recursive: true, filter })
   for (const name of LENT) if (name !== without) lend(name, dir)
   writeFileSync(join(dir, 'attempt.mjs'), ATTEMPT)
   return dir
@@ -93,8 +95,8 @@ async function attempt(dir: string): Promise<string> {
 /** The compiler's messages; empty if there are none. */
 async function compile(...args: readonly string[]): Promise<string> {
   const compiler = rootPath('node_modules/typescript/bin/tsc')
-  const options = { cwd: project }
-  const { stdout } = await run(process.execPath, [compiler, ...args], options).catch((e) => e)
+  const words = [compiler, '--skipDefaultLibCheck', ...args]
+  const { stdout } = await run(process.execPath, words, { cwd: project }).catch((e) => e)
   return stdout
 }
 
@@ -171,6 +173,8 @@ test('each adapter loads by import and by require, or says that its peer is miss
 
 test('TypeScript finds its types with each setting for modules', async (t) => {
   for (const [files, ...options] of [...NEW_SETTINGS, ...SETTINGS]) {
+    // node16 is stricter, and the next test uses nodenext.
+    if (!IS_THOROUGH && options.includes('nodenext')) continue
     t.is(await compile(...COMPILER_OPTIONS, ...options, ...files), '', options.join(' '))
   }
 })

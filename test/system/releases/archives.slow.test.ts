@@ -5,7 +5,7 @@ import { Listing } from '../../../lib/app/archive/listing.js'
 import { join } from '../../../lib/app/join/join.js'
 import type { Session } from '../../../lib/app/session/session.js'
 import { eventually, temporaryDirectory, warningsLike } from '../../support.js'
-import { ifThorough } from '../../thorough.js'
+import { IS_THOROUGH, ifThorough } from '../../thorough.js'
 import { Service } from '../discover/service.js'
 import type { Build } from './builds.js'
 import { LAST, V0_4_0, V0_5_0, test } from './test.js'
@@ -19,7 +19,11 @@ for (const build of [V0_4_0, ...ifThorough(V0_5_0), LAST]) {
     const [archive, old] = [temporaryDirectory(t), await releasedJoin(build)]
     const warnings = warningsLike(t, /^(?!.*waits for).*archive/)
     const paths: string[] = []
-    for (const releases of [[old], [join, old], [old, join], [join], [old]]) {
+    // The first instance of a service restores, and the second one replaces it.
+    const services = IS_THOROUGH
+      ? [[old], [join, old], [old, join], [join], [old]]
+      : [[old, join], [old], [join, old]]
+    for (const releases of services) {
       const service = new Service(t)
       let former: Session | undefined
       for (const release of releases) {

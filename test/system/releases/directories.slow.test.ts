@@ -80,7 +80,7 @@ for (const { writer, reader } of IS_THOROUGH ? PAIRS : UPGRADES) {
 }
 
 for (const { writer, reader } of PAIRS) {
-  if (!IS_THOROUGH && writer !== LAST && reader !== LAST) continue
+  if (!IS_THOROUGH && writer !== LAST) continue
   const title = `build ${reader.name} opens what build ${writer.name} left`
 
   test(`${title}: three replicas in a long path, killed, one of them damaged and put aside`, async (t) => {

@@ -48,6 +48,7 @@ async function start(
 }
 
 for (const builds of [[V0_2_0, TODAY], [TODAY, V0_2_0], ...PAIRS] as const) {
+  if (!IS_THOROUGH && [V0_3_0, V0_4_0].includes(builds[1])) continue
   test(`${builds[1].name} counts together with its leader ${builds[0].name}`, async (t) => {
     const base = temporaryDirectory(t)
     const users = []
@@ -94,7 +95,7 @@ for (const build of RELEASED) {
   })
 }
 
-for (const build of BEFORE_0_3_0) {
+for (const build of IS_THOROUGH ? BEFORE_0_3_0 : [V0_1_0, V0_2_0]) {
   test(`${build.name} serves ids and keys as a leader, and its consumers pass over such items`, async (t) => {
     const base = temporaryDirectory(t)
     const { Queue } = (await import(`${build.library}recipes/index.js`)) as typeof recipes
@@ -212,7 +213,7 @@ for (const builds of PAIRS) {
   if (!IS_THOROUGH && !builds.includes(LAST)) continue
   test(`a consumer of ${builds[1].name} shares failing items with its leader ${builds[0].name}`, async (t) => {
     const users = await startBoth(t)
-    const numbers = [...Array(300).keys()]
+    const numbers = [...Array(IS_THOROUGH ? 300 : 60).keys()]
     for (const n of numbers) await users[n % 2]!.queue.put(`${n}`, { id: `${n}`, key: `${n % 30}` })
     const [done, running, workers] = [[] as number[], new Set<number>(), new Set<unknown>()]
     for (const { queue } of users) {
