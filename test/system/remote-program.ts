@@ -26,9 +26,8 @@ function sessionOf(number: SessionNumber = 0): Session {
   return session
 }
 
-/** The single modules load more slowly than the published files. */
 async function joinInside(options: JoinOptions, internals: JoinInternals): Promise<Session> {
-  const { joinWith } = await import('../../lib/app/join/join.js')
+  const { joinWith } = await import('./published-join.js')
   return joinWith(options, internals)
 }
 

@@ -167,7 +167,7 @@ for (const [title, { processes, isAdopted, isThorough }] of Object.entries(DEPLO
       await areBack(dir, names)
       await pause(500)
     }
-    await last.call('startWriter', '/counter')
+    await last.call('startWriter', '/counter', 10)
     rmSync(dir, { recursive: true })
     await areBack(dir, names)
     const { writes } = await last.call('stopWriter')

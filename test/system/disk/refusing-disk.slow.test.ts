@@ -10,7 +10,7 @@ import { listed } from '../listed.js'
 import { Remote } from '../remote.js'
 import { Child, codeOf, eventually, pause, programPath, temporaryDirectory } from '../../support.js'
 import type { Reaction } from './refusing-disk-program.js'
-import { join } from '../../../lib/index.js'
+import { join } from 'vivarium'
 import { sqliteIn } from '../../parts/storage/support.js'
 
 const test = CAN_LIMIT_FILE_SIZE ? ava : ava.skip

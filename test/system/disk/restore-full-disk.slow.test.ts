@@ -1,8 +1,8 @@
 /** A restore whose disk becomes full at any point says so, and leaves no database. */
 import { execFileSync } from 'node:child_process'
 import { join as path } from 'node:path'
-import { backup } from '../../../lib/admin/index.js'
-import { join } from '../../../lib/index.js'
+import { backup } from 'vivarium/admin'
+import { join } from 'vivarium'
 import { afterMounts, testWithMounts } from '../../mounts.js'
 import type { Restoring } from './restore-program.js'
 import { programPath, temporaryDirectory } from '../../support.js'

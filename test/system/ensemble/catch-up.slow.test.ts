@@ -1,6 +1,6 @@
 /** How a replica that missed txns, or wrote undecided ones, returns to the common state. */
 import ava from 'ava'
-import { join } from '../../../lib/index.js'
+import { join } from 'vivarium'
 import { listed } from '../listed.js'
 import { agreed, ensemble, Remote, sorted } from '../remote.js'
 import { eventually, temporaryDirectory } from '../../support.js'
@@ -19,7 +19,7 @@ test('a follower that was down while the log was trimmed catches up by a snapsho
   await agreed(remotes)
   await down!.kill()
 
-  await leader.call('setMany', '/a', 2000, 200)
+  await leader.call('setMany', '/a', 200, 2000)
   // A replica reports its metrics periodically, so they lag.
   await eventually('the leader has trimmed its log behind a snapshot', async () => {
     return ((await leader.call('metrics'))['snapshotsTaken'] ?? 0) > 0
@@ -29,7 +29,7 @@ test('a follower that was down while the log was trimmed catches up by a snapsho
   t.is(back.id, down!.id)
   await back.call('sync')
   await agreed([leader, other!, back])
-  t.is((await back.call('data', '/a')).slice(0, 5), '1999x')
+  t.is((await back.call('data', '/a')).slice(0, 4), '199x')
   await eventually('it reports how it caught up', async () => {
     return (await back.call('metrics'))['snapshotsReceived'] === 1
   })

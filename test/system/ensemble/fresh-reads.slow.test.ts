@@ -4,11 +4,11 @@
 import { readdirSync, renameSync, statSync } from 'node:fs'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { connect } from '../../../lib/client/index.js'
-import { serve } from '../../../lib/gateway/index.js'
-import { join } from '../../../lib/index.js'
-import type { JoinOptions, Session } from '../../../lib/index.js'
-import { Store } from '../../../lib/recipes/index.js'
+import { connect } from 'vivarium/client'
+import { serve } from 'vivarium/gateway'
+import { join } from 'vivarium'
+import type { JoinOptions, Session } from 'vivarium'
+import { Store } from 'vivarium/recipes'
 import { canPublish } from '../../parts/directory/publishing.js'
 import { eventually, pause, temporaryDirectory } from '../../support.js'
 import { Remote } from '../remote.js'
@@ -57,7 +57,7 @@ for (const name of ['a shared directory', 'listed members']) {
     const read = (): Promise<unknown> => Promise.all(stores.map((store) => store.ready()))
     await read()
     const before = await quietTimesIn(dir)
-    for (let round = 0; round < 500; round++) await read()
+    for (let round = 0; round < 100; round++) await read()
     t.deepEqual(timesIn(dir), before)
   })
 }

@@ -2,11 +2,11 @@
 // name or a path.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { connect } from '../../../lib/client/index.js'
-import { serve } from '../../../lib/gateway/index.js'
-import { join, open } from '../../../lib/index.js'
-import type { Running, Shared } from '../../../lib/index.js'
-import * as recipes from '../../../lib/recipes/index.js'
+import { connect } from 'vivarium/client'
+import { serve } from 'vivarium/gateway'
+import { join, open } from 'vivarium'
+import type { Running, Shared } from 'vivarium'
+import * as recipes from 'vivarium/recipes'
 import { eventually, temporaryDirectory } from '../../support.js'
 
 const LIMIT_BYTES = 65_536

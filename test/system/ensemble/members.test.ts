@@ -1,8 +1,8 @@
 /** Membership changes with real processes, files and sockets. */
 import { join as joinPath } from 'node:path'
 import test from 'ava'
-import { join } from '../../../lib/index.js'
-import type { JoinOptions, Session } from '../../../lib/index.js'
+import { join } from 'vivarium'
+import type { JoinOptions, Session } from 'vivarium'
 import { SECRET, addressIn, listed } from '../listed.js'
 import { Remote, agreed } from '../remote.js'
 import { codeOf, eventually, freePorts, temporaryDirectory } from '../../support.js'

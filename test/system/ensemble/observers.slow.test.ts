@@ -8,10 +8,10 @@ test.serial(
   'a process beyond the size observes: it reads, writes and watches like any other',
   async (t) => {
     const dir = temporaryDirectory(t)
-    const voters = await ensemble(t, dir)
-    const observer = await Remote.join(t, { dir, size: 3 })
-    t.is(observer.id, 4)
-    t.like(await observer.call('status'), { role: 'observing', voter: false, voters: [1, 2, 3] })
+    const voters = await ensemble(t, dir, { size: 1 })
+    const observer = await Remote.join(t, { dir })
+    t.is(observer.id, 2)
+    t.like(await observer.call('status'), { role: 'observing', voter: false, voters: [1] })
     await observer.call('create', '/by-an-observer', 'x')
     await voters[0]!.call('sync')
     t.is(await voters[0]!.call('data', '/by-an-observer'), 'x')

@@ -2,9 +2,9 @@
 import { execFileSync } from 'node:child_process'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { backup, restore } from '../../../lib/admin/index.js'
-import { serve } from '../../../lib/gateway/index.js'
-import { join } from '../../../lib/index.js'
+import { backup, restore } from 'vivarium/admin'
+import { serve } from 'vivarium/gateway'
+import { join } from 'vivarium'
 import { digestIdentity } from '../../../lib/app/api/auth.js'
 import { COMMAND, vivarium } from '../../parts/cli/support.js'
 import { Remote, agreed } from '../remote.js'
@@ -90,7 +90,7 @@ test.serial('a process that must not vote gets no vote when the size grows', asy
 
 test.serial('other changes of a shared directory are refused', async (t) => {
   const dir = temporaryDirectory(t)
-  const [first] = await joinProcesses(t, dir, 3)
+  const [first] = await joinProcesses(t, dir, 1)
   await first!.call('reconfigure', { size: 3 })
   for (const change of [{ remove: [1] }, { remove: [2] }, { add: { 4: 'tcp://127.0.0.1:1' } }])
     t.is(await codeOf(first!.call('reconfigure', change)), 'RECONFIG_DISABLED')

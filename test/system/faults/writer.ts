@@ -8,7 +8,7 @@
  */
 import { openSync, writeSync } from 'node:fs'
 import { Worker, isMainThread, parentPort } from 'node:worker_threads'
-import { join } from '../../../lib/app/join/join.js'
+import { join } from 'vivarium'
 import type { JoinOptions } from '../../../lib/app/join/join-options.js'
 import type { Session } from '../../../lib/app/session/session.js'
 

@@ -2,7 +2,7 @@
 // ZooKeeper.
 import { once } from 'node:events'
 import test from 'ava'
-import { open } from '../../../lib/index.js'
+import { open } from 'vivarium'
 import { codeOf, eventually } from '../../support.js'
 import { targets } from './targets.js'
 

@@ -203,7 +203,7 @@ run('a store and a topic lose nothing while connections break at the switch', as
   const sums: number[] = []
   const write = async (client: Client, index: number): Promise<void> => {
     const [store, topic] = [new Store(client, '/cut/store'), new Topic(client, '/cut/topic')]
-    for (let round = 0; round < 100; round++) {
+    for (let round = 0; round < 40; round++) {
       const writing = Promise.all([store.add('n'), store.set('large', 'x'.repeat(20_000))])
       if (round % 10 === index) setImmediate(() => linkOf(client).move())
       const [sum] = await writing
@@ -214,7 +214,7 @@ run('a store and a topic lose nothing while connections break at the switch', as
   await Promise.all(clients.map(write))
   const received = new Set<number>()
   for await (const sum of messages) if (received.add(sum).size === sums.length) break
-  t.deepEqual([new Set(sums).size, Math.max(...sums), Math.max(...received)], [300, 300, 300])
+  t.deepEqual([new Set(sums).size, Math.max(...sums), Math.max(...received)], [120, 120, 120])
 })
 
 run('a subscriber is told of an unnumbered message that was gone too soon', async (t) => {

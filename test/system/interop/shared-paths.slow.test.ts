@@ -1,9 +1,9 @@
 // One lock that Vivarium, Curator and kazoo share, at a gateway and at Apache ZooKeeper.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { connect } from '../../../lib/client/index.js'
-import { join } from '../../../lib/index.js'
-import { serve } from '../../../lib/gateway/index.js'
+import { connect } from 'vivarium/client'
+import { join } from 'vivarium'
+import { serve } from 'vivarium/gateway'
 import { pause, temporaryDirectory } from '../../support.js'
 import { startZooKeeper } from './apache-zookeeper.js'
 import { curator, kazoo, othersMissing, ours } from './contenders.js'

@@ -7,9 +7,9 @@
  * predictable. Any other answer, a rejection included, ends it with the code 98.
  */
 import { openSync, writeSync } from 'node:fs'
-import { joinWith } from '../../../lib/app/join/join.js'
 import type { Session } from '../../../lib/app/session/session.js'
 import { listed } from '../listed.js'
+import { joinWith } from '../published-join.js'
 
 const BOUNDS = { logBytesBeforeSnapshot: 512 * 1024, logBytesRetained: 64 * 1024 }
 const IN_FLIGHT_MAX = 64

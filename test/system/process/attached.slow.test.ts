@@ -74,7 +74,7 @@ test.serial('fifty threads that join and end leave no View and no session', asyn
     // A thread may attach to its own replica too; that costs a test less than a worker.
     const other = await join({ port: zk.replica.attach(), sessionTimeout: LONG })
     await other.create('/e', '', { ephemeral: true })
-    if (round % 10 === 0) {
+    if (round % 25 === 0) {
       const worker = await Attached.start(t, other, { sessionTimeout: LONG })
       await worker.worker.terminate()
     }

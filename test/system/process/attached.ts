@@ -82,6 +82,7 @@ export class Attached {
     this.worker = new Worker(programPath('system/process/attached-program.js'), {
       workerData: { port, ...options },
       transferList: [port],
+      execArgv: [],
     })
     this.worker.on('error', (error) => this.errors.push(error))
     this.ended = new Promise((resolve) => {

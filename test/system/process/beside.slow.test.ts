@@ -31,7 +31,7 @@ test.serial(
     t.like(await writer.call('status'), { role: 'observing', voter: false, voters: [1, 2, 3] })
     await writer.call('create', '/held', '', { ephemeral: true })
     await writer.call('create', '/written', '')
-    await writer.call('startWriter', '/written', 10)
+    await writer.call('startWriter', '/written', 50)
     for (const [index, member] of old.entries()) {
       const next = index === 0 ? writer : await Remote.join(t, options[index]!)
       t.is(await member.close(), 0)

@@ -1,7 +1,7 @@
 /** Joins as soon as the thread of slot 1 has ended, and prints the id of its own slot. */
 import { join as joinPath } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { join } from '../../../lib/index.js'
+import { join } from 'vivarium'
 import { isAnswered } from '../../../lib/shell/directory/probe.js'
 import { isLocked } from '../../../lib/shell/storage/slot-lock.js'
 

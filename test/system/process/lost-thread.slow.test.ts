@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import type { Worker } from 'node:worker_threads'
 import test from 'ava'
-import { join } from '../../../lib/index.js'
+import { join } from 'vivarium'
 import { eventually, programPath, temporaryDirectory } from '../../support.js'
 
 test('no process takes the slot of a dead thread while `alive` is still true', async (t) => {

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import express from 'express'
 import { fastify } from 'fastify'
-import { gracefulShutdown, open } from '../../../lib/index.js'
+import { gracefulShutdown, open } from 'vivarium'
 import {
   Child,
   eventually,
