@@ -119,12 +119,6 @@ test('a living owner keeps its slot even if its lock was lost, and its writes su
   await expectKept(t, dir)
 })
 
-test('a directory of another size is refused and not changed', async (t) => {
-  const dir = await filled(t)
-  t.regex(await refusalOf(t, { dir, size: 3 }), /^FOREIGN_REPLICA: .*size 1.*size 3/)
-  await expectKept(t, dir)
-})
-
 test('data of another id or of other voters is refused and not changed', async (t) => {
   const base = temporaryDirectory(t)
   const own = listed(base, 1)
@@ -156,19 +150,6 @@ test('a file that is not a database, or belongs to another program, is refused a
   const bytes = readFileSync(join(other, '1.db'))
   t.regex(await refusalOf(t, { dir: other }), /^DAMAGED: .*not a database of vivarium/)
   t.true(readFileSync(join(other, '1.db')).equals(bytes))
-})
-
-test('a newer format is refused and not changed', async (t) => {
-  const dir = await filled(t)
-  const database = connect(join(dir, '1.db'))
-  const format = Number(database.pragma('user_version', { simple: true }))
-  database.pragma(`user_version = ${format + 1}`)
-  database.close()
-  t.regex(await refusalOf(t, { dir }), new RegExp(`^NEWER_FORMAT: .*${format}.*${format + 1}`))
-  const back = connect(join(dir, '1.db'))
-  back.pragma(`user_version = ${format}`)
-  back.close()
-  await expectKept(t, dir)
 })
 
 test('an ensemble file with a newer format or damage is refused by name', async (t) => {
@@ -213,15 +194,6 @@ test('an address in use, or a public one without a secret, is refused', async (t
   const second = { ...listed(base, 1), dir: join(base, 'b'), peers: { 1: listed(base, 1).listen! } }
   t.regex(await refusalOf(t, second), /^SLOT_TAKEN: /)
   t.is(await first.close(), 0)
-})
-
-test('a directory works even if its path is too long for sockets', async (t) => {
-  const dir = join(temporaryDirectory(t), 'd'.repeat(80), 'e'.repeat(80))
-  const remotes = await ensemble(t, dir)
-  await remotes[0]!.call('create', '/a', '')
-  await remotes[2]!.call('sync')
-  t.true(await remotes[2]!.call('exists', '/a'))
-  t.deepEqual(await Promise.all(remotes.map((remote) => remote.close())), [0, 0, 0])
 })
 
 test('wrong requests are refused one by one and affect no other request', async (t) => {

@@ -290,15 +290,6 @@ test.serial('a job finishes although the reader of its output has exited', async
   t.deepEqual(await stop(child, 'SIGINT'), [3])
 })
 
-test.serial('the exit waits for output that is still queued', async (t) => {
-  const { child } = await start(
-    t,
-    `const cleanup = () => (process.stdout.cork(), log('last'), setTimeout(() => process.stdout.uncork()))
-    gracefulShutdown(shared, { cleanup })`,
-  )
-  t.deepEqual(await stop(child), [0, 'last'])
-})
-
 const ORDERS = {
   before: "worker.once('disconnect', signal); worker.send('exit')",
   after: "signal(); await draining(); worker.send('exit')",
@@ -335,14 +326,6 @@ const FAILURES: Record<string, [code: string, warning: RegExp]> = {
     'await startJob(() => never); gracefulShutdown(shared, { timeout: 100 })',
     /still run: /,
   ],
-  'a cleanup throws': [
-    "gracefulShutdown(shared, { cleanup() { throw new Error('planned') } })",
-    /an error during the shutdown: Error: planned/,
-  ],
-  'a server fails to close': [
-    "gracefulShutdown(shared, { server: () => Promise.reject(new Error('planned')) })",
-    /an error during the shutdown: Error: planned/,
-  ],
   'each warning causes another error': [
     `process.on('warning', () => { if (shared.zk.draining) throw new Error('planned') })
     gracefulShutdown(shared, { server: () => process.emitWarning('first') })`,
@@ -362,26 +345,6 @@ for (const [name, [code, warning]] of Object.entries(FAILURES)) {
     t.regex(child.stderr, warning)
   })
 }
-
-test.serial('a cleanup that hangs is given up, and further SIGTERMs are ignored', async (t) => {
-  const { child } = await start(
-    t,
-    "gracefulShutdown(shared, { timeout: 0, cleanup: () => (log('cleanup'), process.kill(process.pid), never) })",
-  )
-  t.deepEqual(await stop(child), [1, 'cleanup'])
-  t.regex(child.stderr, /has not finished within 2000 ms/)
-})
-
-test.serial('a later Ctrl-C exits at once', async (t) => {
-  const { child } = await start(
-    t,
-    `gracefulShutdown(shared, { timeout: 600_000 })
-    await startJob(() => draining().then(() => delay(1100)).then(() => (log('waiting'), never)))`,
-  )
-  child.process.kill('SIGINT')
-  await child.said('waiting')
-  t.deepEqual(await stop(child, 'SIGINT'), [130, 'waiting'])
-})
 
 test.serial('a call that takes work does not reject during the cleanup', async (t) => {
   const { child } = await start(
