@@ -57,15 +57,19 @@ function sharing(count: number, size: number) {
 
 const DEPLOYMENTS: Record<string, Deployment> = {
   'one voter and an observer': { processes: sharing(2, 1) },
-  'an adopted voter': { processes: sharing(2, 1), isAdopted: true },
+  'an adopted voter': { processes: sharing(2, 1), isAdopted: true, isThorough: true },
   'three voters in one directory': { processes: sharing(3, 3), isThorough: true },
-  'three listed members': { processes: (root) => [1, 2, 3].map((id) => listed(root, id)) },
+  'three listed members': {
+    processes: (root) => [1, 2, 3].map((id) => listed(root, id)),
+    isThorough: true,
+  },
   'a listed member with a second process and its socket in the directory': {
     processes: (root) => {
       const listen = `unix:${pathOf(root, 'data', 'member.sock')}`
       const options = { dir: pathOf(root, 'data'), id: 1, listen, peers: { 1: listen } }
       return [options, options]
     },
+    isThorough: true,
   },
   'an instance with two processes': {
     processes: async (root) => {
@@ -228,7 +232,7 @@ for (const size of [1, ...ifThorough(3)]) {
   )
 }
 
-for (const deleted of ['.', '1.db']) {
+for (const deleted of ['.', ...ifThorough('1.db')]) {
   serial(
     `an observer founds no empty ensemble if the voter dies at the deletion of ${deleted}`,
     async (t) => {
@@ -302,7 +306,7 @@ async function deleteSlowly(dir: string) {
   return true
 }
 
-for (const hasArchive of [false, true]) {
+for (const hasArchive of [...ifThorough(false), true]) {
   serial(`no file appears during a slow deletion: archive ${hasArchive}`, async (t) => {
     t.timeout(300_000)
     const dir = pathOf(temporaryDirectory(t), 'data')
@@ -434,9 +438,8 @@ test('a replica that cannot put its files back writes a backup into the temporar
 })
 
 for (const title of [
-  'one voter and an observer',
   'a listed member with a second process and its socket in the directory',
-  'an instance with two processes',
+  ...ifThorough('one voter and an observer', 'an instance with two processes'),
 ]) {
   serial(`a moved directory does not count as deleted: ${title}`, async (t) => {
     const root = temporaryDirectory(t)

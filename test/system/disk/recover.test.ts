@@ -12,7 +12,7 @@ import { inspect, readState } from '../../../lib/app/tools/read-state.js'
 import { recover } from '../../../lib/app/tools/recover.js'
 import { Remote } from '../remote.js'
 import { codeOf, temporaryDirectory } from '../../support.js'
-import { sample } from '../../sample.js'
+import { sample, thorough } from '../../sample.js'
 import { SECRET, addressIn } from '../listed.js'
 
 interface Place {
@@ -69,7 +69,7 @@ sample(
   },
 )
 
-test('an observer can be the survivor', async (t) => {
+thorough('an observer can be the survivor', async (t) => {
   const ground = place(t)
   const members = await grown(t, ground)
   members.push(await join(ground.optionsOf(4, [1])))

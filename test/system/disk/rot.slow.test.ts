@@ -35,12 +35,12 @@ type Harm = readonly [what: string, harm: (path: string) => void, isKeptAside: b
 
 const HARMS: readonly Harm[] = [
   ['a log row with a wrong checksum', rotLogRow, true],
-  [
-    'a flipped bit in the middle of its WAL',
-    (path) => flipBit(`${path}-wal`, walMiddle(path)),
-    true,
-  ],
   ...ifThorough<Harm[]>(
+    [
+      'a flipped bit in the middle of its WAL',
+      (path) => flipBit(`${path}-wal`, walMiddle(path)),
+      true,
+    ],
     ['a database cut in half', (path) => truncateSync(path, statSync(path).size >> 1), true],
     ['a missing WAL', (path) => rmSync(`${path}-wal`), true],
   ),

@@ -8,11 +8,14 @@ import { failover, serverOf } from './failover.js'
 import type { Round } from './failover.js'
 import { VivariumEnsemble } from './vivarium.js'
 import { ZkCli } from './zk-cli.js'
+import { IS_THOROUGH, ifThorough } from '../../thorough.js'
 
 const MISSING =
   zooKeeperMissing() ?? (zkCliPath() === undefined ? 'no zkCli.sh: install zookeeper' : undefined)
 
-for (const kind of ['node', 'ours'] as const) {
+const ROUNDS = IS_THOROUGH ? 3 : 2
+
+for (const kind of ['node', ...ifThorough('ours')] as const) {
   const name = kind === 'node' ? 'node-zookeeper-client' : 'our client'
   test.serial(
     `${name} keeps session, ephemerals and watches when the process it is connected to is killed`,
@@ -20,8 +23,8 @@ for (const kind of ['node', 'ours'] as const) {
       const ensemble = await VivariumEnsemble.start(3)
       t.teardown(() => ensemble.stop())
       const rounds: Round[] = []
-      await failover(ensemble, kind, 3, (round) => rounds.push(round))
-      t.is(rounds.length, 3)
+      await failover(ensemble, kind, ROUNDS, (round) => rounds.push(round))
+      t.is(rounds.length, ROUNDS)
       for (const { gaps } of rounds) {
         for (const { writtenMs } of gaps) t.true(writtenMs < 20_000, `${writtenMs} ms`)
       }

@@ -8,8 +8,10 @@ import { pause, temporaryDirectory } from '../../support.js'
 import { startZooKeeper } from './apache-zookeeper.js'
 import { curator, kazoo, othersMissing, ours } from './contenders.js'
 import type { Contender, Kind } from './contenders.js'
+import { IS_THOROUGH } from '../../thorough.js'
+import { thorough } from '../../sample.js'
 
-const ROUNDS = 12
+const ROUNDS = IS_THOROUGH ? 12 : 6
 const SHARED: readonly (readonly Kind[])[] = [['lock'], ['lead'], ['write', 'write', 'read']]
 
 /**
@@ -64,6 +66,7 @@ async function share(
 }
 
 const run = othersMissing() === undefined ? test.serial : test.serial.skip
+const runThorough = IS_THOROUGH ? run : thorough
 
 run(
   'at a gateway, a replica, a client, Curator and kazoo never hold a lock together',
@@ -80,8 +83,11 @@ run(
   },
 )
 
-run('at Apache ZooKeeper, a client, Curator and kazoo never hold a lock together', async (t) => {
-  const server = await startZooKeeper()
-  t.teardown(() => server.stop())
-  await share(t, `127.0.0.1:${server.port}`, {})
-})
+runThorough(
+  'at Apache ZooKeeper, a client, Curator and kazoo never hold a lock together',
+  async (t) => {
+    const server = await startZooKeeper()
+    t.teardown(() => server.stop())
+    await share(t, `127.0.0.1:${server.port}`, {})
+  },
+)

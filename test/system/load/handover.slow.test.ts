@@ -8,7 +8,7 @@ for (const form of IS_THOROUGH ? FORMS : FORMS.slice(0, 1)) {
     `${form}: kills during a handover lose no write, and a lock has one holder`,
     async (t) => {
       t.timeout(180_000)
-      const { writes, holders } = await handovers(t, { form, kills: 4, seed: 1 })
+      const { writes, holders } = await handovers(t, { form, kills: IS_THOROUGH ? 4 : 2, seed: 1 })
       t.true(writes > 0 && holders > 1)
     },
   )

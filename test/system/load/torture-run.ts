@@ -2,7 +2,7 @@
  * The torture test: three processes, each a replica, all writing. Again and again a random one
  * (sometimes two or all) is killed with `kill -9` and restarted; or the leader writes undecided
  * txns for a moment, and returns last. At the end all resolved writes are compared with the data.
- * The test runs it for half a minute, the command for any time.
+ * The test runs it for some rounds, the command for any time.
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -17,6 +17,8 @@ const SIZE = 3
 const DEATH_MS_MAX = 20_000
 /** The minimum number of kills, however slow the machine is. */
 const KILLS_MIN = 6
+/** The workers write until more than this many writes have resolved. */
+const RESOLVED_MIN = 1000
 
 interface WorkerStatus {
   readonly role: string
@@ -216,6 +218,7 @@ class Torture {
 
   async finish(): Promise<TortureReport> {
     await this.until('all serve', ({ status }) => status !== undefined, 60_000)
+    await this.until('enough is written', () => this.#notes().length > RESOLVED_MIN, 60_000)
     for (const worker of this.#workers) worker.send('stop')
     await this.until('every write is answered', ({ isStopped }) => isStopped, 60_000)
     await this.#untilTheDeadAreGone()
@@ -244,12 +247,15 @@ class Torture {
     }
   }
 
+  #notes(): string[] {
+    return readFileSync(join(this.#dir, 'notes'), 'utf8').split('\n').slice(0, -1)
+  }
+
   #verify(): TortureReport {
     const dumps = this.#workers.map(({ dump }) => dump!)
     const newest = dumps.reduce((a, b) => (b.lastZxid > a.lastZxid ? b : a))
     expectSame(dumps)
-    const notes = readFileSync(join(this.#dir, 'notes'), 'utf8').split('\n').slice(0, -1)
-    const found = compare(notes, newest)
+    const found = compare(this.#notes(), newest)
     const own = new Set(this.#workers.map(({ status }) => status!.own))
     const strangers = newest.alive.filter((name) => !own.has(name))
     if (strangers.length > 0 || newest.alive.length !== SIZE) {

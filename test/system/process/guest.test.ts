@@ -9,10 +9,10 @@ import { IS_THOROUGH } from '../../thorough.js'
 import { Remote, agreed, ensemble, sorted } from '../remote.js'
 import { Child, eventually, programPath, temporaryDirectory } from '../../support.js'
 import type { Ended, StartOptions } from '../../support.js'
-import { serialSample } from '../../sample.js'
+import { serialSample, thorough } from '../../sample.js'
 import { onUnix } from '../../systems.js'
 
-const ROUNDS = Number(process.env['VIVARIUM_EXIT_ROUNDS'] ?? (IS_THOROUGH ? 6 : 2))
+const ROUNDS = Number(process.env['VIVARIUM_EXIT_ROUNDS'] ?? (IS_THOROUGH ? 6 : 1))
 
 function start(
   t: ExecutionContext,
@@ -175,7 +175,7 @@ test.serial(
   },
 )
 
-test.serial(
+thorough(
   'the ephemerals of a closed replica are removed at once, those of a killed process soon',
   async (t) => {
     const dir = temporaryDirectory(t)

@@ -11,6 +11,8 @@ import type { ExecutionContext } from 'ava'
 import { install, isInRegistry } from '../../npm.js'
 import { shownFile, testFor, titles } from '../../parts/testing/guide.js'
 import { Child, rootPath, temporaryDirectory } from '../../support.js'
+import { IS_THOROUGH } from '../../thorough.js'
+import { thorough } from '../../sample.js'
 
 /** The newest versions that still run on Node 20. */
 const VITEST = 'vitest@4.1.12'
@@ -97,7 +99,9 @@ async function check(
   t.deepEqual([numPassedTests, numTotalTests], [titles().length + 1, titles().length + 1])
 }
 
-testWith(VITEST)('Vitest runs the example of the documentation, without flags', async (t) => {
+const withVitest = IS_THOROUGH ? testWith(VITEST) : thorough
+
+withVitest('Vitest runs the example of the documentation, without flags', async (t) => {
   t.timeout(6 * MINUTES)
   const dir = await project(t, VITEST)
   const imports = "import { afterEach, test } from 'vitest'"
