@@ -16,7 +16,7 @@ import { play, prepare, scriptOf } from './socket-script.js'
 import type { Round, Script } from './socket-script.js'
 import { connected, counts, dial, digestOf, listen, next } from './socket-support.js'
 
-const SEEDS = IS_THOROUGH ? 100 : 2
+const SEEDS = IS_THOROUGH ? 100 : 1
 
 interface Player {
   readonly url: string

@@ -3,7 +3,8 @@ import test from 'ava'
 import { admin } from '../../../lib/admin/index.js'
 import { scheduleLines } from '../../../lib/admin/schedule-metrics.js'
 import type { Shared } from '../../../lib/index.js'
-import { inBoth } from '../open/support.js'
+import { inBoth, services } from '../open/support.js'
+import { ifThorough } from '../../thorough.js'
 import { ask } from './support.js'
 
 const EVERY_MINUTE = '* * * * *'
@@ -37,38 +38,38 @@ inBoth(test, 'failed and interrupted runs stay counted after a success', async (
   t.like(await scrape(two), { failed: 1, interrupted: 1, missed: 0 })
 })
 
-for (const missed of ['once', 'skip'] as const) {
-  inBoth(
-    test,
-    `each time during a long drain runs or counts as missed (${missed})`,
-    async (t, scene) => {
-      const { world, one, two } = scene
-      const times: number[] = []
-      let finish = (): void => undefined
-      const long = new Promise<void>((resolve) => (finish = resolve))
-      const start = (shared: Shared): unknown =>
-        shared.schedule('s', '*/3 * * * *', (_, { time }) => (times.push(time.getTime()), long), {
-          missed,
-        })
-      start(one)
-      await world.until(() => times.length === 1, { timeout: 190_000 })
-      start(two)
-      const draining = one.drain({ timeout: 600_000 })
-      await world.advance(430_000)
-      t.deepEqual(one.zk.jobs.names, ['the schedule "s"'])
-      t.true((await scrape(two))['overdue']! >= 250)
-      finish()
-      t.true(await draining)
-      await world.advance(2000)
-      t.is(times.length, missed === 'once' ? 2 : 1)
-      t.deepEqual(await scrape(two), {
-        failed: 0,
-        interrupted: 0,
-        missed: 3 - times.length,
-        overdue: 0,
+for (const [missed, kind] of [
+  ['once', 'replicas'],
+  ['skip', 'clients'],
+  ...ifThorough(['once', 'clients'], ['skip', 'replicas']),
+] as const) {
+  test(`each time during a long drain runs or counts as missed (${missed}, ${kind})`, async (t) => {
+    const { world, one, two } = await services(t, kind)
+    const times: number[] = []
+    let finish = (): void => undefined
+    const long = new Promise<void>((resolve) => (finish = resolve))
+    const start = (shared: Shared): unknown =>
+      shared.schedule('s', '*/3 * * * *', (_, { time }) => (times.push(time.getTime()), long), {
+        missed,
       })
-    },
-  )
+    start(one)
+    await world.until(() => times.length === 1, { timeout: 190_000 })
+    start(two)
+    const draining = one.drain({ timeout: 600_000 })
+    await world.advance(430_000)
+    t.deepEqual(one.zk.jobs.names, ['the schedule "s"'])
+    t.true((await scrape(two))['overdue']! >= 250)
+    finish()
+    t.true(await draining)
+    await world.advance(2000)
+    t.is(times.length, missed === 'once' ? 2 : 1)
+    t.deepEqual(await scrape(two), {
+      failed: 0,
+      interrupted: 0,
+      missed: 3 - times.length,
+      overdue: 0,
+    })
+  })
 }
 
 inBoth(

@@ -19,7 +19,9 @@ export interface Result {
   readonly stderr: string
 }
 
-const COMMAND = new URL('../../../lib/cli/index.js', import.meta.url).href
+/** The published file loads faster, but coverage is measured on the modules. */
+const ENTRY = process.env['NODE_V8_COVERAGE'] ? 'lib/cli/index.js' : 'module/cli.js'
+const COMMAND = new URL(`../../../${ENTRY}`, import.meta.url).href
 const LOOK_AGAIN_MS = 5
 
 let runs = 0

@@ -8,7 +8,7 @@ import { escaped } from '../../../lib/core/base/brief.js'
 import { acl, join, open } from '../../../lib/index.js'
 import type { Shared } from '../../../lib/index.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
-import { IS_THOROUGH } from '../../thorough.js'
+import { ifThorough } from '../../thorough.js'
 import type { Result } from './command-process.js'
 import { COMMAND, jsonOf, serve, vivarium } from './support.js'
 
@@ -76,7 +76,8 @@ async function asking(
   }
 }
 
-for (const flag of ['--dir', '--connect']) {
+// Each command with --dir starts a replica. A test of `clear` below covers that.
+for (const flag of [...ifThorough('--dir'), '--connect']) {
   test.serial(
     `dead letters are grouped, and retried or cleared by error or id (${flag})`,
     async (t) => {
@@ -116,9 +117,6 @@ for (const flag of ['--dir', '--connect']) {
       t.deepEqual(await queue.counts(), { waiting: 4, running: 0, delayed: 0, dead: 1 })
     },
   )
-
-  // Each command with --dir starts a replica, and the test above covers that.
-  if (flag === '--dir' && !IS_THOROUGH) continue
 
   test.serial(`stores, limits and schedules are changed by name (${flag})`, async (t) => {
     const { shared, run, json } = await service(t, flag)
@@ -254,7 +252,7 @@ test.serial(
 )
 
 test.serial('a terminal is asked, and only the counted items are deleted', async (t) => {
-  const { shared, place } = await service(t, '--dir')
+  const { shared, place } = await service(t, '--connect')
   const queue = shared.queue('mails')
   await Promise.all([queue.put(1), queue.put(2)])
   const clear = ['queue', 'mails', 'clear', 'waiting', ...place]

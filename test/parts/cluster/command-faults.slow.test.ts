@@ -6,21 +6,25 @@ import { writeFileSync } from 'node:fs'
 import test from 'ava'
 import { Child, eventually, pause } from '../../support.js'
 import { COMMAND } from '../cli/support.js'
+import { ifThorough } from '../../thorough.js'
 import { HANG_MS, service, site } from './site.js'
 import { request } from './support.js'
 
-const SHUTDOWNS = {
-  gracefulShutdown: 'gracefulShutdown(shared, { server, timeout: 1000 })',
-  'the default shutdown': '',
-  'a drain of its own': `process.on('SIGTERM', async () => {
+const OWN_DRAIN = `process.on('SIGTERM', async () => {
     server.close()
     await shared.zk.drain({ timeout: 1000 })
     process.exit()
-  })`,
-}
+  })`
+const SHUTDOWNS = [
+  ['a drain of its own', OWN_DRAIN],
+  ...ifThorough(
+    ['the default shutdown', ''],
+    ['gracefulShutdown', 'gracefulShutdown(shared, { server, timeout: 1000 })'],
+  ),
+] as const
 const withShutdown = (code: string): string => service('a').replace(/gracefulShutdown\(.*/, code)
 
-for (const [name, code] of Object.entries(SHUTDOWNS)) {
+for (const [name, code] of SHUTDOWNS) {
   test.serial(`with ${name}, a reload names a lost job, or waits for it`, async (t) => {
     const { data, port, release, start, run, releaseJob } = await site(t)
     release('a', withShutdown(code))
@@ -68,7 +72,10 @@ test.serial(
   },
 )
 
-for (const call of ['process.exit()', 'shared.zk.close().then(() => process.exit())']) {
+for (const call of [
+  'shared.zk.close().then(() => process.exit())',
+  ...ifThorough('process.exit()'),
+]) {
   test.serial(`a reload names the job that ${call} ends, but no idle consumer`, async (t) => {
     const { data, port, release, start, run } = await site(t)
     const idle = "shared.schedule('yearly', '0 0 29 2 *', () => {})"
@@ -143,8 +150,10 @@ test.serial('`workers` shows a hung worker, and --name chooses among programs', 
   for (const { pid } of [first, second]) process.kill(pid, 'SIGUSR2')
   t.teardown(() => void process.kill(first.pid, 'SIGKILL'))
   await eventually('the warning', () => web.stderr.includes('worker 1 hangs'), HANG_MS)
-  const isHealed = async () =>
-    (await list('--name', 'mail')).some((row) => row.restarts === 1 && !row.problem)
+  const isHealed = async () => {
+    await pause(500)
+    return (await list('--name', 'mail')).some((row) => row.restarts === 1 && !row.problem)
+  }
   await eventually('the replacement', isHealed, HANG_MS)
   t.is((await run('workers', '--name', 'mail')).code, 0)
   const { code, stdout } = await run('workers')

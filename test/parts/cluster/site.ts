@@ -55,6 +55,7 @@ export async function site(t: ExecutionContext): Promise<Site> {
     for (const part of ['package.json', 'dist/module'])
       fs.cpSync(rootPath(part), join(root, version, 'node_modules/vivarium', part), {
         recursive: true,
+        filter: (path) => !path.endsWith('.d.ts'),
       })
     fs.writeFileSync(join(root, version, 'version'), version)
     fs.writeFileSync(join(root, version, 'service.mjs'), program)

@@ -10,6 +10,7 @@ import type { ExecutionContext } from 'ava'
 import { startWorkers } from '../../../lib/cluster/index.js'
 import { COMMAND } from '../../../lib/cluster/messages.js'
 import { eventually, freePorts, pause, rootPath, temporaryDirectory } from '../../support.js'
+import { thorough } from '../../sample.js'
 import { request, writeProgram } from './support.js'
 
 /** A limit only for tests that hang. */
@@ -83,24 +84,20 @@ const SHUTDOWNS = {
 }
 
 for (const [name, codeOf] of Object.entries(SHUTDOWNS)) {
-  test.serial(`${name} stops taking work early, and keeps its replica until SIGTERM`, async (t) => {
-    const { worker, port, state } = await start(t, codeOf(HANG_MS))
+  test.serial(`${name} stops taking work early, and its timeout begins at SIGTERM`, async (t) => {
+    const { worker, port, state } = await start(t, codeOf(200), 1500)
     worker.send(CLOSING)
     await eventually('it drains', async () => (await state()) !== 'connected')
-    await pause(500)
+    await pause(1500)
     await t.throwsAsync(request(port))
     t.is(await state(), 'connected, draining')
   })
 
-  test.serial(`the timeout of ${name} begins only at SIGTERM`, async (t) => {
-    const { worker, state } = await start(t, codeOf(200), 1500)
-    worker.send(CLOSING)
-    await eventually('it drains', async () => (await state()) !== 'connected')
-    await pause(1500)
-    t.is(await state(), 'connected, draining')
-  })
+  // Both shutdowns have the same phases, so CI runs each of these tests with one of them.
+  const first: typeof thorough = name === 'gracefulShutdown' ? thorough : test.serial
+  const second: typeof thorough = name === 'gracefulShutdown' ? test.serial : thorough
 
-  test.serial(`in ${name}, the leader takes jobs until the others have no requests`, async (t) => {
+  first(`in ${name}, the leader takes jobs until the others have no requests`, async (t) => {
     t.timeout(HANG_MS)
     const [dir, port] = [temporaryDirectory(t), await freePorts(1)]
     // The other worker holds a lock, and so cannot exit, until the leader has stopped taking work.
@@ -128,7 +125,7 @@ for (const [name, codeOf] of Object.entries(SHUTDOWNS)) {
     await eventually('the other worker has exited', () => other.isDead())
   })
 
-  test.serial(`in ${name}, the leader answers the requests of the others’ jobs`, async (t) => {
+  second(`in ${name}, the leader answers the requests of the others’ jobs`, async (t) => {
     t.timeout(HANG_MS)
     const [dir, port] = [temporaryDirectory(t), await freePorts(1)]
     const rest = `${PRELUDE}

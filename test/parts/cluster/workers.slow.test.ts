@@ -13,6 +13,7 @@ import type { Workers, WorkersOptions, WorkerState } from '../../../lib/cluster/
 import type { Report } from '../../../lib/cluster/report.js'
 import { codeOf, eventually, freePorts, pause, temporaryDirectory } from '../../support.js'
 import { onUnix } from '../../systems.js'
+import { thorough } from '../../sample.js'
 
 /** A limit only for tests that hang. The machine may be busy with other tests. */
 const HANG_MS = 240_000
@@ -49,7 +50,7 @@ async function start(
   const exec = `${dir}/program.js`
   const write = (text: string): void => writeFileSync(exec, text)
   write(program)
-  const workers = await startWorkers({ dir, exec, workers: count, ...options })
+  const workers = await startWorkers({ dir, exec, workers: count, execArgv: [], ...options })
   t.teardown(() => workers.close())
   return { workers, write }
 }
@@ -114,7 +115,7 @@ onUnix.serial('a worker that cannot be started for a while is tried again', asyn
   await eventually('node:cluster has forgotten them', isForgotten, HANG_MS)
 })
 
-test('a restart does not replace a worker that is needed for an in-sync quorum', async (t) => {
+thorough('a restart does not replace a worker that is needed for an in-sync quorum', async (t) => {
   const { workers } = await start(t, 3)
   const ended = endings(workers)
   // The third worker is stopped. Its last report says that it is in sync.
@@ -178,25 +179,28 @@ test('workers that are out of sync for long are replaced at once, but one at a t
   t.is(most, 1)
 })
 
-test('a restart with a broken program affects one process, and one with the repaired program replaces it', async (t) => {
-  const { workers, write } = await start(t, 3)
-  const before = workers.status().map(({ pid }) => pid)
-  write('process.exit(7)')
-  t.is(await codeOf(workers.restart()), 'WORKER_FAILED')
-  const [first, ...others] = workers.status()
-  t.deepEqual(first?.death, { code: 7, signal: null })
-  t.deepEqual(
-    others.map(({ pid }) => pid),
-    before.slice(1),
-  )
-  write(SAYS_IN_SYNC)
-  await workers.restart()
-  t.deepEqual(
-    workers.status().map(({ state, failures }) => [state, failures]),
-    [0, 1, 2].map(() => ['ready', 0]),
-  )
-  t.false(workers.status().some(({ pid }) => before.includes(pid)))
-})
+thorough(
+  'a restart with a broken program affects one process, and one with the repaired program replaces it',
+  async (t) => {
+    const { workers, write } = await start(t, 3)
+    const before = workers.status().map(({ pid }) => pid)
+    write('process.exit(7)')
+    t.is(await codeOf(workers.restart()), 'WORKER_FAILED')
+    const [first, ...others] = workers.status()
+    t.deepEqual(first?.death, { code: 7, signal: null })
+    t.deepEqual(
+      others.map(({ pid }) => pid),
+      before.slice(1),
+    )
+    write(SAYS_IN_SYNC)
+    await workers.restart()
+    t.deepEqual(
+      workers.status().map(({ state, failures }) => [state, failures]),
+      [0, 1, 2].map(() => ['ready', 0]),
+    )
+    t.false(workers.status().some(({ pid }) => before.includes(pid)))
+  },
+)
 
 test('a restart that waits for a broken program does not hold up the next', async (t) => {
   const { workers, write } = await start(t, 2)

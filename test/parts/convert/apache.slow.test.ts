@@ -25,7 +25,7 @@ interface Run {
 }
 
 const QUICK: readonly Run[] = [
-  { name: 'Snappy', znodes: 400, lines: ['snapCount=400', 'snapshot.compression.method=snappy'] },
+  { name: 'Snappy', znodes: 200, lines: ['snapCount=200', 'snapshot.compression.method=snappy'] },
 ]
 
 const THOROUGH: readonly Run[] = [

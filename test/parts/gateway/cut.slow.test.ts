@@ -4,11 +4,12 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { decodeNotification, decodeReplyHeader } from '../../../lib/shell/jute/replies.js'
 import { ADD_WATCH_MODE, XID } from '../../../lib/shell/jute/opcodes.js'
+import { IS_THOROUGH } from '../../thorough.js'
 import { OPEN } from './raw-client.js'
 import type { RawClient } from './raw-client.js'
 import { client, servedThree } from './support.js'
 
-const CUTS = 60
+const CUTS = IS_THOROUGH ? 60 : 20
 const WRITE_EVERY_MS = 1
 
 /** A client that watches all znodes, over one connection after the other. */

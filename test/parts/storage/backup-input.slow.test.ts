@@ -58,7 +58,7 @@ test.serial('a changed backup is restored, or refused with a short coded error',
   const samples = await sampleBackups(t)
   const [dir, random] = [temporaryDirectory(t), new Random(1)]
   const [file, target] = [join(dir, 'backup'), join(dir, 'restored')]
-  for (let round = 0; round < (IS_THOROUGH ? 20_000 : 150); round++) {
+  for (let round = 0; round < (IS_THOROUGH ? 20_000 : 60); round++) {
     const sample = random.pick(samples)
     const isRaw = random.chance(0.2)
     writeFileSync(file, isRaw ? mutated(random, sample) : fileOf(changed(random, framesOf(sample))))

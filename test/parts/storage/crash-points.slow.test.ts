@@ -191,13 +191,14 @@ test('interrupted housekeeping never deletes data that recovery needs', (t) => {
   const writes = life(storage.open())
   for (const [index, write] of writes.entries()) {
     storage.write(write)
+    const expected = expectedAfter(index + 1)
     for (let pass = 0; pass < 4; pass++) {
       storage.maintain(0)
       const crashed = join(directory, `after-${index + 1}-${pass}`)
       copyFiles(directory, crashed)
       const { state, damage } = opened(sqliteIn(crashed))
       t.is(damage, undefined)
-      t.is(state, expectedAfter(index + 1), `after write ${index + 1}, pass ${pass}`)
+      t.is(state, expected, `after write ${index + 1}, pass ${pass}`)
     }
   }
   storage.close()

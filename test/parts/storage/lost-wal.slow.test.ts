@@ -28,7 +28,7 @@ import {
 
 const WAL_HEADER_BYTES = 32
 const FRAME_HEADER_BYTES = 24
-const SEEDS = IS_THOROUGH ? 4 : 2
+const SEEDS = IS_THOROUGH ? 4 : 1
 const WRITES = 50
 
 /**

@@ -29,6 +29,11 @@ function read(dir: string): Files {
   return paths.map((path) => (existsSync(path) ? readFileSync(path) : undefined))
 }
 
+/** `t.deepEqual` is slow for Buffers. */
+function textsOf(files: Files): (string | undefined)[] {
+  return files.map((file) => file?.toString('base64'))
+}
+
 function write(dir: string, files: Files): void {
   for (const [index, name] of NAMES.entries()) {
     rmSync(join(dir, name), { force: true })
@@ -111,7 +116,7 @@ test('files of two moments open with every write that one of them proves, or are
     t.is(inspected, count, what)
     counts[count === undefined ? 'refused' : 'opened'] += 1
     if (count === undefined) {
-      if (summary?.mismatch !== undefined) t.deepEqual(read(dir), files, what)
+      if (summary?.mismatch !== undefined) t.deepEqual(textsOf(read(dir)), textsOf(files), what)
       continue
     }
     t.true(count >= proven, `${what}: ${count} of ${proven}`)
@@ -147,12 +152,12 @@ test('a WAL is replayed wherever a checkpoint was cut, even inside a page', (t) 
     checkWal(`${path}-wal`, (number, page) => page.copy(complete, (number - 1) * PAGE_BYTES))
     // Each bit stands for half of one of the pages with the schema and the two rows.
     for (let halves = 0; halves < 2 ** 6; halves++) {
-      const isMoved = (at: number): boolean =>
-        at < 3 * PAGE_BYTES && (halves >> ((2 * at) / PAGE_BYTES)) % 2 === 1
-      writeFileSync(
-        path,
-        files[0]!.map((byte, at) => (isMoved(at) ? complete[at]! : byte)),
-      )
+      const cut = Buffer.from(files[0]!)
+      for (let half = 0; half < 6; half++) {
+        const at = (half * PAGE_BYTES) / 2
+        if ((halves >> half) % 2 === 1) complete.copy(cut, at, at, at + PAGE_BYTES / 2)
+      }
+      writeFileSync(path, cut)
       t.like(matchFiles(path), { mismatch: undefined, isWalStale: undefined })
     }
   }

@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process'
 import test from 'ava'
 import { temporaryDirectory } from './support.js'
 
-const LIBRARY = new URL('../../../lib/index.js', import.meta.url).href
+const LIBRARY = new URL('../../../module/index.js', import.meta.url).href
 
 /**
  * Joins, and creates znodes with long names up to a number. Prints how many existed before and
@@ -15,7 +15,7 @@ const LIBRARY = new URL('../../../lib/index.js', import.meta.url).href
 const PROGRAM = `
   import { join } from ${JSON.stringify(LIBRARY)}
   const [dir, count] = process.argv.slice(1)
-  const name = 'n'.repeat(2000)
+  const name = 'n'.repeat(4000)
   let [found, resolved, reason] = [0, 0]
   try {
     const zk = await join({ dir, maxStateBytes: Infinity })

@@ -12,10 +12,11 @@ import { claimPath } from '../../../lib/shell/directory/claim.js'
 import { StorageError } from '../../../lib/shell/storage/storage-error.js'
 import { assertEqual } from '../wire/equal.js'
 import { plain } from '../wire/plain.js'
+import { IS_THOROUGH } from '../../thorough.js'
 import { entriesOf, sqliteIn, temporaryDirectory, zxids, zxidsOf } from './support.js'
 
 const CHILD = fileURLToPath(new URL('child.js', import.meta.url))
-const KILLS = 20
+const KILLS = IS_THOROUGH ? 20 : 6
 
 test('all acknowledged writes survive a kill -9, also after a tool has opened the file', async (t) => {
   const directory = temporaryDirectory(t)

@@ -21,7 +21,7 @@ import {
   zxidsOf,
 } from './support.js'
 
-const FLIPS = IS_THOROUGH ? 120 : 40
+const FLIPS = IS_THOROUGH ? 120 : 20
 const TRANSACTIONS = 30
 /** Number of entries in the last transaction. */
 const LAST = 4

@@ -22,7 +22,7 @@ test('a damaged database of the only voter is refused and not changed', async (t
 
   const error = await t.throwsAsync(join({ dir }), { code: 'DAMAGED' })
   t.regex(error.message, /only voter/)
-  t.deepEqual(readFileSync(path), before)
+  t.true(readFileSync(path).equals(before))
 
   // The witness still shows that there was data. Only without it does the next start begin empty.
   writeFileSync(joinPath(dir, 'kept'), before)
@@ -44,7 +44,7 @@ test('after a joined thread is terminated, the next start has all resolved write
       await zk.create('/a', 'precious')
       parentPort.postMessage('resolved')
     })`
-  const library = new URL('../../../lib/index.js', import.meta.url).href
+  const library = new URL('../../../module/index.js', import.meta.url).href
   const worker = new Worker(program, { eval: true, workerData: { dir, library } })
   t.is(await new Promise((resolve) => worker.once('message', resolve)), 'resolved')
   await worker.terminate()

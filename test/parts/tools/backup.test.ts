@@ -199,7 +199,7 @@ test('a restored ensemble may have another size than a former ensemble in the sa
 test('a restore is refused while a process still uses the directory, even if its database was removed', async (t) => {
   const { dir, file } = await smallBackup(t)
   const place = path(dir, 'old')
-  const library = new URL('../../../lib/index.js', import.meta.url).href
+  const library = new URL('../../../module/index.js', import.meta.url).href
   const program = `const { join } = await import('${library}')
     await join({ dir: process.argv[1] })
     console.log('joined')`
@@ -283,7 +283,7 @@ test('a backup does not replace a file of another kind', async (t) => {
     }
     await backup(from, file)
   }
-  t.deepEqual(readFileSync(database), before)
+  t.true(readFileSync(database).equals(before))
   t.notDeepEqual(readFileSync(file), bytes)
 })
 

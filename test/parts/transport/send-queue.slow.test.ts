@@ -3,6 +3,7 @@ import test from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
 import { Scheduler } from '../../../lib/testing/scheduler.js'
 import type { Lane } from '../../../lib/shell/transport/transport.js'
+import { IS_THOROUGH } from '../../thorough.js'
 import { connect, type End, type LineOptions } from './lines/line.js'
 
 const MB = 1_000_000
@@ -97,7 +98,7 @@ test('a receiver with a busy thread gets as much as it can process', (t) => {
 
 test('a frame overtakes only frames of later lanes', (t) => {
   const random = new Random(3)
-  for (let round = 0; round < 50; round++) {
+  for (let round = 0; round < (IS_THOROUGH ? 50 : 10); round++) {
     const scene = new Scene({ bytesPerSecond: 125_000, roundTripMs: 20 })
     const lanes: Lane[] = []
     const sent = 60

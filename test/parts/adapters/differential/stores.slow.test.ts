@@ -9,6 +9,7 @@ import { Random } from '../../../../lib/core/base/random.js'
 import { Child, rootPath, temporaryDirectory } from '../../../support.js'
 import { IS_THOROUGH } from '../../../thorough.js'
 import { simulated } from '../../client/simulated.js'
+import { thorough } from '../../../sample.js'
 import { LIBRARIES } from './libraries.js'
 import { textOf } from './script.js'
 import type { Library, Plan, Script } from './script.js'
@@ -16,7 +17,7 @@ import type { Library, Plan, Script } from './script.js'
 type Perform = (worker: number, call: unknown) => Promise<string>
 type Wait = (ms: number) => unknown
 
-const SEEDS = Number(process.env['VIVARIUM_SEEDS'] ?? (IS_THOROUGH ? 40 : 3))
+const SEEDS = Number(process.env['VIVARIUM_SEEDS'] ?? (IS_THOROUGH ? 40 : 2))
 const UNIT_MS = 10_000
 
 // Keyv 6 without a namespace warns in each script, because it shares its path.
@@ -109,7 +110,7 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
   )
 }
 
-test.serial('each library gives the results of its own store in two real processes', async (t) => {
+thorough('each library gives the results of its own store in two real processes', async (t) => {
   const dir = temporaryDirectory(t)
   const start = async (): Promise<string> => {
     const child = Child.start(t, rootPath('dist/test/parts/adapters/differential/worker.js'), [dir])

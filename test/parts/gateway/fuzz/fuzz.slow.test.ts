@@ -3,11 +3,12 @@
  */
 import test from 'ava'
 import { ensemble } from '../../../../lib/testing/index.js'
+import { IS_THOROUGH } from '../../../thorough.js'
 import { fuzzDecoders } from './fuzz-decoders.js'
 import { fuzzGateway } from './fuzz-gateway.js'
 
 test('decoding any bytes gives a JuteError, or a record that is the same when read again', (t) => {
-  const { cases, refused } = fuzzDecoders(1, 100_000)
+  const { cases, refused } = fuzzDecoders(1, IS_THOROUGH ? 100_000 : 20_000)
   t.log(`${refused} of ${cases} refused`)
   // Many damaged records are still valid, for example if only a path, data or a number has changed.
   t.true(refused > cases / 4)

@@ -66,7 +66,7 @@ class Way implements Sink {
     this.#bytes += bytes.length
     this.#isFull = this.writableLength > 0
     for (let at = 0; at < bytes.length; at += PACKET_BYTES) {
-      const packet = Uint8Array.from(bytes.subarray(at, at + PACKET_BYTES))
+      const packet = new Uint8Array(bytes.subarray(at, at + PACKET_BYTES))
       const beginsAt = Math.max(this.#freeAt, this.#scheduler.now)
       this.#freeAt = beginsAt + (packet.length * 1000) / bytesPerSecond
       this.#scheduler.at(this.#freeAt, () => this.#left(packet.length))
