@@ -67,17 +67,15 @@ export class Reports {
 
   status(): ReplicaStatus {
     const { history, counters: own } = this.#zab
-    const counters = new Map<string, number>([
-      ...Object.entries(COUNTERS),
-      ...own,
-      ...this.#counters,
-    ])
-    counters.set('snapshotsTaken', this.#snapshots.taken)
-    counters.set('views', this.#views.ids.length)
-    counters.set('viewSnapshots', this.#views.snapshots)
-    counters.set('requestsPending', this.#pendingRequests.size)
-    counters.set('logBytes', history.logBytes)
-    counters.set('logEntries', history.length)
+    const counters: Record<string, number> = { ...COUNTERS }
+    for (const counted of [own, this.#counters])
+      for (const [name, count] of counted) counters[name] = count
+    counters['snapshotsTaken'] = this.#snapshots.taken
+    counters['views'] = this.#views.ids.length
+    counters['viewSnapshots'] = this.#views.snapshots
+    counters['requestsPending'] = this.#pendingRequests.size
+    counters['logBytes'] = history.logBytes
+    counters['logEntries'] = history.length
     const status = this.#reporter.of(this.#zab, counters)
     const oldestProtocol = this.oldestMember.protocol
     return this.#explain(oldestProtocol < PROTOCOL_VERSION ? { ...status, oldestProtocol } : status)
@@ -168,7 +166,7 @@ class StatusReporter {
     this.#isStale = true
   }
 
-  of(zab: ZabMember<Txn>, counters: ReadonlyMap<string, number>): ReplicaStatus {
+  of(zab: ZabMember<Txn>, counters: Record<string, number>): ReplicaStatus {
     const { history, options, links } = zab
     const leader = leaderOf(zab)
     const self = options.id
@@ -189,7 +187,7 @@ class StatusReporter {
       voters: zab.voterIds,
       clusterId: history.meta.clusterId,
       waitingFor: zab.isStarted ? zab.role.waitingFor() : 'its own start',
-      counters: Object.fromEntries(counters),
+      counters,
     }
   }
 
