@@ -9,13 +9,15 @@ interface Subject {
   read(): Promise<unknown>
   write(value: number): Promise<unknown>
   listen(onEvent: (value: unknown) => void): unknown
+  /** Chance decides which txns arrive with a sync, so a build's order even differs from its own. */
+  readonly readsAfterSync?: true
 }
 
 async function recordOrder(step: Step, subject: Subject): Promise<void> {
   let order: string[] = []
   let [written, reported, newest, isOutdated] = [0, 0, 0, false]
   const see = (kind: string, value: unknown): void => {
-    order.push(`${kind} ${Number(value)}`)
+    if (kind !== 'read' || !subject.readsAfterSync) order.push(`${kind} ${Number(value)}`)
     if (kind === 'event') reported = Number(value)
     if (kind !== 'read') newest = Math.max(newest, Number(value))
     else isOutdated ||= Number(value) < newest
@@ -66,6 +68,7 @@ export async function configOrder(step: Step): Promise<void> {
   })
   await recordOrder(step, {
     read: () => own.ready(),
+    readsAfterSync: true,
     write: (value) => own.set(value),
     listen: (onEvent) => own.on('change', onEvent),
   })
