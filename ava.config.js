@@ -7,7 +7,9 @@ if (process.env.NODE_EXTRA_CA_CERTS)
 delete process.env.NODE_EXTRA_CA_CERTS
 
 const rankOf = (file) =>
-  /(recipes|replica).together|sim.sim\.|releases.(archives|recipes)/.test(file) ? 0 : 1
+  /(recipes|open|replica|lines).together|golden|sim.sim\.|releases.(archives|recipes)/.test(file)
+    ? 0
+    : 1
 
 export default {
   files: ['dist/test/**/*.test.js'],

@@ -1,9 +1,9 @@
 /**
- * Builds and runs tests: `node .build/test.js [--pure | --rest] [PATH …] [flags of AVA]`. A path
- * is a source file or a folder.
+ * Builds and runs tests: `node .build/test.js [--pure | --rest | --samples] [PATH …] [flags of
+ * AVA]`. A path is a source file or a folder.
  *
- * The short set leaves out the files `*.slow.test.ts`. Paths, `--match` and VIVARIUM_THOROUGH=1
- * include them. `--rest` runs the files that the short set leaves out or runs only in part.
+ * The short set leaves out the files `*.slow.test.ts`, and those with samples. Paths, `--match` and
+ * VIVARIUM_THOROUGH=1 include them, and `--rest` runs only them. `--samples` adds the samples.
  */
 import { spawnSync } from 'node:child_process'
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
@@ -14,10 +14,11 @@ import { AVA, PURE, root, slashed } from './shared.js'
 const FLAG_WITH_VALUE = /^(--(match|timeout|concurrency|config)|-[mTc])$/
 /** Hooks, samples, fake timers and changes of the process would affect the tests of other files. */
 const NEEDS_PROCESS =
-  /\.(before|after)(Each)?[(.]|\bsample\b|fake-process|\bmock\.|\bprocess\.(env|on|remove|chdir)|cluster\.fork/
+  /\.(before|after)(Each)?[(.]|\bsample\b|fake-process|defineProperty\(process|\bmock\.|\bprocess\.(env|on|remove|chdir)|cluster\.fork/
+const SAMPLE = /\/sample\.js'|\.sample\(/
 
 const isRest = process.argv.includes('--rest')
-const given = process.argv.slice(2).filter((word) => word !== '--pure' && word !== '--rest')
+const given = process.argv.slice(2).filter((word) => !/^--(pure|rest|samples)$/.test(word))
 const isFlag = (word, at) => word.startsWith('-') || FLAG_WITH_VALUE.test(given[at - 1])
 const flags = given.filter(isFlag)
 const paths = given.filter((word, at) => !isFlag(word, at))
@@ -61,7 +62,9 @@ function together(folder, files) {
 
 function isSelected(file) {
   if (file.endsWith('.slow.test.ts')) return isWhole
-  return !isRest || /\/sample\.js'|\.sample\(|IS_SHORT/.test(readFileSync(file, 'utf8'))
+  const text = readFileSync(file, 'utf8')
+  if (SAMPLE.test(text)) return isWhole || process.argv.includes('--samples')
+  return !isRest || text.includes('IS_SHORT')
 }
 
 function defaultTests() {

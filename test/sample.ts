@@ -1,6 +1,6 @@
 /**
- * Of a file that has samples, the short set runs only those. In all other runs they are ordinary
- * tests.
+ * The samples of a file are the tests that also run on macOS and Windows, with `npm test --
+ * --samples`. In all other runs they are ordinary tests.
  */
 import test from 'ava'
 import type { ExecutionContext, OnlyFn } from 'ava'

@@ -40,7 +40,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 24
-      - run: npm ci --ignore-scripts && npm test
+      - run: npm ci --ignore-scripts && npm test -- --samples
 
   windows:
     runs-on: windows-latest
@@ -53,7 +53,8 @@ jobs:
         with:
           node-version: 24
       - run: npm ci --ignore-scripts
-      - run: npm test
+      - run: npm test -- --samples
+        shell: bash
       - run: npm run quick -- test/system/windows
         env:
           VIVARIUM_THOROUGH: 1

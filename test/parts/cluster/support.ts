@@ -5,9 +5,6 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { rootPath } from '../../support.js'
 
-// Workers inherit the flags of this process, and this one of AVA slows their start.
-process.execArgv = process.execArgv.filter((flag) => flag !== '--enable-source-maps')
-
 /** Writes a program of an application into that directory. It joins, and then runs `rest`. */
 export function writeProgram(dir: string, rest: string, resume = false): string {
   const path = join(dir, 'program.mjs')

@@ -6,7 +6,7 @@ import type { JoinOptions, Session } from 'vivarium'
 import { SECRET, addressIn, listed } from '../listed.js'
 import { Remote, agreed } from '../remote.js'
 import { codeOf, eventually, freePorts, temporaryDirectory } from '../../support.js'
-import { sample, thorough } from '../../sample.js'
+import { sample } from '../../sample.js'
 
 function closeAll(remotes: readonly Remote[]): Promise<unknown> {
   return Promise.all(remotes.map((remote) => remote.close()))
@@ -143,66 +143,63 @@ test('wrong arguments of a change are refused before anything is sent', async (t
   }
 })
 
-thorough(
-  'three processes of one machine become three machines with two processes each, and back',
-  async (t) => {
-    const root = temporaryDirectory(t)
-    const first = await freePorts(3)
-    const addressOf = (id: number): string => `tcp://127.0.0.1:${first + id - 1}`
-    const dirOf = (id: number): string => joinPath(root, String(id))
-    const dir = dirOf(1)
-    const data: string[] = []
-    const write = async (remote: Remote): Promise<void> => {
-      data.push(`/${data.length}`)
-      await remote.call('create', data.at(-1)!, 'kept')
-    }
-    const together = await Promise.all([1, 2, 3].map(() => Remote.join(t, { dir, size: 3 })))
-    await write(together[1]!)
-    await together[0]!.call('reconfigure', { size: 1 })
-    await write(together[2]!)
-    await closeAll(together)
+test('three processes of one machine become three machines with two processes each, and back', async (t) => {
+  const root = temporaryDirectory(t)
+  const first = await freePorts(3)
+  const addressOf = (id: number): string => `tcp://127.0.0.1:${first + id - 1}`
+  const dirOf = (id: number): string => joinPath(root, String(id))
+  const dir = dirOf(1)
+  const data: string[] = []
+  const write = async (remote: Remote): Promise<void> => {
+    data.push(`/${data.length}`)
+    await remote.call('create', data.at(-1)!, 'kept')
+  }
+  const together = await Promise.all([1, 2, 3].map(() => Remote.join(t, { dir, size: 3 })))
+  await write(together[1]!)
+  await together[0]!.call('reconfigure', { size: 1 })
+  await write(together[2]!)
+  await closeAll(together)
 
-    // From here on the ensemble has no downtime.
-    const peers = { 1: addressOf(1) }
-    const begin = (id: number): Promise<Remote> =>
-      Remote.join(t, {
-        dir: dirOf(id),
-        id,
-        listen: addressOf(id),
-        peers,
-        observer: id > 1,
-        secret: 'shared',
-      })
-    const apart = [await begin(1), await begin(2), await begin(3)]
-    await apart[0]!.call('reconfigure', { add: { 2: addressOf(2), 3: addressOf(3) } })
-    const beside = await begin(1)
-    await write(beside)
-    await apart[0]!.kill()
-    await write(apart[1]!)
-    await agreed([beside, apart[1]!, apart[2]!])
-    await eventually('its machine still votes', async () => {
-      return (await beside.call('status')).adopted.join() === '1'
+  // From here on the ensemble has no downtime.
+  const peers = { 1: addressOf(1) }
+  const begin = (id: number): Promise<Remote> =>
+    Remote.join(t, {
+      dir: dirOf(id),
+      id,
+      listen: addressOf(id),
+      peers,
+      observer: id > 1,
+      secret: 'shared',
     })
-    // Its options do not name it as a voter.
-    const besideSecond = await begin(2)
-    await apart[1]!.kill()
-    await write(besideSecond)
-    await eventually('this machine too', async () => {
-      return (await besideSecond.call('status')).adopted.join() === '2'
-    })
+  const apart = [await begin(1), await begin(2), await begin(3)]
+  await apart[0]!.call('reconfigure', { add: { 2: addressOf(2), 3: addressOf(3) } })
+  const beside = await begin(1)
+  await write(beside)
+  await apart[0]!.kill()
+  await write(apart[1]!)
+  await agreed([beside, apart[1]!, apart[2]!])
+  await eventually('its machine still votes', async () => {
+    return (await beside.call('status')).adopted.join() === '1'
+  })
+  // Its options do not name it as a voter.
+  const besideSecond = await begin(2)
+  await apart[1]!.kill()
+  await write(besideSecond)
+  await eventually('this machine too', async () => {
+    return (await besideSecond.call('status')).adopted.join() === '2'
+  })
 
-    t.is(await codeOf(join({ dir: dirOf(2) })), 'FOREIGN_REPLICA')
-    await beside.call('reconfigure', { remove: [2, 3] })
-    await write(beside)
-    await beside.close()
-    await closeAll([besideSecond, apart[2]!])
-    const again = await Promise.all([1, 2, 3].map(() => Remote.join(t, { dir })))
-    await again[0]!.call('reconfigure', { size: 3 })
-    await write(again[2]!)
-    await agreed(again)
-    for (const path of data) t.is(await again[1]!.call('data', path), 'kept')
-  },
-)
+  t.is(await codeOf(join({ dir: dirOf(2) })), 'FOREIGN_REPLICA')
+  await beside.call('reconfigure', { remove: [2, 3] })
+  await write(beside)
+  await beside.close()
+  await closeAll([besideSecond, apart[2]!])
+  const again = await Promise.all([1, 2, 3].map(() => Remote.join(t, { dir })))
+  await again[0]!.call('reconfigure', { size: 3 })
+  await write(again[2]!)
+  await agreed(again)
+  for (const path of data) t.is(await again[1]!.call('data', path), 'kept')
+})
 
 test('new processes of a listed member wait until those that share its directory have ended', async (t) => {
   const dir = temporaryDirectory(t)

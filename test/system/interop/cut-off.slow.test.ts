@@ -50,5 +50,5 @@ withRelease('at a gateway of 0.1.0, `held` is false in time too', (t) =>
   cutOff(t, ours(fileURLToPath(`${release?.library}cli/index.js`))),
 )
 
-const withApache = zooKeeperMissing() === undefined ? thorough : test.serial.skip
+const withApache: typeof thorough = zooKeeperMissing() === undefined ? thorough : test.serial.skip
 withApache('at Apache ZooKeeper, `held` is false in time too', (t) => cutOff(t, QUORUM_COMMAND))

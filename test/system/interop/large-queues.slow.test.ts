@@ -3,6 +3,8 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { connect } from '../../../lib/client/index.js'
 import type { Client } from '../../../lib/client/index.js'
+import { thorough } from '../../sample.js'
+import { IS_THOROUGH } from '../../thorough.js'
 import { startZooKeeper, zooKeeperMissing } from './apache-zookeeper.js'
 import { checkLargeJobs, checkLongQueue } from './large-queues.js'
 
@@ -18,9 +20,14 @@ async function start(t: ExecutionContext): Promise<Client> {
   return client
 }
 
-withApache('a queue whose folders together exceed 64 MiB can be counted and cleared', async (t) => {
-  await checkLongQueue(t, await start(t), 33 * 2 ** 20)
-})
+const withLongListings: typeof thorough = IS_THOROUGH ? withApache : thorough
+
+withLongListings(
+  'a queue whose folders together exceed 64 MiB can be counted and cleared',
+  async (t) => {
+    await checkLongQueue(t, await start(t), 33 * 2 ** 20)
+  },
+)
 
 withApache('a job that is too large to be moved holds up no other', async (t) => {
   await checkLargeJobs(t, await start(t))

@@ -66,7 +66,7 @@ async function share(
 }
 
 const run = othersMissing() === undefined ? test.serial : test.serial.skip
-const runThorough = IS_THOROUGH ? run : thorough
+const runThorough: typeof thorough = IS_THOROUGH ? run : thorough
 
 run(
   'at a gateway, a replica, a client, Curator and kazoo never hold a lock together',

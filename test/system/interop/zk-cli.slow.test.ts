@@ -18,7 +18,7 @@ const MISSING =
   zooKeeperMissing() ?? (zkCliPath() === undefined ? 'no zkCli.sh: install zookeeper' : undefined)
 const SKIPPED = MISSING === undefined ? '' : `: skipped, ${MISSING}`
 const run = MISSING === undefined ? test.serial : test.serial.skip
-const runThorough = IS_THOROUGH ? run : thorough
+const runThorough: typeof thorough = IS_THOROUGH ? run : thorough
 
 const OWNER = 'digest:alice:AIueg8ag5ALfqeEyKdLnva1Wvi0=:cdrwa'
 

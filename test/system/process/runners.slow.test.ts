@@ -99,7 +99,7 @@ async function check(
   t.deepEqual([numPassedTests, numTotalTests], [titles().length + 1, titles().length + 1])
 }
 
-const withVitest = IS_THOROUGH ? testWith(VITEST) : thorough
+const withVitest: typeof thorough = IS_THOROUGH ? testWith(VITEST) : thorough
 
 withVitest('Vitest runs the example of the documentation, without flags', async (t) => {
   t.timeout(6 * MINUTES)
