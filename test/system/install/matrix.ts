@@ -54,6 +54,9 @@ async function checkGit(): Promise<void> {
   await row('npm: from git', installFromGit, BOTH_JOINED)
 }
 
+/** The oldest versions that docs/reference/installing.md names, with the flags that they need. */
+const OLDEST_COMPILERS = [['5.0', '--skipLibCheck'], ['5.6']]
+
 async function checkTools(): Promise<void> {
   const tools = project('tools')
   const packages = [
@@ -61,6 +64,7 @@ async function checkTools(): Promise<void> {
     '@types/node@20',
     'typescript5@npm:typescript@5',
     'typescript7@npm:typescript@7',
+    ...OLDEST_COMPILERS.map(([version]) => `typescript${version}@npm:typescript@${version}`),
     'esbuild',
     'webpack@5',
     'jest@30',
@@ -84,6 +88,13 @@ async function checkTools(): Promise<void> {
       const name = `TypeScript ${version}: ${options.join(' ')} (${files.join(', ')})`
       await row(name, () => said(tools, process.execPath, ...args), /^$/)
     }
+  }
+
+  for (const [version, ...flags] of OLDEST_COMPILERS) {
+    const compiler = `node_modules/typescript${version}/bin/tsc`
+    const args = [compiler, ...COMPILER_OPTIONS, ...flags, '--module', 'node16']
+    const compile = () => said(tools, process.execPath, ...args, 'typed.mts', 'typed.cts')
+    await row(['TypeScript', version, ...flags].join(' '), compile, /^$/)
   }
 
   for (const { name, file, args } of RUNNERS) {

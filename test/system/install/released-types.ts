@@ -267,10 +267,34 @@ export const found = (one: InstanceType<typeof Queue>): Promise<recipes.ListedIt
 export const delayOf = (options: WorkOptions): number | undefined => options.retryDelay
 `
 
+const FOR_RESULTS = `
+import type { CompletedItem, QueueSchedule, RetryDelay, Shared, ShutdownOptions } from 'vivarium'
+import type { WorkerStatus, Workers } from 'vivarium/cluster'
+declare const shared: Shared
+declare const workers: Workers
+
+const reports = shared.queue<string>('a').withResults<number>()
+const retryDelay: RetryDelay = (attempt) => attempt * 1000
+reports.work((text, item) => (item.progress(1), text.length), { keepCompleted: { count: 1, age: 1 }, retryDelay })
+export const result: Promise<number> = reports.result('a')
+export const completed: AsyncIterable<CompletedItem<string | undefined, number>> = reports.list('completed')
+export const changed: Promise<boolean>[] = [reports.cancel('a', { running: true }), reports.unschedule('a'),
+  reports.schedule('a', { every: 1000 }, 'x', { missed: 'skip', priority: 1 })]
+shared.store('a', { clone: true, consistency: 'local' }).onChange(() => {}, { key: 'a' })
+export const shutdown: ShutdownOptions = { delay: 1, closeSockets: true }
+export const scaled: Promise<void> = workers.scale(2)
+
+// Test doubles
+export const schedule: QueueSchedule<string> = { id: 'a', when: '* * * * *', value: '', data: Buffer.of(), timeZone: undefined, missed: 'once',
+  priority: 1, key: undefined, attempts: undefined, retryDelay: undefined, nextAt: new Date(), lastAt: undefined }
+export const status: WorkerStatus = { number: 1, state: 'ready', pid: 1, replica: 1, role: undefined, votes: true, leads: true, failures: 0, death: undefined }
+`
+
 export const RELEASED_TYPES: Readonly<Record<string, string>> = {
   '0.1.0': FOR_SESSIONS,
   '0.2.0': FOR_CLIENTS,
   '0.3.0': FOR_IDS,
   '0.4.0': FOR_MANAGING,
   '0.5.0': FOR_SHUTDOWN,
+  '0.6.0': FOR_RESULTS,
 }
