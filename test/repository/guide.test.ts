@@ -29,6 +29,7 @@ function messagesIn(text: string): string[][] {
 const MESSAGES = [
   readPage(TROUBLESHOOTING),
   /^## Warnings$[^]*?^## /m.exec(readPage('docs/running/faults.md'))?.[0] ?? '',
+  readPage('docs/running/archive.md').split('may emit these warnings:')[1] ?? '',
 ].flatMap(messagesIn)
 
 const hasMessage = (code: string, parts: readonly string[]): boolean =>
