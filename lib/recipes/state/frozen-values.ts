@@ -20,6 +20,16 @@ export interface CloneOptions {
    * Use it in CommonJS, where JavaScript silently ignores an assignment to a frozen value unless
    * the file has `'use strict'`. The cost is that each read parses and validates the value again.
    *
+   * Without this option, an `update` that is called from non-strict code runs again with a copy if
+   * its function returns an equal value or `undefined`. If the function leaves that copy unchanged
+   * but has another result, it runs a third time, with the frozen value. The last result is stored,
+   * but a deletion stands unless the second run changes its copy.
+   *
+   * An assignment is then still lost if the function returns a value with other changes, if strict
+   * code (such as a method of a class) passes a non-strict function to `update`, or if strict code
+   * lets a library such as lodash assign. `set` warns once if non-strict code passes it the very
+   * object that was read, but it cannot notice a lost change inside a copy such as `{ ...user }`.
+   *
    * @default The option `clone` of `open`, and otherwise false
    */
   readonly clone?: boolean | undefined

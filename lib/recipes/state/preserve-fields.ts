@@ -27,6 +27,14 @@ export interface PreserveOptions {
    * belong, or if a store's `validate` refuses the stored value. If false, the fields are dropped,
    * and a warning reports the loss.
    *
+   * With this option, an array element keeps its hidden fields when it moves within its array, and
+   * an object that you rebuild counts as a change of the original. The update rejects if your
+   * function moves an object with hidden data to another field or array. It also rejects if the
+   * function changes an array element that has hidden or replaced fields, an array that has hidden
+   * elements, or a field that `validate` has renamed.
+   *
+   * A session warns once for each name and kind of loss, and at most 20 times.
+   *
    * @default false
    */
   readonly preserve?: boolean | undefined
