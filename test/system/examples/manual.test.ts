@@ -12,10 +12,11 @@ import { withCompiler } from '../../systems.js'
 const USERS_PAGES = pages().filter((page) => /^(README|CHANGELOG|docs\/(?!internals\/))/.test(page))
 
 test('every recipe has a program in the manual', (t) => {
-  const isShown = (name: string): boolean =>
-    PROGRAMS.some(({ code }) => code.includes(`import { ${name} } from 'vivarium/recipes'`))
+  const shown = PROGRAMS.flatMap(
+    ({ code }) => /import \{ (.*) \} from 'vivarium\/recipes'/.exec(code)?.[1]?.split(', ') ?? [],
+  )
   t.deepEqual(
-    Object.keys(recipes).filter((name) => !isShown(name)),
+    Object.keys(recipes).filter((name) => !shown.includes(name)),
     [],
   )
 })
