@@ -149,3 +149,17 @@ for (const [name, [file, changes]] of Object.entries(PROGRAMS)) {
     t.deepEqual(new Set(Object.values(await shared.queue('mails').counts())), new Set([0]))
   })
 }
+
+test.serial('the CommonJS program counts requests, runs its job and shuts down', async (t) => {
+  t.timeout(120_000)
+  const [cwd, port] = [project(t), await freePorts(1)]
+  const page = readPage('docs/reference/installing.md')
+  writeFileSync(join(cwd, 'service.cjs'), page.split('\n// service.cjs\n')[1]!.split('```')[0]!)
+  const service = Child.start(t, 'service.cjs', [], { cwd, env: { PORT: String(port) } })
+  await service.said('the report runs')
+  const count = async (): Promise<string> => (await fetch(`http://127.0.0.1:${port}`)).text()
+  t.deepEqual([await count(), await count()], ['1', '2'])
+  service.process.kill('SIGTERM')
+  const { code, stderr } = await service.end()
+  t.is(code, 0, stderr)
+})
