@@ -93,12 +93,14 @@ const READS = ['GET', 'HEAD']
  * - `/livez`: 200, or 503 once the replica or client has failed permanently and the process should
  *   be replaced.
  * - `/readyz`: 200 while this process can do its work; otherwise 503 with the reason, such as no
- *   leader or a graceful shutdown.
+ *   leader or a graceful shutdown. This thread needs a living session other than the console's,
+ *   unless the process has an open gateway.
  * - `/servingz`: like `/readyz`, but also 200 without a leader. It exists only with the option
  *   `discover`, and for clients.
  * - `/metrics`: metrics in the text format of Prometheus. Jobs are counted in this thread, from
  *   this call on, so each worker process needs a handler.
- * - `/status`: the status of the replica, as JSON.
+ * - `/status`: the status of the replica, as JSON. If this process hosts the leader, `peers` is the
+ *   leader's list. With an archive, `archive` has `lastBackup`, `savedAt`, `failure` and `kept`.
  * - `/`: the console, which shows queues, dead letters, schedules, locks, members, sessions and
  *   znodes.
  *
