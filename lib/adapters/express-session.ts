@@ -99,6 +99,10 @@ const PENDING_LOGOUTS_MAX = 10_000
  *
  * Importing this module throws ZooKeeperError `INSTALLATION` if express-session is not installed.
  *
+ * A request that changes only its cookie extends the expiry and stores nothing else, so call
+ * `req.session.save` to keep a new `maxAge`. `length` may show a write that was called after it,
+ * and so may a `get` that waits for an earlier save of its login.
+ *
  * @example
  * ```ts
  * import express from 'express'

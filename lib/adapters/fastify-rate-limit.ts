@@ -122,6 +122,20 @@ class RouteStore implements FastifyStore {
  * route, so they share their counts if `max` and `timeWindow` are equal. A `keyGenerator` can
  * separate them.
  *
+ * `increment: false` and `refund: true` work too. The store differs from the plugin's own in these
+ * ways:
+ *
+ * - A hit that is refused from memory is not counted, so a refund can free a place that the
+ *   plugin's store would not free.
+ * - With `exponentialBackoff`, the longer window lasts as long as `retry-after` says. The plugin's
+ *   store ends it after `timeWindow`.
+ * - If `timeWindow` is a function, the first hit decides the length of its window.
+ * - When limits without a route are compared, all functions count as equal.
+ *
+ * A refused or banned key normally causes no writes. With `continueExceeding` or
+ * `exponentialBackoff`, each refused hit costs two. Otherwise it costs one if `max` is a function,
+ * or once the process has made a refund for that limit.
+ *
  * @param session The result of `open`, a session that was opened with `resume: true`, or a promise
  *   of either.
  * @param path The znode that holds the data. With the result of `open`, it may be a name instead,

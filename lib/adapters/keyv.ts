@@ -55,6 +55,25 @@ interface KeyvEntry {
  * Each Keyv 5 needs its own `KeyvStore`, because it writes its namespace into this object. Give a
  * Keyv 6 a namespace if its keys can contain `::`, because its `clear` leaves such keys otherwise.
  *
+ * Different namespaces may share a path. The check that each Keyv 5 has its own object misses a
+ * namespace that is changed later. Keyv 6 lists the keys with `::` in `iterator`, even if `clear`
+ * leaves them. With a namespace, Keyv 6 clears with one write for each key. Clearing the namespace
+ * `a` also clears `a::b`.
+ *
+ * If an outage interrupts `set`, `delete` or `clear`, the store deletes the keys when the outage
+ * ends, and other processes can read them until then. It remembers all keys of its local copy, and
+ * up to 1,000 others. It cannot repeat the `clear` of a Keyv 6 with a namespace, which works
+ * through `iterator`.
+ *
+ * Other differences from Keyv's in-memory store:
+ *
+ * - If one entry of `setMany` fails, Keyv reports `false` for all of them.
+ * - An expired key is gone immediately, so `delete` returns `false`, and the key loses its place in
+ *   the order of `iterator`. With `evict`, each write moves its key to the end.
+ * - If you do not await calls, a later call can overtake `clear`. A read can show a later write at
+ *   the end of an outage, or if Keyv itself delays the read.
+ * - If Keyv's serialization is disabled, values must be JSON, and are returned frozen.
+ *
  * @example
  * ```ts
  * import { Keyv } from 'keyv'

@@ -123,6 +123,19 @@ function reporter(path: string): (error: unknown, service: Service | undefined) 
  * HTTP long polling needs sticky sessions, as with any adapter; `transports: ['websocket']` does
  * not. Importing this module throws ZooKeeperError `INSTALLATION` if socket.io is not installed.
  *
+ * Acknowledgements for a broadcast or a `RemoteSocket` need `timeout(ms)`, even if no client is
+ * addressed. Those for `serverSideEmit` have 5 s. `fetchSockets` returns the local sockets first,
+ * and then a `RemoteSocket` with a copy of the data for each other one. It fails after 5 s, or
+ * after `io.timeout(ms)`.
+ *
+ * Requests stop waiting for a server when its session ends, which is immediate for a killed worker
+ * on the same machine. A broadcast still times out if that server's clients have received it
+ * without acknowledging it.
+ *
+ * Other servers receive values as JSON with binary data, even with a custom `parser`. This includes
+ * acknowledgements and `socket.data`. Values are copied at the time of the call. `io.of(/…/).emit`
+ * reaches only the namespaces that the calling server has.
+ *
  * @param session The result of `open`, a session that was opened with `resume: true`, or a promise
  *   of either.
  * @param path The znode that holds the data. With the result of `open`, it may be a name instead,

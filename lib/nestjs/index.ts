@@ -87,6 +87,9 @@ export interface VivariumDynamicModule {
  * at the start of `onApplicationShutdown`, or earlier if a job outlasts `shutdownTimeout`. To
  * handle signals, use either `app.enableShutdownHooks()` or `gracefulShutdown`, but not both.
  *
+ * If another provider's constructor or factory throws, Nest runs no hooks and exits. With
+ * `abortOnError: false` or in a testing module it does not exit, so the shared state stays open.
+ *
  * @example
  * ```ts
  * import { Module } from '@nestjs/common'

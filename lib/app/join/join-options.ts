@@ -223,6 +223,9 @@ export interface JoinOptions {
    * A name for this call, for hot reloading. A later `join` of this directory in this process with
    * the same name first drains this call's session, which stops the jobs and watches of the old
    * code.
+   *
+   * Only one loaded module may use each name. Sessions, listeners and gateways that the old code
+   * opened through `zk.replica` belong to the replica, and stay open.
    */
   readonly replace?: string | undefined
   /**

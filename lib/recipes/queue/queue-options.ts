@@ -103,6 +103,12 @@ export interface PutOnceOptions extends PutOptions {
    * item. Without `delay`, an item that has been delayed ever since it was added keeps its due
    * time, and any other is due now. Requires `id`.
    *
+   * While a replacement is in flight, the session's further replacements of that id wait. They are
+   * merged if they have the same `key` and `priority`, and all or none have a `delay`. Only the
+   * newest data is then stored, and all calls resolve. A `put` with another id and key can overtake
+   * a waiting replacement, and the puts that wait behind it. But after `cancel(id)`, later puts
+   * wait for a `put` of that id without `replace`.
+   *
    * @default false
    */
   readonly replace?: boolean | undefined
@@ -182,6 +188,11 @@ export interface CancelOptions extends TimeoutOptions {
   /**
    * If true, a running job is removed too, and its `item.signal` is aborted with `JOB_CANCELLED` in
    * the process that runs it. The job is never retried, and gets no result.
+   *
+   * That holds whatever happens to its process, and its id is free. The call does not wait for the
+   * abort. What the job's function returns or throws afterwards is ignored. Until it has ended or
+   * timed out, it counts towards `concurrency`, and the next job of its `key` waits. If its process
+   * dies, that job starts a second or two after the session has ended.
    *
    * @default false
    */

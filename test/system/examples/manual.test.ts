@@ -11,10 +11,11 @@ import { withCompiler } from '../../systems.js'
 
 const USERS_PAGES = pages().filter((page) => /^(README|CHANGELOG|docs\/(?!internals\/))/.test(page))
 
-test('every recipe has a program in the manual', (t) => {
-  const shown = PROGRAMS.flatMap(
-    ({ code }) => /import \{ (.*) \} from 'vivarium\/recipes'/.exec(code)?.[1]?.split(', ') ?? [],
-  )
+test('every recipe has a program in the API reference', (t) => {
+  const shown = pages()
+    .filter((page) => page.startsWith('docs/api/'))
+    .flatMap((page) => [...readPage(page).matchAll(/import \{ (.*) \} from 'vivarium\/recipes'/g)])
+    .flatMap(([, names = '']) => names.split(', '))
   t.deepEqual(
     Object.keys(recipes).filter((name) => !shown.includes(name)),
     [],

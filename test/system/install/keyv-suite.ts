@@ -49,7 +49,7 @@ test.it('Keyv 6 keeps values, times and namespaces', async ({ expect }) => {
 
 /**
  * One test of the suite gives one store to two namespaces. The adapter refuses that
- * (docs/reference/adapters.md).
+ * (see the doc comment of `KeyvStore`).
  */
 const TITLES = '^(?!.*yield values from other namespaces)'
 

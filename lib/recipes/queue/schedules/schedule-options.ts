@@ -51,6 +51,11 @@ export interface QueueScheduleOptions extends Omit<PutOptions, 'delay'> {
    * is not made up for, and `schedules` counts it in `skipped`. Workers of 0.6.0 ignore this
    * option.
    *
+   * `skipped` leaves out times that were missed anyway, and lasts until the option is removed.
+   *
+   * The option looks only at the last job, so add a `key` if an older dead letter that you retry
+   * must not run beside it. A `key` alone does not keep slow jobs from piling up.
+   *
    * @default true
    */
   readonly overlap?: boolean | undefined

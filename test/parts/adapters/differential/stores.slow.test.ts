@@ -1,6 +1,6 @@
 /**
  * Runs each script against the library's own store, and against ours. The results must be equal.
- * The scripts mark each intended difference, and docs/reference/adapters.md lists them.
+ * The scripts mark each intended difference, and the adapters' doc comments list them.
  * `VIVARIUM_SEEDS=300` runs more seeds.
  */
 import test from 'ava'
