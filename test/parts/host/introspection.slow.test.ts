@@ -156,7 +156,8 @@ test.serial('the docs name every metric of a real replica, and no other', async 
     'utf8',
   )
   const tables = `${section.split('\n## ')[0]}\n${more}`
-  const documented = [...tables.matchAll(/^\| `([\w.]+)` \|/gm)].map(([, name = '']) => name)
+  const firstCells = [...tables.matchAll(/^\| `([\w.]+(?:`, `[\w.]+)*)` \|/gm)]
+  const documented = firstCells.flatMap(([, names = '']) => names.split('`, `'))
   const told = Object.keys(zk.replica.metrics())
   t.deepEqual(
     told.filter((name) => !documented.includes(name)),
