@@ -15,7 +15,6 @@ import type { Output } from './output.js'
  */
 export function dataDirectoryOf(flags: Flags, output: Output): string {
   const given = flagValue(flags, 'dir')
-  if (given === '') throw usageFailure('--dir is empty: expected a directory')
   if (given !== undefined) return given
   const variables = new Variables(process.env)
   if (variables.connect() !== undefined) {

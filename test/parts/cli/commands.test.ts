@@ -270,7 +270,6 @@ const MISUSES: readonly (readonly [readonly string[], RegExp])[] = [
   [['watch', '/a', '--count', 'many'], /--count many/],
   [['ls', '--dir', '/x', '--auth', 'a:b'], /excludes/],
   [['ls', '--id', '1'], /--id is for --dir/],
-  [['inspect', '--dir', ''], /--dir is empty/],
 ]
 
 for (const [args, message] of MISUSES) {
@@ -284,6 +283,11 @@ for (const [args, message] of MISUSES) {
     t.regex(result.stderr, message)
   })
 }
+
+test('an empty --dir of `inspect` means the working directory', async (t) => {
+  const { code, stdout } = await vivarium(['inspect', '--dir', '.'])
+  t.like(await vivarium(['inspect', '--dir', '']), { code, stdout })
+})
 
 test('an invalid port is wrong usage', async (t) => {
   t.is((await vivarium(['ls', '--connect', '127.0.0.1:x'])).code, 2)
