@@ -14,7 +14,7 @@ import { ACCEPTED } from './sockets.js'
  * The time that a new connection gets for its first byte. Node's `close` has no such limit, so it
  * also waits for the spare connections that browsers open and never use.
  */
-export const FIRST_BYTE_MS = 2000
+const FIRST_BYTE_MS = 2000
 
 /** The byte counts of a connection at its beginning, or at the end of its latest exchange. */
 interface Counts {

@@ -36,7 +36,7 @@ import {
   tolerateBrokenOutput,
   tolerateUncaughtErrors,
 } from './process-guards.js'
-import { Requests } from './requests.js'
+import { ARRIVAL_MS, Requests } from './requests.js'
 import type { Closable } from './requests.js'
 
 const log = new Log('shutdown')
@@ -56,7 +56,8 @@ export interface ShutdownOptions {
   /**
    * Closes what requests and jobs have used, such as a database pool, and may return a promise. It
    * runs after the sessions are closed, so it cannot use the shared state. It gets the rest of
-   * `timeout`, and at least 2 s.
+   * `timeout`, and at least 2 s. If the shutdown has waited for a request that was still arriving,
+   * it gets that rest plus 2 s.
    */
   readonly cleanup?: (() => unknown) | undefined
   /**
@@ -299,7 +300,10 @@ class Shutdown implements InstalledShutdown {
     log.debug('drains and closes the sessions')
     const drains = this.#sessions().map((session) => session.drain({ timeout: restMs() }))
     if ((await Promise.all(drains)).includes(false)) this.#hasFailed = true
-    const cleanupMs = Math.max(restMs(), CLEANUP_MS_MIN)
+    // A silent client must not use up the time of the cleanup. `ARRIVAL_MS` does not exceed
+    // `CLEANUP_MS_MIN`, so the longest shutdown stays the same.
+    const hasWaited = [...this.#registrations].some(({ requests }) => requests.hasAwaitedArrival)
+    const cleanupMs = Math.max(restMs() + (hasWaited ? ARRIVAL_MS : 0), CLEANUP_MS_MIN)
     log.debug('runs the cleanup for up to %d ms', cleanupMs)
     if (await settlesWithin(cleanupMs, this.#cleanUp())) return
     this.#hasFailed = true

@@ -10,9 +10,9 @@ import { Server } from 'node:net'
 import type { Socket } from 'node:net'
 import { badArguments, describe } from '../api/arguments.js'
 import { bindContext } from '../api/caller-context.js'
-import { clearTimeout, setImmediate, setTimeout } from '../../shell/time/real-time.js'
+import { clearTimeout, performance, setImmediate, setTimeout } from '../../shell/time/real-time.js'
 import type { Timer } from '../../shell/time/real-time.js'
-import { Connections, FIRST_BYTE_MS } from './connections.js'
+import { Connections } from './connections.js'
 import { endKeepAlive } from './keep-alive.js'
 import { Sockets } from './sockets.js'
 
@@ -30,6 +30,8 @@ const REQUEST_START = 'http.server.request.start'
  * next request already, and that request would fail if the connection were closed at once.
  */
 const IDLE_MS = 250
+/** For this long after `close`, a request that is still arriving holds up the shutdown. */
+export const ARRIVAL_MS = 2000
 
 interface RequestStart {
   readonly server: Server
@@ -45,6 +47,9 @@ interface RequestsOptions {
 }
 
 export class Requests {
+  /** True if the shutdown has spent time on a request that had not arrived yet. */
+  hasAwaitedArrival = false
+  #arrivalDeadline = 0
   /**
    * True if the program has named no server, so that each HTTP server is added with its first
    * request.
@@ -103,12 +108,13 @@ export class Requests {
 
   /**
    * Stops listening, and tells clients not to reuse their connections. Resolves when all requests
-   * have finished, including those that are still arriving. It does not wait for upgraded
+   * have finished, including those that arrive within `ARRIVAL_MS`. It does not wait for upgraded
    * connections such as WebSockets, because they do not end by themselves.
    *
    * @param onError Gets the error of a function that closes a server.
    */
   close(onError: (error: unknown) => void): Promise<void> {
+    this.#arrivalDeadline = performance.now() + ARRIVAL_MS
     return new Promise((resolve) => {
       this.#onFinished = resolve
       for (const [socket, response] of this.#responses) this.#endKeepAlive(socket, response)
@@ -235,7 +241,8 @@ export class Requests {
     // The client connected before the shutdown. An immediate GOAWAY would refuse its request.
     const close = (): void => session.close()
     session.once('stream', () => setTimeout(close, IDLE_MS).unref())
-    setTimeout(close, FIRST_BYTE_MS).unref()
+    setTimeout(close, Math.max(this.#arrivalDeadline - performance.now(), IDLE_MS)).unref()
+    this.hasAwaitedArrival = true
   }
 
   #stopListening(server: Server): void {
@@ -272,9 +279,12 @@ export class Requests {
 
   async #finishIfIdle(): Promise<void> {
     if (this.size > 0) return
-    if (this.#connections.isReceiving || (await this.#connections.hasEarlierRequests()))
-      this.#check()
-    else this.#onFinished?.()
+    const awaitsArrival =
+      performance.now() < this.#arrivalDeadline &&
+      (this.#connections.isReceiving || (await this.#connections.hasEarlierRequests()))
+    if (!awaitsArrival) return this.#onFinished?.()
+    this.hasAwaitedArrival = true
+    this.#check()
   }
 }
 

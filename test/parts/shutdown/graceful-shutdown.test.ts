@@ -14,6 +14,7 @@ import { finishWork, settlesWithin } from '../../../lib/app/shutdown/phases.js'
 import type { Servers, Work } from '../../../lib/app/shutdown/phases.js'
 import { tolerateUncaughtErrors } from '../../../lib/app/shutdown/process-guards.js'
 import { setTimeout } from '../../../lib/shell/time/real-time.js'
+import { accept, fakeServer } from './fake-servers.js'
 
 const after = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms))
 
@@ -96,6 +97,17 @@ test.serial('a supervisor extends the time of jobs, and learns what is cut off',
     t.deepEqual(lost, [{ requests, jobs: [] }])
   }
 })
+
+for (const kind of ['unused', 'half-sent', 'earlier'])
+  test.serial(`${kind} connections get 2 s, and take no time from the cleanup`, async (t) => {
+    const [fake, server] = [new FakeProcess(t), fakeServer()]
+    if (kind === 'earlier') accept(server)
+    const shutDown = gracefulShutdown(sessionWith(), { server, cleanup: () => after(6700) })
+    if (kind !== 'earlier') accept(server, { bytesRead: kind === 'unused' ? 0 : 1 })
+    shutDown()
+    t.is(await fake.msUntil(() => fake.exits.length), 8700)
+    t.deepEqual(fake.warnings, [])
+  })
 
 test.serial('invalid arguments of gracefulShutdown are refused by name', (t) => {
   new FakeProcess(t)

@@ -104,10 +104,10 @@ const CONNECTIONS: [
   ['destroyed at once', 'http', (server) => accept(server, { destroyed: true }), 250],
   ['unused', 'http', accept, 2000],
   ['handed over', 'http', (server) => server.emit('connection', fakeSocket()), 2000],
-  ['partial headers', 'http', (server) => accept(server, { bytesRead: 1 }), Infinity],
+  ['partial headers', 'http', (server) => accept(server, { bytesRead: 1 }), 2000],
   ['upgraded', 'http', (server) => accept(server, { bytesRead: 1, bytesWritten: 1 }), 250],
   ['idle', 'http', answered, 250],
-  ['next request', 'http', (server) => receive(answered(server)), Infinity],
+  ['next request', 'http', (server) => receive(answered(server)), 2000],
   ['refused upload', 'http', (server) => receive(answered(server, false)), 250],
   [
     'request after a refused upload',
@@ -117,7 +117,7 @@ const CONNECTIONS: [
       upload.emit('end')
       receive(upload)
     },
-    Infinity,
+    2000,
   ],
   [
     'sent to another process',
@@ -128,7 +128,7 @@ const CONNECTIONS: [
   ['beside an idle one', 'http', (server) => [accept(server), answered(server)], 2000],
   ['no handshake', 'https', accept, 2000],
   ['failed handshake', 'https', (server) => accept(server, { bytesRead: 1 }).destroy(), 0],
-  ['handshake of another client', 'https', secure({ remotePort: 2 }), Infinity],
+  ['handshake of another client', 'https', secure({ remotePort: 2 }), 2000],
   ['complete handshake', 'https', secure({}), 2000],
   ['HTTP/2 over TLS', 'https', secure({ alpnProtocol: 'h2' }), 250],
   ['HTTP/2', 'http2', accept, 250],
@@ -143,6 +143,17 @@ test.serial('a connection is awaited only while a request may be arriving', asyn
     connect(server)
     t.is(await fake.msOf(close(), 3000), ms, what)
   }
+})
+
+test.serial('an old connection is awaited only if it has sent a byte', async (t) => {
+  for (const kind of ['http', 'https'] as const)
+    for (const bytesRead of [0, 1]) {
+      const server = fakeServer(kind)
+      const { fake, close } = track(t, server)
+      accept(server, { bytesRead })
+      await fake.advance(2000)
+      t.is(await fake.msOf(close()), bytesRead === 0 ? 250 : 2000)
+    }
 })
 
 test.serial(
@@ -217,6 +228,7 @@ test.serial('an HTTP/2 session that begins late gets time for its request', asyn
   t.is(await fake.msOf(close()), 0)
   openSession(server)
   t.is(await fake.msOf(requests.idle()), 2000)
+  t.true(requests.hasAwaitedArrival)
   openSession(server).emit('stream')
   t.is(await fake.msOf(requests.idle()), 250)
   requests.delete(server)

@@ -15,7 +15,6 @@ import type { AddressInfo, Server, Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
-import { FIRST_BYTE_MS } from '../../../lib/app/shutdown/connections.js'
 import { Requests } from '../../../lib/app/shutdown/requests.js'
 import { Authority, HAS_OPENSSL } from '../../parts/tls/authority.js'
 
@@ -41,7 +40,7 @@ async function shutDown(requests: Requests): Promise<void> {
 
 for (const [name, isReused, before, pauseMs, after, answers] of [
   ['a new connection without a byte', false, '', PAUSE_MS, REQUEST, 1],
-  ['incomplete headers', false, BEGINNING, FIRST_BYTE_MS + PAUSE_MS, REST, 1],
+  ['incomplete headers', false, BEGINNING, PAUSE_MS, REST, 1],
   ['incomplete headers on a reused connection', true, BEGINNING, PAUSE_MS, REST, 1],
   ['pipelined requests', false, '', 0, REQUEST + REQUEST, 2],
 ] as const) {
