@@ -116,6 +116,14 @@ export interface WorkersOptions {
    * there is none.
    */
   readonly maxMemory?: number | undefined
+  /**
+   * Set this if jobs send requests to their own service. In `close`, a worker then keeps its ports
+   * open while the workers that stop before it still run jobs. It takes no new job meanwhile, so a
+   * request that awaits one is cut off.
+   *
+   * @default false
+   */
+  readonly keepPortsOpen?: boolean | undefined
   /** Aborts the start and stops all workers. Has no effect once `startWorkers` has resolved. */
   readonly signal?: AbortSignal | undefined
 }
@@ -155,6 +163,7 @@ export interface CheckedWorkers {
   readonly readyMs: number
   readonly stallMs: number
   readonly overlaps: boolean
+  readonly keepsPorts: boolean
   /** This and the next two are set only by the flags of `vivarium start`. */
   readonly waitsForReady: boolean
   readonly drainMs: number
@@ -178,6 +187,7 @@ const NAMES: OptionSet<WorkersOptions> = {
   minUptime: true,
   maxRestartDelay: true,
   maxMemory: true,
+  keepPortsOpen: true,
   signal: true,
 }
 export const WORKERS_MAX = 1024
@@ -210,6 +220,7 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
   if (stallMs !== Infinity) checkDuration('stallTimeout', stallMs, 0, TIMEOUT_MS_MAX)
   const { overlap, minUptime, maxMemory, maxRestartDelay = RESTART_DELAY_MS_MAX } = given
   checkBoolean('overlap', overlap)
+  checkBoolean('keepPortsOpen', given.keepPortsOpen)
   if (minUptime !== undefined) checkDuration('minUptime', minUptime, 0, TIMEOUT_MS_MAX)
   checkDuration('maxRestartDelay', maxRestartDelay, 0, TIMEOUT_MS_MAX)
   const cwd = given.cwd === undefined ? undefined : resolve(checkText('cwd', given.cwd))
@@ -223,6 +234,7 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
     readyMs: Number(readyMs),
     stallMs: Number(stallMs),
     overlaps: overlap === true,
+    keepsPorts: given.keepPortsOpen === true,
     waitsForReady: false,
     drainMs: 0,
     hangMs: Infinity,

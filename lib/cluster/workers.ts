@@ -164,8 +164,7 @@ export class Workers {
    *
    * A worker stops taking requests and jobs as soon as those before it have finished their
    * requests, unless its program has a listener for SIGTERM other than that of `gracefulShutdown`.
-   * If those before it still run jobs, which may call the service, its ports stay open until they
-   * have exited.
+   * If running jobs must still call the service, set the option `keepPortsOpen`.
    */
   close(): Promise<void> {
     this.#closed ??= this.#supervisor.close().then(warningsDelivered)

@@ -107,9 +107,7 @@ export class Replacements {
   /** Returns the reason why a replacement that began at `start` fails because of that worker. */
   #faultOf(worker: SupervisedWorker, start: number): string | undefined {
     if (worker.startedAt < start) return undefined
-    const { overlaps, readyMs } = this.#context.settings
-    if (overlaps && worker.watchdog.blockedMs >= readyMs && worker.isHung)
-      return blockedFault(worker, readyMs)
+    const { overlaps } = this.#context.settings
     // With overlap the old process still serves, and a further attempt would only fail requests.
     const limit = overlaps && worker.deadProcessStartedAt >= start ? 0 : undefined
     return crashFaultOf(worker, limit) ?? timeoutFaultOf(worker, this.#context)
@@ -137,9 +135,14 @@ export class Replacements {
     )
   }
 
-  /** Only a restart with overlap promises to stop at a new process that stays blocked. */
+  /**
+   * A blocked process may be running a long synchronous job. Only `--hang-timeout` tells that from
+   * a hang, so only then does a restart wait until the process runs again or is killed.
+   */
   #isProven(worker: SupervisedWorker): boolean {
-    return worker.hasPassedProbation && !(this.#context.settings.overlaps && worker.isHung)
+    return (
+      worker.hasPassedProbation && !(this.#context.settings.hangMs !== Infinity && worker.isHung)
+    )
   }
 
   /** A worker that is taking over or leaving. */
@@ -220,7 +223,7 @@ export class Replacements {
     const { readyMs } = this.#context.settings
     const deadline = this.#context.machine.now() + readyMs
     const loop = `the event loop of worker ${successor.number}`
-    const blocked = blockedFault(successor, readyMs)
+    const blocked = `${loop} was blocked for ${readyMs} ms`
     const hasAnswered = (): boolean => successor.isRetired || successor.report.isPinged !== false
     successor.child?.send({ act: 'ping' })
     return this.#pool.until(() => (hasAnswered() ? undefined : `${loop} to answer`), {
@@ -229,8 +232,4 @@ export class Replacements {
       signal,
     })
   }
-}
-
-function blockedFault({ number }: SupervisedWorker, readyMs: number): string {
-  return `the event loop of worker ${number} was blocked for ${readyMs} ms`
 }

@@ -147,7 +147,8 @@ export class Supervisor {
     const runsJobs = ({ watchdog }: SupervisedWorker): boolean =>
       (watchdog.heartbeat?.running?.jobs.length ?? 0) > 0
     for (const [index, group] of groups.entries()) {
-      const keepsPorts = groups.slice(0, index).flat().some(runsJobs)
+      const keepsPorts =
+        this.#context.settings.keepsPorts && groups.slice(0, index).flat().some(runsJobs)
       await Promise.all(group.map((worker) => worker.finishRequests(keepsPorts)))
     }
   }

@@ -95,6 +95,7 @@ test.serial('the defaults of startWorkers follow the size and the flags of the p
     workers: 3,
     readyMs: 60_000,
     overlaps: false,
+    keepsPorts: false,
     waitsForReady: false,
     program: { stopMs: 10_000, restartDelayMsMax: 30_000 },
   })

@@ -47,7 +47,7 @@ test('a file URL in `exec` may have a host or upper case, and an invalid one is 
 
 test('invalid options for deployments are refused by name', (t) => {
   const invalid = { cwd: '', overlap: 1, minUptime: -1, maxRestartDelay: '1s', maxMemory: 500 }
-  for (const [name, value] of Object.entries(invalid)) {
+  for (const [name, value] of Object.entries({ ...invalid, keepPortsOpen: 1 })) {
     t.throws(() => checkWorkersOptions({ exec: 'a.js', [name]: value }), {
       code: 'BAD_ARGUMENTS',
       message: new RegExp(`^option '${name}'`),

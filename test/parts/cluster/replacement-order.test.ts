@@ -172,27 +172,6 @@ test.serial(
   },
 )
 
-test.serial('a new process that hangs fails only a restart with overlap', async (t) => {
-  for (const [overlap, readyTimeout, ms] of [
-    [true, 900, 11_500],
-    [true, 11_000, 12_500],
-    [false, 900, 13_000],
-  ] as const) {
-    const site = await new ScriptedWorkers(t, {
-      overlap,
-      readyTimeout,
-      minUptime: 13_000,
-    }).started()
-    site.program = (child) => child.say().beat()
-    const outcome = outcomeOf(site.supervisor.restart())
-    t.is(await site.msUntil(() => outcome() !== 'pending'), ms)
-    t.is(
-      outcome(),
-      overlap ? `the event loop of worker 1 was blocked for ${readyTimeout} ms` : 'resolved',
-    )
-  }
-})
-
 test.serial('a stuck process gets an overlap only if it serves', async (t) => {
   for (const serves of [false, true]) {
     const site = await new ScriptedWorkers(t, { overlap: true }).started()

@@ -334,9 +334,13 @@ test.serial('the latest pending call sets the time for jobs, which needs a chann
   )
 })
 
-test.serial('at a close, later workers keep their ports while earlier ones run jobs', async (t) => {
-  for (const jobs of [[], ['job']]) {
-    const site = await new ScriptedWorkers(t, { workers: 3 }).started()
+test.serial('at a close, ports stay open for earlier jobs only on demand', async (t) => {
+  for (const [keepPortsOpen, jobs, isOpen] of [
+    [true, [], false],
+    [true, ['job'], true],
+    [undefined, ['job'], false],
+  ] as const) {
+    const site = await new ScriptedWorkers(t, { workers: 3, keepPortsOpen }).started()
     for (const child of site.children) child.obeys = false
     const leader = site
       .child(1)
@@ -352,7 +356,7 @@ test.serial('at a close, later workers keep their ports while earlier ones run j
     t.deepEqual(leader.received, [])
     site.child(3).say({ haveRequestsEnded: true })
     await site.advance()
-    t.deepEqual(leader.received, [`closing ${jobs.length > 0}`])
+    t.deepEqual(leader.received, [`closing ${isOpen}`])
     site.supervisor.stopAll()
     t.deepEqual(
       [site.stopped, site.child(3).received],

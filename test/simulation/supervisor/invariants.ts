@@ -112,7 +112,7 @@ export class Invariants implements Observer {
     )
     this.check(
       'replaced',
-      !(settings.overlaps && hung),
+      !(settings.hangMs !== Infinity && hung),
       `a reload succeeds while ${hung?.pid} hangs`,
     )
   }
@@ -162,6 +162,8 @@ export class Invariants implements Observer {
   }
 
   #onClosing(child: SimulatedProcess, keepsPorts: boolean): void {
+    if (!this.#world.settings.keepsPorts)
+      return this.check('ports', !keepsPorts, `process ${child.pid} keeps its ports unasked`)
     const now = this.#world.now()
     const isEarlier = (each: SimulatedProcess): boolean =>
       (this.#closing.get(each) ?? now) < now - 1

@@ -11,8 +11,8 @@ const BUGS: Record<Invariant, readonly [Bug, ...Bug[]]> = {
     [
       'a reload accepts hung processes',
       'replacements',
-      'overlaps && worker.isHung',
-      'overlaps && false',
+      'Infinity && worker.isHung',
+      'Infinity && false',
     ],
     [
       'a reload accepts recent processes',
@@ -79,6 +79,7 @@ const BUGS: Record<Invariant, readonly [Bug, ...Bug[]]> = {
   ],
   health: [['a repaired release stays sick', 'replacements', 'history.onReloaded();', ';']],
   ports: [
+    ['ports stay open unasked', 'supervisor', 'this.#context.settings.keepsPorts', 'true'],
     ['only the previous group counts', 'supervisor', 'slice(0, index)', 'slice(index - 1, index)'],
   ],
   memory: [

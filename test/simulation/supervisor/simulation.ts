@@ -33,11 +33,12 @@ function worldOf(random: Random): World {
     maxRestartDelay: random.pick([50, 30_000]),
     maxMemory: 2 ** 29,
     readyTimeout: 20_000,
+    keepPortsOpen: random.chance(0.75),
   }
   const world = new World(random.fork('world'), options, {
     waitsForReady: random.chance(0.4),
     drainMs: random.pick([0, 60_000]),
-    hangMs: random.pick([Infinity, Infinity, 4000, 15_000]),
+    hangMs: random.pick([Infinity, Infinity, 4000, 15_000, 40_000]),
   })
   if (random.chance(0.2)) world.memoryBytes = 0
   return world

@@ -140,6 +140,34 @@ test.serial('a release that crashes during a drain fails the reload before its e
   t.is(first().job, 'job 1')
 })
 
+test.serial('a block after the takeover fails a reload only by --hang-timeout', async (t) => {
+  for (const [hangMs, blockMs, fails] of [
+    [Infinity, Infinity, false],
+    [MINUTE_MS, 50_000, false],
+    [MINUTE_MS, Infinity, true],
+  ] as const) {
+    const { world, supervisor, said, first, health } = await started(
+      { readyTimeout: 10_000 },
+      { hangMs, drainMs: MINUTE_MS },
+    )
+    first().jobEnd = world.now() + 30_000
+    const reloaded = supervisor.restart()
+    await world.advance(MINUTE_MS, () => health().state === 'stopping')
+    world.processes[1]!.block(blockMs)
+    if (fails) await t.throwsAsync(world.finish(reloaded), { code: 'WORKER_FAILED' })
+    else await t.notThrowsAsync(world.finish(reloaded))
+    t.regex(said().join(), /worker 1 hangs/)
+  }
+})
+
+test.serial('a block that ends during the probation fails no reload', async (t) => {
+  const { world, supervisor } = await started({ readyTimeout: 10_000, minUptime: 30_000 })
+  const reloaded = supervisor.restart()
+  await world.advance(5000)
+  world.processes[1]!.block(16_000)
+  await t.notThrowsAsync(world.finish(reloaded))
+})
+
 test.serial('a reload says that a worker of 0.6.0 gets no time for its jobs', async (t) => {
   const { world, supervisor, said } = await started({}, { drainMs: MINUTE_MS })
   world.hasHeartbeats = false
