@@ -145,6 +145,9 @@ class Day {
     this.#print('repairs')
     world.release = 'good'
     for (const { blocked } of world.processes) if (blocked?.isSuspended) blocked.until = 0
+    // Without heartbeats, nothing shows that the report of a hung leader is stale.
+    for (const { blocked, hasHeartbeat, reported } of world.processes)
+      if (blocked && !hasHeartbeat && reported?.leads) blocked.until = 0
     await world.finish(Promise.all(this.#calls), CALL_MS_MAX)
     await world.finish(this.#reload(), CALL_MS_MAX)
     const victim = this.#random.pick(world.processes)
