@@ -61,6 +61,8 @@ interface Parts<T> extends PreserveOptions, CloneOptions {
   readonly config: Config<Checked<T>, Coordinator>
   readonly initial: Checked<T>
   readonly check: Check<T>
+  /** `Infinity` with `validate`, whose error comes before that of the size. */
+  readonly bytesMax: number | undefined
   /**
    * The values whose znode was deleted. The config keeps showing its last value then, but the
    * settings must show `initial`.
@@ -110,7 +112,12 @@ export class SharedSettings<T = unknown, Input = T> {
   static #make<T>(
     service: OpenService,
     name: string,
-    { initial: initialValue, preserve, clone }: Partial<SettingsOptions<unknown>>,
+    {
+      initial: initialValue,
+      preserve,
+      clone,
+      validate: validator,
+    }: Partial<SettingsOptions<unknown>>,
     check: Check<T>,
   ): Created<SharedSettings<T>> {
     if (initialValue === undefined)
@@ -139,6 +146,7 @@ export class SharedSettings<T = unknown, Input = T> {
       config,
       initial,
       check,
+      bytesMax: validator === undefined ? undefined : Infinity,
       deleted,
       preserve,
       clone,
@@ -205,7 +213,7 @@ export class SharedSettings<T = unknown, Input = T> {
     if (input === Config.shownValue(config)?.value || input === initial.value)
       checkWriteBack(this.path, value, SharedSettings.prototype, 'set')
     return service.callWithSignal(this.path, options, async (signal) => {
-      const checked = new Checked(value, check)
+      const checked = new Checked(value, check, this.#parts.bytesMax)
       const [{ session }, parent] = [service, parentOf(this.path)]
       // Without the parent, the write would be repeated behind later requests of the session.
       if (peekStat(session, this.path) === null && !peekStat(session, parent))
@@ -260,7 +268,7 @@ export class SharedSettings<T = unknown, Input = T> {
         const complete = preserving(target, old === initial ? undefined : old.toJSON(), value)
         const toChecked = (next: Input): Checked<T> => {
           awaited = undefined
-          const checked = new Checked(complete(next), check)
+          const checked = new Checked(complete(next), check, this.#parts.bytesMax)
           checkSecondPass(check, checked.value)
           return checked
         }

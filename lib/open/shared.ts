@@ -98,8 +98,8 @@ export class Shared<S extends Coordinator = Coordinator> {
     tolerateBlockedThreads(service.session)
     Object.defineProperty(this, SERVICE, { value: service })
     const cloneOf = ({ clone = defaults.clone }: CloneOptions = {}): boolean | undefined => clone
-    this.#queues = new NamedObjects({ validate: true }, (name, _, check) => ({
-      object: new SharedQueue(service, name, check),
+    this.#queues = new NamedObjects({ validate: true }, (name, options, check) => ({
+      object: new SharedQueue(service, name, options?.validate && check),
     }))
     this.#stores = new NamedObjects(without(STORE_OPTIONS, 'timeout'), (name, options, check) => ({
       object: new SharedStore(service, name, { ...options, clone: cloneOf(options) }, check),

@@ -13,7 +13,6 @@ import { ignore } from '../../app/api/ignored-errors.js'
 import { warn } from '../../app/api/warning.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { bytesOf, warnOfEmptied } from '../../app/api/non-json-values.js'
-import { checkValueSize } from '../../app/api/value-size.js'
 import { stringify } from '../common/requests.js'
 
 /** Paths may come from data, so a session emits only this many warnings. */
@@ -107,7 +106,6 @@ export function preserving(
   return (next) => {
     if (preserve === true && seen === undefined && lacksParts(stored, shown))
       throw refusal(context, "'validate' leaves out stored data, and its result is not JSON")
-    if (isHidden) checkValueSize(next)
     const plain = seen !== undefined && isHidden ? tryCopy(next) : undefined
     if (plain === undefined) return next
     const whole = merge(stored, seen, plain)

@@ -11,12 +11,11 @@ const EARLY = { instanceOf: TypeError, code: 'DATA_TOO_LARGE', message: /has at 
 test('each call refuses a far too large value without encoding it', async (t) => {
   const { one, zk } = await services(t, 'replicas')
   const settings = await one.settings<unknown>('s', { initial: 1 })
-  const checked = one.store<unknown>('checked', { validate: () => true })
   const calls: ((value: unknown) => Promise<unknown>)[] = [
     (value) => one.queue('q').put(value),
     (value) => one.queue('q').schedule('a', { every: 1000 }, value),
     (value) => one.store('s').set('k', value),
-    (value) => checked.update('k', () => value),
+    (value) => one.store('s').update('k', () => value),
     (value) => one.topic('t').publish(value),
     (value) => settings.set(value),
     (value) => settings.update(() => value),
@@ -32,6 +31,26 @@ test('each call refuses a far too large value without encoding it', async (t) =>
   await t.throwsAsync(zk.create('/a', TEXT), EARLY)
   const ops = Array.from({ length: 20 }, () => op.setData('/a', bytes.subarray(0, 1_000_000)))
   await t.throwsAsync(zk.multi(ops), EARLY)
+})
+
+test('the error of validate comes before that of the size', async (t) => {
+  const { one } = await services(t, 'replicas')
+  const validate = (value: unknown): unknown => value !== TEXT && {}
+  const queue = one.queue<unknown>('q', { validate })
+  const store = one.store<unknown>('s', { validate })
+  const settings = await one.settings<unknown>('s', { initial: {}, validate, preserve: true })
+  await settings.set({ hidden: 1 })
+  const calls: ((value: unknown) => Promise<unknown>)[] = [
+    (value) => queue.put(value),
+    (value) => queue.schedule('a', { every: 1000 }, value),
+    (value) => store.update('k', () => value),
+    (value) => settings.set(value),
+    (value) => settings.update(() => value),
+  ]
+  for (const call of calls) {
+    await t.throwsAsync(call(TEXT), { code: 'BAD_DATA' }, String(call))
+    await t.throwsAsync(call({ text: TEXT }), { code: 'DATA_TOO_LARGE' }, String(call))
+  }
 })
 
 test('the check of a size runs no getter or toJSON, and counts only what is stored', async (t) => {
