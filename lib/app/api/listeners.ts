@@ -22,6 +22,7 @@ export function rethrowLater(error: unknown): void {
 interface Registration {
   readonly listener: Listener
   readonly once: boolean
+  readonly since: number
   readonly context: CallerContext
 }
 
@@ -42,7 +43,13 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
     this.#names = names
   }
 
-  add<Name extends keyof Events & string>(name: Name, listener: Events[Name], once: boolean): void {
+  /** @param since For numbered events: the last one before this call. `emitEach` passes it on. */
+  add<Name extends keyof Events & string>(
+    name: Name,
+    listener: Events[Name],
+    once: boolean,
+    since = 0,
+  ): void {
     checkListener(listener)
     const registrations: Registrations = this.#of(name) ?? {
       inOrder: new Set(),
@@ -50,7 +57,7 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
     }
     this.#events.set(name, registrations)
     const { inOrder, byListener } = registrations
-    const registration = { listener, once, context: new CallerContext() }
+    const registration = { listener, once, since, context: new CallerContext() }
     inOrder.add(registration)
     byListener.set(listener, [...(byListener.get(listener) ?? []), registration])
   }
@@ -84,9 +91,11 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
   /** Like `emit`, but `call` calls each listener, and so can give each its own arguments. */
   emitEach<Name extends keyof Events & string>(
     name: Name,
-    call: (listener: Events[Name]) => void,
+    call: (listener: Events[Name], since: number) => void,
   ): void {
-    this.#emit(name, ({ context, listener }) => context.run(call, listener as Events[Name]))
+    this.#emit(name, ({ context, listener, since }) =>
+      context.run(call, listener as Events[Name], since),
+    )
   }
 
   /** Calls `run` in the context of the event's oldest listener. */

@@ -123,6 +123,7 @@ export class ClientCore extends SessionCore implements HostedSession {
       chroot: settings.chroot,
       copy,
       watches,
+      eventHolders: this.#host.localState.eventHolders,
       // The timer of `close` ends the wait.
       close: () => {
         void link.close(TIMEOUT_MS_MAX).then(() => this.end('closed', CLOSED))

@@ -2,7 +2,8 @@
  * The in-flight requests of a client's session: those that it has taken from its queue and not
  * settled yet. They are settled in the order of the calls, and a watch event is delivered after the
  * answers that the server has sent before it. After a read of a watched path, the event also waits
- * until the microtasks have brought the result to its caller (promise P5).
+ * until the microtasks have brought the result to its caller (promise P5). Answers and events also
+ * wait while a store holds back events, so that no sync or lock overtakes those.
  *
  * A request with backpressure (made through `zk.patient`, as recipes do) also waits until the
  * client's cache of znodes, the *copy* (copy/copy.ts), has caught up with its answer.
@@ -63,6 +64,7 @@ interface InFlightParts {
   readonly copy: Copy
   readonly clock: Clock
   readonly watches: { covers(path: string | undefined): boolean }
+  readonly eventHolders: ReadonlySet<object>
 }
 
 export class InFlightRequests {
@@ -74,22 +76,28 @@ export class InFlightRequests {
   readonly #copy: Copy
   readonly #clock: Clock
   readonly #watches: InFlightParts['watches']
+  readonly #eventHolders: ReadonlySet<object>
   readonly #onCapacity: () => void
   readonly #all = new Fifo<InFlightRequest>()
   #lastAnswered: InFlightRequest | undefined
-  /** The events that wait for a read to reach its caller. Later answers wait for them. */
+  /** The events that wait for a read or for a store. Later answers wait for them. */
   readonly #heldEvents = new Fifo<() => void>()
   #isReadOnItsWay = false
+  #isRetryDue = false
   #count = 0
   #isSettling = false
   #isEnded = false
 
   /** @param onCapacity Called after requests have been settled. */
-  constructor({ queue, copy, clock, watches }: InFlightParts, onCapacity: () => void) {
+  constructor(
+    { queue, copy, clock, watches, eventHolders }: InFlightParts,
+    onCapacity: () => void,
+  ) {
     this.#queue = queue
     this.#copy = copy
     this.#clock = clock
     this.#watches = watches
+    this.#eventHolders = eventHolders
     this.#onCapacity = onCapacity
   }
 
@@ -162,9 +170,9 @@ export class InFlightRequests {
   #settleDone(): void {
     if (this.#isSettling) return
     this.#isSettling = true
-    if (!this.#isReadOnItsWay) this.#releaseEvents()
+    if (!this.#isReadOnItsWay && !this.#waitForStores()) this.#releaseEvents()
     for (let first = this.#all.first; first?.state === 'done'; first = this.#all.first) {
-      if (this.#heldEvents.length > 0) break
+      if (this.#heldEvents.length > 0 || this.#waitForStores()) break
       this.#all.shift()
       this.#queue.shift()
       this.cursor = Math.max(this.cursor - 1, 0)
@@ -194,8 +202,20 @@ export class InFlightRequests {
     })
   }
 
+  /** Returns true if a store holds back events, and then calls `#settleDone` again later. */
+  #waitForStores(): boolean {
+    if (this.#eventHolders.size > 0 && !this.#isRetryDue) {
+      this.#isRetryDue = true
+      afterMicrotasks(this.#clock, () => {
+        this.#isRetryDue = false
+        this.#settleDone()
+      })
+    }
+    return this.#isRetryDue
+  }
+
   #emit(event: () => void): void {
-    if (this.#isReadOnItsWay) this.#heldEvents.push(event)
+    if (this.#isReadOnItsWay || this.#waitForStores()) this.#heldEvents.push(event)
     else event()
   }
 

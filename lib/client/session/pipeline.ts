@@ -81,6 +81,7 @@ export interface PipelineParts {
    */
   readonly copy: Copy
   readonly watches: ClientWatches
+  readonly eventHolders: ReadonlySet<object>
   /** Called when the request that closes the session is next, and all others are settled. */
   readonly close: () => void
 }

@@ -80,6 +80,11 @@ export class ReadOrder {
     return this.#round
   }
 
+  /** A session of 0.6.0 has none. */
+  get eventHolders(): Set<object> | undefined {
+    return this.#keySet.session.scope.state.eventHolders
+  }
+
   /** Returns the serial number for a new write. */
   addWrite(): number {
     return (this.#lastWrite += 1)
@@ -110,23 +115,24 @@ export class ReadOrder {
 
   /**
    * For a batch of this session, returns the function to call before each command, and after the
-   * last one with the number of commands.
+   * last one with the number of commands and their results.
    */
   betweenCommandsOf(
     batchId: string | number,
     version: string,
     copy: Copy,
-  ): ((index: number) => void) | undefined {
+  ): ((index: number, results?: readonly Result[]) => void) | undefined {
     const writes = this.#batches.get(batchId)
     if (writes === undefined) return undefined
     const copies = new Map<string, Row>()
     const saved: SavedRows[] = []
-    return (index) => {
+    return (index, results) => {
       // An eviction can begin a round in the middle of a command.
       if (index > 0) writes[index - 1]!.round = this.#round
       const write = writes[index]
       if (write === undefined) {
         for (const { rows } of saved) outdateVersions(rows.values(), version, copy.table)
+        if (results !== undefined) this.#deliverBeforeAnswer(writes, results)
         return this.removeBatch(batchId)
       }
       if (this.#list.next.lastWrite < write.serial)
@@ -168,6 +174,14 @@ export class ReadOrder {
     return round.whenDue(result)
   }
 
+  /** A client holds back the answer to a batch until the last round, which is too late. */
+  #deliverBeforeAnswer(writes: readonly Write[], results: readonly Result[]): void {
+    if (!this.#isReleasing || this.#keySet.session.hasWholeTree || !this.eventHolders?.size) return
+    // A call with several commands gets the result of its last.
+    for (const [index, write] of writes.entries())
+      if (write !== writes[index + 1]) this.deliverWrite(write, results[index]!)
+  }
+
   /** Returns what it has saved for the reads of single keys. */
   #saveRows(serial: number, copy: Copy, copies: Map<string, Row>): SavedRows {
     const list = this.#list
@@ -197,8 +211,7 @@ export class ReadOrder {
     const endJob = session.jobs.begin({ name: `a read of ${path}`, isPipeline: true })
     const delivered = (): Promise<void> =>
       new Promise((resolve) => afterMicrotasks(session.clock, resolve))
-    // A session of 0.6.0 has none.
-    const { eventHolders }: { eventHolders?: Set<object> } = session.scope.state
+    const { eventHolders } = this
     if (this.#listeners.size > 0) eventHolders?.add(this)
     this.#isReleasing = true
     for (let round = first; round.next !== undefined; round = round.next) {

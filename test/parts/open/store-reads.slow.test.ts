@@ -1,6 +1,7 @@
 // What the reads of a store see and wait for, with each value of the option `consistency`.
 import test from 'ava'
 import { open } from '../../../lib/index.js'
+import { Store } from '../../../lib/recipes/index.js'
 import { ensemble } from '../../../lib/testing/index.js'
 import { inBoth, services } from './support.js'
 
@@ -224,13 +225,16 @@ inBoth(test, 'listings between writes share their unchanged values', async (t, {
   t.is(first[0]![1], second[0]![1])
 })
 
-test("on a replica, no later call overtakes the events that wait for a store's read", async (t) => {
-  const { one } = await services(t, 'replicas')
+inBoth(test, 'no later call overtakes the events that wait for a read', async (t, { one }) => {
   const [store, other] = [one.store<number>('s'), one.store<number>('other')]
   await Promise.all([store.set('a', 0), other.set('a', 0)])
   let reported: number | undefined
   store.onChange(({ value }) => (reported = value))
-  const calls: (() => Promise<unknown>)[] = [() => one.zk.sync(), () => other.set('a', 1)]
+  const calls: (() => Promise<unknown>)[] = [
+    () => one.zk.sync(),
+    () => other.set('a', 1),
+    () => one.lock('l', () => t.is(reported, 3)),
+  ]
   for (const [index, later] of calls.entries()) {
     const earlier = Promise.all([store.get('a'), store.set('a', index + 1)])
     await later()
@@ -252,3 +256,23 @@ inBoth(
     }
   },
 )
+
+inBoth(test, 'a new listener gets no held event of an earlier change', async (t, { one }) => {
+  const store = one.store<number>('s')
+  const recipe = new Store<number>(one.zk, store.path)
+  await store.set('a', 0)
+  const inner: unknown[] = []
+  recipe.on('change', ({ value }) => {
+    if (value === 1) recipe.on('change', (change) => inner.push(change.value))
+  })
+  const calls = [1, 2, 3].flatMap(() => [store.get('a'), store.add('a')])
+  await calls[0]
+  t.is(recipe.get('a'), 3)
+  const late: unknown[] = []
+  recipe.on('change', ({ value }) => late.push(value))
+  for (const key of ['a', undefined]) store.onChange(({ value }) => late.push(value), { key })
+  await Promise.all(calls)
+  await store.add('a')
+  t.deepEqual(late, [4, 4, 4])
+  t.deepEqual(inner, [2, 3, 4], 'a listener that a listener adds gets the events from there on')
+})
