@@ -1,6 +1,6 @@
 /**
  * `npm run long -- NAME [arguments]`: builds, and starts one of the long runs. Without a name it
- * lists them. docs/internals/long-runs.md has their arguments.
+ * lists them. The header comment of each program has its arguments.
  */
 import { spawnSync } from 'node:child_process'
 import { BUILD, root } from './shared.js'
