@@ -3,8 +3,11 @@
  * write needs their space (leader/eviction.ts). They are recognized by name and data, so those of
  * 0.6.0 count too. Like the usage of a quota, the index is neither stored nor part of the digest.
  */
-import { RESULT_KEPT_MS_MIN } from '../base/limits.js'
+import { RESULTS_STATE_SHARE, RESULT_KEPT_MS_MIN } from '../base/limits.js'
+import { PERMS } from '../protocol/acl.js'
+import { mayDo } from './access.js'
 import { ZNODE_BYTES } from './size.js'
+import type { Store } from './store.js'
 import type { Znode } from './znode.js'
 
 /** recipes/queue/znodes/outcome-format.ts defines the format. */
@@ -16,36 +19,49 @@ export interface ResultFolder {
   /** The oldest first. */
   readonly paths: Set<string>
   bytes: number
-  dataBytes: number
 }
 
 export class KeptResults {
+  readonly #tree: Pick<Store, 'get'>
   readonly #folders = new Map<string, ResultFolder>()
   #bytes = 0
   /** The bytes that were added in the latest period of `RESULT_KEPT_MS_MIN`, and the one before. */
   #recent = { period: 0, bytes: 0, earlierBytes: 0 }
 
+  constructor(tree: Pick<Store, 'get'>) {
+    this.#tree = tree
+  }
+
   get folders(): ReadonlyMap<string, Readonly<ResultFolder>> {
     return this.#folders
   }
 
-  /** Returns the size of the results that are old enough to be evicted, or somewhat less. */
-  evictableBytes(wall: number): number {
+  /** Returns by how much all results exceed their share. Only that much may be evicted. */
+  excessBytes(limitBytes: number): number {
+    return Math.max(this.#bytes - RESULTS_STATE_SHARE * limitBytes, 0)
+  }
+
+  /** Returns the size of the results that the leader could evict now, or somewhat less. */
+  evictableBytes(limitBytes: number, wall: number): number {
+    const excessBytes = this.excessBytes(limitBytes)
+    if (excessBytes === 0) return 0
     const { period, bytes, earlierBytes } = this.#recent
     const periodsAgo = Math.abs(periodOf(wall) - period)
     const youngBytes = (periodsAgo < 2 ? bytes : 0) + (periodsAgo < 1 ? earlierBytes : 0)
-    return Math.max(this.#bytes - youngBytes, 0)
+    let oldBytes = this.#bytes - youngBytes
+    for (const [path, folder] of this.#folders)
+      if (isProtected(this.#tree.get(path))) oldBytes -= folder.bytes
+    return Math.min(Math.max(oldBytes, 0), excessBytes)
   }
 
   /** Must be called for each new znode. */
   add(path: string, parentPath: string, znode: Znode): void {
     if (!parentPath.endsWith(FOLDER) || !isResult(path.slice(parentPath.length + 1), znode)) return
-    const folder = this.#folders.get(parentPath) ?? { paths: new Set(), bytes: 0, dataBytes: 0 }
+    const folder = this.#folders.get(parentPath) ?? { paths: new Set(), bytes: 0 }
     this.#folders.set(parentPath, folder)
     const bytes = ZNODE_BYTES + path.length + znode.dataLength
     folder.paths.add(znode.path)
     folder.bytes += bytes
-    folder.dataBytes += znode.dataLength
     this.#bytes += bytes
     const period = periodOf(znode.ctime)
     if (period !== this.#recent.period) {
@@ -62,10 +78,14 @@ export class KeptResults {
     if (folder?.paths.delete(path) !== true) return
     const bytes = ZNODE_BYTES + path.length + dataBytes
     folder.bytes -= bytes
-    folder.dataBytes -= dataBytes
     this.#bytes -= bytes
     if (folder.paths.size === 0) this.#folders.delete(parentPath)
   }
+}
+
+/** The leader evicts in nobody's name, so the folder's ACL must let everybody delete. */
+export function isProtected(folder: Znode | undefined): boolean {
+  return folder === undefined || !mayDo(folder.acl, PERMS.DELETE, undefined)
 }
 
 function periodOf(wall: number): number {

@@ -10,7 +10,6 @@
  */
 import { assert } from '../base/assert.js'
 import { joinPath, parentOf } from '../protocol/path.js'
-import type { Shortage } from './size.js'
 import { QUOTA_PATH } from './system-nodes.js'
 import type { Znode } from './znode.js'
 
@@ -86,23 +85,12 @@ export class Quotas {
   exceeded(path: string, count: number, bytes: number): string[] {
     if (this.#quotas.size === 0) return []
     return this.#rootsAbove(path).filter((root) => {
-      const shortage = this.shortageOf(root, count, bytes)
-      return shortage.count > 0 || shortage.dataBytes > 0
+      const quota = this.#quotas.get(root)
+      assert(quota !== undefined, 'the root path of a quota must be in the quota table')
+      const { countHardLimit, byteHardLimit } = quota.limits
+      if (count !== 0 && countHardLimit >= 0 && quota.count + count > countHardLimit) return true
+      return bytes !== 0 && byteHardLimit >= 0 && quota.bytes + bytes > byteHardLimit
     })
-  }
-
-  /** Returns by how much this increase would exceed the hard limits of the quota at `root`. */
-  shortageOf(root: string, count: number, bytes: number): Shortage {
-    const quota = this.#quotas.get(root)
-    assert(quota !== undefined, 'the root path of a quota must be in the quota table')
-    const excess = (used: number, more: number, limit: number): number =>
-      more === 0 || limit < 0 ? 0 : used + more - limit
-    return {
-      root,
-      count: excess(quota.count, count, quota.limits.countHardLimit),
-      bytes: 0,
-      dataBytes: excess(quota.bytes, bytes, quota.limits.byteHardLimit),
-    }
   }
 
   /** The changes after this call can be rolled back. */

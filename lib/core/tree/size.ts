@@ -18,10 +18,10 @@ export interface StateSize {
   readonly dataBytes: number
 }
 
-/** What must be freed below `root` so that a write fits, in each unit that a limit may count. */
-export interface Shortage extends StateSize {
-  readonly root: string
-  readonly count: number
+/** What must be freed so that a write fits into the state. */
+export interface Shortage {
+  readonly bytes: number
+  readonly limitBytes: number
 }
 
 /** Returns the greatest allowed `bytes` for a state with this share of data. */

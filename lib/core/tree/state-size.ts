@@ -132,8 +132,9 @@ export class ProposedSize {
   /** Returns by how much this growth would exceed the limit; `undefined` if it fits. */
   shortageOf(growth: StateSize): Shortage | undefined {
     const size = this.#sizeAfter(growth)
-    const bytes = size.bytes - (this.#limit?.(size) ?? Infinity)
-    return bytes > 0 ? { root: '/', count: 0, bytes, dataBytes: 0 } : undefined
+    if (this.#limit === undefined) return undefined
+    const bytes = size.bytes - this.#limit(size)
+    return bytes > 0 ? { bytes, limitBytes: this.#limit(this.#tree) } : undefined
   }
 
   #sizeAfter({ bytes, dataBytes }: StateSize): StateSize {

@@ -10,6 +10,8 @@ import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { Log } from '../../app/api/log.js'
 
+const NAME = 'vivarium-reserve'
+
 const log = new Log('session')
 
 /**
@@ -26,14 +28,19 @@ export async function withReserve<T>(
   } catch (refusal) {
     if (codeOf(refusal) !== 'QUOTA_EXCEEDED') throw refusal
     log.debug('%s: retries a write in the reserved space after QUOTA_EXCEEDED', parent)
-    return send(reservingOps(parent)).catch((error: unknown) => {
+    const path = joinPath(parent, NAME)
+    const reserving = [op.create(path, '', { ephemeral: true }), op.delete(path)]
+    return send(reserving).catch((error: unknown) => {
       throw codeOf(error) === 'NO_AUTH' ? refusal : error
     })
   }
 }
 
-/** With these operations, a multi may use the reserved space. */
-export function reservingOps(parent: string): Op[] {
-  const path = joinPath(parent, 'vivarium-reserve')
-  return [op.create(path, '', { ephemeral: true }), op.delete(path)]
+/**
+ * With these operations, a multi may use only the part of the reserve for znodes that stay
+ * (`REPLACING_RESERVE_BYTES`). So it never takes the space of locks.
+ */
+export function lastingReserveOps(parent: string): Op[] {
+  const path = joinPath(parent, NAME)
+  return [true, false].flatMap((ephemeral) => [op.create(path, '', { ephemeral }), op.delete(path)])
 }

@@ -18,7 +18,9 @@ import type { KeyCopy } from './key-copy.js'
 import { log } from './key-log.js'
 import type { KeySetRef } from './key-znodes.js'
 
-/** A result takes about this much heap, which is half of what the state counts for it. */
+/** The state counts this much for a znode, besides its path and data (core/tree/size.ts). */
+const ZNODE_BYTES = 600
+/** A result takes about this much heap. */
 const FREED_BYTES = 300
 /** The eviction of a result raises a store's limit by up to about this much. */
 const GAINED_BYTES_MAX = 540
@@ -72,14 +74,16 @@ export class ResultEviction {
     this.#running = undefined
   }
 
-  /** Returns the oldest results, or none if all together would free too little. */
+  /** Returns the oldest results beyond their share, or none if those would free too little. */
   #choose(commands: () => Command[]): string[] {
     const { session } = this.#keySet
     const { scope, clock } = session
+    let excessBytes = scope.state.results.excessBytes(session.origin.stateLimitBytes())
+    if (excessBytes === 0) return []
     const missingBytes = this.#copy.capacity.missingHeapBytes(commands)
     if (missingBytes === 0 || session.state !== 'connected' || !scope.isReadable) return []
     const needed = missingBytes / GAINED_BYTES_MAX
-    const found: { path: string; czxid: number }[] = []
+    const found: { path: string; czxid: number; bytes: number }[] = []
     for (const [folder, { paths }] of scope.state.results.folders) {
       if (!folder.startsWith(`${scope.prefix}/`)) continue
       if (clock.mono() < (this.#protected.get(scope.toClientPath(folder)) ?? -Infinity)) continue
@@ -89,11 +93,18 @@ export class ResultEviction {
         const stat = peekStat(session, path)
         if (stat?.numChildren !== 0) continue
         if (found.length >= end || Math.abs(clock.wall() - stat.ctime) < RESULT_KEPT_MS_MIN) break
-        found.push({ path, czxid: stat.czxid })
+        const bytes = ZNODE_BYTES + treePath.length + stat.dataLength
+        found.push({ path, czxid: stat.czxid, bytes })
       }
     }
     found.sort((one, other) => one.czxid - other.czxid)
-    return found.length < needed ? [] : found.slice(0, EVICTED_MAX).map(({ path }) => path)
+    const chosen: string[] = []
+    for (const { path, bytes } of found) {
+      if (excessBytes <= 0) break
+      chosen.push(path)
+      excessBytes -= bytes
+    }
+    return chosen.length < needed ? [] : chosen.slice(0, EVICTED_MAX)
   }
 }
 

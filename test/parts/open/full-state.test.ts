@@ -1,7 +1,7 @@
 // Kept results give way to newer writes, and a full state shortens no retry delay.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { op, open } from '../../../lib/index.js'
+import { acl, open } from '../../../lib/index.js'
 import type { Shared } from '../../../lib/index.js'
 import { startEnsemble } from '../../../lib/testing/ensemble.js'
 import { checkEnsembleOptions } from '../../../lib/testing/ensemble-options.js'
@@ -49,20 +49,20 @@ test('a write evicts only as many results as it needs, the oldest of all queues'
 
 test('a write that fails anyway evicts no result', async (t) => {
   const { zk, keep } = await start(t)
-  const kept = await keep('ab')
-  await zk.create('/large', text(700_000))
+  const kept = await keep('abcde')
+  await zk.create('/large', text(400_000))
   await t.throwsAsync(zk.create('/larger', text(400_000)), FULL)
   await t.throwsAsync(zk.create('/large', text(200_000)), { code: 'NODE_EXISTS' })
-  t.is(await kept(), 'ab')
+  t.is(await kept(), 'abcde')
 })
 
 test('no result is evicted in its first second', async (t) => {
   const { world, zk, keep } = await start(t)
-  const kept = await keep('a', 0)
-  await t.throwsAsync(zk.create('/new', text(1_000_000)), FULL)
+  const kept = await keep('abcd', 0)
+  await t.throwsAsync(zk.create('/new', text(700_000)), FULL)
   await world.advance(1000)
-  await zk.create('/new', text(1_000_000))
-  t.is(await kept(), '-')
+  await zk.create('/new', text(700_000))
+  t.is(await kept(), '-bcd')
 })
 
 test('results that are too young for an eviction leave space for other writes', async (t) => {
@@ -71,30 +71,42 @@ test('results that are too young for an eviction leave space for other writes', 
   await zk.create('/new', text(150_000))
 })
 
-test('a quota evicts only the results below it', async (t) => {
+test('results within a quarter of the state are not evicted, even by a burst', async (t) => {
+  const { keep, fill } = await start(t)
+  const kept = await keep('abcde')
+  await Promise.all(Array.from({ length: 40 }, fill))
+  t.is(await kept(), '---de')
+})
+
+test('a quota evicts no result', async (t) => {
   const { shared, zk, keep } = await start(t)
-  const kept = await keep('abb')
+  const kept = await keep('aabb')
   await zk.setQuota('/queues/b', { hardBytes: 250_000 })
-  await t.throwsAsync(shared.queue('b').put(text(260_000)), FULL)
-  const creations = ['x', 'y'].map((name) => op.create(`/queues/b/${name}`, text(200_000)))
-  await t.throwsAsync(zk.multi([creations[0]!, op.setData('/queues/b', 'x'), creations[1]!]), FULL)
-  await shared.queue('b').put(text(100_000))
-  t.is(await kept(), 'a-b')
-  await zk.setQuota('/queues/b', { hardCount: 10 })
-  while (await zk.create('/queues/b/n', '', { sequential: true }).catch(() => false));
-  t.is(await kept(), 'a--')
+  await t.throwsAsync(shared.queue('b').put(text(100_000)), FULL)
+  t.is(await kept(), 'aabb')
+})
+
+test('results that an ACL protects are neither evicted nor counted as free space', async (t) => {
+  const { zk, keep, fill } = await start(t)
+  const kept = await keep('aabbc')
+  for (const name of 'ab') await zk.setACL(`/queues/${name}/completed`, acl.readOnly)
+  await fill()
+  t.is(await kept(), 'aabb-')
+  t.is(zk.access.stateBytes, zk.scope.state.bytes)
 })
 
 test("a program's own znodes are never evicted, whatever their names", async (t) => {
-  const { world, shared, zk, keep } = await start(t)
-  await keep('ab')
+  const { shared, zk, keep, fill } = await start(t)
+  await zk.create('/completed', '')
+  await zk.create('/completed/1700000000000.7', JSON.stringify({ createdAt: text(100_000) }))
+  await keep('abcde')
   const [a, b] = [await shared.queue('a').get('0'), await shared.queue('b').get('1')]
   await zk.setData(a!.path, text(100_000))
   await zk.create(`${b!.path}/note`, '')
-  await zk.create('/completed', '')
-  await zk.create('/completed/1700000000000.7', JSON.stringify({ createdAt: text(100_000) }))
-  await world.advance(2000)
-  await t.throwsAsync(zk.create('/new', text(780_000)), FULL)
+  await fill()
+  for (const path of [a!.path, b!.path, '/completed/1700000000000.7'])
+    t.truthy(await zk.exists(path))
+  t.falsy(await shared.queue('c').get('2'))
 })
 
 test('a failed job keeps its error in a state that results have filled', async (t) => {
@@ -130,7 +142,7 @@ for (const source of ['function', 'job'] as const) {
     work(await join(2))
     await world.advance(54_000)
     t.deepEqual(attempts, [1, 1])
-    await world.advance(14_000)
+    await world.advance(2000)
     t.deepEqual(attempts, [1, 1, 2, 2])
     await world.advance(20_000)
     t.is(await zk.exists('/queues/hooks/retries'), null)
@@ -187,17 +199,45 @@ test('beside a member that evicts nothing, results leave space for other writes'
   await t.throwsAsync(keep('abcdefghij'), { message: /three quarters full/ })
 })
 
-test('a multi that frees most of its own space gets the rest from results', async (t) => {
-  const { zk, keep } = await start(t)
-  const kept = await keep('aa')
-  await zk.create('/queues/old', text(400_000))
-  await zk.setQuota('/queues', { hardBytes: 610_000 })
-  await zk.multi([
-    op.create('/queues/small', text(50_000)),
-    op.setData('/queues/old', ''),
-    op.create('/queues/new', text(400_000)),
-  ])
-  t.is(await kept(), '-a')
+test("a job's retry delay in a full state holds up no other job", async (t) => {
+  const { world, shared, join, fill } = await start(t)
+  const queue = shared.queue('hooks')
+  await queue.put('slow', { retryDelay: 3_600_000 })
+  await queue.put('urgent')
+  await fill()
+  const first = queue.work(() => Promise.reject(new Error('down')), { retryDelay: 1000 })
+  await world.advance(500)
+  await first.stop()
+  const retried: unknown[] = []
+  const other = await join(2)
+  other.queue('hooks').work((value) => void retried.push(value), { retryDelay: 1000 })
+  await world.advance(5000)
+  t.deepEqual(retried, ['urgent'])
+})
+
+test('only 100 retry delays of a queue use the reserve, and the worker keeps the others', async (t) => {
+  const { world, shared, zk, fill } = await start(t)
+  const queue = shared.queue('hooks')
+  await Promise.all(Array.from({ length: 150 }, (_, id) => queue.put(0, { id: `${id}` })))
+  await fill()
+  const options = { concurrency: 150, retryDelay: () => 60_000 }
+  queue.work(() => Promise.reject(new Error('down')), options)
+  await world.advance(10_000)
+  // The other child is the worker's registration.
+  t.like(await zk.exists('/queues/hooks/retries'), { numChildren: 101 })
+  t.like(await queue.get('149'), { attempts: 1 })
+  t.true(await queue.runNow('0'))
+})
+
+test('retry delays leave a part of the reserve to locks', async (t) => {
+  const { world, shared, zk, fill } = await start(t)
+  await shared.queue('hooks').put(0, { id: 'a', retryDelay: 60_000 })
+  await fill()
+  for (const path of ['/a', '/b']) await zk.create(path, text(700_000), { ephemeral: true })
+  shared.queue('hooks').work(() => Promise.reject(new Error('down')))
+  await world.advance(5000)
+  t.like(await zk.exists('/queues/hooks/retries'), { numChildren: 1 })
+  t.like(await shared.queue('hooks').get('a'), { attempts: 1 })
 })
 
 // The budget of the heap belongs to the thread.
@@ -223,8 +263,14 @@ test.serial(
     t.deepEqual(kept(), [400 - 256, 400])
     // Another request sends the batch early, and an ACL protects the older results.
     await zk.setACL('/queues/a/completed', [{ scheme: 'world', id: 'anyone', perms: 1 }])
-    for (let key = 0; key < 10; key++)
-      await Promise.all([shared.store('carts').set(`${key}`, text(10_000)), zk.setData('/', '')])
-    t.deepEqual(kept(), [400 - 256, 400 - 256])
+    const addCarts = async (): Promise<void> => {
+      for (let key = 0; key < 100; key++)
+        await Promise.all([shared.store('carts').set(`${key}`, text(10_000)), zk.setData('/', '')])
+    }
+    await t.throwsAsync(addCarts, FULL)
+    t.is(kept()[0], 400 - 256)
+    const folders = [...zk.scope.state.results.folders.values()]
+    const keptBytes = folders.reduce((sum, { bytes }) => sum + bytes, 0)
+    t.true(Math.abs(keptBytes - LIMIT_BYTES / 4) < 1000, `${keptBytes} bytes are kept`)
   },
 )

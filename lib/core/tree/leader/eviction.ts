@@ -3,9 +3,10 @@ import { EVICTED_MAX, RESULT_KEPT_MS_MIN } from '../../base/limits.js'
 import { SlotHeap } from '../../base/slot-heap.js'
 import type { Slotted } from '../../base/slot-heap.js'
 import type { Operation } from '../../protocol/request.js'
+import { isProtected } from '../kept-results.js'
 import type { ResultFolder } from '../kept-results.js'
 import { ZNODE_BYTES, payloadBytes } from '../size.js'
-import type { Shortage } from '../size.js'
+import type { Shortage, StateSize } from '../size.js'
 import type { DeleteTxn } from '../txn.js'
 import type { Znode } from '../znode.js'
 import type { Overlay } from './overlay.js'
@@ -18,86 +19,57 @@ interface Cursor extends Slotted {
   readonly rest: Iterator<string>
 }
 
-/** Returns the deletions of one txn, or none if even all results would not make up the shortage. */
+/** Returns the deletions of one txn, or none if the results that may go would not be enough. */
 export function evictionFor(overlay: Overlay, shortage: Shortage, wall: number): DeleteTxn[] {
-  const folders = [...overlay.tree.results.folders]
-    .filter(([path]) => isWithin(shortage, path))
+  const { results, lastZxid } = overlay.tree
+  let { bytes } = shortage
+  let excessBytes = results.excessBytes(shortage.limitBytes)
+  if (bytes > excessBytes) return []
+  const folders = [...results.folders]
+    .filter(([path]) => !isProtected(overlay.get(path)))
     .map(([, folder]) => folder)
-  const total = (sizeOf: (folder: ResultFolder) => number): number =>
-    folders.reduce((sum, folder) => sum + sizeOf(folder), 0)
-  const kept = total(({ paths }) => paths.size)
-  let { count, bytes, dataBytes } = shortage
-  if (count > kept || bytes > total((each) => each.bytes)) return []
-  if (dataBytes > total((each) => each.dataBytes)) return []
-  count = Math.max(count, Math.floor(EVICTED_SHARE_MIN * kept))
+  if (bytes > folders.reduce((sum, folder) => sum + folder.bytes, 0)) return []
+  const kept = folders.reduce((sum, { paths }) => sum + paths.size, 0)
+  const count = Math.floor(EVICTED_SHARE_MIN * kept)
   const deletions: DeleteTxn[] = []
   for (const { path, ctime, dataLength } of oldestFirst(overlay, folders)) {
-    if (Math.max(count, bytes, dataBytes) <= 0 || deletions.length === EVICTED_MAX) break
+    if (excessBytes <= 0 || bytes > excessBytes) break
+    if (deletions.length === EVICTED_MAX || (bytes <= 0 && deletions.length >= count)) break
     // A time in the future means that the clock was set back.
     if (Math.abs(wall - ctime) < RESULT_KEPT_MS_MIN) break
+    const proposed = overlay.get(path)
+    if (proposed !== undefined && proposed.numChildren > 0) continue
+    const ownBytes = ZNODE_BYTES + path.length + dataLength
+    excessBytes -= ownBytes
+    // A proposed txn deletes or overwrites it already.
+    if (proposed === undefined || proposed.mzxid > lastZxid) continue
     deletions.push({ kind: 'delete', path })
-    count -= 1
-    bytes -= ZNODE_BYTES + path.length + dataLength
-    dataBytes -= dataLength
+    bytes -= ownBytes
   }
   return deletions
 }
 
 /** Returns what the operations add, without what they free. */
-export function greatestGrowthBy(
-  overlay: Overlay,
-  operations: readonly Operation[],
-): Omit<Shortage, 'root'> {
-  let [count, bytes, dataBytes] = [0, 0, 0]
+export function greatestGrowthBy(overlay: Overlay, operations: readonly Operation[]): StateSize {
+  let [bytes, dataBytes] = [0, 0]
   for (const operation of operations) {
     if (operation.kind === 'delete' || operation.kind === 'check') continue
     const isNew = operation.kind === 'create'
     const oldBytes = isNew ? 0 : (overlay.get(operation.path)?.dataLength ?? 0)
     const moreBytes = Math.max((operation.data?.length ?? 0) - oldBytes, 0)
-    count += Number(isNew)
     bytes += isNew ? ZNODE_BYTES + payloadBytes(operation) : moreBytes
     dataBytes += moreBytes
   }
-  return { count, bytes, dataBytes }
+  return { bytes, dataBytes }
 }
 
-/** A quota has refused one operation. Adds what the `later` ones need at least. */
-export function shortageOfMulti(
-  overlay: Overlay,
-  shortage: Shortage,
-  later: readonly Operation[],
-): Shortage {
-  const within = later.filter(({ path }) => isWithin(shortage, path))
-  const sum = (unit: 'count' | 'dataBytes', mayFree: (operation: Operation) => boolean): number => {
-    if (shortage[unit] <= 0) return 0
-    const end = within.findIndex((operation) => operation.kind === 'delete' || mayFree(operation))
-    // Of several writes to one znode, only the last one stays.
-    const last = new Map(
-      within
-        .slice(0, end < 0 ? undefined : end)
-        .map((each) => [each.kind === 'setData' ? each.path : each, each]),
-    )
-    return shortage[unit] + greatestGrowthBy(overlay, [...last.values()])[unit]
-  }
-  const mayShrink = (operation: Operation): boolean =>
-    operation.kind === 'setData' &&
-    (operation.data?.length ?? 0) < (overlay.get(operation.path)?.dataLength ?? Infinity)
-  return { ...shortage, count: sum('count', () => false), dataBytes: sum('dataBytes', mayShrink) }
-}
-
-function isWithin({ root }: Shortage, path: string): boolean {
-  return root === '/' || `${path}/`.startsWith(`${root}/`)
-}
-
-/** Merges the folders, without the results that a proposed txn deletes or overwrites. */
-function* oldestFirst(overlay: Overlay, folders: readonly ResultFolder[]): Generator<Znode> {
+/** Merges the folders. */
+function* oldestFirst({ tree }: Overlay, folders: readonly ResultFolder[]): Generator<Znode> {
   const cursors = new SlotHeap<Cursor>((left, right) => left.znode.czxid - right.znode.czxid)
   const advance = (rest: Iterator<string>): void => {
-    for (let next = rest.next(); next.done !== true; next = rest.next()) {
-      const znode = overlay.get(next.value)
-      if (znode?.numChildren === 0 && znode.mzxid <= overlay.tree.lastZxid)
-        return cursors.add({ znode, rest, slot: -1 })
-    }
+    const next = rest.next()
+    const znode = next.done === true ? undefined : tree.get(next.value)
+    if (znode !== undefined) cursors.add({ znode, rest, slot: -1 })
   }
   for (const { paths } of folders) advance(paths.values())
   for (let cursor = cursors.shift(); cursor !== undefined; cursor = cursors.shift()) {

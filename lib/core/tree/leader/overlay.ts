@@ -66,7 +66,7 @@ export class Overlay implements Store {
   /** The usage of all quotas after all proposed txns. */
   readonly quotas: Quotas
   readonly proposedSize: ProposedSize
-  /** Set if a limit or a quota has refused a write since `begin`. */
+  /** Set if the state's limit has refused a write since `begin`. */
   shortage: Shortage | undefined
   #znodes: Map<string, ProposedZnode> = new Map()
   /** The number of changes that `prune` has dropped since `#znodes` was made. */

@@ -1,7 +1,7 @@
 /**
  * Checks one operation, alone or from a multi, in ZooKeeper's order: the first failing check
- * decides the error. Changes nothing in the overlay but its `shortage`. The caller has checked that
- * the session exists.
+ * decides the error. Reads the overlay and changes nothing. The caller has checked that the session
+ * exists.
  *
  * @see org.apache.zookeeper.server.PrepRequestProcessor
  */
@@ -171,9 +171,7 @@ function isOverQuota(
 ): boolean {
   const exceeded = overlay.quotas.exceeded(path, count, bytes)
   const isExempt = auth?.some(({ scheme }) => scheme === QUOTA_EXEMPT.scheme) === true
-  const root = isExempt ? exceeded.find((each) => isSetBySession(overlay, each)) : exceeded[0]
-  if (root !== undefined) overlay.shortage = overlay.quotas.shortageOf(root, count, bytes)
-  return root !== undefined
+  return isExempt ? exceeded.some((root) => isSetBySession(overlay, root)) : exceeded.length > 0
 }
 
 /** ZooKeeper's quick check of a path, made before it looks for the parent. */

@@ -16,10 +16,11 @@ import type { Coordinator } from '../../../app/session/coordinator.js'
 import { isStateAbove } from '../../common/budgets.js'
 import type { Results, Write } from '../../common/batches.js'
 import { fetchZnode, textOf } from '../../common/reads.js'
-import { reservingOps } from '../../common/reserve.js'
+import { lastingReserveOps } from '../../common/reserve.js'
 import type { Claim } from '../index/claim.js'
 import {
   ALONE,
+  RESERVED_FAILURES,
   RETRIES,
   RETRY_DELAY_MS_MAX,
   truncated,
@@ -31,7 +32,7 @@ import {
 import { unlockingOf, unreplacedCheck } from '../dequeuing/queue-item.js'
 import type { LockedItem, QueueItem } from '../dequeuing/queue-item.js'
 import { backoffMs } from '../znodes/backoff.js'
-import { storeSharedDelay } from './shared-delay.js'
+import { logJob } from '../queue-log.js'
 
 const DELAY_MS = 1000
 const DEATHS = 5
@@ -171,13 +172,10 @@ export function storeFailure(
     // makes a resent write fail.
     const counting = op.setData(item.path, item.storedData(), place.delivery ? -1 : stat.version)
     const ops = [counting, ...unlockingOf(place)]
-    const writeChecked: Write = (some) => write([...checks, ...some])
     const writing =
       waitMs === undefined
-        ? writeChecked(ops)
-        : writeAfterOverride(place, waitMs, ops, writeChecked).finally(
-            sendAtClose(place, waitMs, checks, ops),
-          )
+        ? write([...checks, ...ops])
+        : writeAfterOverride(place, waitMs, checks, ops, write)
     const [result] = await writing.catch(async (refusal: unknown) => {
       if (codeOf(refusal) !== 'DATA_TOO_LARGE') throw refusal
       // Alone, this write is smaller than a client's put of the item.
@@ -190,49 +188,47 @@ export function storeFailure(
 
 /**
  * Sends a backoff override, and `ops` in the same batch. They unlock the item, so they take effect
- * only once its delay is stored, in one way or another.
+ * only once its delay is stored, or has found no space in the reserve either. In that case, only
+ * this session knows the delay.
  */
 async function writeAfterOverride(
   { claim, stat }: LockedItem,
   waitMs: number,
+  checks: readonly Op[],
   ops: readonly Op[],
   write: Write,
 ): Promise<Results> {
-  const { queue, entry, overridePaths } = claim
+  const { session, queue, index, entry, overridePaths } = claim
   const name = overrideName(entry.name, stat.version + 1, waitMs)
   const path = pathIn(queue, RETRIES, name)
-  const storing = refusalOf(
-    write([...overridePaths.map((old) => op.delete(old)), op.create(path, '')]),
-  )
+  const creation = op.create(path, '')
+  const mayUseReserve = index.retries.failedCount <= RESERVED_FAILURES
+  const sendAlone = (some: readonly Op[]): Promise<unknown> =>
+    refusalOf(session.patient.multi([...checks, ...some]))
+  const storeInReserve = (): Promise<unknown> | undefined =>
+    mayUseReserve ? sendAlone([creation, ...lastingReserveOps(queue)]) : undefined
+  // `close` awaits no answer. These writes just fail if the item is unlocked by then.
+  const onClose = (): void => {
+    void storeInReserve()
+    void sendAlone(ops)
+  }
+  const deletions = overridePaths.map((old) => op.delete(old))
+  const storing = refusalOf(write([...checks, ...deletions, creation]))
+  const writing = write([...checks, op.check(path, -1), ...ops])
+  const endJob = session.jobs.begin({ name: `the item ${claim.path}`, onClose })
   try {
-    return await write([op.check(path, -1), ...ops])
+    return await writing
   } catch (error) {
     if (codeOf(error) !== 'NO_NODE') throw error
+    if ((await storing) === 'QUOTA_EXCEEDED') {
+      logJob(claim, 'has no space for its retry delay of %d ms', waitMs)
+      if (entry.retry !== undefined) entry.retry.unstored = name
+      await storeInReserve()
+    }
+    return await write([...checks, ...ops])
+  } finally {
+    endJob()
   }
-  if ((await storing) === 'QUOTA_EXCEEDED') {
-    if (entry.retry !== undefined) entry.retry.unstored = name
-    await storeSharedDelay(claim, stat.version + 1, waitMs)
-  }
-  return write(ops)
-}
-
-/**
- * Lets `close` count a failure that still waits for its delay to be stored. No answer can be
- * awaited then, so the override uses the reserve. The writes just fail if the item is unlocked by
- * then. Returns the function that cancels this.
- */
-function sendAtClose(
-  { claim: { session, queue, entry, path }, stat }: LockedItem,
-  waitMs: number,
-  checks: readonly Op[],
-  ops: readonly Op[],
-): () => void {
-  const onClose = (): void => {
-    const override = pathIn(queue, RETRIES, overrideName(entry.name, stat.version + 1, waitMs))
-    for (const some of [[op.create(override, ''), ...reservingOps(queue)], ops])
-      void refusalOf(session.patient.multi([...checks, ...some]))
-  }
-  return session.jobs.begin({ name: `the item ${path}`, onClose })
 }
 
 /** For a write that may be refused. Resolves with the code of its error. */

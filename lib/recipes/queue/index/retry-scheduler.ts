@@ -105,6 +105,10 @@ export class RetryScheduler {
     this.#timer = new DueTimer(session.clock, () => this.#wake())
   }
 
+  get failedCount(): number {
+    return this.#failed
+  }
+
   /** @returns The function to call when the consumer has ended. */
   addConsumer(delayMs: number): () => void {
     this.#changeOwn(() => this.#ownMs.push(delayMs))

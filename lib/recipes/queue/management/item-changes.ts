@@ -27,6 +27,7 @@ import {
   LOCKS,
   DELIVERIES,
   RACE_CODES,
+  RESERVED_FAILURES,
   RETRIES,
   TEMPORARY_ITEMS,
   isParkingLock,
@@ -47,7 +48,7 @@ import { log, logJob } from '../queue-log.js'
 /**
  * `runNow` may use the reserve of a full tree only while `RETRIES` has fewer children than this.
  */
-const RESERVED_OVERRIDES = 100
+const RESERVED_OVERRIDES = RESERVED_FAILURES + 100
 
 /**
  * Applies a change to the item with that id, and retries it after each lost race.

@@ -1,6 +1,6 @@
 /** Deletes the jobs that have ended: `keepDead`, `keepCompleted` and `clear('completed')`. */
 import { codeOf } from '../../../core/base/kind.js'
-import { RESULT_KEPT_MS_MIN } from '../../../core/base/limits.js'
+import { RESULTS_STATE_SHARE, RESULT_KEPT_MS_MIN } from '../../../core/base/limits.js'
 import { onAbort } from '../../../app/api/abort.js'
 import { INTERRUPTED, ignore } from '../../../app/api/ignored-errors.js'
 import { warnOnce } from '../../../app/api/warning.js'
@@ -21,8 +21,6 @@ import type { EndedJob } from './ended-jobs.js'
 export const COMPLETED_MAX = 100_000
 /** The interval between two checks. */
 const CHECK_MS = 1000
-/** The share of the tree's size limit that the completed jobs of one queue may take. */
-const STATE_SHARE = 0.25
 /** One round trip must delete more jobs than all workers complete meanwhile. */
 const DELETIONS_MAX = 2000
 
@@ -42,7 +40,8 @@ export interface KeepDead {
 /**
  * The retention of completed jobs, with at least one of the two bounds. A job is deleted soon after
  * it exceeds either, or if the queue's completed jobs take more than a quarter of the state's
- * limit. If a write needs their space, the oldest jobs of all queues go at once.
+ * limit. While those of all queues together take more, the oldest also give way to writes that the
+ * state or a store has no space for.
  */
 export interface KeepCompleted {
   /**
@@ -93,7 +92,7 @@ export async function trimCompleted(
     try {
       const seenZxid = jobs.newest?.czxid ?? 0
       await jobs.update()
-      const bytes = STATE_SHARE * session.origin.stateLimitBytes()
+      const bytes = RESULTS_STATE_SHARE * session.origin.stateLimitBytes()
       // Waiting calls get a second to read a result, whatever this process's clock says.
       const due = excessOf(session, jobs, { count, age, bytes }).filter(
         ({ order, czxid }) => czxid <= seenZxid || order <= jobs.newest!.order - RESULT_KEPT_MS_MIN,
@@ -150,10 +149,7 @@ function excessOf<Job extends EndedJob>(
   return excess
 }
 
-/**
- * Frees space for the locks of a queue if no leader does, as at Apache ZooKeeper. Resolves with
- * false if nothing is kept.
- */
+/** Frees space for the locks of a queue in a full state. Resolves with false if nothing is kept. */
 export async function evictCompleted(session: Coordinator, queue: string): Promise<boolean> {
   const oldest = (await scanCompleted(session, queue)).slice(0, BATCH_MAX)
   if (oldest.length === 0) return false

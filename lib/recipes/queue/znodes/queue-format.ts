@@ -115,6 +115,8 @@ const KEEP_ALIVE_OR_REGISTRATION_PATH =
  */
 export const ALONE = 'alone'
 export const RETRY_DELAY_MS_MAX = 3_600_000
+/** The backoff overrides of this many failed items may use the reserve of a full tree. */
+export const RESERVED_FAILURES = 100
 /** This limit and the next are string lengths, in UTF-16 code units. */
 const BRIEF_ERROR_LENGTH_MAX = 300
 const STACK_LENGTH_MAX = 1000
@@ -296,11 +298,6 @@ export function newKeepAlivePath(session: Coordinator, queue: string): string {
 
 export function newRegistrationName(session: Coordinator, retryDelayMs: number): string {
   return `delay-${Number(retryDelayMs.toFixed(3))}-${session.uniqueId().join('-')}`
-}
-
-/** Returns the name of a registration that belongs to no session, and ends by its time to live. */
-export function sharedDelayName(retryDelayMs: number, ttlMs: number): string {
-  return `delay-${retryDelayMs}-for-${ttlMs}`
 }
 
 /**

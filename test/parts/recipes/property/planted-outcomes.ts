@@ -201,7 +201,7 @@ export const OUTCOMES_PLANTED: readonly PlantedBug[] = [
     name: 'delay-not-shared',
     recipe: 'queue-full-retries',
     bug: 'a delay without space is known only to the session that has computed it',
-    file: 'queue/consuming/shared-delay.js',
-    edits: [['waitMs === 0', 'true']],
+    file: 'queue/consuming/retries.js',
+    edits: [['<= RESERVED_FAILURES', '< 0']],
   },
 ]

@@ -174,13 +174,13 @@ test('a failure is counted although its write is too large, or its override refu
     [undefined, [], first],
     [undefined, ['BAD_VERSION', 'BAD_VERSION'], [...first, ...UNLOCKING]],
     [undefined, ['NO_NODE', 'NO_NODE'], [...first, counting]],
-    [undefined, ['QUOTA_EXCEEDED', 'NO_NODE'], [...first, 'shared delay', counting]],
+    [undefined, ['QUOTA_EXCEEDED', 'NO_NODE'], [...first, 'in reserve', counting]],
   ] as const) {
     const [zk, item] = await locked(t)
     zk.reply([], ...codes.map((code) => failure(code)))
     const plan = { rules: retryRules({ attempts }), onError: () => t.fail() }
     await outcomeOf(storeFailure(item, 'bad', plan, (ops) => zk.session.multi(ops)))
-    const sent = (await close(zk)).map((text) => (text.includes('-for-') ? 'shared delay' : text))
+    const sent = (await close(zk)).map((text) => (text.includes('-reserve') ? 'in reserve' : text))
     t.deepEqual(sent, [`${held}, create retries/#1 {"error":"bad","attempts":1}`, ...expected])
   }
 })

@@ -34,7 +34,7 @@ const GRAMMARS: Record<string, [(text: string) => unknown, string, string]> = {
   'keep-alive node': [
     format.isKeepAliveOrRegistration,
     '/q/temporary/anchor-12-34 /q/temporary/anchor--12-3 /q/retries/delay-12.5-1-2',
-    '/q/temporary/anchor-1 /q/temporary/anchor-1-2/x /q/retries/delay-1-for-2',
+    '/q/temporary/anchor-1 /q/temporary/anchor-1-2/x /q/retries/delay-1-x-2',
   ],
   'completed job': [outcome.parseCompletedName, '12.34 id=ab,12.34', 'x1.2 1.2x 12 id=a@b,1.2'],
   timer: [parseTimer, 'a@b@12,-3-4-', '@1,2 a@1, a@x,1 a@1,2x'],

@@ -82,11 +82,11 @@ test("runNow is true only if it ends a wait, by the leader's clock", async (t) =
     t.deepEqual(await run(zk, endDelay), expected)
 })
 
-test('runNow may use the reserve for a delayed item, and for 100 overrides', async (t) => {
+test('runNow may use the reserve for a delayed item, and for 200 overrides', async (t) => {
   for (const [zk, numChildren, expected] of [
-    [failed(), 99, true],
-    [failed(), 100, 'QUOTA_EXCEEDED'],
-    [queueOf(DELAYED), 100, true],
+    [failed(), 199, true],
+    [failed(), 200, 'QUOTA_EXCEEDED'],
+    [queueOf(DELAYED), 200, true],
   ] as const)
     t.is((await run(zk.add('retries', { numChildren }), endDelay, 'QUOTA_EXCEEDED'))[0], expected)
 })

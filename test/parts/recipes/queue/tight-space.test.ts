@@ -3,7 +3,6 @@ import test from 'ava'
 import { op } from '../../../../lib/index.js'
 import type { Coordinator } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
-import { storeSharedDelay } from '../../../../lib/recipes/queue/consuming/shared-delay.js'
 import { knownIndex } from '../../../../lib/recipes/queue/index/queue-index.js'
 import { checkCapacity, countPut } from '../../../../lib/recipes/queue/producing/capacity.js'
 import { warningsLike } from '../../../support.js'
@@ -189,28 +188,6 @@ test('in a tight state a completed job drops its data, and then its result, beyo
     t.deepEqual([String(data), error], expected)
     length += 1
   }
-})
-
-test('similar retry delays share a registration, which doubles to at least their length', async (t) => {
-  const { zk } = await oneVoter(t)
-  const claim = { session: zk, queue: '/q', item: {} } as never
-  // 2 ** 10.25 is 1217.7.
-  for (const [version, waitMs] of [
-    [1, 0],
-    [1, 1100],
-    [1, 1200],
-    [3, 1200],
-    [2000, 1200],
-  ] as const)
-    await storeSharedDelay(claim, version, waitMs)
-  pretendZooKeeper(zk)
-  await storeSharedDelay(claim, 1, 5000)
-  t.deepEqual(namesIn(zk, '/q/retries'), [
-    'delay-1218-for-11218',
-    'delay-305-for-11218',
-    'delay-1-for-11218',
-  ])
-  t.is(zk.existsSync('/q/retries/delay-1218-for-11218')?.version, 1)
 })
 
 test('a worker without space for a lock backs off, and gives up a second after the last job', async (t) => {

@@ -115,6 +115,6 @@ export const REMOTE_MUTANTS: readonly Mutant[] = [
     name: 'quota-without-itself',
     bug: 'a quota on znodes lets one more in than it should',
     file: 'core/tree/quotas.js',
-    edits: [['excess(quota.count, count,', 'excess(quota.count - count, count,']],
+    edits: [['quota.count + count > countHardLimit', 'quota.count > countHardLimit']],
   },
 ]
