@@ -115,6 +115,6 @@ onLinux('a plain run leaves out nothing that a release run has recorded', async 
   const { run } = checkout(t)
   await run({ ...STOP, AT: 'mutants' })
   const { calls, output } = await run({ AT: 'test', ACTION: 'echo "  ✔ a test"' }, [])
-  t.deepEqual(calls.sort(), ['build', NODE_24, INSTALL, 'docs -- check', 'test'])
+  t.deepEqual(calls.sort(), [NODE_24, INSTALL, 'docs -- check', 'test'])
   t.regex(output, /\n1 passed, 0 failed\n$/)
 })
