@@ -108,7 +108,8 @@ const READS = ['GET', 'HEAD']
  * console are served only to this machine, unless {@link AdminOptions.token} is set.
  *
  * If `open` has connected as a client, the process has no replica. There is then no console,
- * `/status` is short, and the metrics are only `vivarium_established` and those of jobs and queues.
+ * `/status` is short, and the metrics are only `vivarium_established` and those of jobs, queues and
+ * schedules.
  *
  * @param from The result of `open`.
  * @throws TypeError (`BAD_ARGUMENTS`) if an option is unknown or has the wrong type, or if `token`

@@ -6,6 +6,7 @@ import { cpSync, readFileSync, readdirSync } from 'node:fs'
 import { join as pathOf } from 'node:path'
 import { KeyvStore } from '../../../lib/adapters/keyv.js'
 import { restore } from '../../../lib/admin/index.js'
+import { fetchSchedule } from '../../../lib/admin/schedule-metrics.js'
 import { join } from '../../../lib/index.js'
 import type { JoinOptions, Session } from '../../../lib/index.js'
 import { Queue, Store } from '../../../lib/recipes/index.js'
@@ -14,7 +15,7 @@ import { rootPath, temporaryDirectory, warningsLike } from '../../support.js'
 
 const STORED = rootPath('test/system/releases/stored')
 const secret = 'the secret of the stored files'
-const WRITTEN_BEFORE = Date.parse('2026-12-31T16:30Z')
+const WRITTEN_BEFORE = Date.parse('2027-01-02T05:00Z')
 
 function pauseEndOf(version: string): number {
   const text = readFileSync(pathOf(STORED, version, 'export.jsonl'), 'utf8')
@@ -70,8 +71,16 @@ async function checkOutcomes(t: ExecutionContext, zk: Session): Promise<void> {
   )
 }
 
+async function checkSchedules(t: ExecutionContext, zk: Session): Promise<void> {
+  const [stored] = await new Queue(zk, '/app/feeds').schedules()
+  t.like(stored, { id: 'poll', overlap: false })
+  t.true(stored!.skipped! > 0)
+  t.true((await fetchSchedule(zk, '/app/schedules/poll'))[0]!.lost!.failed! > 0)
+}
+
 async function checkContents(t: ExecutionContext, zk: Session, version: string): Promise<void> {
   if (version !== '0.5.0') await checkOutcomes(t, zk)
+  if (!['0.5.0', '0.6.0'].includes(version)) await checkSchedules(t, zk)
   await checkStore(t, zk, '/app/store')
   t.is(await new KeyvStore(zk, '/app/cache').get('k'.repeat(2000)), 'under a long key')
 

@@ -20,7 +20,7 @@ import { ZOOKEEPER_SEQUENCE_LAST } from '../../../lib/core/protocol/sequence.js'
 import { SNAPSHOT_NUMBER_MAX } from '../../../lib/core/protocol/snapshot-number.js'
 import { join } from '../../../lib/index.js'
 import type { Coordinator, Session } from '../../../lib/index.js'
-import { Queue, Store } from '../../../lib/recipes/index.js'
+import { Queue, Store, fetchScheduleState, schedule } from '../../../lib/recipes/index.js'
 import { SqliteStorage } from '../../../lib/shell/storage/sqlite-storage.js'
 import { snapshotOf } from '../../parts/convert/files.js'
 import { AGED_ZXID, agedTree } from '../../parts/recipes/old-age.js'
@@ -81,6 +81,27 @@ async function fill(zk: Session): Promise<void> {
   await reports.schedule('nightly', '0 3 * * *', 'night', { timeZone: 'Europe/Berlin' })
 }
 
+/** Leaves a stored schedule that has skipped a time, and a cron job with a failed run. */
+async function fillSchedules(zk: Session): Promise<void> {
+  const ending = new AbortController()
+  const options = { signal: ending.signal, onError() {} }
+  const fail = (): never => {
+    throw Object.assign(new Error('no answer'), { stack: 'at poll (feed.js:1:1)' })
+  }
+  const feeds = new Queue(zk, '/app/feeds')
+  await feeds.schedule('poll', { every: 1000 }, '', { overlap: false, retryDelay: 60_000 })
+  const ended = Promise.allSettled([
+    feeds.consume(fail, { ...options, attempts: 2 }),
+    schedule(zk.namespace('/app'), 'poll', '* * * * * *', fail, options),
+  ])
+  await eventually('a time is skipped, and a run has failed', async () => {
+    const state = await fetchScheduleState(zk, '/app/schedules/poll')
+    return Boolean(state?.lastRun && (await feeds.schedules())[0]!.skipped)
+  })
+  ending.abort()
+  await ended
+}
+
 /**
  * Lets three histories write to the archive: an ensemble, an older copy that takes over, and the
  * former owner beside that copy.
@@ -117,6 +138,7 @@ async function restoreAndFill(dir: string): Promise<void> {
   await using zk = await join({ dir, archive, secret, autoRestore: true })
   Object.defineProperty(SqliteStorage.prototype, 'open', open)
   await fill(zk)
+  await fillSchedules(zk)
   await backup(zk, pathOf(output, 'state.backup'))
 }
 
