@@ -2,8 +2,8 @@
  * The in-flight requests of a client's session: those that it has taken from its queue and not
  * settled yet. They are settled in the order of the calls, and a watch event is delivered after the
  * answers that the server has sent before it. After a read of a watched path, the event also waits
- * until the microtasks have brought the result to its caller (promise P5). Answers and events also
- * wait while a store holds back events, so that no sync or lock overtakes those.
+ * until the microtasks have brought the result to its caller (promise P5). Answers also wait while
+ * a store holds back events, so that no sync or lock overtakes those.
  *
  * A request with backpressure (made through `zk.patient`, as recipes do) also waits until the
  * client's cache of znodes, the *copy* (copy/copy.ts), has caught up with its answer.
@@ -80,10 +80,12 @@ export class InFlightRequests {
   readonly #onCapacity: () => void
   readonly #all = new Fifo<InFlightRequest>()
   #lastAnswered: InFlightRequest | undefined
-  /** The events that wait for a read or for a store. Later answers wait for them. */
+  /** The events that wait for a read to reach its caller. Later answers wait for them. */
   readonly #heldEvents = new Fifo<() => void>()
   #isReadOnItsWay = false
   #isRetryDue = false
+  /** The number of the last request that `#emitAheadOfAnswers` has reached. */
+  #emittedUpTo = 0
   #count = 0
   #isSettling = false
   #isEnded = false
@@ -170,7 +172,7 @@ export class InFlightRequests {
   #settleDone(): void {
     if (this.#isSettling) return
     this.#isSettling = true
-    if (!this.#isReadOnItsWay && !this.#waitForStores()) this.#releaseEvents()
+    if (!this.#isReadOnItsWay) this.#releaseEvents()
     for (let first = this.#all.first; first?.state === 'done'; first = this.#all.first) {
       if (this.#heldEvents.length > 0 || this.#waitForStores()) break
       this.#all.shift()
@@ -181,6 +183,7 @@ export class InFlightRequests {
       for (const event of first.events ?? []) this.#emit(event)
       if (first === this.#lastAnswered) this.#lastAnswered = undefined
     }
+    if (this.#isRetryDue) this.#emitAheadOfAnswers()
     this.#isSettling = false
     this.#onCapacity()
   }
@@ -193,8 +196,7 @@ export class InFlightRequests {
 
   #noteRead({ request }: InFlightRequest): void {
     const { read } = request.body as Partial<ReadBody>
-    if (read === undefined || this.#isReadOnItsWay) return
-    if (!this.#watches.covers('path' in read ? read.path : undefined)) return
+    if (read === undefined || this.#isReadOnItsWay || !this.#isWatched(read)) return
     this.#isReadOnItsWay = true
     afterMicrotasks(this.#clock, () => {
       this.#isReadOnItsWay = false
@@ -214,8 +216,28 @@ export class InFlightRequests {
     return this.#isRetryDue
   }
 
+  /**
+   * Emits the watch events behind the answers that wait for a store, because the store may report
+   * later writes meanwhile. Stops at a read that sets a watch, or whose path is watched.
+   */
+  #emitAheadOfAnswers(): void {
+    const start = Math.max(this.#emittedUpTo - (this.#all.first?.number ?? 0), 0)
+    for (let index = start; index < this.#all.length; index++) {
+      const { state, number, request, events } = this.#all.at(index)!
+      if (state !== 'done' || number > (this.#lastAnswered?.number ?? 0)) return
+      const { read } = request.body as Partial<ReadBody>
+      if (read !== undefined && (('watch' in read && read.watch) || this.#isWatched(read))) return
+      this.#emittedUpTo = number
+      for (const event of events?.splice(0) ?? []) this.#emit(event)
+    }
+  }
+
+  #isWatched(read: UserRequest): boolean {
+    return this.#watches.covers('path' in read ? read.path : undefined)
+  }
+
   #emit(event: () => void): void {
-    if (this.#isReadOnItsWay || this.#waitForStores()) this.#heldEvents.push(event)
+    if (this.#isReadOnItsWay) this.#heldEvents.push(event)
     else event()
   }
 

@@ -373,6 +373,7 @@ export class KeyWrites {
         this.#reject(retries.length > 0 ? calls.filter((call) => !isDeletion(call)) : calls, error)
     }
     for (const call of batch) if (!retries.includes(call)) this.pending.remove(call.group)
+    for (const call of calls) this.#copy.readOrder.removeWrite(call)
     if (retries.length === 0) return isApplied
     log.debug('%s: retries the deletions with the reserve of the state', this.#keySet.path)
     return this.#send(retries, true)

@@ -62,6 +62,8 @@ export class ReadOrder {
   readonly #list = new PendingRead(undefined)
   /** For each batch of this session that may still be applied: the call of each command. */
   readonly #batches = new Map<string | number, readonly Write[]>()
+  /** On a client: the results of the applied writes whose batches have no answer yet. */
+  readonly #unanswered = new Map<Write, Result>()
   readonly #keySet: KeySetRef
   readonly #listeners: ReadonlySet<unknown>
   #lastWrite = 0
@@ -88,6 +90,11 @@ export class ReadOrder {
   /** Returns the serial number for a new write. */
   addWrite(): number {
     return (this.#lastWrite += 1)
+  }
+
+  /** Forgets a write whose batch was answered or has failed. */
+  removeWrite(write: Write): void {
+    this.#unanswered.delete(write)
   }
 
   addRead(read: PendingRead): void {
@@ -176,10 +183,14 @@ export class ReadOrder {
 
   /** A client holds back the answer to a batch until the last round, which is too late. */
   #deliverBeforeAnswer(writes: readonly Write[], results: readonly Result[]): void {
-    if (!this.#isReleasing || this.#keySet.session.hasWholeTree || !this.eventHolders?.size) return
+    if (this.#keySet.session.hasWholeTree) return
     // A call with several commands gets the result of its last.
     for (const [index, write] of writes.entries())
-      if (write !== writes[index + 1]) this.deliverWrite(write, results[index]!)
+      if (write.answer.isOpen) this.#unanswered.set(write, results[index]!)
+    if (!this.#isReleasing || !this.eventHolders?.size) return
+    // The writes of earlier batches must resolve first.
+    for (const [write, result] of this.#unanswered) this.deliverWrite(write, result)
+    this.#unanswered.clear()
   }
 
   /** Returns what it has saved for the reads of single keys. */

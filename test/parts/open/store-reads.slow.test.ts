@@ -276,3 +276,27 @@ inBoth(test, 'a new listener gets no held event of an earlier change', async (t,
   t.deepEqual(late, [4, 4, 4])
   t.deepEqual(inner, [2, 3, 4], 'a listener that a listener adds gets the events from there on')
 })
+
+inBoth(test, 'writes resolve in order if only a later one waits for a read', async (t, { one }) => {
+  const store = one.store<number>('s')
+  store.onChange(() => undefined)
+  for (let round = 0; round < 20; round++) {
+    const resolved: number[] = []
+    const set = (value: number) => store.set('a', value).then(() => resolved.push(value))
+    const other = () => one.zk.exists('/')
+    await Promise.all([set(1), other(), store.get('a'), set(2), other()])
+    t.deepEqual(resolved, [1, 2])
+  }
+})
+
+inBoth(test, "a watch fires before a store's event of a later write", async (t, { one }) => {
+  const [store, zk] = [one.store<number>('s'), one.zk.patient]
+  await Promise.all([store.set('a', 0), zk.create('/a', '')])
+  const events: string[] = []
+  store.onChange(({ key }) => key === 'later' && events.push('store'))
+  await zk.addWatch('/a', 'persistent', () => void events.push('watch'))
+  for (let round = 0; round < 20; round++) {
+    await Promise.all([store.add('a'), zk.setData('/a', ''), store.add('later'), zk.sync()])
+    t.deepEqual(events.splice(0), ['watch', 'store'])
+  }
+})
