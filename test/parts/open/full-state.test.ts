@@ -240,6 +240,19 @@ test('retry delays leave a part of the reserve to locks', async (t) => {
   t.like(await shared.queue('hooks').get('a'), { attempts: 1 })
 })
 
+test('the retry delays of many queues leave the reserve to 1,000 dead letters', async (t) => {
+  const { world, shared, zk, fill } = await start(t)
+  const queues = Array.from('abcde', (name) => shared.queue(name))
+  for (const queue of queues) await Promise.all(Array.from({ length: 100 }, () => queue.put(0)))
+  await fill()
+  for (const queue of queues) {
+    queue.work(() => Promise.reject(new Error('down')), { concurrency: 50, retryDelay: () => 1e6 })
+    await world.advance(1000)
+  }
+  const usedBytes = zk.scope.state.bytes - LIMIT_BYTES
+  t.true(usedBytes < 250_000, `${usedBytes} bytes of the reserve are used`)
+})
+
 // The budget of the heap belongs to the thread.
 test.serial(
   'a store that needs the heap evicts the oldest results, and a cache does not',

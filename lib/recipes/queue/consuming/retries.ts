@@ -18,6 +18,7 @@ import type { Results, Write } from '../../common/batches.js'
 import { fetchZnode, textOf } from '../../common/reads.js'
 import { lastingReserveOps } from '../../common/reserve.js'
 import type { Claim } from '../index/claim.js'
+import { QueueIndex } from '../index/queue-index.js'
 import {
   ALONE,
   RESERVED_FAILURES,
@@ -46,6 +47,8 @@ const FULL_ERRORS_MAX = 1000
  * leave the space for items.
  */
 const ERRORS_STATE_SHARE = 0.75
+/** Like `RESERVED_FAILURES`, for all queues of a session. Dead letters need the other space. */
+const SESSION_RESERVED_FAILURES = 300
 
 /**
  * Computes a custom backoff, such as a fixed one or one with jitter.
@@ -206,7 +209,9 @@ async function writeAfterOverride(
   const sendAlone = (some: readonly Op[]): Promise<unknown> =>
     refusalOf(session.patient.multi([...checks, ...some]))
   const storeInReserve = (): Promise<unknown> | undefined =>
-    mayUseReserve ? sendAlone([creation, ...lastingReserveOps(queue)]) : undefined
+    mayUseReserve && hasFewFailures(session)
+      ? sendAlone([creation, ...lastingReserveOps(queue)])
+      : undefined
   // `close` awaits no answer. These writes just fail if the item is unlocked by then.
   const onClose = (): void => {
     void storeInReserve()
@@ -229,6 +234,13 @@ async function writeAfterOverride(
   } finally {
     endJob()
   }
+}
+
+function hasFewFailures(session: Coordinator): boolean {
+  let count = 0
+  for (const { retries } of session.context.tableOf(QueueIndex).values())
+    count += Math.min(retries.failedCount, RESERVED_FAILURES)
+  return count <= SESSION_RESERVED_FAILURES
 }
 
 /** For a write that may be refused. Resolves with the code of its error. */
