@@ -271,7 +271,8 @@ test('a store evicts results only if that can help: old ones without children, i
   const session = zk.namespace('/n')
   const store = new Store(session, '/s')
   await store.set('k', 1)
-  let missingBytes = 0
+  let [missingBytes, excessBytes] = [0, 1e6]
+  override(zk.scope.state.results, { excessBytes: () => excessBytes })
   override(SharedKeys.of(session, '/s', 'store').copy.capacity, {
     missingHeapBytes: () => missingBytes,
   })
@@ -284,6 +285,10 @@ test('a store evicts results only if that can help: old ones without children, i
   for (missingBytes of [0, 10_000]) await store.add('k')
   t.deepEqual(evictions(), [])
   missingBytes = 1
+  excessBytes = 0
+  await store.add('k')
+  t.deepEqual(evictions(), [], 'the results are within their share')
+  excessBytes = 1e6
   faults.push('CONNECTION_LOSS')
   t.true(await store.set('a', 1))
   t.deepEqual(evictions(), ['123'])
