@@ -10,7 +10,8 @@ const REARM_SHARE = 0.7
 
 const ADVICE =
   'Delete znodes that you no longer need, or give every member more memory. ' +
-  'The limit follows from the heap and the container, unless the option `maxStateBytes` sets it'
+  'The limit follows from the heap and the container, unless the option `maxStateBytes` sets it. ' +
+  'Job results are deleted to make space if they were stored with `keepCompleted: { evict: true }`'
 
 function mib(bytes: number): string {
   return `${Number((bytes / 2 ** 20).toFixed(2))} MiB`

@@ -48,11 +48,6 @@ export const CLEANER_INTERVAL_MS = 1000
 export const CLEANED_MAX = 64
 /** Kept results of jobs that a leader evicts in one txn. */
 export const EVICTED_MAX = 256
-/**
- * The share of the state's limit that the results of one queue may take. Nothing is evicted while
- * those of all queues together are within it.
- */
-export const RESULTS_STATE_SHARE = 0.25
 /** A job's result is kept at least this long, so that waiting calls can read it. */
 export const RESULT_KEPT_MS_MIN = 1000
 /**

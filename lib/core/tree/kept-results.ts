@@ -1,9 +1,9 @@
 /**
- * An index of the completed jobs that queues keep (`keepCompleted`). The leader evicts them when a
- * write needs their space (leader/eviction.ts). They are recognized by name and data, so those of
- * 0.6.0 count too. Like the usage of a quota, the index is neither stored nor part of the digest.
+ * An index of the completed jobs that queues keep with `keepCompleted: { evict: true }`. The leader
+ * evicts them when a write needs their space (leader/eviction.ts). Like the usage of a quota, the
+ * index is neither stored nor part of the digest.
  */
-import { RESULTS_STATE_SHARE, RESULT_KEPT_MS_MIN } from '../base/limits.js'
+import { RESULT_KEPT_MS_MIN } from '../base/limits.js'
 import { PERMS } from '../protocol/acl.js'
 import { mayDo } from './access.js'
 import { ZNODE_BYTES } from './size.js'
@@ -36,27 +36,21 @@ export class KeptResults {
     return this.#folders
   }
 
-  /** Returns by how much all results exceed their share. Only that much may be evicted. */
-  excessBytes(limitBytes: number): number {
-    return Math.max(this.#bytes - RESULTS_STATE_SHARE * limitBytes, 0)
-  }
-
   /** Returns the size of the results that the leader could evict now, or somewhat less. */
-  evictableBytes(limitBytes: number, wall: number): number {
-    const excessBytes = this.excessBytes(limitBytes)
-    if (excessBytes === 0) return 0
+  evictableBytes(wall: number): number {
     const { period, bytes, earlierBytes } = this.#recent
     const periodsAgo = Math.abs(periodOf(wall) - period)
     const youngBytes = (periodsAgo < 2 ? bytes : 0) + (periodsAgo < 1 ? earlierBytes : 0)
     let oldBytes = this.#bytes - youngBytes
     for (const [path, folder] of this.#folders)
       if (isProtected(this.#tree.get(path))) oldBytes -= folder.bytes
-    return Math.min(Math.max(oldBytes, 0), excessBytes)
+    return Math.max(oldBytes, 0)
   }
 
   /** Must be called for each new znode. */
   add(path: string, parentPath: string, znode: Znode): void {
-    if (!parentPath.endsWith(FOLDER) || !isResult(path.slice(parentPath.length + 1), znode)) return
+    if (!parentPath.endsWith(FOLDER) || !isEvictable(path.slice(parentPath.length + 1), znode))
+      return
     const folder = this.#folders.get(parentPath) ?? { paths: new Set(), bytes: 0 }
     this.#folders.set(parentPath, folder)
     const bytes = ZNODE_BYTES + path.length + znode.dataLength
@@ -93,18 +87,14 @@ function periodOf(wall: number): number {
 }
 
 /** A program may use such a name too. But only a queue repeats the name's time in these fields. */
-function isResult(name: string, znode: Znode): boolean {
+function isEvictable(name: string, znode: Znode): boolean {
   const createdAt = NAME.exec(name)?.[1]
   if (createdAt === undefined || znode.owner !== 0 || znode.version !== 0) return false
   const data = znode.peekData()
-  return data !== undefined && includes(data, `,"createdAt":${createdAt},"startedAt":`)
+  return data !== undefined && startsWith(data, `{"evict":true,"createdAt":${createdAt},`)
 }
 
-function includes(data: Uint8Array, ascii: string): boolean {
-  for (let start = 0; start + ascii.length <= data.length; start++) {
-    let length = 0
-    while (length < ascii.length && data[start + length] === ascii.charCodeAt(length)) length++
-    if (length === ascii.length) return true
-  }
-  return false
+function startsWith(data: Uint8Array, ascii: string): boolean {
+  for (let at = 0; at < ascii.length; at++) if (data[at] !== ascii.charCodeAt(at)) return false
+  return true
 }

@@ -18,12 +18,6 @@ export interface StateSize {
   readonly dataBytes: number
 }
 
-/** What must be freed so that a write fits into the state. */
-export interface Shortage {
-  readonly bytes: number
-  readonly limitBytes: number
-}
-
 /** Returns the greatest allowed `bytes` for a state with this share of data. */
 export type StateLimit = (size: StateSize) => number
 

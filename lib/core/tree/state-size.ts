@@ -8,7 +8,7 @@ import type { Zxid } from '../protocol/zxid.js'
 import { heapBytesOfAcl } from './acl-table.js'
 import type { AclTable } from './acl-table.js'
 import { ZNODE_BYTES } from './size.js'
-import type { Shortage, StateLimit, StateSize } from './size.js'
+import type { StateLimit, StateSize } from './size.js'
 import type { Store } from './store.js'
 import type { OperationTxn, SetAclTxn } from './txn.js'
 
@@ -129,12 +129,10 @@ export class ProposedSize {
     return undefined
   }
 
-  /** Returns by how much this growth would exceed the limit; `undefined` if it fits. */
-  shortageOf(growth: StateSize): Shortage | undefined {
+  /** Returns by how much this growth would exceed the limit; 0 if it fits. */
+  missingBytesFor(growth: StateSize): number {
     const size = this.#sizeAfter(growth)
-    if (this.#limit === undefined) return undefined
-    const bytes = size.bytes - this.#limit(size)
-    return bytes > 0 ? { bytes, limitBytes: this.#limit(this.#tree) } : undefined
+    return Math.max(size.bytes - (this.#limit?.(size) ?? Infinity), 0)
   }
 
   #sizeAfter({ bytes, dataBytes }: StateSize): StateSize {

@@ -1,5 +1,5 @@
 /**
- * Deletes the oldest kept results of jobs when a store needs their part of the heap. The leader
+ * Deletes the oldest results with `evict` when a store needs their part of the heap. The leader
  * evicts results only for the state's limit, because it does not know the heaps of the processes.
  */
 import type { Fifo } from '../../core/base/fifo.js'
@@ -18,9 +18,7 @@ import type { KeyCopy } from './key-copy.js'
 import { log } from './key-log.js'
 import type { KeySetRef } from './key-znodes.js'
 
-/** The state counts this much for a znode, besides its path and data (core/tree/size.ts). */
-const ZNODE_BYTES = 600
-/** A result takes about this much heap. */
+/** A result takes about this much heap, which is half of what the state counts for it. */
 const FREED_BYTES = 300
 /** The eviction of a result raises a store's limit by up to about this much. */
 const GAINED_BYTES_MAX = 540
@@ -74,16 +72,14 @@ export class ResultEviction {
     this.#running = undefined
   }
 
-  /** Returns the oldest results beyond their share, or none if those would free too little. */
+  /** Returns the oldest results, or none if all together would free too little. */
   #choose(commands: () => Command[]): string[] {
     const { session } = this.#keySet
     const { scope, clock } = session
-    let excessBytes = scope.state.results.excessBytes(session.origin.stateLimitBytes())
-    if (excessBytes === 0) return []
     const missingBytes = this.#copy.capacity.missingHeapBytes(commands)
     if (missingBytes === 0 || session.state !== 'connected' || !scope.isReadable) return []
     const needed = missingBytes / GAINED_BYTES_MAX
-    const found: { path: string; czxid: number; bytes: number }[] = []
+    const found: { path: string; czxid: number }[] = []
     for (const [folder, { paths }] of scope.state.results.folders) {
       if (!folder.startsWith(`${scope.prefix}/`)) continue
       if (clock.mono() < (this.#protected.get(scope.toClientPath(folder)) ?? -Infinity)) continue
@@ -93,18 +89,11 @@ export class ResultEviction {
         const stat = peekStat(session, path)
         if (stat?.numChildren !== 0) continue
         if (found.length >= end || Math.abs(clock.wall() - stat.ctime) < RESULT_KEPT_MS_MIN) break
-        const bytes = ZNODE_BYTES + treePath.length + stat.dataLength
-        found.push({ path, czxid: stat.czxid, bytes })
+        found.push({ path, czxid: stat.czxid })
       }
     }
     found.sort((one, other) => one.czxid - other.czxid)
-    const chosen: string[] = []
-    for (const { path, bytes } of found) {
-      if (excessBytes <= 0) break
-      chosen.push(path)
-      excessBytes -= bytes
-    }
-    return chosen.length < needed ? [] : chosen.slice(0, EVICTED_MAX)
+    return found.length < needed ? [] : found.slice(0, EVICTED_MAX).map(({ path }) => path)
   }
 }
 

@@ -1,4 +1,4 @@
-// Kept results give way to newer writes, and a full state shortens no retry delay.
+// Results with `evict` give way to newer writes, and a full state shortens no retry delay.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { acl, open } from '../../../lib/index.js'
@@ -21,7 +21,7 @@ async function start(t: ExecutionContext) {
   const keep = async (queues: string, pauseMs = 2000): Promise<() => Promise<string>> => {
     for (const [id, name] of Array.from(queues).entries()) {
       const queue = shared.queue(name)
-      await using _ = queue.work(() => text(100_000), { keepCompleted: { count: 100 } })
+      await using _ = queue.work(() => text(100_000), { keepCompleted: { evict: true } })
       await Promise.all([queue.put(0, { id: `${id}` }), queue.result(`${id}`)])
       await world.advance(pauseMs)
     }
@@ -51,7 +51,7 @@ test('a write that fails anyway evicts no result', async (t) => {
   const { zk, keep } = await start(t)
   const kept = await keep('abcde')
   await zk.create('/large', text(400_000))
-  await t.throwsAsync(zk.create('/larger', text(400_000)), FULL)
+  await t.throwsAsync(zk.create('/larger', text(700_000)), FULL)
   await t.throwsAsync(zk.create('/large', text(200_000)), { code: 'NODE_EXISTS' })
   t.is(await kept(), 'abcde')
 })
@@ -71,11 +71,27 @@ test('results that are too young for an eviction leave space for other writes', 
   await zk.create('/new', text(150_000))
 })
 
-test('results within a quarter of the state are not evicted, even by a burst', async (t) => {
-  const { keep, fill } = await start(t)
-  const kept = await keep('abcde')
+test('only results with `evict` are evicted, whatever the others contain', async (t) => {
+  const { shared, keep, fill } = await start(t)
+  const queues = [shared.queue('a'), shared.queue('b')]
+  for (const [at, queue] of queues.entries()) {
+    await queue.put(0, { id: 'old' })
+    const createdAt = (await queue.get('old'))?.createdAt?.getTime()
+    await using _ = queue.work(() => ({ evict: true, createdAt, text: text(200_000) }), {
+      keepCompleted: { count: 9, evict: at === 0 ? undefined : false },
+    })
+    await queue.result('old')
+  }
+  await shared.queue('a').put(0, { id: 'new' })
+  const worker = shared.queue('a').work(() => 1, { keepCompleted: { evict: true } })
+  await shared.queue('a').result('new')
+  await worker.stop()
+  const kept = await keep('cde')
   await Promise.all(Array.from({ length: 40 }, fill))
-  t.is(await kept(), '---de')
+  t.is(await kept(), '---')
+  await t.throwsAsync(shared.queue('a').result('new'), { code: 'NO_RESULT' })
+  for (const queue of queues) t.truthy(await queue.result('old'))
+  await t.throwsAsync(shared.queue('a').put(0), { ...FULL, message: /evict: true/ })
 })
 
 test('a quota evicts no result', async (t) => {
@@ -255,12 +271,15 @@ test('the retry delays of many queues leave the reserve to 1,000 dead letters', 
 
 // The budget of the heap belongs to the thread.
 test.serial(
-  'a store that needs the heap evicts the oldest results, and a cache does not',
+  'a store that needs the heap evicts the oldest results with `evict`, and a cache does not',
   async (t) => {
     const { world, shared, zk } = await start(t)
+    const lasting = shared.queue('lasting')
+    lasting.work(() => 1, { keepCompleted: { count: 1 } })
+    await Promise.all([lasting.put(0, { id: 'a' }), lasting.result('a')])
     const queues = [shared.queue('a'), shared.queue('b')]
     for (const queue of queues) {
-      await using _ = queue.work(() => 1, { concurrency: 100, keepCompleted: { count: 1000 } })
+      await using _ = queue.work(() => 1, { concurrency: 100, keepCompleted: { evict: true } })
       await Promise.all(Array.from({ length: 400 }, (_item, id) => queue.put(0, { id: `${id}` })))
       await queue.result('399')
     }
@@ -281,9 +300,7 @@ test.serial(
         await Promise.all([shared.store('carts').set(`${key}`, text(10_000)), zk.setData('/', '')])
     }
     await t.throwsAsync(addCarts, FULL)
-    t.is(kept()[0], 400 - 256)
-    const folders = [...zk.scope.state.results.folders.values()]
-    const keptBytes = folders.reduce((sum, { bytes }) => sum + bytes, 0)
-    t.true(Math.abs(keptBytes - LIMIT_BYTES / 4) < 1000, `${keptBytes} bytes are kept`)
+    t.deepEqual(kept(), [400 - 256, 400 - 256])
+    t.is(await lasting.result('a'), 1)
   },
 )

@@ -244,6 +244,7 @@ test('unbounded retention and other invalid arguments are refused', async (t) =>
     { count: 0 },
     { count: Infinity },
     { age: Infinity },
+    { evict: false },
     { max: 1 },
   ])
     t.throws(() => queue.work(forever, { keepCompleted: keep as never }), refusal)

@@ -72,7 +72,7 @@ async function fill(zk: Session): Promise<void> {
 
   const reports = new Queue(zk, '/app/reports').withResults()
   void reports.consume((_, item) => (item.progress(100), { pages: 3 }), {
-    keepCompleted: { count: 1 },
+    keepCompleted: { count: 1, evict: true },
   })
   await reports.put('march', { id: 'done' })
   await reports.result('done')

@@ -6,7 +6,7 @@ import type { Operation } from '../../protocol/request.js'
 import { isProtected } from '../kept-results.js'
 import type { ResultFolder } from '../kept-results.js'
 import { ZNODE_BYTES, payloadBytes } from '../size.js'
-import type { Shortage, StateSize } from '../size.js'
+import type { StateSize } from '../size.js'
 import type { DeleteTxn } from '../txn.js'
 import type { Znode } from '../znode.js'
 import type { Overlay } from './overlay.js'
@@ -20,27 +20,25 @@ interface Cursor extends Slotted {
 }
 
 /** Returns the deletions of one txn, or none if the results that may go would not be enough. */
-export function evictionFor(overlay: Overlay, shortage: Shortage, wall: number): DeleteTxn[] {
+export function evictionFor(overlay: Overlay, missingBytes: number, wall: number): DeleteTxn[] {
   const { results, lastZxid } = overlay.tree
-  let { bytes } = shortage
-  let excessBytes = results.excessBytes(shortage.limitBytes)
-  if (bytes > excessBytes) return []
   const folders = [...results.folders]
     .filter(([path]) => !isProtected(overlay.get(path)))
     .map(([, folder]) => folder)
-  if (bytes > folders.reduce((sum, folder) => sum + folder.bytes, 0)) return []
+  let bytes = missingBytes
+  let leftBytes = folders.reduce((sum, folder) => sum + folder.bytes, 0)
   const kept = folders.reduce((sum, { paths }) => sum + paths.size, 0)
   const count = Math.floor(EVICTED_SHARE_MIN * kept)
   const deletions: DeleteTxn[] = []
   for (const { path, ctime, dataLength } of oldestFirst(overlay, folders)) {
-    if (excessBytes <= 0 || bytes > excessBytes) break
+    if (bytes > leftBytes) break
     if (deletions.length === EVICTED_MAX || (bytes <= 0 && deletions.length >= count)) break
     // A time in the future means that the clock was set back.
     if (Math.abs(wall - ctime) < RESULT_KEPT_MS_MIN) break
     const proposed = overlay.get(path)
     if (proposed !== undefined && proposed.numChildren > 0) continue
     const ownBytes = ZNODE_BYTES + path.length + dataLength
-    excessBytes -= ownBytes
+    leftBytes -= ownBytes
     // A proposed txn deletes or overwrites it already.
     if (proposed === undefined || proposed.mzxid > lastZxid) continue
     deletions.push({ kind: 'delete', path })

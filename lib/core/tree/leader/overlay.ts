@@ -17,7 +17,7 @@ import { OverlaySession } from './overlay-session.js'
 import type { MemberRecord } from '../record.js'
 import { Rows } from '../rows.js'
 import { originKey } from '../session-state.js'
-import type { Shortage, StateLimit } from '../size.js'
+import type { StateLimit } from '../size.js'
 import { ProposedSize } from '../state-size.js'
 import type { Store } from '../store.js'
 import { Quotas, countUsage, setsQuota } from '../quotas.js'
@@ -66,8 +66,8 @@ export class Overlay implements Store {
   /** The usage of all quotas after all proposed txns. */
   readonly quotas: Quotas
   readonly proposedSize: ProposedSize
-  /** Set if the state's limit has refused a write since `begin`. */
-  shortage: Shortage | undefined
+  /** Above 0 if the state's limit has refused a write since `begin`. */
+  missingBytes = 0
   #znodes: Map<string, ProposedZnode> = new Map()
   /** The number of changes that `prune` has dropped since `#znodes` was made. */
   #pruned = 0
@@ -138,7 +138,7 @@ export class Overlay implements Store {
     assert(zxid > this.#lastZxid, 'txns must be prepared in zxid order')
     assert(zxid > this.tree.lastZxid, 'a txn must be proposed before the tree applies it')
     this.#zxid = zxid
-    this.shortage = undefined
+    this.missingBytes = 0
   }
 
   end(): void {

@@ -47,26 +47,34 @@ interface JobRecord {
 
 export class ResultWriter {
   readonly #queueSession: Coordinator
+  readonly #evicts: boolean
   readonly #onError: (error: unknown, item: Item) => void
   #folderKnownUntil = -Infinity
 
   /** @param queueSession The session of the `Queue`, which may resume after an expiry. */
-  constructor(queueSession: Coordinator, onError: (error: unknown, item: Item) => void) {
+  constructor(
+    queueSession: Coordinator,
+    evicts: boolean,
+    onError: (error: unknown, item: Item) => void,
+  ) {
     this.#queueSession = queueSession
+    this.#evicts = evicts
     this.#onError = onError
   }
 
   /** Serializes the result at once, because the program may change it. */
   prepare(item: Item, result: unknown): Complete {
-    const record = recordOf(item, result)
+    const record = recordOf(item, result, this.#evicts)
     return (remove) => this.#protect(item, this.#complete(item, record, remove))
   }
 
   async #complete(item: Item, record: JobRecord, remove: Removal): Promise<void> {
     this.#createFolder(item.place.claim)
     const refusal = await refusalOf(remove(record.ops))
-    if (refusal !== undefined && (await refusalOf(remove(smallRecordOf(item, refusal).ops))))
-      await remove([])
+    if (refusal !== undefined) {
+      const small = smallRecordOf(item, refusal, this.#evicts)
+      if (await refusalOf(remove(small.ops))) await remove([])
+    }
     const reason = record.reason ?? refusal
     if (reason === undefined) return
     logJob(item.place.claim, 'is completed without its result')
@@ -102,13 +110,13 @@ export class ResultWriter {
   }
 }
 
-function recordOf(item: Item, result: unknown): JobRecord {
+function recordOf(item: Item, result: unknown, evicts: boolean): JobRecord {
   const {
     claim: { session },
     stored,
   } = item.place
   const isTight = (session.access.stateBytes ?? 0) > STATE_SHARE * session.origin.stateLimitBytes()
-  const fields = { ...fieldsOf(item), ...item.progressFields() }
+  const fields = { ...fieldsOf(item, evicts), ...item.progressFields() }
   const bytesMax = isTight ? TIGHT_BYTES_MAX : payloadBytesOf(session)
   const withData = (line: Buffer): Op[] =>
     creationOf(item, line.length + stored.length > bytesMax ? line : Buffer.concat([line, stored]))
@@ -124,17 +132,21 @@ function recordOf(item: Item, result: unknown): JobRecord {
   return { ops: withData(completionLine({ ...fields, error: reason })), reason }
 }
 
-function smallRecordOf(item: Item, reason: string): JobRecord {
-  return { ops: creationOf(item, completionLine({ ...fieldsOf(item), error: reason })), reason }
+function smallRecordOf(item: Item, reason: string, evicts: boolean): JobRecord {
+  const line = completionLine({ ...fieldsOf(item, evicts), error: reason })
+  return { ops: creationOf(item, line), reason }
 }
 
-function fieldsOf({ place, attempt }: Item): Parameters<typeof completionLine>[0] {
+function fieldsOf({ place, attempt }: Item, evicts: boolean): Parameters<typeof completionLine>[0] {
   const { claim, metadata, marker, stat, lockedAt } = place
+  const createdAt = (marker ?? stat).ctime
   return {
+    // The leader reads only the start of the line, which no result or value can imitate.
+    ...(evicts && { evict: true, createdAt }),
     ...idAndKeyOf(claim.item, metadata),
     priority: claim.item.priority,
     attempts: attempt,
-    createdAt: (marker ?? stat).ctime,
+    createdAt,
     startedAt: lockedAt,
   }
 }

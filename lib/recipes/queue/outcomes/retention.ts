@@ -1,6 +1,6 @@
 /** Deletes the jobs that have ended: `keepDead`, `keepCompleted` and `clear('completed')`. */
 import { codeOf } from '../../../core/base/kind.js'
-import { RESULTS_STATE_SHARE, RESULT_KEPT_MS_MIN } from '../../../core/base/limits.js'
+import { RESULT_KEPT_MS_MIN } from '../../../core/base/limits.js'
 import { onAbort } from '../../../app/api/abort.js'
 import { INTERRUPTED, ignore } from '../../../app/api/ignored-errors.js'
 import { warnOnce } from '../../../app/api/warning.js'
@@ -21,6 +21,8 @@ import type { EndedJob } from './ended-jobs.js'
 export const COMPLETED_MAX = 100_000
 /** The interval between two checks. */
 const CHECK_MS = 1000
+/** The share of the tree's size limit that the completed jobs of one queue may take. */
+const STATE_SHARE = 0.25
 /** One round trip must delete more jobs than all workers complete meanwhile. */
 const DELETIONS_MAX = 2000
 
@@ -38,10 +40,9 @@ export interface KeepDead {
 }
 
 /**
- * The retention of completed jobs, with at least one of the two bounds. A job is deleted soon after
- * it exceeds either, or if the queue's completed jobs take more than a quarter of the state's
- * limit. While those of all queues together take more, the oldest also give way to writes that the
- * state or a store has no space for.
+ * The retention of completed jobs, with a `count`, an `age` or `evict`. A job is deleted soon after
+ * it exceeds a bound, or if the queue's completed jobs take more than a quarter of the state's
+ * limit.
  */
 export interface KeepCompleted {
   /**
@@ -52,6 +53,13 @@ export interface KeepCompleted {
   readonly count?: number | undefined
   /** The time in ms for which a job is kept, up to 3,650 days. By default there is no limit. */
   readonly age?: number | undefined
+  /**
+   * Lets the jobs that this worker completes give way to newer data: if the state or a store has no
+   * space for a write, the oldest such jobs of all queues are deleted, whatever their bounds.
+   *
+   * @default false
+   */
+  readonly evict?: boolean | undefined
 }
 
 /**
@@ -92,7 +100,7 @@ export async function trimCompleted(
     try {
       const seenZxid = jobs.newest?.czxid ?? 0
       await jobs.update()
-      const bytes = RESULTS_STATE_SHARE * session.origin.stateLimitBytes()
+      const bytes = STATE_SHARE * session.origin.stateLimitBytes()
       // Waiting calls get a second to read a result, whatever this process's clock says.
       const due = excessOf(session, jobs, { count, age, bytes }).filter(
         ({ order, czxid }) => czxid <= seenZxid || order <= jobs.newest!.order - RESULT_KEPT_MS_MIN,

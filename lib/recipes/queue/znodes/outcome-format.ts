@@ -23,11 +23,13 @@ const COMPLETED_NAME = /^(id=[^,@]+,)?\d+\.\d+$/
  */
 export type JobIdentity = Pick<ItemStat, 'ctime' | 'czxid'>
 
-/**
- * The first line of a completed job's znode, as JSON. The job's data follows that line. The leader
- * recognizes it by `createdAt` and `startedAt`, in this order (core/tree/kept-results.ts).
- */
+/** The first line of a completed job's znode, as JSON. The job's data follows that line. */
 export interface Completion {
+  /**
+   * A job may be evicted if its line begins with this field and `createdAt`
+   * (core/tree/kept-results.ts). 0.6.0 ignores it.
+   */
+  readonly evict?: boolean | undefined
   readonly id?: string | undefined
   readonly key?: string | undefined
   readonly priority: number

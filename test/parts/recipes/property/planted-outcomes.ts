@@ -184,6 +184,13 @@ export const OUTCOMES_PLANTED: readonly PlantedBug[] = [
     edits: [['return deletions;', 'return [];']],
   },
   {
+    name: 'evict-not-recorded',
+    recipe: 'queue-eviction',
+    bug: 'a result does not record the option `evict`',
+    file: 'queue/outcomes/result-writer.js',
+    edits: [['evict: true', 'evict: false']],
+  },
+  {
     name: 'newest-queue-first',
     recipe: 'queue-eviction',
     bug: 'the leader evicts from the queue with the newest results',

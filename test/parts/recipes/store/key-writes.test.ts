@@ -263,7 +263,7 @@ test('a read between two writes sees its own key as it was, with a version only 
 test('a store evicts results only if that can help: old ones without children, in its namespace', async (t) => {
   const { world, zk } = await oneVoter(t)
   const keep = (queue: string, id: number): Promise<unknown> =>
-    zk.createPath(`${queue}/completed/1.${id}`, '{"id":0,"createdAt":1,"startedAt":1}')
+    zk.createPath(`${queue}/completed/1.${id}`, '{"evict":true,"createdAt":1,"startedAt":1}')
   for (const [id, queue] of ['/nn', '/n/a', '/n/b', '/n/a', '/n/b'].entries()) await keep(queue, id)
   await zk.create('/n/b/completed/1.4/child', '')
   await world.advance(1000)
@@ -271,8 +271,7 @@ test('a store evicts results only if that can help: old ones without children, i
   const session = zk.namespace('/n')
   const store = new Store(session, '/s')
   await store.set('k', 1)
-  let [missingBytes, excessBytes] = [0, 1e6]
-  override(zk.scope.state.results, { excessBytes: () => excessBytes })
+  let missingBytes = 0
   override(SharedKeys.of(session, '/s', 'store').copy.capacity, {
     missingHeapBytes: () => missingBytes,
   })
@@ -285,10 +284,6 @@ test('a store evicts results only if that can help: old ones without children, i
   for (missingBytes of [0, 10_000]) await store.add('k')
   t.deepEqual(evictions(), [])
   missingBytes = 1
-  excessBytes = 0
-  await store.add('k')
-  t.deepEqual(evictions(), [], 'the results are within their share')
-  excessBytes = 1e6
   faults.push('CONNECTION_LOSS')
   t.true(await store.set('a', 1))
   t.deepEqual(evictions(), ['123'])
