@@ -80,7 +80,9 @@ async function checkSchedules(t: ExecutionContext, zk: Session): Promise<void> {
 
 async function checkContents(t: ExecutionContext, zk: Session, version: string): Promise<void> {
   if (version !== '0.5.0') await checkOutcomes(t, zk)
-  if (!['0.5.0', '0.6.0'].includes(version)) await checkSchedules(t, zk)
+  const isSince070 = !['0.5.0', '0.6.0'].includes(version)
+  if (isSince070) await checkSchedules(t, zk)
+  t.is(zk.scope.state.results.folders.has('/app/reports/completed'), isSince070, 'evictable')
   await checkStore(t, zk, '/app/store')
   t.is(await new KeyvStore(zk, '/app/cache').get('k'.repeat(2000)), 'under a long key')
 
