@@ -225,16 +225,17 @@ inBoth(test, 'listings between writes share their unchanged values', async (t, {
   t.is(first[0]![1], second[0]![1])
 })
 
-inBoth(test, 'no later call overtakes the events that wait for a read', async (t, { one }) => {
+inBoth(test, 'no sync or lock overtakes the events that wait for a read', async (t, { one }) => {
   const [store, other] = [one.store<number>('s'), one.store<number>('other')]
   await Promise.all([store.set('a', 0), other.set('a', 0)])
   let reported: number | undefined
   store.onChange(({ value }) => (reported = value))
   const calls: (() => Promise<unknown>)[] = [
     () => one.zk.sync(),
-    () => other.set('a', 1),
-    () => one.lock('l', () => t.is(reported, 3)),
+    () => one.lock('l', () => t.is(reported, 2)),
   ]
+  // On a client, the write of another store can resolve first (docs/reference/client.md).
+  if (one.zk.hasWholeTree) calls.push(() => other.set('a', 1))
   for (const [index, later] of calls.entries()) {
     const earlier = Promise.all([store.get('a'), store.set('a', index + 1)])
     await later()
