@@ -147,7 +147,8 @@ for (const [name, codeOf] of Object.entries(SHUTDOWNS)) {
     cluster.on('message', hear)
     t.teardown(() => void cluster.off('message', hear))
     const options = { dir: `${dir}/data`, workers: 2, size: 1, stopTimeout: HANG_MS }
-    await using workers = await startWorkers({ ...options, exec: writeProgram(dir, rest, true) })
+    const exec = writeProgram(dir, rest, true)
+    await using workers = await startWorkers({ ...options, exec, keepPortsOpen: true })
     await eventually('the job runs', () => said.length > 0, HANG_MS)
     await workers.close()
     t.deepEqual(said, ['runs', 'the page'])
