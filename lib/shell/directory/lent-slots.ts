@@ -29,24 +29,26 @@ export function lentSlots({ dir, localVoterIds }: Slots): number[] {
 }
 
 /**
- * Asks for a lent slot and opens it.
+ * Opens a free voting slot, or else asks for a lent one.
  *
  * @param open  Opens the first free slot of those with the given ids.
- * @returns `undefined` if no slot is lent, or none was handed back in time.
+ * @returns `undefined` if no slot is free or lent, or none was handed back in time.
  */
-export async function openLentSlot<T>(
+export async function openVotingSlot<T>(
   slots: Slots,
   open: (ids: readonly number[]) => Promise<T | undefined>,
 ): Promise<T | undefined> {
-  const end = performance.now() + TIMEOUT_MS
-  while (lentSlots(slots).length > 0 && performance.now() < end) {
-    await waitForFreeSlot(slots, end)
-    // Tries to open a slot even if none is lent any more, because the last lent slot may have just
-    // been handed back. Another process may take that slot first.
+  let end: number | undefined
+  for (;;) {
+    // An adopter closes the slot's socket after its lock, and only then stops lending. So an
+    // attempt that began while a slot was lent may have come a moment too early.
+    const wasLent = end !== undefined && lentSlots(slots).length > 0
     const opened = await open(slots.localVoterIds)
     if (opened !== undefined) return opened
+    end ??= performance.now() + TIMEOUT_MS
+    if (performance.now() >= end || (!wasLent && lentSlots(slots).length === 0)) return undefined
+    await waitForFreeSlot(slots, end)
   }
-  return undefined
 }
 
 /**

@@ -12,7 +12,7 @@ import {
   reconcileEnsembleFile,
   unshare,
 } from '../directory/ensemble-file.js'
-import { openLentSlot } from '../directory/lent-slots.js'
+import { openVotingSlot } from '../directory/lent-slots.js'
 import { UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 import { isTaken, openSlot } from './open-slot.js'
 import type { HostEvents, OpenedSlot } from './open-slot.js'
@@ -132,9 +132,7 @@ async function openAnySlot(
     return undefined
   }
   const isObserver = options.isVisitor === true || (ensemble.kind === 'shared' && ensemble.observer)
-  const voter = isObserver
-    ? undefined
-    : ((await open(slots.localVoterIds)) ?? (await openLentSlot(slots, open)))
+  const voter = isObserver ? undefined : await openVotingSlot(slots, open)
   // When the `size` of the ensemble grows, the observers with the lowest ids become voters. So a
   // process with `observer: true` takes the highest free id.
   const { observerIds } = slots
