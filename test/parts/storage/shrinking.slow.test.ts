@@ -94,7 +94,10 @@ for (const restarts of [...ifThorough(false), true]) {
     let zk = await join({ dir })
     const paths = Array.from({ length: 160 }, (_, index) => `/${index}`)
     for (const path of [...paths, '/kept']) await zk.create(path, Buffer.alloc(MIB / 2, 7))
-    await eventually('the log is trimmed', () => zk.replica.metrics().logBytes! < 14 * MIB)
+    // A longer log causes another snapshot. If that ran during the deletions, the file could shrink
+    // to the part that it has caught, and the rest would be too little for shrinking again.
+    const isTrimmed = (): boolean => zk.replica.metrics().logBytes! < 12.25 * MIB
+    await eventually('the log is trimmed', isTrimmed, 60_000)
     await Promise.all(paths.map((path) => zk.delete(path)))
     if (restarts) zk = await zk.close().then(() => join({ dir }))
     t.teardown(() => zk.close())
