@@ -123,7 +123,7 @@ export class ClientCore extends SessionCore implements HostedSession {
       chroot: settings.chroot,
       copy,
       watches,
-      eventHolders: this.#host.localState.eventHolders,
+      deliveries: this.#host.localState.deliveries,
       // The timer of `close` ends the wait.
       close: () => {
         void link.close(TIMEOUT_MS_MAX).then(() => this.end('closed', CLOSED))

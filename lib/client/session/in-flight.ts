@@ -2,8 +2,8 @@
  * The in-flight requests of a client's session: those that it has taken from its queue and not
  * settled yet. They are settled in the order of the calls, and a watch event is delivered after the
  * answers that the server has sent before it. After a read of a watched path, the event also waits
- * until the microtasks have brought the result to its caller (promise P5). Answers also wait while
- * a store holds back events, so that no sync or lock overtakes those.
+ * until the microtasks have brought the result to its caller (promise P5). An answer also waits
+ * while a store holds back the events of earlier txns, so that no sync or lock overtakes those.
  *
  * A request with backpressure (made through `zk.patient`, as recipes do) also waits until the
  * client's cache of znodes, the *copy* (copy/copy.ts), has caught up with its answer.
@@ -11,10 +11,10 @@
 import { Fifo } from '../../core/base/fifo.js'
 import { REQUESTS_PER_SESSION_MAX } from '../../core/base/limits.js'
 import type { Outcome, SyncOperation, RequestBody } from '../../core/protocol/request.js'
-import { afterMicrotasks } from '../../app/api/microtask.js'
 import type { Clock } from '../../app/session/lifecycle/port.js'
 import type { PendingRequest, RequestQueue } from '../../app/session/requests/request-queue.js'
 import type { Submission } from '../../app/session/requests/submission.js'
+import type { HeldDeliveries } from '../../app/session/state/held-deliveries.js'
 import type { Reply } from '../../shell/jute/replies.js'
 import type { Copy } from '../copy/copy.js'
 import type { UserRequest } from '../link/link.js'
@@ -64,7 +64,7 @@ interface InFlightParts {
   readonly copy: Copy
   readonly clock: Clock
   readonly watches: { covers(path: string | undefined): boolean }
-  readonly eventHolders: ReadonlySet<object>
+  readonly deliveries: HeldDeliveries
 }
 
 export class InFlightRequests {
@@ -76,14 +76,17 @@ export class InFlightRequests {
   readonly #copy: Copy
   readonly #clock: Clock
   readonly #watches: InFlightParts['watches']
-  readonly #eventHolders: ReadonlySet<object>
+  readonly #deliveries: HeldDeliveries
   readonly #onCapacity: () => void
   readonly #all = new Fifo<InFlightRequest>()
   #lastAnswered: InFlightRequest | undefined
   /** The events that wait for a read to reach its caller. Later answers wait for them. */
   readonly #heldEvents = new Fifo<() => void>()
   #isReadOnItsWay = false
+  /** True while the first answer waits for its step in `#deliveries`. */
   #isRetryDue = false
+  /** The number of the last request that has got an event in `events`. */
+  #lastWithEvents = 0
   /** The number of the last request that `#emitAheadOfAnswers` has reached. */
   #emittedUpTo = 0
   #count = 0
@@ -91,15 +94,12 @@ export class InFlightRequests {
   #isEnded = false
 
   /** @param onCapacity Called after requests have been settled. */
-  constructor(
-    { queue, copy, clock, watches, eventHolders }: InFlightParts,
-    onCapacity: () => void,
-  ) {
+  constructor({ queue, copy, clock, watches, deliveries }: InFlightParts, onCapacity: () => void) {
     this.#queue = queue
     this.#copy = copy
     this.#clock = clock
     this.#watches = watches
-    this.#eventHolders = eventHolders
+    this.#deliveries = deliveries
     this.#onCapacity = onCapacity
   }
 
@@ -169,12 +169,13 @@ export class InFlightRequests {
     this.#settleDone()
   }
 
-  #settleDone(): void {
+  /** @param isOwnStep True if the results of all earlier steps have reached their callers. */
+  #settleDone(isOwnStep = false): void {
     if (this.#isSettling) return
     this.#isSettling = true
     if (!this.#isReadOnItsWay) this.#releaseEvents()
     for (let first = this.#all.first; first?.state === 'done'; first = this.#all.first) {
-      if (this.#heldEvents.length > 0 || this.#waitForStores()) break
+      if (this.#heldEvents.length > 0 || this.#waitForStores(first, isOwnStep)) break
       this.#all.shift()
       this.#queue.shift()
       this.cursor = Math.max(this.cursor - 1, 0)
@@ -183,53 +184,63 @@ export class InFlightRequests {
       for (const event of first.events ?? []) this.#emit(event)
       if (first === this.#lastAnswered) this.#lastAnswered = undefined
     }
-    if (this.#isRetryDue) this.#emitAheadOfAnswers()
+    const hasBlockedEvents = this.#isRetryDue && !this.#emitAheadOfAnswers()
+    if (hasBlockedEvents || this.#heldEvents.length > 0) this.#deliveries.eventHolders.add(this)
+    else this.#deliveries.eventHolders.delete(this)
     this.#isSettling = false
     this.#onCapacity()
   }
 
   /** Calls `deliver` after the answers that have arrived. */
   inOrder(deliver: () => void): void {
-    if (this.#lastAnswered === undefined) this.#emit(deliver)
-    else (this.#lastAnswered.events ??= []).push(deliver)
+    if (this.#lastAnswered === undefined) return this.#emit(deliver)
+    this.#lastAnswered.events ??= []
+    this.#lastAnswered.events.push(deliver)
+    this.#lastWithEvents = this.#lastAnswered.number
   }
 
   #noteRead({ request }: InFlightRequest): void {
     const { read } = request.body as Partial<ReadBody>
     if (read === undefined || this.#isReadOnItsWay || !this.#isWatched(read)) return
     this.#isReadOnItsWay = true
-    afterMicrotasks(this.#clock, () => {
+    this.#deliveries.add(this.#clock, 0, () => {
       this.#isReadOnItsWay = false
-      if (this.#heldEvents.length > 0) this.#settleDone()
+      if (this.#heldEvents.length > 0) this.#settleDone(true)
     })
   }
 
-  /** Returns true if a store holds back events, and then calls `#settleDone` again later. */
-  #waitForStores(): boolean {
-    if (this.#eventHolders.size > 0 && !this.#isRetryDue) {
-      this.#isRetryDue = true
-      afterMicrotasks(this.#clock, () => {
-        this.#isRetryDue = false
-        this.#settleDone()
-      })
-    }
-    return this.#isRetryDue
+  /** Returns true if the answer must wait for a store, and then calls `#settleDone` again later. */
+  #waitForStores({ outcome }: InFlightRequest, isOwnStep: boolean): boolean {
+    const deliveries = this.#deliveries
+    if (this.#isRetryDue) return true
+    const zxid = outcome !== undefined && 'kind' in outcome ? outcome.zxid : 0
+    const isBehind = isOwnStep ? deliveries.holdsEventsUpTo(zxid) : deliveries.eventHolders.size > 0
+    if (!isBehind && deliveries.refreshingStores === 0) return false
+    deliveries.add(this.#clock, zxid, () => {
+      this.#isRetryDue = false
+      this.#settleDone(true)
+    })
+    return (this.#isRetryDue = true)
   }
 
   /**
-   * Emits the watch events behind the answers that wait for a store, because the store may report
-   * later writes meanwhile. Stops at a read that sets a watch, or whose path is watched.
+   * Emits the watch events behind the answers that wait for a store, so that stores need not hold
+   * back their events for them. Stops at a read that sets a watch, or whose path is watched.
+   *
+   * @returns false if events are left behind such a read.
    */
-  #emitAheadOfAnswers(): void {
+  #emitAheadOfAnswers(): boolean {
     const start = Math.max(this.#emittedUpTo - (this.#all.first?.number ?? 0), 0)
     for (let index = start; index < this.#all.length; index++) {
       const { state, number, request, events } = this.#all.at(index)!
-      if (state !== 'done' || number > (this.#lastAnswered?.number ?? 0)) return
+      if (state !== 'done' || number > this.#lastWithEvents) break
       const { read } = request.body as Partial<ReadBody>
-      if (read !== undefined && (('watch' in read && read.watch) || this.#isWatched(read))) return
+      if (read !== undefined && (('watch' in read && read.watch) || this.#isWatched(read)))
+        return false
       this.#emittedUpTo = number
       for (const event of events?.splice(0) ?? []) this.#emit(event)
     }
+    return true
   }
 
   #isWatched(read: UserRequest): boolean {
@@ -237,12 +248,14 @@ export class InFlightRequests {
   }
 
   #emit(event: () => void): void {
-    if (this.#isReadOnItsWay) this.#heldEvents.push(event)
-    else event()
+    if (!this.#isReadOnItsWay) return event()
+    this.#heldEvents.push(event)
+    this.#deliveries.eventHolders.add(this)
   }
 
   #releaseEvents(): void {
     while (this.#heldEvents.length > 0) this.#heldEvents.shift()!()
+    this.#deliveries.eventHolders.delete(this)
   }
 
   /**

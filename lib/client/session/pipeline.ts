@@ -31,6 +31,7 @@ import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
 import type { RequestQueue } from '../../app/session/requests/request-queue.js'
 import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { Reply } from '../../shell/jute/replies.js'
+import type { HeldDeliveries } from '../../app/session/state/held-deliveries.js'
 import type { Copy } from '../copy/copy.js'
 import type { UserRequest, Link } from '../link/link.js'
 import type { ClientWatches } from './client-watches.js'
@@ -81,7 +82,7 @@ export interface PipelineParts {
    */
   readonly copy: Copy
   readonly watches: ClientWatches
-  readonly eventHolders: ReadonlySet<object>
+  readonly deliveries: HeldDeliveries
   /** Called when the request that closes the session is next, and all others are settled. */
   readonly close: () => void
 }

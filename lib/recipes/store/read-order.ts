@@ -8,9 +8,11 @@
  * The caller must also get the read's result before it learns of a later change, or it would cache
  * an outdated value. So a change of a key whose read is still on its way begins a new *round*
  * (read-round.ts). The events and results from there on wait until the microtasks have delivered
- * the reads of the previous round.
+ * the reads of the previous round. A batch also begins a round while the session holds back
+ * earlier events, such as those of another store.
  */
 import { afterMicrotasks } from '../../app/api/microtask.js'
+import { HeldDeliveries } from '../../app/session/state/held-deliveries.js'
 import { ListNode } from '../common/list-node.js'
 import type { Write } from './key-calls.js'
 import { Row } from './key-table.js'
@@ -56,6 +58,7 @@ export class PendingRead extends ListNode {
 }
 
 export class ReadOrder {
+  readonly deliveries: HeldDeliveries
   /**
    * The sentinel of the list of reads without saved rows, which are in the order of their calls.
    */
@@ -68,23 +71,22 @@ export class ReadOrder {
   readonly #listeners: ReadonlySet<unknown>
   #lastWrite = 0
   #round = new ReadRound()
-  #isReleasing = false
+  /** The zxid of the latest batch. */
+  #zxid = 0
+  #endJob: (() => void) | undefined
   #isForgetting = false
 
   constructor(keySet: KeySetRef, listeners: ReadonlySet<unknown>) {
     this.#keySet = keySet
     this.#listeners = listeners
+    // A session of 0.6.0 has none.
+    this.deliveries = keySet.session.scope.state.deliveries ?? new HeldDeliveries()
     this.#round.release()
   }
 
   /** The round of the table's current state. */
   get round(): ReadRound {
     return this.#round
-  }
-
-  /** A session of 0.6.0 has none. */
-  get eventHolders(): Set<object> | undefined {
-    return this.#keySet.session.scope.state.eventHolders
   }
 
   /** Returns the serial number for a new write. */
@@ -120,6 +122,14 @@ export class ReadOrder {
     this.#batches.delete(batchId)
   }
 
+  /** Call this before the table applies a batch of any session. */
+  beginBatch(zxid: number): void {
+    // A reload applies old batches again, and the rounds must keep their order.
+    this.#zxid = this.#round.isDue ? zxid : Math.max(this.#zxid, zxid)
+    const isNoticed = this.#listeners.size > 0 || this.#batches.size > 0
+    if (isNoticed && this.deliveries.holdsEventsUpTo(zxid - 1)) this.#beginRound()
+  }
+
   /**
    * For a batch of this session, returns the function to call before each command, and after the
    * last one with the number of commands and their results.
@@ -139,7 +149,7 @@ export class ReadOrder {
       const write = writes[index]
       if (write === undefined) {
         for (const { rows } of saved) outdateVersions(rows.values(), version, copy.table)
-        if (results !== undefined) this.#deliverBeforeAnswer(writes, results)
+        if (results !== undefined) this.#keepResults(writes, results)
         return this.removeBatch(batchId)
       }
       if (this.#list.next.lastWrite < write.serial)
@@ -154,10 +164,7 @@ export class ReadOrder {
    * @param key `undefined` for all keys.
    */
   addChange(key: string | undefined): ReadRound {
-    const last = this.#round
-    if (!last.hasReadOf(key)) return last
-    this.#round = last.next = new ReadRound()
-    if (!this.#isReleasing) void this.#releaseRoundsAfter(last)
+    if (this.#round.hasReadOf(key)) this.#beginRound()
     return this.#round
   }
 
@@ -181,16 +188,21 @@ export class ReadOrder {
     return round.whenDue(result)
   }
 
-  /** A client holds back the answer to a batch until the last round, which is too late. */
-  #deliverBeforeAnswer(writes: readonly Write[], results: readonly Result[]): void {
+  #keepResults(writes: readonly Write[], results: readonly Result[]): void {
     if (this.#keySet.session.hasWholeTree) return
     // A call with several commands gets the result of its last.
     for (const [index, write] of writes.entries())
       if (write.answer.isOpen) this.#unanswered.set(write, results[index]!)
-    if (!this.#isReleasing || !this.eventHolders?.size) return
-    // The writes of earlier batches must resolve first.
-    for (const [write, result] of this.#unanswered) this.deliverWrite(write, result)
-    this.#unanswered.clear()
+  }
+
+  /** A client gets the answer to a batch after its last round, too late for the reads before. */
+  #settleWritesBefore({ savedReads }: ReadRound): void {
+    const lastWrite = savedReads.at(-1)?.lastWrite ?? 0
+    for (const [write, result] of this.#unanswered) {
+      if (write.serial > lastWrite) return
+      this.#unanswered.delete(write)
+      this.deliverWrite(write, result)
+    }
   }
 
   /** Returns what it has saved for the reads of single keys. */
@@ -217,25 +229,26 @@ export class ReadOrder {
     return saved
   }
 
-  async #releaseRoundsAfter(first: ReadRound): Promise<void> {
+  #beginRound(): void {
     const { session, path } = this.#keySet
-    const endJob = session.jobs.begin({ name: `a read of ${path}`, isPipeline: true })
-    const delivered = (): Promise<void> =>
-      new Promise((resolve) => afterMicrotasks(session.clock, resolve))
-    const { eventHolders } = this
-    if (this.#listeners.size > 0) eventHolders?.add(this)
-    this.#isReleasing = true
-    for (let round = first; round.next !== undefined; round = round.next) {
-      // The results of the round's writes come before its reads.
-      await delivered()
-      round.wakeReads()
-      await delivered()
-      round.next.release()
-    }
-    eventHolders?.delete(this)
-    this.#isReleasing = false
+    const last = this.#round
+    const next = (this.#round = new ReadRound())
+    const addStep = (run: () => void): void => this.deliveries.add(session.clock, this.#zxid, run)
+    this.#endJob ??= session.jobs.begin({ name: `a read of ${path}`, isPipeline: true })
+    if (this.#listeners.size > 0) this.deliveries.eventHolders.add(this)
+    if (!session.hasWholeTree) addStep(() => this.#settleWritesBefore(last))
+    addStep(() => last.wakeReads())
+    addStep(() => this.#release(next))
+  }
+
+  #release(round: ReadRound): void {
+    round.release()
+    if (round !== this.#round) return
+    const endJob = this.#endJob
+    this.#endJob = undefined
+    this.deliveries.eventHolders.delete(this)
     this.#forgetSoon()
-    endJob()
+    endJob?.()
   }
 
   #forgetSoon(): void {

@@ -10,6 +10,7 @@ type Key = string | undefined
 /** A read that has its rows, and still waits for its sync. */
 interface SavedRead {
   readonly key: Key
+  readonly lastWrite: number
   /** `undefined` once the read has ended. */
   readonly wake: (() => void) | undefined
 }
@@ -17,7 +18,6 @@ interface SavedRead {
 export class ReadRound {
   /** False while the reads of earlier rounds are on their way to their callers. */
   isDue = false
-  next: ReadRound | undefined
   savedReads: SavedRead[] = []
   /** The keys of the reads that have their rows, and may not have reached their callers. */
   keys: Set<Key> = new Set()

@@ -233,9 +233,8 @@ inBoth(test, 'no sync or lock overtakes the events that wait for a read', async 
   const calls: (() => Promise<unknown>)[] = [
     () => one.zk.sync(),
     () => one.lock('l', () => t.is(reported, 2)),
+    () => other.set('a', 1),
   ]
-  // On a client, the write of another store can resolve first (docs/reference/client.md).
-  if (one.zk.hasWholeTree) calls.push(() => other.set('a', 1))
   for (const [index, later] of calls.entries()) {
     const earlier = Promise.all([store.get('a'), store.set('a', index + 1)])
     await later()
@@ -299,5 +298,40 @@ inBoth(test, "a watch fires before a store's event of a later write", async (t, 
   for (let round = 0; round < 20; round++) {
     await Promise.all([store.add('a'), zk.setData('/a', ''), store.add('later'), zk.sync()])
     t.deepEqual(events.splice(0), ['watch', 'store'])
+  }
+})
+
+inBoth(test, "a watch that waits for a read precedes a store's later event", async (t, { one }) => {
+  const [store, zk] = [one.store<number>('s'), one.zk.patient]
+  await Promise.all([store.set('a', 0), zk.create('/a', '')])
+  const seen: string[] = []
+  store.onChange(({ key }) => key === 'later' && seen.push('store'))
+  await zk.addWatch('/a', 'persistent', () => void seen.push('watch'))
+  for (let round = 0; round < 20; round++) {
+    await Promise.all([
+      store.add('a'),
+      throughLayers(zk.getData('/a')).then(() => seen.push('read')),
+      zk.setData('/a', ''),
+      store.add('later'),
+      zk.sync(),
+    ])
+    t.deepEqual(seen.splice(0), ['read', 'watch', 'store'])
+  }
+})
+
+inBoth(test, "a store's write behind a read overtakes no znode's write", async (t, { one }) => {
+  const [store, zk] = [one.store<number>('s'), one.zk.patient]
+  await Promise.all([store.set('a', 0), zk.create('/a', '')])
+  store.onChange(() => undefined)
+  for (let round = 0; round < 20; round++) {
+    const seen: string[] = []
+    await Promise.all([
+      store.add('b'),
+      zk.setData('/a', '').then(() => seen.push('znode')),
+      store.get('a'),
+      store.add('a').then(() => seen.push('store')),
+      zk.sync(),
+    ])
+    t.deepEqual(seen, ['znode', 'store'])
   }
 })

@@ -45,7 +45,10 @@ test('a round knows the keys of the reads that are still on their way', (t) => {
   t.deepEqual(known(), [])
   round.keys.add(undefined)
   t.deepEqual(known(), ['a', 'b', undefined])
-  round.savedReads.push({ key: 'a', wake: undefined }, { key: 'b', wake: () => undefined })
+  round.savedReads.push(
+    { key: 'a', lastWrite: 0, wake: undefined },
+    { key: 'b', lastWrite: 0, wake: () => undefined },
+  )
   round.forgetDeliveredReads()
   t.deepEqual(known(), ['b', undefined])
 })
