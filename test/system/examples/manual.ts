@@ -13,17 +13,26 @@ export interface ShownProgram {
   readonly prints: string
 }
 
-export const PROGRAMS: readonly ShownProgram[] = pages().flatMap((page) =>
-  readPage(page)
+function programsOf(page: string, fence: RegExp, comment: RegExp): ShownProgram[] {
+  return readPage(page)
     .split(/^(?=#+ )/m)
     .flatMap((section) =>
-      [...section.matchAll(/```js\n([^]*?)```/g)].flatMap(([, code = '']) => {
-        const prints = /^\/\/ prints: (.*)$/m.exec(code)?.[1]
+      [...section.matchAll(fence)].flatMap(([, code = '']) => {
+        const prints = comment.exec(code)?.[1]
         const title = `${page} ${section.slice(0, section.indexOf('\n'))}`
         return prints === undefined ? [] : [{ title, code, prints }]
       }),
-    ),
+    )
+}
+
+export const PROGRAMS: readonly ShownProgram[] = pages().flatMap((page) =>
+  programsOf(page, /```js\n([^]*?)```/g, /^\/\/ prints: (.*)$/m),
 )
+
+/** The first example in the reference of each recipe, in TypeScript. */
+export const RECIPE_PROGRAMS: readonly ShownProgram[] = pages()
+  .filter((page) => page.startsWith('docs/api/vivarium/recipes/classes/'))
+  .flatMap((page) => programsOf(page, /```ts\n([^]*?)```/g, /\/\/ prints: (.*)$/m).slice(0, 1))
 
 /** Matches the line of output that a comment `// prints: …` announces. */
 export function patternOf(prints: string): RegExp {

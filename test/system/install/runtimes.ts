@@ -12,7 +12,7 @@ import {
 } from 'node:fs'
 import { basename, delimiter, dirname, join } from 'node:path'
 import { rootPath } from '../../support.js'
-import { PROGRAMS as MANUAL_PROGRAMS, patternOf } from '../examples/manual.js'
+import { PROGRAMS as MANUAL_PROGRAMS, RECIPE_PROGRAMS, patternOf } from '../examples/manual.js'
 import { expectProgress } from '../../progress.js'
 import { NEEDS_ADDON, lendAddon } from './addon.js'
 import { Command, base, project, row, said } from './commands.js'
@@ -105,10 +105,12 @@ async function checkMixed(dir: string, node: string): Promise<void> {
 }
 
 async function runManual(dir: string, runtime: Runtime): Promise<string> {
-  for (const { title, code, prints } of MANUAL_PROGRAMS) {
+  for (const shown of [...MANUAL_PROGRAMS, ...RECIPE_PROGRAMS]) {
+    const { title, code, prints } = shown
+    const file = RECIPE_PROGRAMS.includes(shown) ? 'try.mts' : 'try.mjs'
     const cwd = mkdtempSync(join(dir, 'manual-'))
-    writeFileSync(join(cwd, 'try.mjs'), LOG_AS_NODE + code)
-    const program = new Command({ cwd, env: RUNTIME_ENV }, ...runtime, 'try.mjs')
+    writeFileSync(join(cwd, file), LOG_AS_NODE + code)
+    const program = new Command({ cwd, env: RUNTIME_ENV }, ...runtime, file)
     const hasPrinted = (): boolean =>
       program.stdout.split('\n').some((line) => patternOf(prints).test(line))
     try {
