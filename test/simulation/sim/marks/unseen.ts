@@ -9,6 +9,7 @@ export const SEEDS = 60
 export const RARER: ReadonlyMap<string, number> = new Map<string, number>([
   ['start-single-member', 500],
   ['epoch-kept', 500],
+  ['old-leader-proposes', 300],
   ['snap-cut-before-nodes', 2000],
   ['snap-cut-before-newleader', 3000],
   ['snapshot-void', 5000],
