@@ -19,10 +19,11 @@ const NEXT_MANIFEST = 'required-server-files.json'
 export function warnIfInBuildOutput(given: string, real: string): void {
   if (isAbsolute(given)) return
   for (let folder = process.cwd(); folder !== dirname(folder); folder = dirname(folder)) {
-    if (!real.startsWith(folder + sep) || !isBuildOutput(folder)) continue
-    return warnOnce(
-      `the data directory ${real} is inside the build output ${folder}, so the next build may delete all data. Before that build, stop all processes that use the directory, move it to a new path outside the output, and set VIVARIUM_DIR to that absolute path. If the program passes a directory to open or join, change it there instead`,
-    )
+    // If the body ended with `return`, Turbopack would drop the import for the loop's update.
+    if (real.startsWith(folder + sep) && isBuildOutput(folder))
+      return warnOnce(
+        `the data directory ${real} is inside the build output ${folder}, so the next build may delete all data. Before that build, stop all processes that use the directory, move it to a new path outside the output, and set VIVARIUM_DIR to that absolute path. If the program passes a directory to open or join, change it there instead`,
+      )
   }
 }
 
