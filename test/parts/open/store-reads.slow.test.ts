@@ -335,3 +335,14 @@ inBoth(test, "a store's write behind a read overtakes no znode's write", async (
     t.deepEqual(seen, ['znode', 'store'])
   }
 })
+
+inBoth(test, "an update's function sees no value whose event is held", async (t, { one }) => {
+  const store = one.store<number>('s')
+  const recipe = new Store<number>(one.zk, store.path)
+  await store.set('a', 0)
+  const seen: string[] = []
+  store.onChange(({ value }) => seen.push(`event ${value}`))
+  const change = (value = 0): number => (seen.push(`update ${value}`), value + 1)
+  await Promise.all([store.get('a').then(() => recipe.update('a', change)), store.set('a', 1)])
+  t.deepEqual(seen, ['event 1', 'update 1', 'event 2'])
+})
