@@ -346,3 +346,19 @@ inBoth(test, "an update's function sees no value whose event is held", async (t,
   await Promise.all([store.get('a').then(() => recipe.update('a', change)), store.set('a', 1)])
   t.deepEqual(seen, ['event 1', 'update 1', 'event 2'])
 })
+
+inBoth(test, 'an update aborted behind a held event calls no function', async (t, { one }) => {
+  const store = one.store<number>('s')
+  const recipe = new Store<number>(one.zk, store.path)
+  await store.set('a', 0)
+  const controller = new AbortController()
+  const { signal } = controller
+  store.onChange(() => controller.abort())
+  const seen: number[] = []
+  const updating = store
+    .get('a')
+    .then(() => recipe.update('a', (value = 0) => seen.push(value), { signal }))
+  await Promise.all([t.throwsAsync(updating, { any: true, name: 'AbortError' }), store.set('a', 1)])
+  t.deepEqual(seen, [])
+  t.is(await recipe.update('a', (value = 0) => value + 1), 2)
+})
