@@ -36,8 +36,12 @@ const OUTAGE = /OUTCOME_UNKNOWN|CONNECTION|SESSION|TIME/
 const DOWN = new Error('connect ECONNREFUSED: the receiver is down')
 
 const [place, retryDelay] = JSON.parse(process.argv[2]!) as [OpenOptions, number]
-/** The manual advises a longer timeout for a client that loads a large queue. */
-const lookupOptions = place.dir === undefined ? { timeout: 30_000 } : {}
+/**
+ * The manual advises a longer timeout while a process loads a large queue. A replica gets it only
+ * for its first calls.
+ */
+const lookupOptions = (isFirst = false): { timeout?: number } =>
+  isFirst || place.dir === undefined ? { timeout: 30_000 } : {}
 /** All processes share this clock. */
 const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6
 /** Resolves when a kill cannot lose the message any more. */
@@ -98,11 +102,11 @@ async function putHooks(jobs: number): Promise<void> {
 async function repeat(
   name: string,
   pauseMs: number,
-  call: (id: string) => Promise<unknown>,
+  call: (id: string, isFirst: boolean) => Promise<unknown>,
 ): Promise<void> {
-  while (!state.isResting) {
+  for (let isFirst = true; !state.isResting; isFirst = false) {
     const startMs = nowMs()
-    await call(randomUUID()).then(
+    await call(randomUUID(), isFirst).then(
       () => tell({ kind: 'call', name, tookMs: nowMs() - startMs }),
       (error: unknown) => report(name, error),
     )
@@ -118,20 +122,20 @@ const calling = Promise.all([
   repeat('limit', 100, async (id) =>
     assert((await limit.consume(id)).allowed, 'refused a new key'),
   ),
-  repeat('counts', 2000, async () =>
-    assert((await queue.counts(lookupOptions)).dead === 0, 'found dead letters'),
+  repeat('counts', 2000, async (_id, isFirst) =>
+    assert((await queue.counts(lookupOptions(isFirst))).dead === 0, 'found dead letters'),
   ),
-  repeat('cancel', 2000, async (id) => {
+  repeat('cancel', 2000, async (id, isFirst) => {
     // A kill can leave this job behind, so it must become due before the run ends.
     if (await put({ id, putMs: nowMs() + CANCEL_MS }, { id, delay: CANCEL_MS }))
-      assert(await queue.cancel(id, lookupOptions), 'did not find its job')
+      assert(await queue.cancel(id, lookupOptions(isFirst)), 'did not find its job')
   }),
 ])
 
 async function obey(order: Order): Promise<unknown> {
   if (order.kind === 'put') return putHooks(order.jobs)
   if (order.kind === 'measure') return readGauge()
-  if (order.kind === 'counts') return queue.counts(lookupOptions)
+  if (order.kind === 'counts') return queue.counts(lookupOptions())
   if (order.kind === 'morning') return (state.isMorning = true)
   if (order.kind === 'leads')
     return place.dir !== undefined && (shared.zk as Session).replica.status().role === 'leading'
