@@ -347,18 +347,36 @@ inBoth(test, "an update's function sees no value whose event is held", async (t,
   t.deepEqual(seen, ['event 1', 'update 1', 'event 2'])
 })
 
-inBoth(test, 'an update aborted behind a held event calls no function', async (t, { one }) => {
+inBoth(test, 'an update aborted behind a held event rejects at once', async (t, { one }) => {
   const store = one.store<number>('s')
   const recipe = new Store<number>(one.zk, store.path)
   await store.set('a', 0)
   const controller = new AbortController()
   const { signal } = controller
-  store.onChange(() => controller.abort())
-  const seen: number[] = []
-  const updating = store
-    .get('a')
-    .then(() => recipe.update('a', (value = 0) => seen.push(value), { signal }))
-  await Promise.all([t.throwsAsync(updating, { any: true, name: 'AbortError' }), store.set('a', 1)])
-  t.deepEqual(seen, [])
+  const seen: string[] = []
+  store.onChange(({ value }) => seen.push(`event ${value}`))
+  const aborting = store.get('a').then(async () => {
+    const updating = recipe.update('a', () => seen.push('function'), { signal })
+    // The update reaches its wait in these microtasks, and the event is held until they end.
+    await throughLayers(Promise.resolve())
+    controller.abort()
+    await t.throwsAsync(updating, { any: true, name: 'AbortError' })
+    seen.push('rejection')
+  })
+  await Promise.all([aborting, store.set('a', 1)])
+  t.deepEqual(seen, ['rejection', 'event 1'])
   t.is(await recipe.update('a', (value = 0) => value + 1), 2)
+})
+
+inBoth(test, "an update's function never starts after an abort", async (t, { one }) => {
+  const recipe = new Store<number>(one.zk, '/s')
+  await recipe.ready()
+  for (let microtasks = 0; microtasks < 10; microtasks++) {
+    const controller = new AbortController()
+    const { signal } = controller
+    const updating = recipe.update('a', () => (t.false(signal.aborted), 1), { signal })
+    for (let passed = 0; passed < microtasks; passed++) await Promise.resolve()
+    controller.abort()
+    await t.throwsAsync(updating, { any: true })
+  }
 })
