@@ -368,7 +368,7 @@ inBoth(test, 'an update aborted behind a held event rejects at once', async (t, 
   t.is(await recipe.update('a', (value = 0) => value + 1), 2)
 })
 
-inBoth(test, "an update's function never starts after an abort", async (t, { one }) => {
+inBoth(test, 'an update begins no attempt after an abort', async (t, { one }) => {
   const recipe = new Store<number>(one.zk, '/s')
   await recipe.ready()
   for (let microtasks = 0; microtasks < 10; microtasks++) {
