@@ -20,6 +20,8 @@ export interface Shop {
   readonly size: number
   /** The process of start.js, if the shop is a client. */
   readonly primary?: Child
+  /** The index of the voter that goes on while the others are paused. Default: 0. */
+  readonly unpaused?: number
 }
 
 export const INDEXES = [0, 1, 2] as const
@@ -60,11 +62,15 @@ export async function atGateways(scope: Scope): Promise<Shop> {
   return asClients(scope, voters, ports)
 }
 
+/**
+ * The leader is not paused. A leader of Apache ZooKeeper 3.8.0 that resumes together with a
+ * follower sometimes keeps its role, but commits no further write of any client.
+ */
 export async function atApache(scope: Scope): Promise<Shop> {
   const quorum = await Quorum.create()
   scope.teardown(() => quorum.stop())
-  await quorum.whenWhole()
-  return asClients(scope, quorum, quorum.ports)
+  const leader = await quorum.whenWhole()
+  return { ...(await asClients(scope, quorum, quorum.ports)), unpaused: leader }
 }
 
 export async function untilListening(ports: readonly number[]): Promise<void> {

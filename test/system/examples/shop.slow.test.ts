@@ -253,7 +253,7 @@ for (const [where, start, run] of [
     t.timeout(TEST_MS)
     const shop = await start(t)
     await checkFeatures(t, shop)
-    await lose(t, shop, 'silent', 0)
+    await lose(t, shop, 'silent', shop.unpaused ?? 0)
     await lose(t, shop, start === inDirectory ? 'adopted' : 'killed', 1)
   })
 }
