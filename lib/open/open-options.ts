@@ -12,7 +12,7 @@ import {
 } from '../app/api/arguments.js'
 import type { OptionSet } from '../core/base/option-set.js'
 import { warnOnce } from '../app/api/warning.js'
-import { JOIN_OPTIONS } from '../app/join/join-options.js'
+import { JOIN_OPTIONS, checkElectionTimeout } from '../app/join/join-options.js'
 import type { AttachOptions, JoinOptions } from '../app/join/join-options.js'
 import { isCoordinator } from '../app/session/coordinator.js'
 import type { Coordinator } from '../app/session/coordinator.js'
@@ -78,7 +78,8 @@ export interface OpenOptions
    * event loop for long. Replicas on the same machine usually notice each other's crash at once,
    * but a crashed client keeps its locks for this time.
    *
-   * @default 30000 for the processes of one directory, and otherwise 10000
+   * @default 30000 for the processes of one directory, and otherwise 10000; at least 10/3 of
+   *   `electionTimeout`
    */
   readonly sessionTimeout?: number | undefined
   /**
@@ -90,7 +91,7 @@ export interface OpenOptions
    * keeps answering, it counts from the latest answer. A timeout that you set always counts from
    * the call, so you can use it to shed load.
    *
-   * @default 5000
+   * @default 5000, or 5/3 of an `electionTimeout` above 3000
    */
   readonly timeout?: number | undefined
   /**
@@ -207,7 +208,10 @@ export function deploymentOf(options: OpenOptions, variables: Variables): Deploy
     warnOnce(
       `${name} has no effect in a client: the servers have the data, and only they can make backups`,
     )
-  const { sessionTimeout, signal, tls = variables.clientTls() } = options
+  // The servers' `electionTimeout` gives a client the same defaults.
+  const { sessionTimeout = checkElectionTimeout(options.electionTimeout).sessionTimeoutMs } =
+    options
+  const { signal, tls = variables.clientTls() } = options
   const clientOptions = { sessionTimeout, signal, tls, auth, maxRequestBytes }
   return { kind: 'client', servers, options: { ...clientOptions, resume: true } }
 }
@@ -244,7 +248,8 @@ function replicaOptionsOf(options: Partial<JoinOptions>, variables: Variables): 
   if (peers === undefined) {
     const lone = id === undefined ? listen && 'listen' : 'id'
     if (lone) throw badArguments(`${source(lone)} is for listed members, and needs VIVARIUM_PEERS`)
-    const { sessionTimeout = ONE_MACHINE_SESSION_TIMEOUT_MS } = options
+    const { sessionTimeoutMs } = checkElectionTimeout(options.electionTimeout)
+    const { sessionTimeout = Math.max(sessionTimeoutMs, ONE_MACHINE_SESSION_TIMEOUT_MS) } = options
     return { ...common, size, sessionTimeout }
   }
   if (id === undefined)

@@ -4,6 +4,7 @@
  */
 import { channel } from 'node:diagnostics_channel'
 import { join } from '../app/join/join.js'
+import { checkElectionTimeout } from '../app/join/join-options.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import { addOpenSession } from '../app/session/open-sessions.js'
 import { SharedKeys } from '../recipes/store/shared-keys.js'
@@ -28,6 +29,7 @@ export async function start(
   values: Readonly<Record<string, string | undefined>>,
 ): Promise<Shared> {
   checkOpenOptions(options)
+  const budget = checkElectionTimeout(options.electionTimeout)
   warnOfUnknownVariables(values)
   const variables = new Variables(values)
   const deployment = deploymentOf(options, variables)
@@ -40,7 +42,8 @@ export async function start(
   SharedKeys.sweepChildren(session, '/limits', 'limits')
   const { timeout, onError, clone } = options
   const name = nameOf(deployment)
-  const service = new OpenService(session, { name, timeout, onError, token: variables.token() })
+  const token = variables.token()
+  const service = new OpenService(session, { name, timeout, onError, token }, budget)
   log.debug(
     'has opened %s, and calls time out after %d ms',
     name || 'the service',

@@ -13,6 +13,7 @@
  */
 import { assert } from '../../core/base/assert.js'
 import { SESSION_TIMEOUT_MS_LIMIT } from '../../core/base/limits.js'
+import { DEFAULT_TIME_BUDGET, leaseMarginMs } from '../../core/base/time-budget.js'
 
 /**
  * Shortest session timeout; a shorter one is raised to it, as in ZooKeeper. It must be long enough
@@ -21,35 +22,12 @@ import { SESSION_TIMEOUT_MS_LIMIT } from '../../core/base/limits.js'
 export const SESSION_TIMEOUT_MS_MIN = 500
 /** Longest session timeout, one day; a longer one is lowered to it. */
 export const SESSION_TIMEOUT_MS_MAX: number = SESSION_TIMEOUT_MS_LIMIT
-export const SESSION_TIMEOUT_MS_DEFAULT = 10_000
-
-const MARGIN_MS_MIN = 50
-const MARGIN_MS_MAX = 1000
-/** The largest assumed difference between the rates of two monotonic clocks: 2 %. */
-const DRIFT_MAX = 0.02
-const HEARTBEAT_MS_MIN = 50
-const HEARTBEAT_MS_MAX = 2000
+export const SESSION_TIMEOUT_MS_DEFAULT: number = DEFAULT_TIME_BUDGET.sessionTimeoutMs
 
 /** One moment, as read from the monotonic clock and from the wall clock, in ms. */
 export interface Moment {
   readonly mono: number
   readonly wall: number
-}
-
-/**
- * The time by which a lease ends before its session: a tenth of the timeout, limited to the range
- * from 50 to 1000 ms and to half of the timeout. It covers one round of pings and the drift between
- * two monotonic clocks. For timeouts above 50 s the drift can exceed 1000 ms, so the margin is then
- * `DRIFT_MAX` times the timeout.
- */
-export function leaseMarginMs(timeoutMs: number): number {
-  const marginMs = Math.min(Math.max(timeoutMs / 10, MARGIN_MS_MIN), MARGIN_MS_MAX, timeoutMs / 2)
-  return Math.max(marginMs, timeoutMs * DRIFT_MAX)
-}
-
-/** Interval between the heartbeats of a View whose shortest session timeout is `timeoutMs`. */
-export function heartbeatIntervalMs(timeoutMs: number): number {
-  return Math.min(Math.max(timeoutMs / 6, HEARTBEAT_MS_MIN), HEARTBEAT_MS_MAX, timeoutMs / 3)
 }
 
 export class Lease {

@@ -5,6 +5,14 @@
 import type { MessagePort } from 'node:worker_threads'
 import { isBytes } from '../../core/base/kind.js'
 import { STATE_BYTES_MIN } from '../../core/base/limits.js'
+import {
+  DEFAULT_TIME_BUDGET,
+  ELECTION_TIMEOUT_MS_DEFAULT,
+  ELECTION_TIMEOUT_MS_MAX,
+  ELECTION_TIMEOUT_MS_MIN,
+  timeBudgetOf,
+} from '../../core/base/time-budget.js'
+import type { TimeBudget } from '../../core/base/time-budget.js'
 import type { Ensemble } from '../../shell/directory/slots.js'
 import type { TlsOptions } from '../../shell/tls/credentials.js'
 import {
@@ -19,7 +27,6 @@ import {
 import type { OptionSet } from '../../core/base/option-set.js'
 import { checkArchive } from '../archive/archive.js'
 import type { Archive } from '../archive/archive.js'
-import { SESSION_TIMEOUT_MS_DEFAULT } from '../api/lease.js'
 import { HAS_UNIX_SOCKETS } from '../../shell/platform/system.js'
 import { DISCOVER_OPTIONS, checkDiscover } from './discover-options.js'
 import type { CheckedDiscover, Discover } from './discover-options.js'
@@ -127,11 +134,23 @@ export interface JoinOptions {
   /**
    * The time in ms without a heartbeat after which the session expires, and loses its locks and
    * ephemeral znodes. It is clamped to the range from 500 ms to one day, and the session's
-   * `timeout` has the actual value.
+   * `timeout` has the actual value. On several machines, less than twice `electionTimeout` causes a
+   * warning, because the session could lose its locks when another machine fails.
    *
-   * @default 10000
+   * @default 10000, or 10/3 of an `electionTimeout` above 3000
    */
   readonly sessionTimeout?: number | undefined
+  /**
+   * The time in ms, from 1000 to 60,000, after which a silent member counts as failed. If that is the
+   * leader, the others elect a new one. Lower it for a faster failover, and raise it for distant
+   * regions or long pauses of a machine. A crash that closes the connections is noticed at once.
+   *
+   * Members may have different values, as during a rolling change. A failover then takes up to the
+   * greatest one.
+   *
+   * @default 3000
+   */
+  readonly electionTimeout?: number | undefined
   /**
    * If the session expires, continues in a new session with the same object, and with all
    * namespaces, watches and recipes. Calls wait meanwhile. The locks and ephemeral znodes of the
@@ -248,6 +267,7 @@ export const JOIN_OPTIONS: OptionSet<JoinOptions> = {
   founders: true,
   observer: true,
   sessionTimeout: true,
+  electionTimeout: true,
   resume: true,
   readOnly: true,
   superDigest: true,
@@ -286,6 +306,7 @@ export type GivenEnsemble = Exclude<Ensemble, { readonly kind: 'instance' }> | C
 export interface CheckedJoin extends CheckedSession {
   readonly dir: string
   readonly ensemble: GivenEnsemble
+  readonly budget: TimeBudget
   readonly secret: Uint8Array | undefined
   readonly acceptSecret: Uint8Array | undefined
   /**
@@ -315,9 +336,11 @@ export function checkJoinOptions(options: unknown): CheckedJoin {
   checkBoolean('observer', given.observer)
   checkBoolean('strictAddresses', given.strictAddresses)
   checkBoolean('throttle', given.throttle)
+  const budget = checkElectionTimeout(given.electionTimeout)
   return {
-    ...checkSessionOptions(given),
+    ...checkSessionOptions(given, budget),
     dir: given.dir,
+    budget,
     ensemble: checkEnsemble(given),
     secret: checkSecret('secret', given.secret),
     acceptSecret: checkAcceptSecret(given),
@@ -341,11 +364,17 @@ function checkAutoRestore({ autoRestore, archive, peers }: Given): boolean {
   )
 }
 
-function checkSessionOptions(given: Given): CheckedSession {
+/** @throws TypeError (`BAD_ARGUMENTS`) if the option `electionTimeout` is invalid. */
+export function checkElectionTimeout(ms: unknown = ELECTION_TIMEOUT_MS_DEFAULT): TimeBudget {
+  checkDuration('electionTimeout', ms, ELECTION_TIMEOUT_MS_MIN, ELECTION_TIMEOUT_MS_MAX)
+  return timeBudgetOf(Math.ceil(Number(ms)))
+}
+
+function checkSessionOptions(given: Given, budget: TimeBudget): CheckedSession {
   checkBoolean('resume', given.resume)
   checkBoolean('readOnly', given.readOnly)
   checkSignal(given.signal)
-  const sessionTimeoutMs = given.sessionTimeout ?? SESSION_TIMEOUT_MS_DEFAULT
+  const sessionTimeoutMs = given.sessionTimeout ?? budget.sessionTimeoutMs
   checkDuration('sessionTimeout', sessionTimeoutMs, 1, Number.MAX_SAFE_INTEGER)
   return {
     sessionTimeoutMs: Number(sessionTimeoutMs),
@@ -496,5 +525,5 @@ export function checkAttachOptions(options: GivenToAttach): CheckedAttach {
         : `unknown option '${name}'`,
     )
   }
-  return { port: options.port, ...checkSessionOptions(options) }
+  return { port: options.port, ...checkSessionOptions(options, DEFAULT_TIME_BUDGET) }
 }

@@ -2,9 +2,10 @@
  * The heartbeat of a View, and its only timer. One heartbeat message covers all sessions. The timer
  * also fires when the first lease ends, so that its session can report the lapse.
  */
+import { heartbeatIntervalMs } from '../../core/base/time-budget.js'
 import type { SessionId } from '../../core/protocol/request.js'
 import type { SessionReport } from '../../core/replica/message.js'
-import { HeartbeatLog, heartbeatIntervalMs } from '../api/lease.js'
+import { HeartbeatLog } from '../api/lease.js'
 import type { Moment } from '../api/lease.js'
 import type { Clock, TimerHandle } from '../session/lifecycle/port.js'
 import type { ViewSession } from '../session/lifecycle/session-host.js'

@@ -8,7 +8,7 @@
  * times per session timeout. So a heartbeat extends the lease only once three later heartbeats, a
  * twelfth of the timeout apart, have been committed.
  */
-import { leaseMarginMs } from '../../app/api/lease.js'
+import { leaseMarginMs } from '../../core/base/time-budget.js'
 import type { Moment } from '../../app/api/lease.js'
 
 const HEARTBEATS_PER_TIMEOUT = 12

@@ -56,6 +56,8 @@ export interface Member extends Incarnation {
    * process's replica.
    */
   readonly adopter?: number | undefined
+  /** The member's option `electionTimeout`; `undefined` for the default. */
+  readonly electionTimeoutMs?: number | undefined
   /** Only for an instance: the name of its service. */
   readonly service?: string | undefined
   /**

@@ -1,4 +1,7 @@
 /** The options of one member of the ensemble. */
+import { DEFAULT_TIME_BUDGET, pingIntervalMs } from '../base/time-budget.js'
+import type { TimeBudget } from '../base/time-budget.js'
+
 export interface ZabOptions<T> {
   readonly id: number
   /** Ids of all voters, ascending. They apply until a txn in the log changes the voters. */
@@ -30,7 +33,7 @@ export interface ZabTiming {
    * `quietTickMs`.
    */
   readonly tickMs: number
-  /** A peer that was silent for this time counts as gone. */
+  /** A peer that was silent for this time counts as gone: the option `electionTimeout`. */
   readonly silenceMs: number
   /** Discovery and synchronization may last this long without progress. */
   readonly initMs: number
@@ -65,15 +68,21 @@ export interface Pace {
   readonly diskMs: number
 }
 
-/** Ping interval of an idle leader: a sixth of the silence timeout, but at least one tick. */
-export function quietTickMs({ tickMs, silenceMs }: ZabTiming): number {
-  return Math.max(tickMs, silenceMs / 6)
+/** Ping interval of an idle leader. It is at least one tick. */
+export function quietTickMs({
+  tickMs,
+  silenceMs,
+}: Pick<ZabTiming, 'tickMs' | 'silenceMs'>): number {
+  return Math.max(tickMs, pingIntervalMs(silenceMs))
+}
+
+export function timingOf(budget: TimeBudget): Pick<ZabTiming, 'silenceMs' | 'initMs'> {
+  return { silenceMs: budget.electionTimeoutMs, initMs: budget.stalledMs }
 }
 
 export const DEFAULT_TIMING: ZabTiming = {
   tickMs: 100,
-  silenceMs: 3000,
-  initMs: 10_000,
+  ...timingOf(DEFAULT_TIME_BUDGET),
   finalizeMs: 200,
   notificationMs: 200,
   notificationMaxMs: 3000,

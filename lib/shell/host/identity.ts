@@ -1,4 +1,5 @@
 /** Builds the identity that a replica presents in handshakes. */
+import { ELECTION_TIMEOUT_MS_DEFAULT } from '../../core/base/time-budget.js'
 import { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from '../../core/protocol/member.js'
 import type { Member } from '../../core/protocol/member.js'
 import type { Recovered } from '../../core/replica/load.js'
@@ -14,7 +15,7 @@ export type DatabaseIdentity = Pick<Member, 'clusterId' | 'databaseId' | 'empty'
 export type ReplicaLocation = Pick<Member, 'address' | 'adopter'>
 
 export function identityOf(
-  { id, voterIds, process, instance }: ReplicaOptions,
+  { id, voterIds, process, instance, timing }: ReplicaOptions,
   location: ReplicaLocation,
   recovered: Recovered,
 ): Member {
@@ -34,6 +35,9 @@ export function identityOf(
     empty: false,
     process,
     ...location,
+    ...(timing.silenceMs !== ELECTION_TIMEOUT_MS_DEFAULT && {
+      electionTimeoutMs: timing.silenceMs,
+    }),
     ...(instance && { service: instance.service }),
   }
 }

@@ -1,5 +1,6 @@
 /** The options and messages that the application's thread and the replica's thread exchange. */
 import type { MessagePort } from 'node:worker_threads'
+import type { TimeBudget } from '../../core/base/time-budget.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
 import type { ListedServer } from '../../core/protocol/voter-list.js'
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
@@ -49,6 +50,8 @@ export interface ThreadOptions {
   readonly heapBytes?: number | undefined
   /** The kinds of traces that the main thread's View gets from the start. */
   readonly traced?: readonly TraceKind[] | undefined
+  /** The timeouts of a failover. Default: those of the default `electionTimeout`. */
+  readonly budget?: TimeBudget | undefined
   /** Limits for tests. Low values trigger events that are rare in production. */
   readonly bounds: Partial<ReplicaBounds>
   readonly timing: Partial<ReplicaTiming>

@@ -223,6 +223,9 @@ function decodeMember(text: string, oldest: number): Member {
     process: raw['process'] === undefined ? undefined : decodeProcess(raw['process']),
     address: raw['address'] === undefined ? undefined : decodeAddress(raw['address']),
     ...(raw['adopter'] === undefined ? {} : { adopter: integerOf(raw, 'adopter', 1) }),
+    ...(raw['electionTimeoutMs'] === undefined
+      ? {}
+      : { electionTimeoutMs: integerOf(raw, 'electionTimeoutMs', 1) }),
     ...(raw['service'] === undefined ? {} : { service: serviceOf(raw['service']) }),
     ...(raw['voterAddresses'] === undefined
       ? {}

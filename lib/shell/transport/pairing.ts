@@ -12,6 +12,7 @@
  */
 import { randomInt } from 'node:crypto'
 import createDebug from 'debug'
+import { ELECTION_TIMEOUT_MS_DEFAULT, timeBudgetOf } from '../../core/base/time-budget.js'
 import { assert } from '../../core/base/assert.js'
 import { commonProtocol } from '../../core/protocol/member.js'
 import type { Member } from '../../core/protocol/member.js'
@@ -255,6 +256,7 @@ export class Pairing {
     )
     const version = commonProtocol(attempt.member, hello.member)
     assert(version !== undefined, 'both ends of a link must share a protocol version')
+    const { electionTimeoutMs = ELECTION_TIMEOUT_MS_DEFAULT } = attempt.member
     const link = new SocketLink({
       number: this.#context.nextLinkNumber(),
       peer: hello.member,
@@ -262,6 +264,7 @@ export class Pairing {
       inbound,
       outbound: attempt.outbound,
       frameBytesMax: this.#context.frameBytesMax,
+      silenceMs: timeBudgetOf(electionTimeoutMs).stalledMs,
       events: this.#context.events,
       onDown: (ended, reason) => this.#onLinkDown(ended, reason),
     })

@@ -9,12 +9,11 @@
 const CHECK_MS = 2000
 /** After this many checks without bytes, the peer gets a keep-alive question. */
 const ASK_AT_MISSES = 2
-const MISSES_MAX = 5
 
 export interface SilenceEvents {
   /** The peer has sent nothing for about 4 s. */
   quiet(): void
-  /** The peer has sent nothing for about 10 s. The watch has stopped. */
+  /** The peer has sent nothing for about `timeoutMs`. The watch has stopped. */
   silent(): void
 }
 
@@ -24,10 +23,12 @@ let timer: NodeJS.Timeout | undefined
 
 export class SilenceWatch {
   readonly #events: SilenceEvents
+  readonly #missesMax: number
   #misses = 0
   #wasHeard = true
 
-  constructor(events: SilenceEvents) {
+  constructor(timeoutMs: number, events: SilenceEvents) {
+    this.#missesMax = Math.ceil(timeoutMs / CHECK_MS)
     this.#events = events
     watches.add(this)
     timer ??= setInterval(() => {
@@ -50,7 +51,7 @@ export class SilenceWatch {
     this.#misses = this.#wasHeard ? 0 : this.#misses + 1
     this.#wasHeard = false
     if (this.#misses === ASK_AT_MISSES) this.#events.quiet()
-    if (this.#misses < MISSES_MAX) return
+    if (this.#misses < this.#missesMax) return
     this.stop()
     this.#events.silent()
   }

@@ -15,6 +15,8 @@ export interface SocketLinkOptions {
   readonly inbound: Inbound
   readonly outbound: Outbound
   readonly frameBytesMax: number
+  /** The link is closed when the peer has sent nothing for this long. */
+  readonly silenceMs: number
   readonly events: TransportEvents
   /** Called once, when the link ends, just before the transport emits its `down` event. */
   readonly onDown: (link: SocketLink, reason: string) => void
@@ -41,7 +43,7 @@ export class SocketLink implements Link {
     // A peer without an address shares this directory. Its sockets close when it exits, and it
     // cannot be moved.
     if (this.version >= QUESTION_VERSION && this.peer.address !== undefined) {
-      this.#silence = new SilenceWatch({
+      this.#silence = new SilenceWatch(options.silenceMs, {
         quiet: () => this.outbound.keepAlive('question'),
         silent: () => this.close('the peer is silent'),
       })

@@ -1,11 +1,7 @@
 /** The arithmetic of leases. */
 import test from 'ava'
-import {
-  HeartbeatLog,
-  Lease,
-  heartbeatIntervalMs,
-  leaseMarginMs,
-} from '../../../lib/app/api/lease.js'
+import { HeartbeatLog, Lease } from '../../../lib/app/api/lease.js'
+import { heartbeatIntervalMs, leaseMarginMs } from '../../../lib/core/base/time-budget.js'
 
 test('the margin is a tenth of the timeout within 50 … 1000 ms, at least a fiftieth and at most half', (t) => {
   t.is(leaseMarginMs(100), 50)

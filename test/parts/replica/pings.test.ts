@@ -1,7 +1,8 @@
 /** Pings, and the heartbeats of sessions with the shortest timeout. */
 import test from 'ava'
 import type { SessionId } from '../../../lib/core/protocol/request.js'
-import { Lease, SESSION_TIMEOUT_MS_MIN, heartbeatIntervalMs } from '../../../lib/app/api/lease.js'
+import { Lease, SESSION_TIMEOUT_MS_MIN } from '../../../lib/app/api/lease.js'
+import { heartbeatIntervalMs } from '../../../lib/core/base/time-budget.js'
 import { Cluster } from './cluster.js'
 
 /**

@@ -86,7 +86,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     file: 'core/zab/leading.js',
     edits: [
       [
-        'this.#pingAt = Math.min(now + quietTickMs(options.timing), silentAt);',
+        'this.#pingAt = Math.min(now + this.#pingIntervalMs(), silentAt);',
         'this.#pingAt = now + options.timing.tickMs / 4;',
       ],
     ],
