@@ -13,6 +13,10 @@ const RUNS = {
     'plants bugs that this platform must catch',
     'simulation/platform/planted.js',
   ],
+  'sim-failover': [
+    'one bad machine must cost the others only a pause',
+    'simulation/failover/run.js',
+  ],
   supervisor: ['workers under reloads, crashes, hangs and stops', 'simulation/supervisor/run.js'],
   'planted-supervisor': [
     'plants a bug for each of its invariants',

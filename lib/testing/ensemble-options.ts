@@ -11,6 +11,7 @@ import {
 } from '../app/api/arguments.js'
 import type { OptionSet } from '../core/base/option-set.js'
 import { SESSION_TIMEOUT_MS_DEFAULT } from '../app/api/lease.js'
+import type { WorldOptions } from './world.js'
 
 /** The options of `ensemble`. */
 export interface EnsembleOptions {
@@ -103,7 +104,7 @@ export interface UntilOptions {
   readonly timeout?: number | undefined
 }
 
-export interface CheckedEnsemble {
+export interface CheckedEnsemble extends Pick<WorldOptions, 'timingOf' | 'blocksOnDisk'> {
   readonly size: number
   readonly observers: number
   readonly seed: number

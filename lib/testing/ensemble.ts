@@ -538,6 +538,8 @@ function makeWorld(options: CheckedEnsemble, listener: WorldListener): World {
       size,
       observers,
       timing: DEFAULT_TIMING,
+      timingOf: options.timingOf,
+      blocksOnDisk: options.blocksOnDisk,
       bounds: { ...DEFAULT_BOUNDS, ...options.bounds },
       networkLatencyMs,
       diskLatencyMs,

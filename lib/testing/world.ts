@@ -22,6 +22,10 @@ export interface WorldOptions {
   /** Further machines, whose replicas follow without a vote. */
   readonly observers: number
   readonly timing: ZabTiming
+  /** The timing of each replica, if they differ. */
+  readonly timingOf?: ((id: number) => ZabTiming) | undefined
+  /** True if an fsync blocks its replica's thread (blocking-writes.ts). */
+  readonly blocksOnDisk?: boolean | undefined
   readonly bounds: ReplicaBounds
   readonly networkLatencyMs: number
   readonly diskLatencyMs: number

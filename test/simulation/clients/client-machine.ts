@@ -44,6 +44,7 @@ export class ClientMachine implements Clock, Network {
   readonly #offsetMs: number
   readonly #actor = new Actor()
   readonly #connections = new Set<SimulatedConnection>()
+  readonly #lostServers = new Set<number>()
   #isIsolated = false
   #isPaused = false
   /**
@@ -97,6 +98,13 @@ export class ClientMachine implements Clock, Network {
       if (direction !== 'up') down.lose()
     }
     this.#gateways.inside.wake()
+  }
+
+  /** Loses all later bytes to or from one server. New connections to it hang. */
+  loseServer(id: number, direction: 'up' | 'down'): void {
+    this.#lostServers.add(id)
+    for (const connection of this.#connections)
+      if (connection.server === id) connection[direction].lose()
   }
 
   /** Silences all connections, and lets new ones hang, until `heal`. */
@@ -166,8 +174,8 @@ export class ClientMachine implements Clock, Network {
   dial({ port }: Target, listener: ChannelListener): Channel {
     let connection: SimulatedConnection | undefined
     let isDestroyed = false
-    this.#scheduler.after(2 * LATENCY_MS, () => {
-      if (this.#isIsolated || isDestroyed) return
+    this.#scheduler.after(2 * (LATENCY_MS + this.distanceMs), () => {
+      if (this.#isIsolated || isDestroyed || this.#lostServers.has(port)) return
       const running = this.#gateways.at(port)
       if (running === undefined)
         return this.#deliver(() => listener.onClose(new Error('connect ECONNREFUSED')))

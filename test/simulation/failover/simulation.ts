@@ -1,0 +1,200 @@
+/**
+ * The property: while a majority of the voters is healthy and connected, one slow or vanished
+ * machine costs the others a pause and nothing else. The real replicas, gateways, clients and `open`
+ * run with their default timeouts. A seed chooses the fault, its victim and its moment, the number
+ * of voters and the delay of the network.
+ */
+import { Random } from '../../../lib/core/base/random.js'
+import { DEFAULT_TIME_BUDGET, timeBudgetOf } from '../../../lib/core/base/time-budget.js'
+import { DEFAULT_REPLICA_TIMING } from '../../../lib/core/replica/options.js'
+import { timingOf } from '../../../lib/core/zab/options.js'
+import { connectIn } from '../../../lib/client/session/connect.js'
+import { checkEnsembleOptions } from '../../../lib/testing/ensemble-options.js'
+import { startEnsemble } from '../../../lib/testing/ensemble.js'
+import type { Ensemble } from '../../../lib/testing/ensemble.js'
+import { ClientMachine } from '../clients/client-machine.js'
+import { Gateways } from '../clients/gateways.js'
+import { FAULTS } from './faults.js'
+import type { FaultName } from './faults.js'
+import { CONTENDED_LOCK, Service } from './service.js'
+
+export interface Case {
+  readonly seed: number
+  readonly fault: FaultName
+  readonly hits: 'leader' | 'follower'
+  readonly size: number
+  /** The greatest one-way delay between two machines. */
+  readonly delayMs: number
+  /** The option `electionTimeout` of each voter. */
+  readonly electionTimeoutsMs: readonly number[]
+  /** Default: that of the longest election timeout. */
+  readonly sessionTimeoutMs?: number
+}
+
+export interface Verdict {
+  readonly violation: string | undefined
+  /** The longest wait of a healthy service for a write. */
+  readonly pauseMs: number
+}
+
+/** A service, and the machine of its replica or of its first server. */
+interface Placed {
+  readonly service: Service
+  readonly server: number
+  readonly isClient: boolean
+}
+
+const NAMES = Object.keys(FAULTS) as FaultName[]
+/** The simulated network varies its latency by half of it. */
+const JITTER = 1.5
+/** After this time, a slow disk must no longer delay the healthy machines. */
+const SETTLED_MS = 10_000
+/** The defaults of the real gateway. */
+const GATEWAY = { tickTime: 2000, minSessionTimeout: 500, maxSessionTimeout: 200_000 }
+
+export function caseOf(seed: number): Case {
+  const random = new Random(seed).fork('case')
+  const size = random.pick([3, 5])
+  const fault = NAMES[seed % NAMES.length]!
+  const { electionTimeoutMs } = DEFAULT_TIME_BUDGET
+  const isTuned = fault !== 'all disks are slow' && random.chance(0.2)
+  const electionTimeoutsMs = Array.from({ length: size }, () =>
+    isTuned ? random.pick([1000, electionTimeoutMs, 6000]) : electionTimeoutMs,
+  )
+  const delayMs = random.pick([1, 20, 50, 80])
+  return {
+    seed,
+    fault,
+    hits: random.pick(['leader', 'follower']),
+    size,
+    delayMs,
+    electionTimeoutsMs,
+  }
+}
+
+export async function simulate(given: Case, trace?: (line: string) => void): Promise<Verdict> {
+  const { seed, size, delayMs, electionTimeoutsMs } = given
+  const ensemble = await startEnsemble({
+    ...checkEnsembleOptions({ seed, size, networkLatency: delayMs / JITTER, trace }),
+    blocksOnDisk: true,
+    timingOf: (id) => {
+      return { ...DEFAULT_REPLICA_TIMING, ...timingOf(timeBudgetOf(electionTimeoutsMs[id - 1]!)) }
+    },
+  })
+  try {
+    return await run(ensemble, given)
+  } finally {
+    await ensemble.close()
+  }
+}
+
+async function run(ensemble: Ensemble, given: Case): Promise<Verdict> {
+  const gateways = new Gateways(ensemble, GATEWAY)
+  const { world } = gateways.inside
+  const random = world.random('failover')
+  const budget = timeBudgetOf(Math.max(...given.electionTimeoutsMs))
+  world.network.isCalm = true
+  const { placed, clients } = await startServices(ensemble, gateways, given)
+  const leader = ensemble.leader!
+  const followers = world.voterIds.filter((id) => id !== leader)
+  const victim = given.hits === 'leader' ? leader : random.pick(followers)
+  const holder = placed.find(
+    ({ server, service }) => server !== victim && service.workload === 'idle',
+  )
+  await holder!.service.hold(CONTENDED_LOCK)
+  for (const { service } of placed) service.waitForLock()
+  // Long enough for every phase of the heartbeats, the pings and the clients' lease requests.
+  await ensemble.advance(3000 + random.integer(5000))
+
+  const { epoch } = world.machine(leader).process!.replica.status!
+  const faultAt = ensemble.now
+  const areAllSlow = given.fault === 'all disks are slow'
+  FAULTS[given.fault]({ world, clients, random, leader, victim })
+  await ensemble.advance(areAllSlow ? 60_000 : SETTLED_MS + budget.sessionTimeoutMs)
+
+  const epochs = Math.max(...world.processes.map(({ replica }) => replica.status!.epoch)) - epoch
+  // The two ends of a broken link are equally unhealthy, and the leader keeps its majority.
+  const isOneLink = given.fault === 'loses one direction of one link'
+  const bad = isOneLink && victim === leader ? (leader % given.size) + 1 : victim
+  const healthy = placed.filter(({ server, isClient }) => isClient || server !== bad)
+  const pauseMs = Math.max(
+    ...healthy.flatMap(({ service }) => service.writes.map((w) => w.endedAt - w.begunAt)),
+  )
+  const violations = areAllSlow
+    ? slowViolations(placed, epochs, ensemble.now)
+    : healthy.flatMap((each) => violationsOf(each, bad, faultAt + SETTLED_MS, given.delayMs))
+  if (!areAllSlow && epochs > 2) violations.push(`there were ${epochs} elections`)
+  const [first] = violations
+  const scene = `${victim} is hit at ${faultAt.toFixed(0)}, and ${leader} led`
+  return { violation: first && `${first} (${scene})`, pauseMs }
+}
+
+/** Each machine gets a busy replica, and a client with each workload. */
+async function startServices(
+  ensemble: Ensemble,
+  gateways: Gateways,
+  given: Case,
+): Promise<{ placed: Placed[]; clients: ClientMachine[] }> {
+  const { world } = gateways.inside
+  const budget = timeBudgetOf(Math.max(...given.electionTimeoutsMs))
+  const { sessionTimeoutMs: sessionTimeout = budget.sessionTimeoutMs } = given
+  const options = { resume: true, sessionTimeout }
+  const clients: ClientMachine[] = []
+  const start = async (server: number, isClient: boolean, workload: Service['workload']) => {
+    const name = `${isClient ? 'client' : 'replica'}-${server}-${workload}`
+    const random = world.random(name)
+    const service = new Service(name, workload, () => ensemble.now, random)
+    await ensemble.advance(random.integer(2000))
+    if (!isClient) {
+      await service.start(await ensemble.join(server, options), budget)
+      return { service, server, isClient }
+    }
+    const machine = new ClientMachine(gateways, name)
+    clients.push(machine)
+    machine.distanceMs = given.delayMs * random.pick([0, 0.5, 1])
+    // The client tries its servers in the given order, because all get the same random number.
+    const order = gateways.servers.map(({ name: address, port }) => {
+      return { address, rank: port === server ? -1 : random.next() }
+    })
+    const servers = order.sort((a, b) => a.rank - b.rank).map(({ address }) => address)
+    const environment = { clock: machine, network: machine, random: { next: () => 0 } }
+    await service.start(await connectIn(environment, servers.join(), options), budget)
+    return { service, server, isClient }
+  }
+  const starting = world.voterIds.flatMap((id) => [
+    start(id, false, 'busy'),
+    ...(['idle', 'busy', 'plain'] as const).map((workload) => start(id, true, workload)),
+  ])
+  let isStarted = false
+  const all = Promise.all(starting).finally(() => (isStarted = true))
+  await ensemble.until(() => isStarted)
+  return { placed: await all, clients }
+}
+
+function violationsOf(
+  { service, server }: Placed,
+  bad: number,
+  settledAt: number,
+  delayMs: number,
+): string[] {
+  const { name, workload, lostAt, failures, writes } = service
+  if (lostAt !== undefined) return [`${name} lost its lock at ${lostAt.toFixed(0)}`]
+  // ZooKeeper's protocol cannot tell the outcome of a plain write after a reconnect.
+  const mayFail = workload === 'plain' && server === bad
+  if (failures.length > 0 && !mayFail) return [`${name}: ${failures[0]}`]
+  if (workload === 'idle') return []
+  const late = writes.filter(({ begunAt }) => begunAt > settledAt)
+  const times = late.map(({ begunAt, endedAt }) => endedAt - begunAt).sort((a, b) => a - b)
+  const medianMs = times[times.length >> 1] ?? Infinity
+  // A write crosses the network six times, and may wait for an earlier one.
+  return medianMs < 12 * delayMs + 100 ? [] : [`${name}: a write still takes ${medianMs} ms`]
+}
+
+/** If all disks are slow, calls may time out, but the ensemble must keep a leader and crawl. */
+function slowViolations(placed: readonly Placed[], epochs: number, now: number): string[] {
+  if (epochs > 2) return [`the leadership wandered through ${epochs} epochs`]
+  const stuck = placed.find(({ service: { workload, writes } }) => {
+    return workload === 'plain' && !writes.some(({ endedAt }) => endedAt > now - 20_000)
+  })
+  return stuck === undefined ? [] : [`${stuck.service.name} has stopped writing`]
+}
