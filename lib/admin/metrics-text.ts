@@ -87,6 +87,7 @@ const METRICS: Readonly<Record<string, readonly [name: string, kind: Kind, help:
   fsyncs: ['fsyncs_total', 'counter', 'Transactions written to the disk.'],
   fsyncMs: ['fsync_seconds_total', 'counter', 'Time that all disk transactions took.'],
   fsyncMsMax: ['fsync_seconds_max', 'gauge', 'Time that the slowest disk transaction took.'],
+  diskSlow: ['disk_slow', 'gauge', '1 while the disk of this replica is slow.'],
   databaseBytes: ['database_bytes', 'gauge', 'Size of the database file.'],
   diskRetries: ['disk_retries_total', 'counter', 'Times that the disk failed and was tried again.'],
   logBytes: ['log_bytes', 'gauge', 'Size of the log that is kept.'],

@@ -55,14 +55,7 @@ export function evaluate(session: RemoteSession, request: ReadRequest, hasPages:
       return exists(session, request.path, request.watch)
     case 'getData': {
       const { path, watch } = request
-      if (path === LEASE_PATH) {
-        const lease = encodeLease(
-          session.leaseAgeMs,
-          session.stateLimitBytes,
-          session.oldestProtocol,
-        )
-        return answer({ kind: 'getData', data: lease, stat: NO_STAT })
-      }
+      if (path === LEASE_PATH) return leaseOf(session)
       const { data, stat } = session.data(path)
       if (watch) session.addWatch(path, 'data')
       return answer({ kind: 'getData', data, stat })
@@ -155,4 +148,10 @@ function readOne(session: RemoteSession, { kind, path }: ReadOperation): Operati
 
 function answer(body: ReplyBody): Answer {
   return { err: 0, body }
+}
+
+export function leaseOf(session: RemoteSession): Answer {
+  const { leaseAgeMs: ageMs, stateLimitBytes, oldestProtocol, failover } = session
+  const data = encodeLease(ageMs, stateLimitBytes, oldestProtocol, failover)
+  return answer({ kind: 'getData', data, stat: NO_STAT })
 }

@@ -25,7 +25,7 @@ import { NO_REQUEST, shortNameOf } from './counters.js'
 import type { Counters, LastRequest } from './counters.js'
 import { DigestMd5Login } from './digest-md5.js'
 import type { LoginStep } from './digest-md5.js'
-import { isReceipt, NO_STAT } from '../shell/jute/extensions.js'
+import { isReceipt, LEASE_PATH, NO_STAT } from '../shell/jute/extensions.js'
 import { JuteError } from '../shell/jute/jute-error.js'
 import {
   divideIntoPages,
@@ -46,7 +46,7 @@ import type {
   SaslRequest,
 } from '../shell/jute/requests.js'
 import type { JuteWriter } from '../shell/jute/writer.js'
-import { DONE, errnoOf, evaluate, refusal } from './reads.js'
+import { DONE, errnoOf, evaluate, leaseOf, refusal } from './reads.js'
 import type { Answer } from './reads.js'
 import { reconfigure } from './reconfig.js'
 import type { GatewayReport } from './report.js'
@@ -229,6 +229,10 @@ export class RequestProcessor {
         'AUTH_REQUIRED',
         `a request of kind ${request.kind}`,
       )
+    }
+    if (pending.xid === XID.lease && request.kind === 'getData' && request.path === LEASE_PATH) {
+      this.#begin(pending)
+      return this.#answer(pending, this.#link.gateway.sessions.lastZxid, leaseOf(session))
     }
     switch (request.kind) {
       case 'create':

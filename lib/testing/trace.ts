@@ -178,6 +178,8 @@ export function describeInput(
       return `link #${input.link} to ${peerOf(input.link) ?? '?'} is down`
     case 'persisted':
       return `disk: write ${input.ticket} is done`
+    case 'diskSlow':
+      return `disk: slow, ${input.writeMs.toFixed(0)} ms, blocked for ${input.blockedMs.toFixed(0)}`
     case 'start': {
       const { incarnation, meta, base, entries, snapshot, damage } = input.recovered
       const log = `log ${formatZxid(base)}..${formatZxid(entries.at(-1)?.zxid ?? base)}`

@@ -13,7 +13,9 @@
  */
 import { assert } from '../../core/base/assert.js'
 import { SESSION_TIMEOUT_MS_LIMIT } from '../../core/base/limits.js'
-import { DEFAULT_TIME_BUDGET, leaseMarginMs } from '../../core/base/time-budget.js'
+import { DEFAULT_TIME_BUDGET, leaseMarginMs, timeBudgetOf } from '../../core/base/time-budget.js'
+import type { FailoverSettings } from '../../core/base/time-budget.js'
+import { warnOnce } from './warning.js'
 
 /**
  * Shortest session timeout; a shorter one is raised to it, as in ZooKeeper. It must be long enough
@@ -28,6 +30,18 @@ export const SESSION_TIMEOUT_MS_DEFAULT: number = DEFAULT_TIME_BUDGET.sessionTim
 export interface Moment {
   readonly mono: number
   readonly wall: number
+}
+
+/** Warns if the failure of another machine can take the locks of a session with this timeout. */
+export function warnOfShortSession(timeoutMs: number, settings: FailoverSettings): void {
+  const { electionTimeoutMs, shortestSessionMs, sessionTimeoutMs } = timeBudgetOf(
+    settings.electionTimeoutMs,
+  )
+  if (!settings.spansMachines || timeoutMs >= shortestSessionMs) return
+  warnOnce(
+    `a session timeout of ${timeoutMs} ms is too short for a failover, which begins after the electionTimeout of ${electionTimeoutMs} ms. ` +
+      `This process can lose its locks when another machine fails. Use at least ${shortestSessionMs} ms, or ${sessionTimeoutMs} between regions`,
+  )
 }
 
 export class Lease {

@@ -7,6 +7,7 @@
  *
  * This file has only types. gateway-sessions.ts and gateway-session.ts implement them.
  */
+import type { FailoverSettings } from '../../core/base/time-budget.js'
 import type { Acl, Identity } from '../../core/protocol/acl.js'
 import type { Outcome, RequestBody, SessionId } from '../../core/protocol/request.js'
 import type { Stat } from '../../core/protocol/stat.js'
@@ -124,6 +125,7 @@ export interface RemoteSession {
    * this release.
    */
   readonly oldestProtocol: number
+  readonly failover: FailoverSettings
   /** The client has sent something. Its session timeout starts again. */
   touch(): void
   /**

@@ -36,11 +36,13 @@ import type { Rounds } from '../session/requests/request-queue.js'
 /** Approximate memory of a watch in addition to its path. */
 const WATCH_BYTES = 200
 
+type RemoteHost = SessionHost & Pick<RemoteSession, 'failover'>
+
 export class RemoteCore implements ViewSession, RemoteSession {
   readonly timeoutMs: number
   readonly password: Uint8Array
   readonly isReadOnly: boolean
-  readonly #host: SessionHost
+  readonly #host: RemoteHost
   readonly #queue: RequestQueue
   readonly #watcher: Watcher
   /**
@@ -53,6 +55,8 @@ export class RemoteCore implements ViewSession, RemoteSession {
   #closing = false
   /** True if the client has sent something since the last heartbeat. */
   #touched = true
+  /** When the first heartbeat after the client's last request was sent. */
+  #reportedMono = -Infinity
   #confirmed: Moment = { mono: -Infinity, wall: -Infinity }
   /** Approximate memory of the watches, which may still include watches that have already fired. */
   #watchBytes = 0
@@ -62,7 +66,7 @@ export class RemoteCore implements ViewSession, RemoteSession {
    *   unknown to the ensemble.
    */
   constructor(
-    host: SessionHost,
+    host: RemoteHost,
     timeoutMs: number,
     password: Uint8Array,
     client: RemoteClient,
@@ -118,21 +122,29 @@ export class RemoteCore implements ViewSession, RemoteSession {
     return this.#host.oldestProtocol
   }
 
-  opened(id: SessionId, attached: Zxid): void {
+  get failover(): RemoteSession['failover'] {
+    return this.#host.failover
+  }
+
+  opened(id: SessionId, attached: Zxid, sent: Moment): void {
     assert(this.#id === 0 && id > 0, 'a session must be opened only once, with a positive id')
     assert(attached >= id, 'a session must not be attached before it was created')
     this.#id = id
     this.#attached = attached
+    // The leader has restarted the session's timeout for this txn, which a quorum has committed.
+    this.confirm(sent)
   }
 
   confirm(sent: Moment): void {
     if (sent.mono > this.#confirmed.mono) this.#confirmed = sent
   }
 
-  takeHeartbeatDue(): boolean {
-    const touched = this.#touched
+  /** A heartbeat is repeated until it is confirmed, because a failed leader may have got it. */
+  takeHeartbeatDue(now: Moment): boolean {
+    if (this.#touched) this.#reportedMono = now.mono
+    const isDue = this.#touched || this.#reportedMono > this.#confirmed.mono
     this.#touched = false
-    return touched
+    return isDue
   }
 
   touch(): void {

@@ -108,7 +108,9 @@ export class Heartbeats {
 
   #sendFor(cores: readonly ViewSession[], now: Moment): void {
     this.#opened = []
-    const beating = cores.filter((core) => this.#sessions.has(core.id) && core.takeHeartbeatDue())
+    const beating = cores.filter(
+      (core) => this.#sessions.has(core.id) && core.takeHeartbeatDue(now),
+    )
     if (beating.length === 0) return
     this.#beat(
       this.#log.send(now, this.#longestMs),

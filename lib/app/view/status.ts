@@ -54,15 +54,9 @@ export function statusOf(
   error: Error | undefined,
 ): Status {
   const { localState, sessionCount, isOver } = view
-  const {
-    counters,
-    isSettled,
-    pathConflict,
-    epochEnds: _,
-    base: __,
-    oldestProtocol: ___,
-    ...shown
-  } = isOver ? stopped(reported) : reported
+  const { counters, isSettled, pathConflict, ...shown } = withoutInternals(
+    isOver ? stopped(reported) : reported,
+  )
   const { lastZxid, digest, sessions, size: znodes, bytes } = localState.tree
   return {
     ...shown,
@@ -82,6 +76,17 @@ export function statusOf(
     ...(pathConflict === undefined ? {} : { pathConflict }),
     ...(error === undefined ? {} : { error }),
   }
+}
+
+type InternalField = 'epochEnds' | 'base' | 'oldestProtocol' | 'electionTimeoutMs' | 'spansMachines'
+
+/** Leaves out the fields that only the library reads. */
+export function withoutInternals<Full extends Pick<ReplicaStatus, InternalField>>(
+  status: Full,
+): Omit<Full, InternalField> {
+  const { epochEnds: _ends, base: _base, oldestProtocol: _protocol, ...rest } = status
+  const { electionTimeoutMs: _timeout, spansMachines: _machines, ...shown } = rest
+  return shown as Omit<Full, InternalField>
 }
 
 /**

@@ -3,6 +3,7 @@
  * Servers are queried with ZooKeeper's four-letter words `srvr` and `mntr`. The exit code is 0 if
  * all of them serve, 3 if none answers, and 1 otherwise.
  */
+import { withoutInternals } from '../../app/view/status.js'
 import { readArchiveReport } from '../../app/archive/archive-report.js'
 import type { ArchiveReport } from '../../app/archive/archive-report.js'
 import { isSet, flagValue } from '../command.js'
@@ -66,8 +67,7 @@ async function directoryStatus(dir: string, flags: Flags, output: Output): Promi
     const served = statuses.find(({ established }) => established)
     const archive = served && (await readArchiveReport(dir, served))
     if (output.isJson)
-      for (const { epochEnds: _, base: __, oldestProtocol: ___, ...each } of statuses)
-        output.result({ ...each, archive }, () => '')
+      for (const each of statuses) output.result({ ...withoutInternals(each), archive }, () => '')
     else output.result(undefined, () => memberTable(membersOf(statuses, silent)))
     if (!output.isJson) for (const line of linesOfArchive(archive)) output.note(line)
     const leader = served?.leader

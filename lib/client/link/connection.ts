@@ -10,6 +10,7 @@ import { microtask } from '../../app/api/microtask.js'
 import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
 import { decodeConnectResponse, encodeConnectRequest } from '../../shell/jute/connect.js'
 import type { ConnectRequest, ConnectResponse } from '../../shell/jute/connect.js'
+import { LEASE_PATH } from '../../shell/jute/extensions.js'
 import { FrameSplitter } from '../../shell/jute/frames.js'
 import { JuteError } from '../../shell/jute/jute-error.js'
 import {
@@ -95,6 +96,9 @@ const PING: Sendable = { kind: 'ping' }
 /** The requests whose answers can have any size. */
 const LONG_READS: ReadonlySet<string> = new Set(['multiRead', 'getChildren2', 'getEphemerals'])
 
+/** A request for the lease that overtakes others. Not every gateway supports it. */
+export const URGENT_LEASE: Sendable = { kind: 'getData', path: LEASE_PATH, watch: false }
+
 export const IGNORE: Receiver = () => undefined
 
 export class Connection implements ChannelListener {
@@ -105,8 +109,8 @@ export class Connection implements ChannelListener {
   readonly #writer: JuteWriter = new JuteWriter()
   readonly #pending = new Fifo<Pending>()
   /**
-   * Pings and credentials have fixed xids. Each kind is answered in its order, but may overtake
-   * other requests.
+   * Pings, credentials and `URGENT_LEASE` have fixed xids. Each kind is answered in its order, but
+   * may overtake other requests.
    */
   readonly #unnumbered: Pending[] = []
   /** The granted session timeout; 0 until the server has confirmed the session. */
@@ -162,9 +166,8 @@ export class Connection implements ChannelListener {
    * @throws RangeError if a number does not fit its field.
    */
   send(request: Sendable, receiver: Receiver, bytesMax: number = Infinity): number {
-    const { kind } = request
     const next = this.#xid === XID_MAX ? 1 : this.#xid + 1
-    const xid = kind === 'ping' ? XID.ping : kind === 'auth' ? XID.auth : next
+    const xid = fixedXidOf(request) ?? next
     const start = this.#writer.length
     writeRequest(this.#writer, xid, request)
     const bytes = this.#writer.length - start - LENGTH_BYTES
@@ -359,6 +362,11 @@ export class Connection implements ChannelListener {
     const wake = Math.min(this.#sentMono + this.#pingMs, soonest, this.#deadlineMono)
     this.#timer = clock.setTimer(Math.max(1, Math.ceil(wake - now)), this.#onTimer)
   }
+}
+
+function fixedXidOf(request: Sendable): number | undefined {
+  if (request === URGENT_LEASE) return XID.lease
+  return request.kind === 'ping' || request.kind === 'auth' ? XID[request.kind] : undefined
 }
 
 function tooLarge(request: Sendable, bytes: number, bytesMax: number): ZooKeeperError {

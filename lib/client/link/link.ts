@@ -20,11 +20,13 @@ import { Connection } from './connection.js'
 import type { Receiver, Sendable, Silence } from './connection.js'
 import { Credentials } from './credentials.js'
 import type { Credential } from './credentials.js'
+import type { GatewayWatch } from './gateway-watch.js'
 import { Ephemerals, Renewal, ZOOKEEPER } from './renewal.js'
 import type { Network, Target } from './network.js'
 import type { ServerKind } from './renewal.js'
 import { ServerRotation } from './server-rotation.js'
 import type { RotationOptions } from './server-rotation.js'
+import { ServerSearch } from './server-search.js'
 import { ServerWatches } from './server-watches.js'
 import type { Watches } from './server-watches.js'
 
@@ -87,6 +89,10 @@ export interface LinkListener {
    * of `onLease`.
    */
   onShorterTimeout?(): void
+  /** The server does not work, but another one has shown that the ensemble does. */
+  onOtherServer?(): void
+  /** True if the session may be moved to that server now. It is asked until it agrees. */
+  mayMove?(isSilent: boolean): boolean
   /** An attempt has failed at every address of this server. */
   onUnreachable?(server: Server, error: ClientError): void
 }
@@ -114,6 +120,7 @@ export class Link {
   #connection: Connection | undefined
   #target: Target | undefined
   #renewal: Renewal | undefined
+  #search: ServerSearch | undefined
   #sessionId: Long = 0
   #password: Uint8Array = NO_PASSWORD
   #timeoutMs: number
@@ -180,6 +187,11 @@ export class Link {
    */
   get server(): ServerKind {
     return this.#renewal?.server ?? ZOOKEEPER
+  }
+
+  /** The address of the latest connection or attempt. */
+  get target(): Target | undefined {
+    return this.#target
   }
 
   get watches(): Watches {
@@ -263,6 +275,7 @@ export class Link {
 
   #sendClose(): void {
     this.#renewal?.stop()
+    this.#search?.stop()
     this.#watches.onDisconnected()
     this.#connection?.send({ kind: 'closeSession' }, (reply) => {
       if (reply !== undefined) this.#stop(connectionLoss('the client was closed'))
@@ -341,8 +354,10 @@ export class Link {
       const confirm = (sent: Moment): void => this.#listener?.onLease?.(sent)
       const { clock } = this.#options
       const ephemerals = this.#ephemerals
-      this.#renewal = new Renewal({ connection, clock, timeoutMs, ephemerals, confirm })
-      this.#renewal.start(handshakeAt, isNew)
+      const onTrouble = (watch: GatewayWatch): void => this.#searchServer(connection, watch)
+      const former = isNew ? undefined : this.server
+      this.#renewal = new Renewal({ connection, clock, timeoutMs, ephemerals, confirm, onTrouble })
+      this.#renewal.start(handshakeAt, former)
       connection.askForLargeMessages()
     }
     // What a refusal means depends on the kind of the server, which the first renewal finds out.
@@ -353,6 +368,29 @@ export class Link {
     awaited -= 1
     if (awaited === 0) this.#onReady()
     if (isShorter) this.#listener?.onShorterTimeout?.()
+  }
+
+  #searchServer(connection: Connection, watch: GatewayWatch): void {
+    if (this.#search?.isOver === false || this.#closing !== undefined) return
+    if (log.isEnabled)
+      log.debug(
+        '%s looks for another server: %s is %s',
+        sessionName(this.#sessionId),
+        this.#target?.name,
+        watch.health,
+      )
+    this.#search = new ServerSearch({
+      link: this.#options,
+      present: this.#target!,
+      watch,
+      openLink: (options, listener) => new Link(options, listener),
+      onFound: () => this.#listener?.onOtherServer?.(),
+      mayMove: () => this.#listener?.mayMove?.(watch.health === 'silent') === true,
+      move: () =>
+        connection.end(
+          connectionLoss('the server does not renew the lease, but another one works'),
+        ),
+    })
   }
 
   #onReady(): void {
@@ -399,8 +437,10 @@ export class Link {
 
   #onLost(connection: Connection, server: Server, reason: ClientError, failAll: () => void): void {
     const was = this.#phase
+    const found = this.#search?.isOver === false ? this.#search.found : undefined
     this.#connection = undefined
     this.#renewal?.stop()
+    this.#search?.stop()
     this.#watches.onDisconnected()
     if (was === 'ended') return failAll()
     this.#phase = 'seeking'
@@ -412,6 +452,7 @@ export class Link {
     this.#logFailure('has lost its connection to', server, reason)
     // A server that accepts the session and then drops it at once must not cause a busy loop.
     if (this.#options.clock.mono() - this.#connectedMono >= STEADY_MS) this.#rotation.reset()
+    if (found !== undefined) this.#rotation.prefer(found)
     this.#listener?.onDisconnected(reason)
     this.#seek()
   }

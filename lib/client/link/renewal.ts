@@ -15,19 +15,22 @@
  *   others. Many such clients cost no more txns than a few.
  * - At an older gateway a `sync` is a txn itself. So the client writes one txn in each round.
  */
+import type { FailoverSettings } from '../../core/base/time-budget.js'
 import type { Moment } from '../../app/api/lease.js'
 import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
 import { decodeLease, LEASE_PATH } from '../../shell/jute/extensions.js'
 import type { LeaseAnswer } from '../../shell/jute/extensions.js'
 import { WIRE_ERROR, CREATE_FLAGS } from '../../shell/jute/opcodes.js'
 import type { Reply } from '../../shell/jute/replies.js'
+import { URGENT_LEASE } from './connection.js'
 import type { Connection, Sendable } from './connection.js'
+import { GatewayWatch } from './gateway-watch.js'
 
 // The following times are fractions of the session timeout.
 
 /**
- * The interval between two lease requests to a gateway, whose own heartbeats are at most a sixth of
- * the timeout apart.
+ * The interval between two lease requests to a gateway of 0.7.0 or earlier, whose own heartbeats are
+ * at most a sixth of the timeout apart.
  */
 const LEASE_INTERVAL = 0.22
 /**
@@ -60,6 +63,7 @@ export interface ServerKind {
   readonly checksZxids: boolean
   readonly stateLimitBytes: number | undefined
   readonly oldestProtocol?: number | undefined
+  readonly failover?: FailoverSettings | undefined
 }
 
 export const ZOOKEEPER: ServerKind = {
@@ -75,6 +79,8 @@ export interface RenewalOptions {
   readonly ephemerals: Ephemerals
   /** The ensemble does not expire the session before `timeoutMs` has passed since `sent`. */
   readonly confirm: (sent: Moment) => void
+  /** Called when the gateway is silent, or does not renew the lease. */
+  readonly onTrouble: (watch: GatewayWatch) => void
 }
 
 export class Renewal {
@@ -82,6 +88,7 @@ export class Renewal {
   server: ServerKind = ZOOKEEPER
   readonly #options: RenewalOptions
   #timer: TimerHandle
+  #watch: GatewayWatch | undefined
 
   constructor(options: RenewalOptions) {
     this.#options = options
@@ -92,12 +99,17 @@ export class Renewal {
    * session it is also a txn.
    *
    * @param handshakeAt A moment before the handshake.
+   * @param former The server of the session's previous connection; `undefined` for a new session.
    */
-  start(handshakeAt: Moment, isNew: boolean): void {
-    if (isNew) this.#options.confirm(handshakeAt)
-    else this.#write(handshakeAt, () => undefined)
+  start(handshakeAt: Moment, former: ServerKind | undefined): void {
+    // A gateway that reports `failover` includes the handshake in its lease, which saves this txn.
+    const prove = (): void => this.#write(handshakeAt, () => undefined)
+    if (former === undefined) this.#options.confirm(handshakeAt)
+    else if (former.failover === undefined) prove()
     this.#ask(LEASE, (reply, sent) => {
-      if (leaseIn(reply) !== undefined) this.#onLease(reply, sent)
+      const lease = leaseIn(reply)
+      if (former?.failover !== undefined && lease?.failover === undefined) prove()
+      if (lease !== undefined) this.#onLease(reply, sent)
     })
     this.#ask(EMPTY_PATH, ({ err }, sent) => {
       if (this.server.isGateway) return
@@ -108,21 +120,39 @@ export class Renewal {
   }
 
   stop(): void {
+    this.#watch?.stop()
     if (this.#timer !== undefined) this.#options.clock.clearTimer(this.#timer)
   }
 
   #onLease(reply: Reply, { mono, wall }: Moment): void {
-    this.#after(LEASE_INTERVAL, LEASE, (next, sent) => this.#onLease(next, sent))
     const lease = leaseIn(reply)
+    if (lease?.failover !== undefined) this.#watch ??= this.#startWatch(lease.failover)
+    if (this.#watch === undefined)
+      this.#after(LEASE_INTERVAL, LEASE, (next, sent) => this.#onLease(next, sent))
+    this.#watch?.onAnswer(lease?.ageMs ?? Infinity)
     if (lease === undefined) return
-    const { ageMs, stateLimitBytes, oldestProtocol } = lease
+    const { ageMs, stateLimitBytes, oldestProtocol, failover } = lease
     this.server = {
       isGateway: true,
       checksZxids: stateLimitBytes !== undefined,
       stateLimitBytes,
       oldestProtocol,
+      failover,
     }
     if (ageMs !== Infinity) this.#options.confirm({ mono: mono - ageMs, wall: wall - ageMs })
+  }
+
+  #startWatch({ electionTimeoutMs }: FailoverSettings): GatewayWatch {
+    const { connection, clock, timeoutMs, onTrouble } = this.#options
+    const watch: GatewayWatch = new GatewayWatch({
+      connection,
+      clock,
+      timeoutMs,
+      electionTimeoutMs,
+      ask: () => this.#ask(URGENT_LEASE, (reply, sent) => this.#onLease(reply, sent)),
+      onTrouble: () => onTrouble(watch),
+    })
+    return watch
   }
 
   /**

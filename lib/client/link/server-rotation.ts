@@ -26,6 +26,8 @@ export interface RotationOptions {
    * The longest pause between two rounds. Default: a tenth of the session timeout, and at most 1 s.
    */
   readonly pauseMsMax?: number | undefined
+  /** This address is left out, unless it is the only one: that may be a load balancer's. */
+  readonly avoided?: Target | undefined
 }
 
 export interface RotationListener {
@@ -74,6 +76,11 @@ export class ServerRotation {
     this.#targets = []
   }
 
+  /** The next attempt goes to this address. */
+  prefer(target: Target): void {
+    this.#targets.unshift(target)
+  }
+
   /** Calls the listener once, and never during this call. A name is resolved anew in each round. */
   next(sessionTimeoutMs: number, lookupMs: number): void {
     const pauseMs = this.#pauseMs(sessionTimeoutMs)
@@ -104,7 +111,7 @@ export class ServerRotation {
   }
 
   #resolveNext(lookupMs: number): void {
-    const { clock, network } = this.#options
+    const { clock, network, avoided } = this.#options
     this.#index = (this.#index + 1) % this.#servers.length
     this.#tried += 1
     const server = this.#servers[this.#index] as Server
@@ -113,7 +120,12 @@ export class ServerRotation {
       if (this.#lookup !== lookup) return
       this.#endWait()
       const addresses = 'message' in found ? [] : this.#shuffled([...new Set(found)])
-      this.#targets = addresses.map((address) => ({ ...server, address }))
+      const isOnly = this.#servers.length === 1 && addresses.length === 1
+      this.#targets = addresses
+        .map((address) => ({ ...server, address }))
+        .filter(
+          ({ address, port }) => isOnly || address !== avoided?.address || port !== avoided.port,
+        )
       const target = this.#targets.shift()
       if (target !== undefined) return this.#listener.onTarget(target)
       const cause = 'message' in found ? found : new Error('the name has no address')

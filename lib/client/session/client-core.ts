@@ -9,7 +9,7 @@ import type { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { rejection } from '../../app/api/deferred.js'
 import { isTracing, traced } from '../../app/api/diagnostics.js'
 import type { RequestTrace } from '../../app/api/diagnostics.js'
-import { Lease } from '../../app/api/lease.js'
+import { Lease, warnOfShortSession } from '../../app/api/lease.js'
 import type { Moment } from '../../app/api/lease.js'
 import { microtask } from '../../app/api/microtask.js'
 import { CLOSED, EXPIRED, refusalError } from '../../app/api/refusal.js'
@@ -39,6 +39,9 @@ import { checkNumbers, codeOfErr } from './wire.js'
  * server causes no warning.
  */
 const WARN_AFTER_MS = 2000
+
+/** After this share of the session timeout, there is just enough time to move to another server. */
+const LAST_MOVE_SHARE = 0.75
 
 export interface Read<T> {
   /** The session's method, for tracing. */
@@ -108,6 +111,8 @@ export class ClientCore extends SessionCore implements HostedSession {
         checkReply: checkNumbers,
         needsLease: (path) => !isReceipt(path),
         onShorterTimeout: () => this.#onShorterTimeout(),
+        onOtherServer: () => (this.recoveredAt = clock.mono()),
+        mayMove: (isSilent) => this.#mayMove(isSilent),
         onUnreachable: ({ name }, error) => this.#onUnreachable(name, error),
         onEvent: (event) => {
           copy.onEvent(event)
@@ -196,6 +201,13 @@ export class ClientCore extends SessionCore implements HostedSession {
     return !this.#link.isConnected && this.refusal === undefined && !this.alive
   }
 
+  /** A move that makes calls reject waits until it is the last chance to keep the lease. */
+  #mayMove(isSilent: boolean): boolean {
+    if (isSilent && this.#pipeline.isBackedUp) return false
+    const leaseAgeMs = this.#host.clock.mono() - this.#confirmed!.mono
+    return this.#pipeline.survivesReconnect || leaseAgeMs > this.timeoutMs * LAST_MOVE_SHARE
+  }
+
   #noServer(): ZooKeeperError {
     return connectionLoss('no server answers', this.#link.lastError)
   }
@@ -253,6 +265,8 @@ export class ClientCore extends SessionCore implements HostedSession {
     this.#hasWarned = false
     this.#host.isAtGateway = this.#link.server.isGateway
     this.#updateLimits()
+    const { failover } = this.#link.server
+    if (failover !== undefined) warnOfShortSession(this.#link.timeoutMs, failover)
     this.#host.copy.onConnected()
     this.#host.watches.onConnected()
     if (this.#isEnded) return

@@ -71,6 +71,11 @@ const BREAKS_MAX = 10
 /** The pause after a server has throttled a request. */
 const THROTTLED_MS = 50
 
+/** Half of the requests at which a gateway pauses reading. */
+const BACKED_UP_REQUESTS = 500
+/** A link of 1 Mbit/s needs 2 s for this. */
+const BACKED_UP_BYTES = 256 * 1024
+
 export interface PipelineParts {
   readonly link: Link
   readonly queue: RequestQueue
@@ -142,6 +147,31 @@ export class Pipeline {
       else if (!this.#start(pending)) break
     }
     this.#isSending = false
+  }
+
+  /**
+   * True if so much is unanswered that the server may be silent only because it is still receiving
+   * it, or has paused reading.
+   */
+  get isBackedUp(): boolean {
+    const sent = this.#sent
+    const sentBytes = sent.reduce((sum, { bytes }) => sum + bytes, 0)
+    return sent.length > BACKED_UP_REQUESTS || sentBytes > BACKED_UP_BYTES
+  }
+
+  /** True if no request would reject if the connection broke now. */
+  get survivesReconnect(): boolean {
+    const sent = this.#sent
+    const lastWrite = sent.findLastIndex(isWrite)
+    return sent.every((pending, index) => {
+      const { receipt, request } = pending
+      if (isWrite(pending)) return receipt !== undefined
+      return index > lastWrite || request.isPatient || !('read' in request.body)
+    })
+  }
+
+  get #sent(): InFlightRequest[] {
+    return this.inFlight.all.filter(({ state }) => state === 'sent')
   }
 
   onConnected(): void {

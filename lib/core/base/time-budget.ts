@@ -18,11 +18,20 @@ const MARGIN_MS_MAX = 1000
 /** The largest assumed difference between the rates of two monotonic clocks: 2 %. */
 const DRIFT_MAX = 0.02
 
+/** What a replica tells its sessions, and a gateway its clients. */
+export interface FailoverSettings {
+  readonly electionTimeoutMs: number
+  /** True if there are several voters, and they do not share a directory. */
+  readonly spansMachines: boolean
+}
+
 export interface TimeBudget {
   /** A member that was silent for this long counts as failed. */
   readonly electionTimeoutMs: number
   /** The time for electing a leader, synchronizing with it, and renewing a lease. */
   readonly recoveryMs: number
+  /** The confirmation of a heartbeat, or a gateway's answer, is late after this long. */
+  readonly lateMs: number
   /** The longest pause that the failure of one machine causes. */
   readonly failoverMs: number
   /** The default timeout of the calls of `open`. A disk write that takes this long hangs. */
@@ -42,6 +51,7 @@ export function timeBudgetOf(electionTimeoutMs: number): TimeBudget {
   return {
     electionTimeoutMs,
     recoveryMs,
+    lateMs: Math.ceil(scaledMs / 2),
     failoverMs: electionTimeoutMs + recoveryMs,
     callTimeoutMs,
     sessionTimeoutMs: 2 * callTimeoutMs,
@@ -77,17 +87,18 @@ export function leaseMarginMs(timeoutMs: number): number {
  * The age at which a lease is overdue. In a healthy ensemble, the next heartbeat has waited for a
  * ping by then, and its confirmation has come back.
  */
-export function leaseOverdueMs(electionTimeoutMs: number, sessionTimeoutMs: number): number {
-  return heartbeatIntervalMs(sessionTimeoutMs) + electionTimeoutMs / 2
+export function leaseOverdueMs({ lateMs }: TimeBudget, sessionTimeoutMs: number): number {
+  return Math.min(heartbeatIntervalMs(sessionTimeoutMs) + lateMs, sessionTimeoutMs / 2)
 }
 
 /** Asserts that a failover fits into the default timeouts of calls and sessions. */
 function checkTimeBudget(budget: TimeBudget): void {
   const { electionTimeoutMs, failoverMs, sessionTimeoutMs } = budget
   const leaseMs = sessionTimeoutMs - leaseMarginMs(sessionTimeoutMs)
+  assert(pingIntervalMs(electionTimeoutMs) < budget.lateMs, 'the wait for a ping must not be late')
   assert(failoverMs <= budget.callTimeoutMs, 'a call must outlast a failover')
   assert(
-    leaseOverdueMs(electionTimeoutMs, sessionTimeoutMs) + failoverMs < leaseMs,
+    leaseOverdueMs(budget, sessionTimeoutMs) + failoverMs < leaseMs,
     'the oldest lease of a healthy session must outlast a failover',
   )
   assert(budget.shortestSessionMs <= sessionTimeoutMs, 'the default must not cause a warning')

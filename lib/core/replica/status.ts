@@ -2,6 +2,7 @@
  * Builds the status of a replica, and decides when to report it: at once after an important change,
  * otherwise at intervals.
  */
+import { ELECTION_TIMEOUT_MS_DEFAULT } from '../base/time-budget.js'
 import { PROTOCOL_VERSION } from '../protocol/member.js'
 import { CONFIG_PATH, votersIn } from '../protocol/voter-list.js'
 import { epochOf } from '../protocol/zxid.js'
@@ -18,6 +19,7 @@ import { COUNTERS } from './counters.js'
 import type { ReplicaCounter } from './counters.js'
 import type { Effect } from './effect.js'
 import { OldestMember } from './oldest-member.js'
+import type { ReplicaOptions } from './options.js'
 import type { PendingRequests } from './pending-requests.js'
 import type { Snapshots } from './snapshots/snapshots.js'
 import type { PeerStatus, ReplicaStatus } from './view-message.js'
@@ -239,6 +241,18 @@ class StatusReporter {
       return undefined
     this.#identity = { clusterId, databaseId, empty }
     return this.#identity
+  }
+}
+
+/** Adds what Views and gateways need in order to derive the timeouts of a failover. */
+export function withFailover(
+  status: ReplicaStatus,
+  { timing: { silenceMs }, areVotersSlots }: ReplicaOptions,
+): ReplicaStatus {
+  return {
+    ...status,
+    ...(silenceMs !== ELECTION_TIMEOUT_MS_DEFAULT && { electionTimeoutMs: silenceMs }),
+    ...(areVotersSlots !== true && status.voters.length > 1 && { spansMachines: true }),
   }
 }
 

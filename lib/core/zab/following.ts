@@ -82,7 +82,7 @@ export class Following<T> implements Role<T> {
     const { silenceMs, initMs } = this.#zab.options.timing
     // The elected member may not know yet that it has won. This member waits at most `initMs` for
     // it to start discovery, even if other messages keep arriving from it.
-    const heardAt = Math.max(this.#since, this.#leader.heardAt)
+    const heardAt = Math.max(this.#since, this.#zab.silentSince(this.#leader))
     if (this.#phase.kind === 'info') return Math.min(heardAt + silenceMs, this.#since + initMs)
     return heardAt + (this.isServing ? silenceMs : initMs)
   }

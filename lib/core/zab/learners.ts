@@ -65,6 +65,8 @@ export class Learner {
   ackNumber = 0
   /** Number of the latest ping that the learner has answered. */
   ponged = 0
+  /** When the learner was sent the epoch. Before that it answers no ping. */
+  epochSentAt: number = Infinity
 
   constructor(link: LinkState, info: FollowerInfoMessage) {
     this.link = link

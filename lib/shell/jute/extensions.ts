@@ -4,11 +4,14 @@
  * - A client reads `LEASE_PATH`, and gets the age of its lease, the limit on the state's size and
  *   the oldest protocol version among the members. Every other server answers `NO_NODE`, and a
  *   gateway of 0.2.0 reports only the age.
+ * - A gateway that also reports its `electionTimeout` answers such a read at once if it has the xid
+ *   `XID.lease`, even while earlier writes wait.
  * - A `check` can name a zxid before its path. Every gateway that reports the limit supports this.
  *
  * The gateway also recognizes the names of our client's receipt znodes (`isReceipt`).
  * large-messages.ts has a further extension.
  */
+import type { FailoverSettings } from '../../core/base/time-budget.js'
 import type { WireStat } from './records.js'
 
 export const LEASE_PATH = 'vivarium:lease'
@@ -31,6 +34,9 @@ const AGE_BYTES = 4
 const LIMIT_BYTES = 8
 const PROTOCOL_AT: number = AGE_BYTES + LIMIT_BYTES
 const PROTOCOL_BYTES = 8
+const ELECTION_AT: number = PROTOCOL_AT + PROTOCOL_BYTES
+const MACHINES_AT: number = ELECTION_AT + 4
+const LEASE_BYTES: number = MACHINES_AT + 1
 const AGE_MS_MAX = 0xffff_ffff
 const ZXID_CHECK = /^vivarium:zxid:(\d{1,16})(\/.*)$/s
 const RECEIPT = /\/vivarium-receipt-[\da-f]+-\d+$/
@@ -52,17 +58,22 @@ export interface LeaseAnswer {
    * Absent up to release 0.4.0.
    */
   readonly oldestProtocol: number | undefined
+  /** Absent up to release 0.7.0. */
+  readonly failover: FailoverSettings | undefined
 }
 
 export function encodeLease(
   ageMs: number,
   stateLimitBytes: number,
   oldestProtocol: number,
+  failover: FailoverSettings,
 ): Uint8Array {
-  const bytes = Buffer.allocUnsafe(PROTOCOL_AT + PROTOCOL_BYTES)
+  const bytes = Buffer.allocUnsafe(LEASE_BYTES)
   bytes.writeUInt32BE(Math.min(Math.ceil(ageMs), AGE_MS_MAX))
   bytes.writeDoubleBE(stateLimitBytes, AGE_BYTES)
   bytes.writeDoubleBE(oldestProtocol, PROTOCOL_AT)
+  bytes.writeUInt32BE(failover.electionTimeoutMs, ELECTION_AT)
+  bytes.writeUInt8(Number(failover.spansMachines), MACHINES_AT)
   return bytes
 }
 
@@ -77,6 +88,13 @@ export function decodeLease(data: Uint8Array | undefined): LeaseAnswer | undefin
     ageMs: ageMs === AGE_MS_MAX ? Infinity : ageMs,
     stateLimitBytes: hasLimit ? view.getFloat64(AGE_BYTES) : undefined,
     oldestProtocol: hasProtocol ? view.getFloat64(PROTOCOL_AT) : undefined,
+    failover:
+      data.length >= LEASE_BYTES
+        ? {
+            electionTimeoutMs: view.getUint32(ELECTION_AT),
+            spansMachines: view.getUint8(MACHINES_AT) !== 0,
+          }
+        : undefined,
   }
 }
 

@@ -50,6 +50,8 @@ export const XID = {
   setWatches: -8,
   /** Only a gateway sends it, and only to a client that has asked for it (large-messages.ts). */
   page: -1000,
+  /** A request for the lease that a gateway answers before earlier requests (extensions.ts). */
+  lease: -1001,
 } as const
 
 /**

@@ -10,7 +10,8 @@
  * file beside it, `N.db.witness`, stores the newest generation with an acknowledged write. A
  * database with that generation is complete.
  */
-import { closeSync, fdatasyncSync, writeSync } from 'node:fs'
+import { closeSync, fdatasync, fdatasyncSync, writeSync } from 'node:fs'
+import { promisify } from 'node:util'
 import type Database from 'better-sqlite3'
 import { openSync, readText } from '../platform/files.js'
 import { checksumOfRow } from './checksum.js'
@@ -85,6 +86,12 @@ export class AckedGeneration {
   write(generation: number): void {
     writeSync(this.#file, textOf(generation), 0, 'latin1')
     fdatasyncSync(this.#file)
+  }
+
+  /** Like `write`, but the thread does not wait for the disk. */
+  writeInBackground(generation: number): Promise<void> {
+    writeSync(this.#file, textOf(generation), 0, 'latin1')
+    return promisify(fdatasync)(this.#file)
   }
 
   close(): void {

@@ -140,9 +140,27 @@ export class Housekeeping {
    * @param mustSurviveWal  True if the commit must be readable even after the loss of the WAL.
    */
   afterWrite(mustSurviveWal: boolean = false): void {
+    this.countCommit()
+    if (mustSurviveWal || this.isWalFull) this.#checkpoint()
+  }
+
+  /** Replaces `afterWrite` for a commit that is not synced yet. */
+  countCommit(): void {
     this.#walBytes += PAGES_PER_COMMIT * this.#pageBytes + this.#pendingBytes
     this.#pendingBytes = 0
-    if (mustSurviveWal || this.#walBytes >= CHECKPOINT_BYTES_MAX) this.#checkpoint()
+  }
+
+  get isWalFull(): boolean {
+    return this.#walBytes >= CHECKPOINT_BYTES_MAX
+  }
+
+  /** Deletes a little old data in the current transaction, for a disk that is too slow for `step`. */
+  deleteSome(position: Position, openSnapshots: ReadonlyMap<number, unknown>): void {
+    if (!this.#hasGarbage) return
+    const freeBytes = this.#freeBytes
+    this.#deleteTrimmed(position.base, LOG_ROWS_PER_STEP)
+    this.#deleteDead(position, openSnapshots)
+    this.wrote(Math.max(this.#freeBytes - freeBytes, 0))
   }
 
   /** Does one small piece of work. Returns false if there is none for now. */

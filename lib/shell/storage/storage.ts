@@ -3,7 +3,8 @@
  * implements it, and test/parts/storage has an implementation in memory, with one conformance suite
  * for both.
  *
- * Everything is synchronous: it runs in the replica's thread, which may wait for the disk.
+ * Everything but `writeInBackground` is synchronous: it runs in the replica's thread, which then
+ * waits for the disk.
  */
 import type { Zxid } from '../../core/protocol/zxid.js'
 import type { Write } from '../../core/replica/effect.js'
@@ -47,6 +48,15 @@ export interface Storage {
    *   after a failed fsync the next one may succeed without having written anything.
    */
   write(writes: readonly Write[]): void
+  /**
+   * Like `write`, but the thread does not wait for the fsync. The transaction is on the disk when the
+   * promise resolves. Until then, the only allowed calls are a last `write` and `close`, after which
+   * the promise means nothing. The transaction also does one step of `maintain`'s deletions.
+   *
+   * @returns `undefined` if nothing was written, because this transaction needs `write`.
+   * @throws StorageError like `write`. The promise rejects in the same way.
+   */
+  writeInBackground?(writes: readonly Write[]): Promise<void> | undefined
   /** Size of the database, including log and snapshots; 0 while it is not open. */
   readonly bytes: number
   /**

@@ -13,9 +13,17 @@ const HEARTBEAT_MS = 1000
  */
 const MISSES_MAX = 5
 
+/** The counter's value while the thread runs, but its replica has long been waiting for the disk. */
+const HANGING = -1
+
 /** Starts the heartbeats in the replica's thread. They end with that thread. */
-export function startHeartbeat(flags: Int32Array): void {
-  setInterval(() => Atomics.add(flags, FLAG_HEARTBEAT, 1), HEARTBEAT_MS).unref()
+export function startHeartbeat(flags: Int32Array, isDiskHanging: () => boolean): void {
+  let count = 0
+  const beat = (): void => {
+    count += 1
+    Atomics.store(flags, FLAG_HEARTBEAT, isDiskHanging() ? HANGING : count)
+  }
+  setInterval(beat, HEARTBEAT_MS).unref()
 }
 
 type Timers = Pick<typeof systemClock, 'clearTimer'> & {
@@ -57,7 +65,8 @@ export class HeartbeatWatch {
     this.#timer = this.#timers.setTimer(HEARTBEAT_MS, this.#check)
     const before = this.#seen
     this.#seen = Atomics.load(this.#flags, FLAG_HEARTBEAT)
-    this.#count(this.#seen === before ? this.#misses + 1 : 0)
+    if (this.#seen === HANGING) this.#count(MISSES_MAX)
+    else this.#count(this.#seen === before ? this.#misses + 1 : 0)
   }
 
   #count(misses: number): void {

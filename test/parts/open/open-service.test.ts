@@ -12,7 +12,7 @@ const outage = (ms: number): string =>
   `the ensemble has not answered for ${ms} ms, so calls fail until it is back`
 
 class Scene {
-  readonly core = { progress: 0, pending: 0 }
+  readonly core = { progress: 0, pending: 0, recoveredAt: -Infinity }
   readonly jobs = { unawaitedWork: 0 }
   readonly probes: Deferred<void>[] = []
   readonly errors: string[] = []

@@ -18,6 +18,8 @@ export interface Write {
 }
 
 export const CONTENDED_LOCK = 'contended'
+/** Longer than the timeout of a call. */
+const WAIT_MS = 11_000
 const FOR_EVER = (): Promise<never> => new Promise(() => undefined)
 
 export class Service {
@@ -61,8 +63,13 @@ export class Service {
   waitForLock(): void {
     if (this.workload !== 'busy') return
     this.#repeat('wait', 2000, async () => {
-      const waiting = this.#shared.lock(CONTENDED_LOCK, FOR_EVER)
-      waiting.catch((error: unknown) => this.#note('a waiting lock', error))
+      const stop = new AbortController()
+      this.#shared.zk.clock.setTimer(WAIT_MS, () => stop.abort())
+      this.#shared
+        .lock(CONTENDED_LOCK, FOR_EVER, { signal: stop.signal })
+        .catch((error: unknown) => {
+          if (!stop.signal.aborted) this.#note('a waiting lock', error)
+        })
     })
   }
 

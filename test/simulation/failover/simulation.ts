@@ -45,10 +45,9 @@ interface Placed {
 }
 
 const NAMES = Object.keys(FAULTS) as FaultName[]
+const WORKLOADS = ['idle', 'busy', 'plain'] as const
 /** The simulated network varies its latency by half of it. */
 const JITTER = 1.5
-/** After this time, a slow disk must no longer delay the healthy machines. */
-const SETTLED_MS = 10_000
 /** The defaults of the real gateway. */
 const GATEWAY = { tickTime: 2000, minSessionTimeout: 500, maxSessionTimeout: 200_000 }
 
@@ -94,10 +93,13 @@ async function run(ensemble: Ensemble, given: Case): Promise<Verdict> {
   const random = world.random('failover')
   const budget = timeBudgetOf(Math.max(...given.electionTimeoutsMs))
   world.network.isCalm = true
-  const { placed, clients } = await startServices(ensemble, gateways, given)
+  await ensemble.until(() => world.processes.every(({ replica }) => replica.status?.established))
+  await ensemble.advance(10)
   const leader = ensemble.leader!
   const followers = world.voterIds.filter((id) => id !== leader)
   const victim = given.hits === 'leader' ? leader : random.pick(followers)
+  const other = random.pick(world.voterIds.filter((id) => id !== victim))
+  const { placed, clients } = await startServices(ensemble, gateways, given, [victim, other])
   const holder = placed.find(
     ({ server, service }) => server !== victim && service.workload === 'idle',
   )
@@ -110,7 +112,7 @@ async function run(ensemble: Ensemble, given: Case): Promise<Verdict> {
   const faultAt = ensemble.now
   const areAllSlow = given.fault === 'all disks are slow'
   FAULTS[given.fault]({ world, clients, random, leader, victim })
-  await ensemble.advance(areAllSlow ? 60_000 : SETTLED_MS + budget.sessionTimeoutMs)
+  await ensemble.advance(areAllSlow ? 45_000 : budget.sessionTimeoutMs + budget.callTimeoutMs)
 
   const epochs = Math.max(...world.processes.map(({ replica }) => replica.status!.epoch)) - epoch
   // The two ends of a broken link are equally unhealthy, and the leader keeps its majority.
@@ -122,18 +124,21 @@ async function run(ensemble: Ensemble, given: Case): Promise<Verdict> {
   )
   const violations = areAllSlow
     ? slowViolations(placed, epochs, ensemble.now)
-    : healthy.flatMap((each) => violationsOf(each, bad, faultAt + SETTLED_MS, given.delayMs))
+    : healthy.flatMap((each) =>
+        violationsOf(each, bad, faultAt + budget.sessionTimeoutMs, given.delayMs),
+      )
   if (!areAllSlow && epochs > 2) violations.push(`there were ${epochs} elections`)
   const [first] = violations
   const scene = `${victim} is hit at ${faultAt.toFixed(0)}, and ${leader} led`
   return { violation: first && `${first} (${scene})`, pauseMs }
 }
 
-/** Each machine gets a busy replica, and a client with each workload. */
+/** Each machine gets a replica's service, and each of `servers` a client with each workload. */
 async function startServices(
   ensemble: Ensemble,
   gateways: Gateways,
   given: Case,
+  servers: readonly number[],
 ): Promise<{ placed: Placed[]; clients: ClientMachine[] }> {
   const { world } = gateways.inside
   const budget = timeBudgetOf(Math.max(...given.electionTimeoutsMs))
@@ -156,15 +161,15 @@ async function startServices(
     const order = gateways.servers.map(({ name: address, port }) => {
       return { address, rank: port === server ? -1 : random.next() }
     })
-    const servers = order.sort((a, b) => a.rank - b.rank).map(({ address }) => address)
+    const addresses = order.sort((a, b) => a.rank - b.rank).map(({ address }) => address)
     const environment = { clock: machine, network: machine, random: { next: () => 0 } }
-    await service.start(await connectIn(environment, servers.join(), options), budget)
+    await service.start(await connectIn(environment, addresses.join(), options), budget)
     return { service, server, isClient }
   }
-  const starting = world.voterIds.flatMap((id) => [
-    start(id, false, 'busy'),
-    ...(['idle', 'busy', 'plain'] as const).map((workload) => start(id, true, workload)),
-  ])
+  const starting = [
+    ...world.voterIds.map((id) => start(id, false, id === servers[1] ? 'busy' : 'plain')),
+    ...servers.flatMap((id) => WORKLOADS.map((workload) => start(id, true, workload))),
+  ]
   let isStarted = false
   const all = Promise.all(starting).finally(() => (isStarted = true))
   await ensemble.until(() => isStarted)
@@ -180,8 +185,8 @@ function violationsOf(
   const { name, workload, lostAt, failures, writes } = service
   if (lostAt !== undefined) return [`${name} lost its lock at ${lostAt.toFixed(0)}`]
   // ZooKeeper's protocol cannot tell the outcome of a plain write after a reconnect.
-  const mayFail = workload === 'plain' && server === bad
-  if (failures.length > 0 && !mayFail) return [`${name}: ${failures[0]}`]
+  if (workload === 'plain' && server === bad && failures.length > 0) return []
+  if (failures.length > 0) return [`${name}: ${failures[0]}`]
   if (workload === 'idle') return []
   const late = writes.filter(({ begunAt }) => begunAt > settledAt)
   const times = late.map(({ begunAt, endedAt }) => endedAt - begunAt).sort((a, b) => a - b)

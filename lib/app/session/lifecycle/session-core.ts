@@ -94,6 +94,8 @@ export class SessionCore implements ViewSession, WatchOwner {
    * they check no other session state.
    */
   syncRefusal: Refusal | undefined
+  /** When the session last found a working ensemble after it had none, by the monotonic clock. */
+  recoveredAt: number = -Infinity
   readonly #host: SessionHost
   readonly #hooks: ResumeHooks | undefined
   readonly #unorderedSyncs = new Set<OnSynced>()
@@ -593,6 +595,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   #reportState(state: SessionState, error?: ZooKeeperError): void {
     if (state === this.#reportedState) return
     this.#reportedState = state
+    if (state === 'connected') this.recoveredAt = this.clock.mono()
     if (log.isEnabled) log.debug('%s is %s', this.#name, this.#describeState(error))
     if (error === undefined) this.listeners.emit('state', state)
     else this.listeners.emit('state', state, error)

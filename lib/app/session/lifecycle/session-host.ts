@@ -49,8 +49,8 @@ export interface ViewSession {
   opened(id: SessionId, attached: Zxid, sent: Moment): void
   /** Called when a quorum has confirmed the heartbeat that was sent at time `sent`. */
   confirm(sent: Moment): void
-  /** @returns true if the next heartbeat must include the session. */
-  takeHeartbeatDue(): boolean
+  /** @returns true if the heartbeat that is sent at `now` must include the session. */
+  takeHeartbeatDue(now: Moment): boolean
   /**
    * Returns all unsent requests with their cxids (sequence numbers in the session), and marks them
    * as sent.
