@@ -11,6 +11,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { plug, unplug } from '../../bridge.js'
 import type { Ledger } from './ledger.js'
 import type { Order, Status, Told } from './message.js'
 import { ADDRESSES, Network, SERVICE } from './network.js'
@@ -82,7 +83,7 @@ export class Platform {
       }, STALE_MS)
     })
     await this.until(`the process of ${address}`, () => instance.told.spawned)
-    this.#network.plug(child.pid ?? 0, address)
+    plug(child.pid ?? 0, address)
     this.#publish()
     this.order(instance, 'start')
     await this.until(`the readiness of ${address}`, () => instance.told.status?.isSettled)
@@ -97,7 +98,7 @@ export class Platform {
   /** The process goes on, so that it can tell how long it believes to hold the lock. */
   cutOff(instance: Instance): void {
     instance.fate = 'doomed'
-    this.#network.unplug(instance.child.pid ?? 0)
+    unplug(instance.child.pid ?? 0)
   }
 
   order(instance: Instance, order: Order): void {
