@@ -63,6 +63,10 @@ const RUNS = {
     'identical instances in network namespaces are scaled, replaced and killed',
     'system/discover/long/run.js',
   ],
+  'bad-machine': [
+    'what one slow or vanished machine costs the others, beside Apache ZooKeeper',
+    'system/bad-machine/run.js',
+  ],
   survive: ['kills the processes that host voters', 'system/load/survival.js'],
   handover: ['kills processes at random moments of a handover', 'system/load/handover.js'],
   soak: ['a web service through pauses, kills and deployments', 'system/soak/run.js'],

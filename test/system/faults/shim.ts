@@ -1,6 +1,6 @@
 /**
  * A disk with a hiccup: a preloaded library that lets one read, or one sync, of a database fail
- * with EIO. It can also let every sync hang while a file exists.
+ * with EIO. It can also let every sync hang, or take a given time, while a file exists.
  */
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -13,6 +13,7 @@ const SOURCE = String.raw`
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 static int is_struck(const char *what, int fd, int *seen) {
@@ -33,10 +34,29 @@ ssize_t pread64(int fd, void *bytes, size_t count, off_t at) {
   return syscall(SYS_pread64, fd, bytes, count, at);
 }
 
+static long long now_ms(void) {
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  return now.tv_sec * 1000LL + now.tv_nsec / 1000000;
+}
+
+/* The file begins with the delay in ms, and gets a dot for each delayed sync. */
+static void delay_sync(const char *sign) {
+  FILE *file = sign == NULL ? NULL : fopen(sign, "r+");
+  long long delay_ms;
+  if (file == NULL) return;
+  if (fscanf(file, "%lld", &delay_ms) != 1) { fclose(file); return; }
+  fseek(file, 0, SEEK_END);
+  fputc('.', file);
+  fclose(file);
+  for (long long end = now_ms() + delay_ms; now_ms() < end && access(sign, F_OK) == 0;) usleep(10000);
+}
+
 static int sync_once(int fd, long number) {
   static int seen;
   const char *sign = getenv("SYNC_HANGS_WHILE");
   while (sign != NULL && access(sign, F_OK) == 0) usleep(20000);
+  delay_sync(getenv("SYNC_IS_SLOW_WHILE"));
   if (is_struck("EIO_AT_SYNC", fd, &seen)) { errno = EIO; return -1; }
   return syscall(number, fd);
 }

@@ -67,10 +67,10 @@ export async function startZooKeeper(lines: readonly string[] = []): Promise<Apa
 }
 
 /** Returns the server's answer to a four-letter word. Rejects if no server listens. */
-export function fourLetterWord(port: number, word: string): Promise<string> {
+export function fourLetterWord(port: number, word: string, host = '127.0.0.1'): Promise<string> {
   return new Promise((resolve, reject) => {
     let answer = ''
-    const socket = createConnection({ port, host: '127.0.0.1' }, () => socket.write(word))
+    const socket = createConnection({ port, host }, () => socket.write(word))
     socket.setEncoding('utf8')
     socket.on('data', (text) => (answer += String(text)))
     socket.on('error', reject)
