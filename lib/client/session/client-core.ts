@@ -83,6 +83,10 @@ export class ClientCore extends SessionCore implements HostedSession {
     return this.#pipeline.inFlight.answers
   }
 
+  override get progressAt(): number {
+    return this.#pipeline.inFlight.answeredAt
+  }
+
   /** 0 until the session is open. */
   get sessionId(): Long {
     return this.id === 0 ? 0 : this.#link.sessionId

@@ -72,6 +72,8 @@ export class InFlightRequests {
   cursor = 0
   /** Counts the answered requests. */
   answers = 0
+  /** When the last of them was answered, by the monotonic clock. */
+  answeredAt: number = -Infinity
   readonly #queue: RequestQueue
   readonly #copy: Copy
   readonly #clock: Clock
@@ -156,6 +158,7 @@ export class InFlightRequests {
   finish(pending: InFlightRequest, outcome: Outcome | Error): void {
     if (pending.state === 'done') return
     this.answers += 1
+    this.answeredAt = this.#clock.mono()
     this.hold(pending, outcome)
     const path = stalePath(pending.request.body, outcome)
     if (path !== undefined) this.#copy.invalidate(path)

@@ -1,5 +1,7 @@
 // The order of answers and events for a client, and their zxids.
 import test from 'ava'
+import { decodeLease, LEASE_PATH } from '../../../lib/shell/jute/extensions.js'
+import { XID } from '../../../lib/shell/jute/opcodes.js'
 import { FakeSessions } from './fake-sessions.js'
 import { OPEN } from './raw-client.js'
 import { client, gatewayOver, served, until } from './support.js'
@@ -130,4 +132,22 @@ test('after a client has left, the outcomes of its requests are dropped', async 
   t.deepEqual(sessions.last.watches, [])
   await until(() => gateway.connections().length === 0)
   t.deepEqual(gateway.refusals(), {})
+})
+
+test('only a read of the lease with its own xid overtakes a waiting write', async (t) => {
+  const sessions = new FakeSessions()
+  const raw = await client(t, (await gatewayOver(t, sessions)).port)
+  const lease = { kind: 'getData', path: LEASE_PATH, watch: false } as const
+  raw.send({ kind: 'delete', path: '/a', version: -1 }, 1)
+  raw.send(lease, 2)
+  raw.send({ ...lease, path: '/a' }, XID.lease)
+  raw.send(lease, XID.lease)
+  const { xid, body } = await raw.reply('getData')
+  t.is(xid, XID.lease)
+  t.deepEqual(
+    decodeLease(body?.kind === 'getData' ? body.data : undefined)?.failover,
+    sessions.last.failover,
+  )
+  sessions.last.settle(1001)
+  t.deepEqual(await raw.lines(3), ['reply 1 0', 'reply 2 0', `reply ${XID.lease} -101`])
 })

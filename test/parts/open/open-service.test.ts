@@ -12,7 +12,7 @@ const outage = (ms: number): string =>
   `the ensemble has not answered for ${ms} ms, so calls fail until it is back`
 
 class Scene {
-  readonly core = { progress: 0, pending: 0, recoveredAt: -Infinity }
+  readonly core = { progress: 0, pending: 0, progressAt: -Infinity, recoveredAt: -Infinity }
   readonly jobs = { unawaitedWork: 0 }
   readonly probes: Deferred<void>[] = []
   readonly errors: string[] = []
@@ -109,6 +109,32 @@ test('neither a young call nor a young probe proves an outage', async (t) => {
   blocked.clock.now += 751
   await blocked.clock.advance(300)
   t.deepEqual([early.errors, blocked.errors], [[], []])
+})
+
+test('an outage counts from the last answer, not from the start of a call that has timed out', async (t) => {
+  const { service, clock, core, errors, call } = new Scene(1000)
+  call(1000)
+  core.progressAt = clock.now + 400
+  await clock.advance(1399)
+  service.checkEnsemble('/p', 1000)
+  t.deepEqual(errors, [])
+  await clock.advance(1)
+  t.deepEqual(errors, [outage(1000)])
+})
+
+test('a failover uses up only a timeout that the program has set', async (t) => {
+  for (const timeout of [undefined, 5000]) {
+    const { service, clock, core, call } = new Scene(timeout)
+    const isDefault = timeout === undefined
+    call(9000)
+    core.progressAt = clock.now + 2000
+    await clock.advance(5000)
+    t.is(service.extension(), isDefault ? 2000 : 0)
+    core.progressAt = clock.now
+    t.true(service.extension() <= 0, 'an ensemble that answers others is only slow')
+    core.recoveredAt = clock.now - 100
+    t.is(service.extension(), isDefault ? 4900 : 0)
+  }
 })
 
 test('answers end an outage and extend the default timeout only during a burst', async (t) => {

@@ -173,6 +173,11 @@ export class SessionCore implements ViewSession, WatchOwner {
     return this.localState.lastZxid
   }
 
+  /** When `progress` last grew, by the monotonic clock. */
+  get progressAt(): number {
+    return this.#host.txnsAt ?? -Infinity
+  }
+
   /** The number of unsettled requests. */
   get pending(): number {
     return this.#queue.length

@@ -132,6 +132,8 @@ export interface SessionHost {
    * this release.
    */
   readonly oldestProtocol: number
+  /** When a View last got txns, by the monotonic clock. */
+  readonly txnsAt?: number
   /** Bytes of the unsettled requests of all sessions. */
   bytesInFlight: number
   /** The running jobs of all sessions. */
