@@ -289,7 +289,8 @@ test('a copy applies batches and compactions without a reload, on a replica and 
   const stores = await Promise.all(sessions.map((session) => new Store(session, '/s').ready()))
   const copies = sessions.map((session) => SharedKeys.of(session, '/s', 'store').copy)
   const tables = copies.map((copy) => copy.read())
-  await write('/s')
+  // A client reloads if a compaction deletes a batch before the client has read it.
+  await stores[1]!.add('k')
   await world.advance(7000)
   for (const { logBytes, isCompacting, base, position } of copies)
     t.deepEqual([logBytes, isCompacting, base], [0, false, position])
