@@ -17,6 +17,7 @@ const RUNS = {
     'one bad machine must cost the others only a pause',
     'simulation/failover/run.js',
   ],
+  'planted-failover': ['undoes each repair that this needs', 'simulation/failover/planted.js'],
   supervisor: ['workers under reloads, crashes, hangs and stops', 'simulation/supervisor/run.js'],
   'planted-supervisor': [
     'plants a bug for each of its invariants',

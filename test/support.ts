@@ -232,7 +232,7 @@ export class Child {
 /** Removes the warnings that a healthy process prints if its machine is very slow. */
 export function withoutSlowWarnings(stderr: string): string {
   return stderr.replaceAll(
-    /^.*VivariumWarning: (?:the replica .* waits for|the thread of .* does not answer|workers .* are not ready yet).*\n(?:\(Use `node --trace-warnings.*\n)?/gm,
+    /^.*VivariumWarning: (?:the replica .* waits for|the thread of .* does not answer|the disk of replica \d+ is slow|workers .* are not ready yet).*\n(?:\(Use `node --trace-warnings.*\n)?/gm,
     '',
   )
 }

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url'
 import test from 'ava'
 import { PLANTED as IN_RECIPES } from '../parts/recipes/property/planted-list.js'
 import { PLANTED as IN_EXPLORER } from '../simulation/explore/planted-list.js'
+import { PLANTED as IN_FAILOVER } from '../simulation/failover/planted-list.js'
 import { PLANTED as IN_SCRIPTS } from '../simulation/golden/planted-list.js'
 import { PLANTED as IN_PLATFORM } from '../simulation/platform/planted-list.js'
 import { MUTANTS } from '../simulation/sim/mutants/mutant-list.js'
@@ -22,7 +23,12 @@ const LIB = new URL('../../lib/', import.meta.url)
 
 /** The edits of each bug, with file names below `lib/`. */
 function plantedBugs(): { name: string; changes: readonly Pick<Mutant, 'file' | 'edits'>[] }[] {
-  const mutants = new Set([...MUTANTS, ...IN_PLATFORM, ...IN_SCRIPTS.map(({ mutant }) => mutant)])
+  const mutants = new Set([
+    ...MUTANTS,
+    ...IN_PLATFORM,
+    ...IN_FAILOVER,
+    ...IN_SCRIPTS.map(({ mutant }) => mutant),
+  ])
   return [
     ...[...mutants].map((each) => ({ ...each, changes: each.also ? [each, each.also] : [each] })),
     ...IN_RECIPES.map(({ name, file, edits }) => {

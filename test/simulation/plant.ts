@@ -10,7 +10,8 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { expectProgress } from '../progress.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 
@@ -77,4 +78,35 @@ export class BuildCopy {
       for (const [file, original] of originals) writeFileSync(join(library, file), original)
     }
   }
+}
+
+/**
+ * Plants one bug at a time, or only the one that the command line names, and runs seeds until one
+ * fails. The process ends with 1 if a bug survives.
+ *
+ * @param module The file below `dist/test/simulation/` that exports `Simulation`.
+ */
+export async function huntBugs<Simulation, Bug extends Change & { name: string; bug: string }>(
+  bugs: readonly Bug[],
+  module: string,
+  seedsMax: number,
+  violationOf: (copy: Simulation, seed: number, bug: Bug) => Promise<string | undefined>,
+): Promise<void> {
+  const hunt = async (folder: string, bug: Bug): Promise<string | undefined> => {
+    const { href } = pathToFileURL(join(folder, 'dist/test/simulation', module))
+    const copy = (await import(href)) as Simulation
+    for (let seed = 1; seed <= seedsMax; seed += 1) {
+      const violation = await violationOf(copy, seed, bug)
+      if (violation !== undefined) return `seed ${seed}, ${violation.split('\n')[0]}`
+    }
+    return undefined
+  }
+  const build = new BuildCopy()
+  for (const bug of bugs) {
+    if ((process.argv[2] ?? bug.name) !== bug.name) continue
+    const violation = await build.withBug(bug, (folder) => hunt(folder, bug))
+    console.log(`${bug.bug} (${bug.name}): ${violation ?? 'SURVIVED'}`)
+    if (violation === undefined) process.exitCode = 1
+  }
+  expectProgress('planted bugs', build.bugs)
 }

@@ -147,6 +147,8 @@ export function status(random: Random): ReplicaStatus {
     waitingFor: bool(random) ? undefined : 'replica 2',
     isSettled: bool(random) ? bool(random) : undefined,
     oldestProtocol: bool(random) ? 9 : undefined,
+    electionTimeoutMs: bool(random) ? 1500 : undefined,
+    spansMachines: bool(random) || undefined,
     epochEnds: bool(random) ? undefined : [count(random)],
     base: bool(random) ? undefined : count(random),
     pathConflict: bool(random) ? undefined : 'it leads to another directory',

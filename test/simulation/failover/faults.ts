@@ -1,4 +1,4 @@
-/** The faults of one machine, and one of all disks. Each lasts until the end of the run. */
+/** The faults of one machine, and of all disks. Each lasts until the end of the run. */
 import type { Random } from '../../../lib/core/base/random.js'
 import type { World } from '../../../lib/testing/world.js'
 import type { ClientMachine } from '../clients/client-machine.js'
@@ -10,6 +10,8 @@ export interface FaultScene {
   readonly leader: number
   /** The machine that the fault hits. */
   readonly victim: number
+  /** The time of a slow fsync, unless the fault may choose it. */
+  readonly fsyncMs: number | undefined
 }
 
 const HOUR_MS = 3_600_000
@@ -30,7 +32,13 @@ function cutWithClients(scene: FaultScene, ...directions: ('up' | 'down')[]): vo
   }
 }
 
+function slowAllDisks({ world, random, fsyncMs }: FaultScene): void {
+  const ms = fsyncMs ?? random.pick([500, 2000, 3500])
+  for (const machine of world.machines) machine.fsyncMs = ms * (0.9 + 0.2 * random.next())
+}
+
 export const FAULTS = {
+  none: () => undefined,
   vanishes: (scene) => cutWithClients(scene, 'up', 'down'),
   'sends nothing': (scene) => cutWithClients(scene, 'down'),
   'hears nothing': (scene) => cutWithClients(scene, 'up'),
@@ -43,8 +51,9 @@ export const FAULTS = {
     if (random.chance(0.5)) world.network.block(victim, other)
     else world.network.block(other, victim)
   },
-  'has a slow disk': ({ world, random, victim }) => {
-    world.machine(victim).fsyncMs = random.pick([200, 600, 1200, 2000, 2900, 3100, 4500, 7000])
+  'has a slow disk': ({ world, random, victim, fsyncMs }) => {
+    world.machine(victim).fsyncMs =
+      fsyncMs ?? random.pick([200, 600, 1200, 2000, 2900, 3100, 4500, 7000])
   },
   'has a disk that stalls once': ({ world, random, victim }) => {
     const ms = random.chance(0.2) ? HOUR_MS : random.range(1000, 8000)
@@ -55,9 +64,11 @@ export const FAULTS = {
     machine.fsyncMs = 300
     world.scheduler.after(random.range(500, 3000), () => (machine.stalledUntil = HOUR_MS))
   },
-  'all disks are slow': ({ world, random }) => {
-    const ms = random.pick([500, 2000, 3500])
-    for (const machine of world.machines) machine.fsyncMs = ms * (0.9 + 0.2 * random.next())
+  'all disks are slow': slowAllDisks,
+  'all disks are slow, and the leader vanishes': (scene) => {
+    const { world, leader } = scene
+    slowAllDisks(scene)
+    world.scheduler.after(15_000, () => cutWithClients({ ...scene, victim: leader }, 'up', 'down'))
   },
 } satisfies Record<string, (scene: FaultScene) => void>
 

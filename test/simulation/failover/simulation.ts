@@ -12,6 +12,7 @@ import { connectIn } from '../../../lib/client/session/connect.js'
 import { checkEnsembleOptions } from '../../../lib/testing/ensemble-options.js'
 import { startEnsemble } from '../../../lib/testing/ensemble.js'
 import type { Ensemble } from '../../../lib/testing/ensemble.js'
+import type { World } from '../../../lib/testing/world.js'
 import { ClientMachine } from '../clients/client-machine.js'
 import { Gateways } from '../clients/gateways.js'
 import { FAULTS } from './faults.js'
@@ -27,6 +28,7 @@ export interface Case {
   readonly delayMs: number
   /** The option `electionTimeout` of each voter. */
   readonly electionTimeoutsMs: readonly number[]
+  readonly fsyncMs?: number
   /** Default: that of the longest election timeout. */
   readonly sessionTimeoutMs?: number
 }
@@ -35,6 +37,8 @@ export interface Verdict {
   readonly violation: string | undefined
   /** The longest wait of a healthy service for a write. */
   readonly pauseMs: number
+  /** The same, without the clients. */
+  readonly replicaPauseMs: number
 }
 
 /** A service, and the machine of its replica or of its first server. */
@@ -51,12 +55,12 @@ const JITTER = 1.5
 /** The defaults of the real gateway. */
 const GATEWAY = { tickTime: 2000, minSessionTimeout: 500, maxSessionTimeout: 200_000 }
 
-export function caseOf(seed: number): Case {
+/** @param given Replaces parts of what the seed would choose. */
+export function caseOf(seed: number, given: Partial<Case> = {}): Case {
   const random = new Random(seed).fork('case')
-  const size = random.pick([3, 5])
-  const fault = NAMES[seed % NAMES.length]!
+  const { size = random.pick([3, 5]), fault = NAMES[seed % NAMES.length]! } = given
   const { electionTimeoutMs } = DEFAULT_TIME_BUDGET
-  const isTuned = fault !== 'all disks are slow' && random.chance(0.2)
+  const isTuned = !fault.startsWith('all disks') && random.chance(0.2)
   const electionTimeoutsMs = Array.from({ length: size }, () =>
     isTuned ? random.pick([1000, electionTimeoutMs, 6000]) : electionTimeoutMs,
   )
@@ -68,6 +72,7 @@ export function caseOf(seed: number): Case {
     size,
     delayMs,
     electionTimeoutsMs,
+    ...given,
   }
 }
 
@@ -109,28 +114,45 @@ async function run(ensemble: Ensemble, given: Case): Promise<Verdict> {
   await ensemble.advance(3000 + random.integer(5000))
 
   const { epoch } = world.machine(leader).process!.replica.status!
+  const elections = electionsOf(world)
   const faultAt = ensemble.now
-  const areAllSlow = given.fault === 'all disks are slow'
-  FAULTS[given.fault]({ world, clients, random, leader, victim })
-  await ensemble.advance(areAllSlow ? 45_000 : budget.sessionTimeoutMs + budget.callTimeoutMs)
+  const areAllSlow = given.fault.startsWith('all disks')
+  FAULTS[given.fault]({ world, clients, random, leader, victim, fsyncMs: given.fsyncMs })
+  const isLeaderLost = given.fault.endsWith('the leader vanishes')
+  const slowMs = isLeaderLost ? 75_000 : 45_000
+  await ensemble.advance(areAllSlow ? slowMs : budget.sessionTimeoutMs + budget.callTimeoutMs)
 
   const epochs = Math.max(...world.processes.map(({ replica }) => replica.status!.epoch)) - epoch
   // The two ends of a broken link are equally unhealthy, and the leader keeps its majority.
   const isOneLink = given.fault === 'loses one direction of one link'
   const bad = isOneLink && victim === leader ? (leader % given.size) + 1 : victim
   const healthy = placed.filter(({ server, isClient }) => isClient || server !== bad)
-  const pauseMs = Math.max(
-    ...healthy.flatMap(({ service }) => service.writes.map((w) => w.endedAt - w.begunAt)),
-  )
   const violations = areAllSlow
-    ? slowViolations(placed, epochs, ensemble.now)
-    : healthy.flatMap((each) =>
-        violationsOf(each, bad, faultAt + budget.sessionTimeoutMs, given.delayMs),
-      )
+    ? slowViolations(isLeaderLost ? replicasWithout(placed, leader) : placed, epochs, ensemble.now)
+    : healthy.flatMap((each) => violationsOf(each, bad, faultAt + budget.sessionTimeoutMs, given))
+  if (given.fault === 'none' && electionsOf(world) > elections)
+    violations.push('a healthy member began an election')
   if (!areAllSlow && epochs > 2) violations.push(`there were ${epochs} elections`)
   const [first] = violations
   const scene = `${victim} is hit at ${faultAt.toFixed(0)}, and ${leader} led`
-  return { violation: first && `${first} (${scene})`, pauseMs }
+  return {
+    violation: first && `${first} (${scene})`,
+    pauseMs: pauseOf(healthy),
+    replicaPauseMs: pauseOf(replicasWithout(placed, bad)),
+  }
+}
+
+function replicasWithout(placed: readonly Placed[], id: number): Placed[] {
+  return placed.filter(({ server, isClient }) => !isClient && server !== id)
+}
+
+function pauseOf(placed: readonly Placed[]): number {
+  const writes = placed.flatMap(({ service }) => service.writes)
+  return Math.max(...writes.map(({ begunAt, endedAt }) => endedAt - begunAt))
+}
+
+function electionsOf({ processes }: World): number {
+  return processes.reduce((sum, { replica }) => sum + replica.status!.counters['elections']!, 0)
 }
 
 /** Each machine gets a replica's service, and each of `servers` a client with each workload. */
@@ -177,22 +199,24 @@ async function startServices(
 }
 
 function violationsOf(
-  { service, server }: Placed,
+  { service, server, isClient }: Placed,
   bad: number,
   settledAt: number,
-  delayMs: number,
+  { delayMs, electionTimeoutsMs }: Case,
 ): string[] {
   const { name, workload, lostAt, failures, writes } = service
   if (lostAt !== undefined) return [`${name} lost its lock at ${lostAt.toFixed(0)}`]
-  // ZooKeeper's protocol cannot tell the outcome of a plain write after a reconnect.
-  if (workload === 'plain' && server === bad && failures.length > 0) return []
+  // ZooKeeper's protocol cannot tell the outcome of a plain write after a reconnect. A gateway
+  // also causes one after `tickTime`, if it waits for members with a longer election timeout.
+  const reconnects = isClient && (server === bad || new Set(electionTimeoutsMs).size > 1)
+  if (workload === 'plain' && reconnects && failures.length > 0) return []
   if (failures.length > 0) return [`${name}: ${failures[0]}`]
   if (workload === 'idle') return []
   const late = writes.filter(({ begunAt }) => begunAt > settledAt)
   const times = late.map(({ begunAt, endedAt }) => endedAt - begunAt).sort((a, b) => a - b)
   const medianMs = times[times.length >> 1] ?? Infinity
-  // A write crosses the network six times, and may wait for an earlier one.
-  return medianMs < 12 * delayMs + 100 ? [] : [`${name}: a write still takes ${medianMs} ms`]
+  // A write crosses the network six times, and may wait for earlier ones.
+  return medianMs < 16 * delayMs + 100 ? [] : [`${name}: a write still takes ${medianMs} ms`]
 }
 
 /** If all disks are slow, calls may time out, but the ensemble must keep a leader and crawl. */

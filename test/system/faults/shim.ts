@@ -1,6 +1,6 @@
 /**
  * A disk with a hiccup: a preloaded library that lets one read, or one sync, of a database fail
- * with EIO. It can also let every sync hang, or take a given time, while a file exists.
+ * with EIO. It can also let every sync hang, fail or take a given time, while a file exists.
  */
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -57,6 +57,8 @@ static int sync_once(int fd, long number) {
   const char *sign = getenv("SYNC_HANGS_WHILE");
   while (sign != NULL && access(sign, F_OK) == 0) usleep(20000);
   delay_sync(getenv("SYNC_IS_SLOW_WHILE"));
+  const char *failure = getenv("SYNC_FAILS_WHILE");
+  if (failure != NULL && access(failure, F_OK) == 0) { errno = EIO; return -1; }
   if (is_struck("EIO_AT_SYNC", fd, &seen)) { errno = EIO; return -1; }
   return syscall(number, fd);
 }

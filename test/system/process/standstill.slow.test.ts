@@ -73,30 +73,37 @@ test('a process that was paused itself accuses no other one', async (t) => {
 
 const withShim = CAN_COMPILE_SHIM ? test : test.skip
 
-withShim(
-  'while its disk hangs a process is not ready, says why, and is named by the others',
-  async (t) => {
-    const base = temporaryDirectory(t)
-    const shim = compileShim(base) ?? t.fail('the shim does not compile')
-    const [dir, sign] = [join(base, 'data'), join(base, 'hangs')]
-    const { child, get } = await service(t, dir, { LD_PRELOAD: shim, SYNC_HANGS_WHILE: sign })
-    const other = await Remote.join(t, { dir })
-    writeFileSync(sign, '')
-    const written = get('/write')
-    await eventually('it warns', () => child.stderr.includes('its disk may hang'))
-    t.regex(await get('/readyz'), /thread of this replica, which does not answer/)
-    t.regex(await get('/metrics'), /^vivarium_established 0$/m)
-    t.is(await get('/livez'), 'ok\n')
-    const named = `process ${child.process.pid} holds the vote of replica 1 and does not answer`
-    await eventually('the other one names it', () => other.output.includes(named))
-    rmSync(sign)
-    t.is(await written, '/written')
-    await eventually('it is ready again', async () => (await get('/readyz')) === 'ok\n')
-    await eventually('its events say so', () => child.lines.at(-1) === 'quorum true')
-    t.is(child.lines[1], 'quorum false')
-    t.is(countOf('its disk may hang', child.stderr), 1)
-  },
-)
+for (const wasSlow of [false, true])
+  withShim(
+    `while its ${wasSlow ? 'slow ' : ''}disk hangs a process is not ready, says why, and is named by the others`,
+    async (t) => {
+      const base = temporaryDirectory(t)
+      const shim = compileShim(base) ?? t.fail('the shim does not compile')
+      const [dir, sign] = [join(base, 'data'), join(base, 'hangs')]
+      const slowSign = join(base, 'slow')
+      const env = { LD_PRELOAD: shim, SYNC_HANGS_WHILE: sign, SYNC_IS_SLOW_WHILE: slowSign }
+      const { child, get } = await service(t, dir, env)
+      const other = await Remote.join(t, { dir })
+      if (wasSlow) {
+        writeFileSync(slowSign, '300\n')
+        await other.call('setData', '/', '')
+      }
+      writeFileSync(sign, '')
+      const written = get('/write')
+      await eventually('it warns', () => child.stderr.includes('its disk may hang'))
+      t.regex(await get('/readyz'), /thread of this replica, which does not answer/)
+      t.regex(await get('/metrics'), /^vivarium_established 0$/m)
+      t.is(await get('/livez'), 'ok\n')
+      const named = `process ${child.process.pid} holds the vote of replica 1 and does not answer`
+      await eventually('the other one names it', () => other.output.includes(named))
+      rmSync(sign)
+      t.is(await written, '/written')
+      await eventually('it is ready again', async () => (await get('/readyz')) === 'ok\n')
+      await eventually('its events say so', () => child.lines.at(-1) === 'quorum true')
+      t.is(child.lines[1], 'quorum false')
+      t.is(countOf('its disk may hang', child.stderr), 1)
+    },
+  )
 
 test('startWorkers replaces a stopped worker that has the only vote', async (t) => {
   t.timeout(HANG_MS)
