@@ -8,13 +8,13 @@ import { eventually, temporaryDirectory, warningsLike } from '../../support.js'
 import { IS_THOROUGH, ifThorough } from '../../thorough.js'
 import { Service } from '../discover/service.js'
 import type { Build } from './builds.js'
-import { LAST, V0_4_0, V0_5_0, test } from './test.js'
+import { LAST, V0_4_0, V0_5_0, V0_6_0, test } from './test.js'
 
 async function releasedJoin(build: Build): Promise<typeof join> {
   return ((await import(`${build.library}index.js`)) as { join: typeof join }).join
 }
 
-for (const build of [V0_4_0, ...ifThorough(V0_5_0), LAST]) {
+for (const build of [V0_4_0, ...ifThorough(V0_5_0, V0_6_0), LAST]) {
   test(`${build.name} and today's code restore from each other, and replace each other in one ensemble`, async (t) => {
     const [archive, old] = [temporaryDirectory(t), await releasedJoin(build)]
     const warnings = warningsLike(t, /^(?!.*waits for).*archive/)
@@ -46,7 +46,7 @@ for (const build of [V0_4_0, ...ifThorough(V0_5_0), LAST]) {
   })
 }
 
-for (const build of [V0_4_0, ...ifThorough(V0_5_0, LAST)]) {
+for (const build of [V0_4_0, ...ifThorough(V0_5_0, V0_6_0, LAST)]) {
   test(`a snapshot is noticed in an archive of ${build.name}, which then prunes no kept copy`, async (t) => {
     const [archive, root, old] = [
       temporaryDirectory(t),

@@ -29,6 +29,7 @@ const RELEASED: Readonly<Record<string, string>> = {
   '0.4.0': 'cbbba14cebc3c855dcaddb6fee896fed7d9a4508',
   '0.5.0': '54c9cc10194dd383523254a53a691d4d4c4788e3',
   '0.6.0': '747f5b728df6c1297e3e2ab7634555f574f679d9',
+  '0.7.0': 'a0c6383d9b338ca292e6de4e040e45729af1657b',
 }
 
 /**
@@ -41,6 +42,7 @@ const PROGRAMS: readonly string[] = [
   'app/archive/last-backup-thread',
   'cluster/worker',
   'cli/lock/lock-guard',
+  'cli/workers/disk-cleanup-process',
 ]
 
 const run = promisify(execFile)

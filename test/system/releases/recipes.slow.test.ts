@@ -21,10 +21,11 @@ import {
   V0_3_0,
   V0_4_0,
   V0_5_0,
+  V0_6_0,
   test,
 } from './test.js'
 
-const SINCE_0_3_0: readonly Build[] = [V0_3_0, ...ifThorough(V0_4_0, V0_5_0), LAST]
+const SINCE_0_3_0: readonly Build[] = [V0_3_0, ...ifThorough(V0_4_0, V0_5_0, V0_6_0), LAST]
 const PAIRS: readonly (readonly [leader: Build, observer: Build])[] = [
   ...ifThorough([V0_3_0, TODAY], [V0_4_0, TODAY]),
   [TODAY, V0_3_0],
