@@ -50,8 +50,16 @@ export async function status(flags: Flags, output: Output): Promise<ExitCode> {
   )
   if (output.isJson) for (const each of found) output.result(each, () => '')
   else output.result(undefined, () => textOfAll(found, isSet(flags, 'all')))
+  if (!output.isJson) for (const note of found.flatMap(notesOn)) output.note(note)
   if (found.every(({ error }) => error !== undefined)) return EXIT.unreachable
   return found.every(isServing) ? EXIT.ok : EXIT.refused
+}
+
+/** The table has room only for a code, and ZooKeeper's four-letter words tell no cause. */
+function notesOn({ server, mode, error }: ServerStatus): string[] {
+  if (error !== undefined) return [error.message]
+  if (mode !== NOT_SERVING) return []
+  return [`${server} has no leader: \`vivarium status --dir\` on its machine shows why`]
 }
 
 /** Shows the replicas that run in a directory. */

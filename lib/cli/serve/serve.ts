@@ -24,10 +24,8 @@ import { bracketed, planFromFlags, planFromZooCfg } from './serve-plan.js'
 import type { ServeFlags, ServePlan } from './serve-plan.js'
 import { archiveOptionsIn, checkNoIgnoredVariables, notesOnVariables } from './environment.js'
 import { checkPorts } from './port-check.js'
+import { noteWhileWaiting } from './waiting-notes.js'
 import { parseDuration } from '../times.js'
-
-/** If there is no leader for this long after the start, a note says which members are missing. */
-const NOTE_AFTER_MS = 3000
 
 /**
  * The longest wait at shutdown for this command's own session to close. Without a quorum the close
@@ -127,8 +125,8 @@ async function startAdminServer(
 }
 
 /**
- * Prints one line once the replica serves clients, and a note for each disk error that it retries.
- * Resolves when the command is interrupted. Rejects when the replica fails.
+ * Prints one line once the replica serves clients, and notes on outages and on each disk error
+ * that it retries. Resolves when the command is interrupted. Rejects when the replica fails.
  */
 function serveUntilInterrupted(
   session: Session,
@@ -138,20 +136,17 @@ function serveUntilInterrupted(
   interruption: Interruption,
 ): Promise<void> {
   const { replica } = session
-  const timer = setTimeout(() => {
-    output.note(`waits for ${replica.status().waitingFor ?? 'the others'}`)
-  }, NOTE_AFTER_MS)
+  let hasPrinted = false
+  const endNotes = noteWhileWaiting(replica, () => hasPrinted, output)
   replica.on('retry', ({ error, delayMs }) => {
     output.note(`${error.message} (this process tries again by itself in ${delayMs} ms)`)
   })
   return new Promise<void>((resolve, reject) => {
-    let hasPrinted = false
     const check = (current: Session): void => {
       // `connected` means that the txn that opened this session was applied here, and so were all
       // earlier txns.
       if (current.state !== 'connected' || hasPrinted) return
       hasPrinted = true
-      clearTimeout(timer)
       printReady(session, port, plan, output)
     }
     const fail = (cause: unknown): void => reject(replica.status().error ?? cause)
@@ -164,7 +159,7 @@ function serveUntilInterrupted(
     }
     void interruption.interrupted().then(resolve)
     follow(session)
-  }).finally(() => clearTimeout(timer))
+  }).finally(endNotes)
 }
 
 /** Rejects if the session is not opened in time. Never resolves. */

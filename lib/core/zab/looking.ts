@@ -11,17 +11,27 @@
  * notification must come from that leader itself, because the votes of other members may be old
  * (ZOOKEEPER-1514 and similar issues). Discovery, not election, keeps this safe.
  */
+import { lostQuorumOf, votelessText } from '../protocol/lost-quorum.js'
 import { EPOCH_MAX } from '../protocol/zxid.js'
 import { compareVotes, elects, majorityOf } from './election.js'
 import type { Ballot } from './election.js'
 import { NoEpochLeftError } from './epoch-choice.js'
 import type { LinkNumber, LinkState } from './links.js'
-import type { FollowerInfoMessage, NotificationMessage, Vote, ZabMessage } from './message.js'
+import type {
+  FollowerInfoMessage,
+  MemberState,
+  NotificationMessage,
+  Vote,
+  ZabMessage,
+} from './message.js'
 import type { ZabMember } from './member.js'
 import type { Role } from './role.js'
 
 /** The value of `Vote.leader` when a member votes for no candidate. No member has this id. */
 const NOBODY = 0
+/** No notification tells whether its sender's state is wrong, so the text names the condition. */
+const WRONG_STATE =
+  'a leader to refill it (its disk holds a wrong state; if every voter says so, none can lead: end all members, move their directories aside, and restore a backup)'
 
 export class Looking<T> implements Role<T> {
   readonly state = 'looking'
@@ -40,8 +50,8 @@ export class Looking<T> implements Role<T> {
   readonly #early = new Map<LinkNumber, FollowerInfoMessage>()
   /** True if some voter has reported, in any round, that it is not empty. */
   #hasHeardOfData = false
-  /** The linked voters that have reported whether they are empty. Only `waitingFor` reads it. */
-  readonly #heard = new Set<number>()
+  /** The last state that each linked voter has reported. Only `waitingFor` reads it. */
+  readonly #heard = new Map<number, MemberState>()
   #finalizeAt = Infinity
   #repeatAt: number
   #repeatMs: number
@@ -129,13 +139,13 @@ export class Looking<T> implements Role<T> {
     const { options, links, history, voterIds } = this.#zab
     const missing = voterIds.filter((id) => id !== options.id && links.of(id) === undefined)
     const voteless = voterIds.filter((id) => this.#isVoteless(id))
+    const verdict = this.#mayHaveLeader() ? '' : lostQuorumOf(voterIds, voteless, missing)
     const words = [
       ...missing.map((id) => `replica ${id} (no link)`),
-      ...voteless.map(
-        (id) => `replica ${id} (its data is lost: it has no vote until a leader refills it)`,
-      ),
+      ...voteless.map((id) => votelessText(id, verdict === '')),
     ]
-    if (history.needsSnapshot) words.push('a leader to refill it (its disk holds a wrong state)')
+    if (verdict !== '') return words.join(', ') + verdict
+    if (history.needsSnapshot) words.push(WRONG_STATE)
     // A first start needs all voters. The text says so, because users may expect that a majority is
     // enough. A member that has lost its files is empty too, so the text does not claim that the
     // ensemble is new.
@@ -147,6 +157,15 @@ export class Looking<T> implements Role<T> {
     const { lastResignation } = this.#zab
     const why = lastResignation === undefined ? '' : ` (it led and resigned: ${lastResignation})`
     return `the end of the election${why}`
+  }
+
+  /**
+   * True if voters without a vote prove nothing: one of them has found a leader, or all are empty
+   * and may form a new cluster without this observer.
+   */
+  #mayHaveLeader(): boolean {
+    if (!this.#zab.isConfiguredVoter && !this.#hasHeardOfData) return true
+    return [...this.#heard.values()].some((state) => state !== 'looking')
   }
 
   /** True if no cluster was ever formed, as far as this member knows. */
@@ -225,7 +244,7 @@ export class Looking<T> implements Role<T> {
     // claim.
     const isMine = message.vote.leader === sender && this.#vote.leader === sender
     if (message.state === 'leading' && isMine) return this.#followElected(link)
-    this.#heard.add(sender)
+    this.#heard.set(sender, message.state)
     if (!message.empty) this.#hasHeardOfData = true
     const ballot = this.#ballotOf(link, message)
     if (ballot.voter) this.#withoutVote.delete(sender)

@@ -11,8 +11,8 @@ import test from 'ava'
 import { closeWithoutLeader } from '../../../lib/cli/connection/directory-session.js'
 import { join } from '../../../lib/index.js'
 import { Remote } from '../../system/remote.js'
-import { codeOf, temporaryDirectory } from '../../support.js'
-import { startServer, vivarium } from './support.js'
+import { codeOf, eventually, temporaryDirectory } from '../../support.js'
+import { serve, startServer, vivarium } from './support.js'
 
 const SHORT = ['--timeout', '300']
 /** Long enough for the note. */
@@ -87,4 +87,32 @@ test('a command names the server that it waits for', async (t) => {
     t.is(code, 3)
     t.regex(stderr, new RegExp(`waits at most 3000 ms .* ${address}`))
   }
+})
+
+test('a server logs what it waits for in a later outage, and `status` says where to look', async (t) => {
+  const dir = temporaryDirectory(t)
+  const addressOf = (id: number): string => `unix:${dir}/${id}.sock`
+  const peers = [1, 2].map((id) => `${id}=${addressOf(id)}`).join()
+  const [kept, lost] = await Promise.all(
+    [1, 2].map((id) =>
+      serve(t, [
+        '--dir',
+        `${dir}/${id}`,
+        '--id',
+        `${id}`,
+        '--listen',
+        addressOf(id),
+        '--peers',
+        peers,
+      ]),
+    ),
+  )
+  const before = kept!.child.stderr.length
+  await lost!.child.kill()
+  await eventually('it logs the cause', () =>
+    kept!.child.stderr.slice(before).includes('waits for replica 2 (no link)'),
+  )
+  const { stderr } = await vivarium(['status', '--connect', `${kept!.address},${lost!.address}`])
+  t.true(stderr.includes(`${kept!.address} has no leader: \`vivarium status --dir\``), stderr)
+  t.true(stderr.includes(`${lost!.address}: connect ECONNREFUSED`), stderr)
 })

@@ -68,7 +68,10 @@ for (const [what, change] of WRONG) {
       () => node.replica?.loaded?.history.needsSnapshot === true,
     )
     t.true(isFound)
-    t.regex(node.replica?.status?.waitingFor ?? '', /refill/)
+    t.regex(
+      node.replica?.status?.waitingFor ?? '',
+      /refill.*if every voter says so.*restore a backup/,
+    )
     const foundAt = node.inputs.findIndex(({ kind }) => kind === 'divergence')
     const since = node.inputs.slice(foundAt + 1).map(({ kind }) => kind)
     t.false(since.some((kind) => kind === 'txns' || kind.startsWith('snapshot')))

@@ -57,6 +57,11 @@ test('after the loss of a majority, revive succeeds in one survivor, and the oth
   await Promise.all(lost.map((remote) => remote.kill()))
   await eventually('a survivor names the command', async () => (await warnings()).length > 0)
   t.is(await probes(), '503 200')
+  const texts = [
+    (await warnings())[0],
+    ...[voter, observer].map((zk) => zk.replica.status().waitingFor),
+  ]
+  for (const text of texts) t.regex(text ?? '', /replica \d+ at tcp:\S+, replica \d+ at tcp:/)
   const results = await Promise.all(['a', 'd'].map(revive))
   t.deepEqual(
     results.map(({ code }) => code).sort((a, b) => Number(a) - Number(b)),

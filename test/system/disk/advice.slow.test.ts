@@ -141,6 +141,38 @@ test('a directory in which a voter has the last copy is not taken for a new one'
   assertKept(t, await open(t, { dir, size: 3 }))
 })
 
+test('a directory that has lost most of its databases names the way out', async (t) => {
+  const dir = await shared(t, 3)
+  lose(dir, /^[23]\./)
+  t.regex(await warningOf({ dir, size: 3 }), /No leader can be elected.*\(2, 3\).*vivarium recover/)
+  await recoverBest(dir, [2, 3])
+  assertKept(t, await open(t, { dir, size: 3 }))
+})
+
+test('a running survivor warns that its majority is lost, and is recovered', async (t) => {
+  const ground = listed(t)
+  const first = await open(t, ground.optionsOf(1, [1]))
+  const { dir } = ground.optionsOf(1, [1])
+  const others = await grow(t, ground)
+  await first.sync()
+  await Promise.all(others.map((zk) => zk.close({ timeout: 0 })))
+  const empty = await Promise.all(
+    [2, 3].map((id) => {
+      const options = ground.optionsOf(id, [1, 2, 3])
+      rmSync(options.dir, { recursive: true })
+      return open(t, { ...options, readOnly: true })
+    }),
+  )
+  const found = (): string[] =>
+    warnings.filter((each) => each.includes(`${dir} has lost its quorum`))
+  await eventually('it warns', () => found().length > 0)
+  t.regex(found().join(), /stop all members, and run `vivarium recover`/)
+  await Promise.all([first, ...empty].map((zk) => zk.close({ timeout: 0 })))
+  t.is(found().length, 1)
+  await recoverBest(dir, [2, 3])
+  assertKept(t, await open(t, ground.optionsOf(1, [1])))
+})
+
 test('a directory in which an observer has the last copy is not taken for a new one', async (t) => {
   const dir = await shared(t, 4, 3)
   lose(dir, /^[123]\.db/)

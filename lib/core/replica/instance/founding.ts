@@ -104,7 +104,7 @@ function ensembleIn(holders: readonly NodeDescriptor[]): string {
   const [holder] = holders
   return holder === undefined
     ? 'an ensemble that it has seen a moment ago'
-    : `a leader of the ensemble to which the instance at ${holder.address} belongs`
+    : `a leader of the ensemble to which the instance at ${holder.address} belongs (\`vivarium status\` there shows why it has none)`
 }
 
 function waiting(waitingFor: string): Proposal {

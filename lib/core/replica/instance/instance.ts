@@ -10,6 +10,7 @@
  */
 import { unreachable } from '../../base/assert.js'
 import type { NodeDescriptor } from '../../protocol/descriptor.js'
+import { RECOVERY } from '../../protocol/lost-quorum.js'
 import { CONFIG_PATH, votersIn } from '../../protocol/voter-list.js'
 import { clockZxid } from '../../protocol/zxid.js'
 import type { Txn } from '../../tree/txn.js'
@@ -33,7 +34,7 @@ import { Founding, STEADY_MS, leadersIn } from './founding.js'
 import type { Proposal } from './founding.js'
 import { Leave } from './leave.js'
 import { continues, revivalOf } from './lineage.js'
-import { peersOf, nameWarningOf, warningOf } from './neighbors.js'
+import { missingIn, peersOf, nameWarningOf, warningOf } from './neighbors.js'
 import { Revival, revive } from './revival.js'
 import { Roster } from './roster.js'
 import type { Pace } from './roster.js'
@@ -61,6 +62,8 @@ const SURVEY_MS = 5000
 const LEASE_MS_MAX = 120_000
 const KEEPER_MS = 100
 const WARN_AGAIN_MS = 600_000
+const WITHOUT_DATA =
+  '. Follow the advice of an instance that has data. If none has, and the others are gone for good, end all instances, move their directories aside, and restore a backup'
 
 export class Instance {
   readonly gate: ArchiveGate | undefined
@@ -90,7 +93,7 @@ export class Instance {
    * sent to the leader.
    */
   #standingSentIn: Following<Txn> | undefined
-  #dialled = ''
+  #dialled: ReadonlyMap<number, string> = new Map()
   /** Says what an operator can do, once the ensemble has had no leader for `OUTAGE_MS`. */
   #advice: string | undefined
   #reviving: { readonly zab: ZabMember<Txn>; readonly ticket: Ticket } | undefined
@@ -158,7 +161,10 @@ export class Instance {
 
   /** Adds to a status what only an instance knows. */
   explain(status: ReplicaStatus): ReplicaStatus {
-    const { waitingFor: own } = status
+    const missing = missingIn(this.#dialled, status.voters, (id) => status.connected.includes(id))
+    // `vivarium recover` refuses an instance, whose own advice follows.
+    const cause = status.waitingFor?.replace(RECOVERY, '')
+    const own = cause === undefined || missing === '' ? cause : `${cause}; it dials ${missing}`
     const isEmpty = status.role === 'looking' && status.clusterId === ''
     const advised =
       own === undefined || this.#advice === undefined ? own : `${own}. ${this.#advice}`
@@ -402,14 +408,17 @@ export class Instance {
     const advice =
       refusal === undefined
         ? `If the other voters are gone for good, keep this instance running, and run \`vivarium revive --dir ${shellQuote(this.#options.dir ?? 'DIR')}\` in it. The newest writes may then be lost`
-        : `This replica cannot revive it: ${refusal}`
+        : `This replica cannot revive it: ${refusal}${own.zxid === 0 ? WITHOUT_DATA : ''}`
     if (advice === this.#advice) return
     this.#advice = advice
     // Only the main slot warns of a refusal, so that each directory warns once.
     if (refusal !== undefined && this.#id !== this.#options.mainId) return
+    const { voterIds, links } = loaded.zab
+    const missing = missingIn(this.#dialled, voterIds, (id) => links.of(id) !== undefined)
+    const cause = missing === '' ? '' : `There is no link to ${missing}. `
     this.#warn(now, {
       topic: advice,
-      text: `the ensemble has no leader, so writes wait. ${advice}`,
+      text: `the ensemble has no leader, so writes wait. ${cause}${advice}`,
     })
   }
 
@@ -439,9 +448,8 @@ export class Instance {
   }
 
   #dial(peers: ReadonlyMap<number, string>): void {
-    const text = [...peers].join()
-    if (text === this.#dialled) return
-    this.#dialled = text
+    if ([...peers].join() === [...this.#dialled].join()) return
+    this.#dialled = peers
     this.#emit({ kind: 'dial', peers })
   }
 

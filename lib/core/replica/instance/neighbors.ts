@@ -31,6 +31,18 @@ export function peersOf(
   return peers
 }
 
+/** Names the voters without a link, each with the address at which it is dialled. */
+export function missingIn(
+  peers: ReadonlyMap<number, string>,
+  voterIds: readonly number[],
+  isLinked: (id: number) => boolean,
+): string {
+  return [...peers]
+    .filter(([id]) => voterIds.includes(id) && !isLinked(id))
+    .map(([id, address]) => `replica ${id} at ${address}`)
+    .join(', ')
+}
+
 /** The members that may lead this one, although its log does not list them. */
 function electorsIn(own: NodeDescriptor, descriptors: readonly NodeDescriptor[]): number[] {
   if (own.clusterId !== '')

@@ -41,12 +41,7 @@ export const FAULT_MUTANTS: readonly Mutant[] = [
     needs: ['loseMajority'],
     bug: 'a member does not report that it waits for a majority that has lost its data',
     file: 'core/zab/looking.js',
-    edits: [
-      [
-        '...voteless.map((id) => `replica ${id} (its data is lost: it has no vote until a leader refills it)`),',
-        '',
-      ],
-    ],
+    edits: [["...voteless.map((id) => votelessText(id, verdict === '')),", '']],
   },
   {
     name: 'wrong-log-leads',
