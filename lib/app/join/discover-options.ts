@@ -122,7 +122,7 @@ export function parseAddresses(value: unknown, mayBeEmpty: boolean = false): Hos
   )
 }
 
-export function isWildcard(host: string): boolean {
+function isWildcard(host: string): boolean {
   return host === '' || WILDCARDS.has(host)
 }
 

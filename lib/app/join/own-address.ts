@@ -3,12 +3,13 @@ import { createSocket } from 'node:dgram'
 import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { reasonOf } from '../../core/base/kind.js'
+import { isWildcardHost } from '../../core/protocol/wildcard.js'
 import type { InstanceEnsemble } from '../../shell/directory/slots.js'
 import { clearInterval, setInterval, setTimeout } from '../../shell/time/real-time.js'
 import { Deferred } from '../api/deferred.js'
 import { warn } from '../api/warning.js'
 import { listAddresses } from './address-list.js'
-import { isWildcard, tcpUrlOf } from './discover-options.js'
+import { tcpUrlOf } from './discover-options.js'
 import type { CheckedDiscover, HostPort } from './discover-options.js'
 import { isLoopback } from '../../shell/transport/address.js'
 
@@ -29,7 +30,8 @@ export async function resolveOwnAddress(
   signal: AbortSignal | undefined,
 ): Promise<InstanceEnsemble> {
   const { kind: _, source: __, listen, advertise, ...others } = checked
-  const given = advertise ?? (isWildcard(listen.host) ? undefined : listen)
+  const given =
+    advertise ?? (listen.host === '' || isWildcardHost(listen.host) ? undefined : listen)
   const address = given ?? { host: await awaitOwnHost(checked, signal), port: listen.port }
   const all = isIP(address.host) === 6 ? '::' : '0.0.0.0'
   return {

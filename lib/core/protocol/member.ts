@@ -48,7 +48,8 @@ export interface Member extends Incarnation {
   readonly process: ProcessIdentity | undefined
   /**
    * The address at which peers can dial this member if it is not in their lists: `tcp://host:port`
-   * or `unix:/path`. `undefined` in a shared directory, where the address follows from the id.
+   * or `unix:/path`. `undefined` in a shared directory, where the address follows from the id. A
+   * wildcard host means that the member knows only its port.
    */
   readonly address: string | undefined
   /**
@@ -65,6 +66,11 @@ export interface Member extends Incarnation {
    * missed the change.
    */
   readonly voterAddresses?: readonly (readonly [number, string])[] | undefined
+  /**
+   * [id, address] of the other voters in this member's options, until `voterAddresses` is sent. A
+   * leader that listens at a wildcard learns its own address from them. Nobody dials them.
+   */
+  readonly configuredAddresses?: Member['voterAddresses']
 }
 
 /** Newest version of the members' protocol that this release supports. */

@@ -11,6 +11,7 @@
  * `server.1=unix:/path:participant`.
  */
 import { IDENTITY_UNITS_MAX, SOCKET_PATH_BYTES_MAX } from '../base/limits.js'
+import { isWildcardHost } from './wildcard.js'
 import type { Zxid } from './zxid.js'
 
 /** The znode that contains the list of voters. It is empty until the voters first change. */
@@ -57,7 +58,6 @@ const ID_END = 0x1_0000
 const INSTANCE_ID_END = 2 ** 32
 const SERVER = /^server\.(\d{1,10})=(.*)$/
 const UNIX = /^(unix:\/.*?)(?::participant)?$/i
-const WILDCARD = /^(0\.0\.0\.0|\[::\])$/
 const LOOPBACK = /^(127\.0\.0\.1|\[::1\])$/
 const LOCALHOST = 'localhost'
 const TCP = /^((?:\[[\da-f:.]+\]|[^\s:[\]/?#@]+):(\d{1,5})):(\d{1,5})(?::(participant|observer))?$/i
@@ -112,10 +112,11 @@ function voterOf({ id, address, client, isObserver }: ListedServer): ListedVoter
 
 /**
  * False if two addresses certainly name different endpoints. A host name may be an alias of an IP
- * address.
+ * address, and a wildcard may stand for any host.
  */
 export function mayBeSame(one: string, other: string): boolean {
-  return compare(one, other, (a, b) => a === b || !isNumeric(a) || !isNumeric(b))
+  const isOpen = (host: string): boolean => !isNumeric(host) || isWildcardHost(host)
+  return compare(one, other, (a, b) => a === b || isOpen(a) || isOpen(b))
 }
 
 /**
@@ -125,7 +126,7 @@ export function mayBeSame(one: string, other: string): boolean {
  */
 export function isSpellingOf(told: string, given: string): boolean {
   return compare(told, given, (a, b) => {
-    if (a === b || WILDCARD.test(a) || (LOOPBACK.test(a) && b === LOCALHOST)) return true
+    if (a === b || isWildcardHost(a) || (LOOPBACK.test(a) && b === LOCALHOST)) return true
     if (a === LOCALHOST && LOOPBACK.test(b)) return true
     return !isNumeric(a) && !isNumeric(b) && (a.startsWith(`${b}.`) || b.startsWith(`${a}.`))
   })

@@ -4,6 +4,7 @@ import { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from '../../core/protocol/m
 import type { Member } from '../../core/protocol/member.js'
 import type { Recovered } from '../../core/replica/load.js'
 import type { ReplicaOptions } from '../../core/replica/options.js'
+import { configuredAddressesOf } from './known-voters.js'
 
 /** The fields of a member's handshake identity that can change while its replica runs. */
 export type DatabaseIdentity = Pick<Member, 'clusterId' | 'databaseId' | 'empty'>
@@ -15,11 +16,12 @@ export type DatabaseIdentity = Pick<Member, 'clusterId' | 'databaseId' | 'empty'
 export type ReplicaLocation = Pick<Member, 'address' | 'adopter'>
 
 export function identityOf(
-  { id, voterIds, process, instance, timing }: ReplicaOptions,
+  { id, voterIds, process, instance, timing, addresses }: ReplicaOptions,
   location: ReplicaLocation,
   recovered: Recovered,
 ): Member {
   const { meta, incarnation, incarnationKey } = recovered
+  const isListed = location.address !== undefined && instance === undefined
   return {
     protocol: PROTOCOL_VERSION,
     oldestProtocol: OLDEST_PROTOCOL_VERSION,
@@ -38,6 +40,7 @@ export function identityOf(
     ...(timing.silenceMs !== ELECTION_TIMEOUT_MS_DEFAULT && {
       electionTimeoutMs: timing.silenceMs,
     }),
+    ...(isListed && { configuredAddresses: configuredAddressesOf(addresses, id) }),
     ...(instance && { service: instance.service }),
   }
 }

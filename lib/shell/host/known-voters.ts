@@ -4,8 +4,9 @@
  * of these addresses is still valid.
  */
 import type { Member } from '../../core/protocol/member.js'
-import { isNameAndNumber, isSpellingOf } from '../../core/protocol/voter-list.js'
+import { VOTERS_MAX, isNameAndNumber, isSpellingOf } from '../../core/protocol/voter-list.js'
 import type { ListedVoter } from '../../core/protocol/voter-list.js'
+import { hasWildcard, reachedBy } from '../../core/protocol/wildcard.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
 import { addressIn } from '../transport/address.js'
 
@@ -60,6 +61,22 @@ export class KnownVoters {
   }
 
   /**
+   * The fields of a handshake once the voters have changed. The options supply the addresses that
+   * the list lacks.
+   */
+  advertised(
+    voters: readonly ListedVoter[],
+    ownId: number,
+  ): Pick<Member, 'voterAddresses' | 'configuredAddresses'> {
+    const configured = new Map(configuredAddressesOf(this.#first, ownId))
+    const completed = voters.map(({ id, address }) => {
+      const isUnknown = address === '' || hasWildcard(address)
+      return { id, address: isUnknown ? (configured.get(id) ?? '') : address }
+    })
+    return { voterAddresses: voterAddressesOf(completed), configuredAddresses: undefined }
+  }
+
+  /**
    * Names the addresses at which the voters without a link are dialled, for the status of a waiting
    * replica.
    */
@@ -80,6 +97,12 @@ export class KnownVoters {
       merged.set(id, known)
       if (address !== '' && !known.includes(address)) known.push(address)
     }
+    // A leader up to 0.7.0 lists its own wildcard.
+    const configured = new Set(this.#first.values())
+    for (const [id, known] of merged) {
+      const usable = known.filter((each) => !hasWildcard(each) || configured.has(each))
+      if (usable.length > 0) merged.set(id, usable)
+    }
     return merged
   }
 }
@@ -98,6 +121,17 @@ export function voterAddressesOf(voters: readonly ListedVoter[]): Member['voterA
   })
 }
 
+/** Returns the TCP addresses at which member `ownId` reaches the other voters of its options. */
+export function configuredAddressesOf(
+  addresses: ReadonlyMap<number, string> | undefined,
+  ownId: number,
+): Member['configuredAddresses'] {
+  const others = [...(addresses ?? [])]
+    .filter(([id, each]) => id !== ownId && each.startsWith('tcp:'))
+    .slice(0, VOTERS_MAX)
+  return voterAddressesOf(others.map(([id, address]) => ({ id, address: reachedBy(address) })))
+}
+
 /**
  * Returns a warning if the list gives the member `id` another address than `own`, at which it runs.
  */
@@ -106,7 +140,10 @@ export function addressMismatchOf(
   id: number,
   own: string,
 ): string | undefined {
-  const listed = voters.find((voter) => voter.id === id)?.address ?? ''
+  const listed = voters.find((voter) => voter.id === id)?.address
+  if (listed === undefined) return undefined
+  if (hasWildcard(listed === '' ? own : listed))
+    return `member ${id} runs at ${own}, but the list of voters has ${listed || 'no address'} for it, so other machines find it only through their \`peers\`. Add it again with the address at which they reach it`
   if (listed === '' || isSpellingOf(own, listed) || isNameAndNumber(own, listed)) return undefined
   return `member ${id} runs at ${own}, but the list of voters has ${listed} for it, which the others dial after their next start. Unless it is being moved, add it again with its own address`
 }

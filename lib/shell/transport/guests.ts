@@ -12,6 +12,7 @@
 import { GUESTS_MAX } from '../../core/base/limits.js'
 import type { Member } from '../../core/protocol/member.js'
 import { mayBeSame } from '../../core/protocol/voter-list.js'
+import { isWildcardHost } from '../../core/protocol/wildcard.js'
 import { formatAddress, type Address } from './address.js'
 import { HandshakeError, readAddress } from './handshake.js'
 import { Pairing, type PairingContext } from './pairing.js'
@@ -57,10 +58,15 @@ export class Guests {
    * dials it back.
    *
    * @param check  Throws if the member's TLS certificate matches none of the addresses.
+   * @param remoteHost  The host from which the guest has connected. It replaces a wildcard.
    * @throws HandshakeError if the guest is not allowed, or there are `GUESTS_MAX` guests already.
    */
-  admit(member: Member, check: (addresses: readonly Address[]) => void): Pairing {
-    const address = this.#addressOf(member)
+  admit(
+    member: Member,
+    check: (addresses: readonly Address[]) => void,
+    remoteHost?: string,
+  ): Pairing {
+    const address = this.#addressOf(member, remoteHost)
     check([address])
     if (this.#pairings.size >= GUESTS_MAX) {
       const detail = `replica ${member.replicaId} was refused: there are already ${GUESTS_MAX} guests`
@@ -101,14 +107,15 @@ export class Guests {
     this.#pairings.clear()
   }
 
-  #addressOf(member: Member): Address {
+  #addressOf(member: Member, remoteHost: string | undefined): Address {
     const id = member.replicaId
     const text = this.#options.addressOf?.(member)
     if (text === undefined) {
       const detail = `it claims to be replica ${id}, which is not a peer of this replica`
       throw new HandshakeError('UNKNOWN_PEER', detail)
     }
-    const address = readAddress(text)
+    const told = readAddress(text)
+    const address = remoteHost === undefined ? told : locatedAt(remoteHost, told)
     if (this.#isSafe(address)) return address
     const detail = `replica ${id} is not in the list of peers: over TCP it needs a secret, or \`insecure: true\``
     throw new HandshakeError('UNKNOWN_PEER', detail)
@@ -137,6 +144,12 @@ export class Guests {
       pairing.close('the peer made a newer link')
     }
   }
+}
+
+function locatedAt(host: string, address: Address): Address {
+  if (address.kind !== 'tcp' || !isWildcardHost(address.host)) return address
+  // A guest that listens at the wildcard of IPv4 cannot be reached by IPv6.
+  return host.includes(':') && !address.host.includes(':') ? address : { ...address, host }
 }
 
 function keyOf({ replicaId, address = '' }: Member): string {

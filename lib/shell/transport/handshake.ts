@@ -227,18 +227,23 @@ function decodeMember(text: string, oldest: number): Member {
       ? {}
       : { electionTimeoutMs: integerOf(raw, 'electionTimeoutMs', 1) }),
     ...(raw['service'] === undefined ? {} : { service: serviceOf(raw['service']) }),
-    ...(raw['voterAddresses'] === undefined
-      ? {}
-      : { voterAddresses: decodeVoters(raw['voterAddresses']) }),
+    ...decodeVoters(raw, 'voterAddresses'),
+    ...decodeVoters(raw, 'configuredAddresses'),
   }
 }
 
-function decodeVoters(value: unknown): readonly (readonly [number, string])[] {
-  if (!Array.isArray(value)) throw malformed("'voterAddresses' in the peer's HELLO must be a list")
-  return value.map((entry: unknown) => {
+function decodeVoters(
+  raw: Readonly<Record<string, unknown>>,
+  field: 'voterAddresses' | 'configuredAddresses',
+): Pick<Member, typeof field> {
+  const value = raw[field]
+  if (value === undefined) return {}
+  if (!Array.isArray(value)) throw malformed(`'${field}' in the peer's HELLO must be a list`)
+  const addresses = value.map((entry: unknown) => {
     const [id, address] = Array.isArray(entry) ? (entry as unknown[]) : []
     return [integerOf({ id }, 'id', 1), decodeAddress(address)]
   })
+  return { [field]: addresses }
 }
 
 function decodeAddress(value: unknown): string {

@@ -71,6 +71,11 @@ export class Inbound {
     socket.once('close', () => this.#onEnd('the socket was closed'))
   }
 
+  /** The IP address from which the peer has connected; `undefined` for a Unix socket. */
+  get remoteHost(): string | undefined {
+    return this.#socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/, '')
+  }
+
   get isClosed(): boolean {
     return this.#isClosed
   }

@@ -395,7 +395,7 @@ export class SocketTransport implements Transport {
       inbound.checkCertificate(member.replicaId, this.#certified(addresses))
     const known = this.#pairingOf(member)
     if (known !== undefined) check(known.addresses)
-    const pairing = known ?? this.#guests?.admit(member, check)
+    const pairing = known ?? this.#guests?.admit(member, check, inbound.remoteHost)
     assert(pairing !== undefined, 'start() must be called before a socket is accepted')
     inbound.hello = hello
     inbound.secret = secret

@@ -98,3 +98,27 @@ test.serial('`import` needs only the directory of a listed member', async (t) =>
   t.is(code, 0, stderr)
   t.is((await zk.getData('/to/a', { encoding: 'utf8' })).data, 'x')
 })
+
+test.serial(
+  'members whose own line has a wildcard are listed at their real addresses',
+  async (t) => {
+    const base = temporaryDirectory(t)
+    const port = await freePorts(3)
+    const address = (id: number, host = 'localhost'): string => `tcp://${host}:${port + id - 1}`
+    const members = await Promise.all(
+      [1, 2, 3].map(async (id) => {
+        const listen = address(id, '0.0.0.0')
+        const peers = { 1: address(1), 2: address(2), 3: address(3), [id]: listen }
+        const zk = await join({ dir: `${base}/${id}`, id, listen, peers, secret })
+        t.teardown(() => zk.close({ timeout: 0 }))
+        return zk.replica
+      }),
+    )
+    const [kept, removed] = members.filter((each) => each.status().role === 'following')
+    const { id: gone } = removed!.status()
+    t.deepEqual(
+      await kept!.reconfigure({ remove: [gone] }),
+      [1, 2, 3].filter((id) => id !== gone).map((id) => ({ id, address: address(id) })),
+    )
+  },
+)

@@ -54,3 +54,19 @@ test('a member names both addresses if the list has another one than its own', (
   for (const other of ['tcp://tow:2888', 'tcp://two:2889'])
     t.regex(warningOf(other) ?? '', new RegExp(`runs at tcp://two:2888.* ${other}`))
 })
+
+test('a wildcard in the list is neither dialled nor passed on, and its member warns', (t) => {
+  const any = 'tcp://0.0.0.0:1'
+  const known = new KnownVoters(
+    new Map([
+      [1, any],
+      [2, 'tcp://b:1'],
+    ]),
+  )
+  const voters = [1, 2].map((id) => ({ id, address: 'tcp://[::]:1' }))
+  t.deepEqual(known.decided(voters).get(2), ['tcp://b:1'])
+  t.deepEqual(known.advertised(voters, 1).voterAddresses, [[2, 'tcp://b:1']])
+  for (const address of [any, ''])
+    t.regex(addressMismatchOf([{ id: 1, address }], 1, any) ?? '', /Add it again with the address/)
+  t.is(addressMismatchOf([{ id: 1, address: 'tcp://a:1' }], 1, any), undefined)
+})

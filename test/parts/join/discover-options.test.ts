@@ -3,7 +3,7 @@ import { listAddresses } from '../../../lib/app/join/address-list.js'
 import { checkDiscover } from '../../../lib/app/join/discover-options.js'
 import { prepareInstance } from '../../../lib/app/join/start-instance.js'
 import { codeOf } from '../../support.js'
-import { ownHostBy } from '../../../lib/app/join/own-address.js'
+import { ownHostBy, resolveOwnAddress } from '../../../lib/app/join/own-address.js'
 
 test('a name gives the service, the port and the host of the certificates, however it is typed', (t) => {
   const clean = checkDiscover({ discover: 'shop.internal:2888' })
@@ -84,4 +84,9 @@ test('an instance takes no loopback address beside others, and guesses no family
   t.is(await ownHostBy(listed, own), '10.0.0.1')
   t.is(await ownHostBy(undefined, own), undefined)
   t.is(await ownHostBy(undefined, own.slice(0, 2)), '10.0.0.1')
+})
+
+test('an instance advertises no spelling of the wildcard at which it listens', async (t) => {
+  const checked = checkDiscover({ discover: '127.0.0.1:7', listen: '[::0]:7' })
+  t.like(await resolveOwnAddress(checked, undefined), { address: 'tcp://127.0.0.1:7' })
 })

@@ -12,6 +12,7 @@ import { DEFAULT_BOUNDS } from '../../../lib/core/replica/options.js'
 import type { ReplicaBounds, ReplicaOptions } from '../../../lib/core/replica/options.js'
 import { Replica } from '../../../lib/core/replica/replica.js'
 import type { ViewInput, ViewOutput } from '../../../lib/core/replica/view-message.js'
+import { configuredAddressesOf } from '../../../lib/shell/host/known-voters.js'
 import { Disk } from '../../../lib/testing/disk.js'
 import type { Txn } from '../../../lib/core/tree/txn.js'
 import type { Entry } from '../../../lib/core/zab/entry.js'
@@ -38,6 +39,8 @@ export class Node {
   incarnationKey = 0
   /** The address at which others can reach this member, as it says itself. */
   address: string | undefined
+  /** The addresses of the voters in its options. */
+  addresses: ReadonlyMap<number, string> | undefined
   identity = { clusterId: '', databaseId: '', empty: true }
   /** Everything that was sent to its View. */
   inputs: ViewInput[] = []
@@ -202,6 +205,7 @@ export class Cluster {
     const options: ReplicaOptions = {
       id: node.id,
       voterIds: this.#voterIds,
+      addresses: node.addresses,
       areVotersSlots: this.#areVotersSlots,
       strictAddresses: this.strictAddresses,
       process: { bootId: 'boot', pidNamespace: 'pids', pid: node.id, startTime: this.now },
@@ -332,6 +336,7 @@ export class Cluster {
             incarnationKey: peer.incarnationKey,
             process: { bootId: 'boot', pidNamespace: 'pids', pid: peer.id, startTime: 0 },
             address: peer.address,
+            configuredAddresses: peer.addresses && configuredAddressesOf(peer.addresses, peer.id),
           },
         })
       })

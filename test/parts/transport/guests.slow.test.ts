@@ -280,3 +280,27 @@ for (const kinds of ['tcp tcp', 'tcp unix', 'unix tcp'] as const) {
     directory.remove()
   })
 }
+
+test('a guest that announces a wildcard is dialled at the host from which it has connected', async (t) => {
+  const [listen, port] = [`tcp://127.0.0.1:${await freePort()}`, await freePort()]
+  const common = { accept: (): undefined => undefined, secret }
+  const voter = new SocketTransport({
+    ...common,
+    identity: () => memberOf(1),
+    listen,
+    peers: new Map(),
+    guests: ({ address }) => address,
+  })
+  // As on another machine, nothing listens where the wildcard leads.
+  const guest = new SocketTransport({
+    ...common,
+    identity: () => memberOf(4, { address: `tcp://[::]:${port}` }),
+    listen: `tcp://127.0.0.1:${port}`,
+    peers: new Map([[1, listen]]),
+  })
+  t.teardown(() => Promise.all([voter.close(), guest.close()]).then(() => undefined))
+  const host = new Recorder()
+  await voter.start(host)
+  await guest.start(new Recorder())
+  await t.notThrowsAsync(host.linkTo(4))
+})

@@ -31,6 +31,7 @@ import type { Leading } from '../../zab/leading.js'
 import type { Learner } from '../../zab/learners.js'
 import type { ZabMember } from '../../zab/member.js'
 import type { ReplicaOptions } from '../options.js'
+import { withoutWildcard } from './listed-address.js'
 
 export type ChangeDecision =
   | { readonly kind: 'refuse'; readonly code: ChangeRefusal; readonly grant?: Member | undefined }
@@ -216,7 +217,16 @@ export class VoterChanges {
     })
     if (observers.length > GUESTS_MAX) return undefined
     const voters = ids.map((id) => (id === add?.id ? add : this.#voterOf(id, known)))
-    return [...voters, ...observers].sort((a, b) => a.id - b.id)
+    const linked = this.#zab.links.all().map(({ member }) => member)
+    const sources = {
+      ownId: this.#zab.options.id,
+      stored: known,
+      configured: this.#options.addresses,
+      voters: linked.filter(({ replicaId }) => [...ids, ...this.#zab.voterIds].includes(replicaId)),
+    }
+    return [...voters, ...observers]
+      .map((each) => withoutWildcard(each, each === add, sources))
+      .sort((a, b) => a.id - b.id)
   }
 
   #voterOf(id: number, known: readonly ListedServer[]): ListedServer {
