@@ -4,6 +4,7 @@
  */
 import { brief } from '../core/base/brief.js'
 import { codeOf, isError, reasonOf } from '../core/base/kind.js'
+import { explained } from './refusal-text.js'
 
 /** Exit codes of the command. */
 export const EXIT = {
@@ -81,7 +82,7 @@ export function failureOf(error: unknown): Failure {
     return new Failure(EXIT.usage, code === 'BAD_ARGUMENTS' ? code : 'USAGE', message, error)
   }
   const exitCode = UNREACHABLE.has(code) ? EXIT.unreachable : EXIT.refused
-  return new Failure(exitCode, code, message, error)
+  return new Failure(exitCode, code, explained(message), error)
 }
 
 /** ZooKeeper's number for the code, if the error has one. */

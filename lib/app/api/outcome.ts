@@ -5,6 +5,7 @@
 import { InvariantError } from '../../core/base/assert.js'
 import { ERRNO } from '../../core/protocol/error-code.js'
 import { refusalOf } from '../../core/protocol/change-refusal.js'
+import type { ChangeRefusal } from '../../core/protocol/change-refusal.js'
 import type { ErrorCode, TxnErrorCode } from '../../core/protocol/error-code.js'
 import { parentOf } from '../../core/protocol/path.js'
 import type {
@@ -23,7 +24,8 @@ import { stateFullReason } from './state-limit.js'
 
 type Failure = Extract<Outcome, { readonly kind: 'error' }>
 
-const MEANING: Record<TxnErrorCode, string> = {
+/** The error messages for a refused write, by code. */
+export const MEANING: Record<TxnErrorCode, string> = {
   NO_NODE: 'no such znode',
   NO_AUTH: 'no permission',
   INVALID_ACL: 'the ACL is empty, or has an unknown scheme or an invalid id',
@@ -39,7 +41,7 @@ const MEANING: Record<TxnErrorCode, string> = {
 }
 
 /** The error messages for a refused `reconfigure`, by code. */
-const REFUSALS: Partial<Record<ErrorCode, string>> = {
+export const REFUSALS: Record<Exclude<ChangeRefusal, 'NO_AUTH'>, string> = {
   BAD_ARGUMENTS: 'the last voter cannot be removed',
   BAD_VERSION: 'the voters have changed meanwhile',
   NEW_CONFIG_NO_QUORUM:
@@ -88,7 +90,8 @@ export function requestError(
   if (body.kind === 'reconfigure') {
     const code = refusalOf(failure.code)
     const isAddress = code === 'BAD_ARGUMENTS' && body.add !== undefined
-    const reason = isAddress ? addressRefusalOf(body.add) : REFUSALS[code]
+    const reasons: Partial<Record<ErrorCode, string>> = REFUSALS
+    const reason = isAddress ? addressRefusalOf(body.add) : reasons[code]
     return new ZooKeeperError(code, `reconfigure: ${reason ?? MEANING[failure.code]}`)
   }
   const path = 'path' in body ? toClientPath(body.path) : undefined

@@ -3,6 +3,7 @@
  * that elect the leader and form its quorum. Changes use ZooKeeper's `reconfig` request, except
  * `size` with `--dir`, which joins the ensemble and calls `reconfigure`.
  */
+import { reasonOf } from '../../core/base/kind.js'
 import {
   CONFIG_PATH,
   addressRefusalOf,
@@ -27,6 +28,9 @@ import { table } from '../table.js'
 import { DIRECTORY_TIMEOUT_MS, NOTE_AFTER_MS, waitOptionsOf } from '../timeouts.js'
 import { openReader } from '../connection/open-reader.js'
 import { isInstance } from '../../app/tools/revive.js'
+
+const START_FIRST =
+  'Start a new member first, as an observer with the present members as its peers, then add it'
 
 export async function member(
   flags: Flags,
@@ -145,9 +149,11 @@ async function change(
   } catch (error) {
     const { exitCode, code, message } = failureOf(error)
     const added = (joiningServers ?? '').split(',').flatMap((line) => parseVoter(line) ?? [])
+    if (code === 'NEW_CONFIG_NO_QUORUM' && added.length > 0)
+      throw new Failure(exitCode, code, `${message}. ${START_FIRST}`, error)
     if (code !== 'BAD_ARGUMENTS' || added.length === 0) throw error
     const reasons = added.map(addressRefusalOf).join('. Or ')
-    throw new Failure(exitCode, code, `${message}: ${reasons}`, error)
+    throw new Failure(exitCode, code, `${reasonOf(error)}: ${reasons}`, error)
   } finally {
     await remote.close()
   }

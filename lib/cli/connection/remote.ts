@@ -7,6 +7,7 @@ import type { ConnectString } from '../../client/link/connect-string.js'
 import type { Credential } from '../../client/link/link.js'
 import { TCP } from '../../client/link/network.js'
 import { secureNetwork } from '../../client/link/secure-network.js'
+import { reasonOf } from '../../core/base/kind.js'
 import { flagValue, flagValues } from '../command.js'
 import type { Flags } from '../command.js'
 import { underChroot, withoutChroot } from '../connect-string.js'
@@ -158,9 +159,9 @@ function credentialOf(text: string): Credential {
  * the scheme, and refuses it without a reason.
  */
 function withSchemeHint(error: unknown, credentials: readonly Credential[] = []): unknown {
-  const { exitCode, code, message } = failureOf(error)
+  const { exitCode, code } = failureOf(error)
   const others = credentials.flatMap(({ scheme }) => (scheme === 'digest' ? [] : `'${scheme}'`))
   if (code !== 'AUTH_FAILED' || others.length === 0) return error
   const cause = `--auth has the scheme ${others.join(' and ')}; expected one that the server knows, as in digest:user:password`
-  return new Failure(exitCode, code, `${message}: ${cause}`, error)
+  return new Failure(exitCode, code, `${reasonOf(error)}: ${cause}`, error)
 }

@@ -16,6 +16,7 @@ import type { RequestKind } from '../../shell/jute/requests.js'
 import type { Moment } from '../../app/api/lease.js'
 import { NoServerFailure } from '../failure.js'
 import { now } from '../lock/lock-lease.js'
+import { explained } from '../refusal-text.js'
 
 /** The delay between two rounds of connection attempts. */
 export const RETRY_DELAY_MS = 50
@@ -211,7 +212,7 @@ export class ServerSession {
 
 function unreachable(servers: readonly Server[], errors: readonly ClientError[]): NoServerFailure {
   const reasons = servers.map(({ name }, index) => {
-    const message = errors[index]?.message ?? ''
+    const message = explained(errors[index]?.message ?? '')
     return message.includes(name) ? message : `${name}: ${message}`
   })
   return new NoServerFailure(reasons.join('; '))

@@ -122,3 +122,15 @@ test.serial(
     )
   },
 )
+
+test.serial('a member that is added before its start is refused with the cause', async (t) => {
+  const { address, start, at } = await machines(t)
+  await start(1)
+  const add = ['member', 'add', `2=${address(2)}`, ...at(1)]
+  const { code, stderr } = await vivarium(add)
+  t.is(code, 1)
+  t.regex(stderr, /NEW_CONFIG_NO_QUORUM \(-13\): .*connected and in sync. Start a new member first/)
+  t.regex((await vivarium(['member', 'remove', '1', ...at(1)])).stderr, /the last voter cannot/)
+  await start(2)
+  t.like(await vivarium(add), { code: 0 })
+})
