@@ -108,7 +108,7 @@ export function checkSecuritySettings(properties: readonly Property[]): void {
   if (refusals.length > 0) throw usageFailure(refusals.join('; '))
 }
 
-/** True if `checkSecuritySettings` handles the key. Then no other warning about it is needed. */
+/** True if `checkSecuritySettings` handles the key. */
 export function isSecurityKey(key: string): boolean {
   return SUPPORTED_KEYS.includes(key) || RULES.some(({ keys }) => keys.test(key))
 }

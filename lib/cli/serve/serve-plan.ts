@@ -129,7 +129,10 @@ export function planFromZooCfg(path: string, flags: ServeFlags): ServePlan {
     const { port: clientPort, requiredAuth, maxSessionTimeout } = gatewayFlags(flags)
     const hasTimeouts = maxSessionTimeout !== undefined
     const fallbacks = { dataDir: flags.dir, clientPort, requiredAuth, hasTimeouts, readPassphrase }
-    const config = parseZooCfg(text, readText, fallbacks)
+    const given = Object.entries(flags).flatMap(([name, value]) =>
+      value === undefined ? [] : name,
+    )
+    const config = parseZooCfg(text, readText, { ...fallbacks, flags: new Set(given) })
     return planOf(config, flags)
   } catch (error) {
     const { exitCode, code, message } = failureOf(error)

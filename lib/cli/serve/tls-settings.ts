@@ -35,10 +35,6 @@ export interface TlsSettings {
    * certificate).
    */
   hasOnlyTrustStore(prefix: Prefix): boolean
-  /**
-   * One warning for each key store that zoo.cfg names without turning on the TLS that would use it.
-   */
-  readonly warnings: readonly string[]
 }
 
 /** Values from the command line. Each overrides the corresponding setting of zoo.cfg. */
@@ -95,10 +91,6 @@ export function tlsSettingsOf(
       'members always check each other’s certificates, so the value must be "need"',
     )
   }
-  const unused: readonly (readonly [Prefix, boolean, string])[] = [
-    ['ssl.', securePort === undefined && !isPortUnified, 'secureClientPort'],
-    ['ssl.quorum.', !isSecure, 'sslQuorum'],
-  ]
   return {
     securePort,
     secureAddress,
@@ -109,11 +101,6 @@ export function tlsSettingsOf(
       const [own, trusted] = STORES.map((store) => settings.text(`${prefix}${store}.location`))
       return own === undefined && trusted !== undefined
     },
-    warnings: unused.flatMap(([prefix, isUnused, key]) => {
-      const location = `${prefix}keyStore.location`
-      if (!isUnused || settings.text(location) === undefined) return []
-      return [`${settings.quote(location)} is ignored: ${key} is not set`]
-    }),
   }
 }
 

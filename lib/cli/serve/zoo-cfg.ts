@@ -1,6 +1,6 @@
 /**
- * Parses ZooKeeper's configuration file `zoo.cfg` with ZooKeeper's checks. Finds the keys that have
- * no effect in vivarium. serve-plan.ts uses the result.
+ * Parses ZooKeeper's configuration file `zoo.cfg` with ZooKeeper's checks. serve-plan.ts uses the
+ * result.
  *
  * This file does no I/O. If the configuration names a second file, `readFile` reads it.
  *
@@ -10,9 +10,10 @@ import { FRAME_BYTES_LIMIT } from '../../gateway/bounds.js'
 import { AUTH_SCHEMES } from '../../core/protocol/acl.js'
 import { usageFailure } from '../failure.js'
 import type { Failure } from '../failure.js'
+import { ignoredLinesIn } from './ignored-lines.js'
 import { parseProperties } from './properties.js'
 import type { Property } from './properties.js'
-import { isSecurityKey, checkSecuritySettings } from './security-settings.js'
+import { checkSecuritySettings } from './security-settings.js'
 import { parsePort, parseServerLine } from './server-line.js'
 import type { ServerLine } from './server-line.js'
 import { quoted, Settings } from './settings.js'
@@ -78,50 +79,14 @@ export interface FlagFallbacks {
    * then contradict each other.
    */
   readonly hasTimeouts?: boolean
+  /** The names of all flags on the command line. */
+  readonly flags?: ReadonlySet<string>
   /** Default: `readFile`. */
   readonly readPassphrase?: ReadPassphrase
 }
 
 /** The maximum length of a key plus its value. The longest useful value is a path. */
 const PROPERTY_LENGTH_MAX = 8192
-const IGNORED_KEYS_SHOWN = 100
-
-/** The keys that cause no "is ignored" warning. The last five have no effect here. */
-const KNOWN: ReadonlySet<string> = new Set([
-  'dataDir',
-  'clientPort',
-  'clientPortAddress',
-  'tickTime',
-  'minSessionTimeout',
-  'maxSessionTimeout',
-  'maxClientCnxns',
-  'jute.maxbuffer',
-  'znode.container.checkIntervalMs',
-  '4lw.commands.whitelist',
-  'DigestAuthenticationProvider.superDigest',
-  'enforceQuota',
-  'readonlymode.enabled',
-  'quorumListenOnAllIPs',
-  'dynamicConfigFile',
-  'vivarium.loginFile',
-  'vivarium.secretFile',
-  'initLimit',
-  'syncLimit',
-  'electionAlg',
-  'standaloneEnabled',
-  'version',
-])
-
-/** Explanations for some of the keys that are ignored. */
-const EXPLAINED: Readonly<Record<string, string>> = {
-  dataLogDir: 'the log is part of the database in dataDir',
-  'admin.enableServer': 'the HTTP server is started by --admin-port',
-  'audit.enable': 'there is no audit log',
-  peerType: 'a member observes if its server line has :observer',
-  reconfigEnabled: 'the superuser may always change the members',
-  skipACL: 'access control lists always hold',
-  superUser: 'the superuser is set by DigestAuthenticationProvider.superDigest',
-}
 
 /**
  * @param readFile  Reads a file that `dynamicConfigFile` or a `keyStore.passwordPath` key names.
@@ -138,7 +103,9 @@ export function parseZooCfg(
   const settings = new Settings(properties)
   const dataDir = settings.text('dataDir') ?? fallbacks.dataDir
   if (dataDir === undefined) throw usageFailure('dataDir is not set')
-  const servers = serversOf(properties, settings.text('dynamicConfigFile'), readFile)
+  const dynamicFile = settings.text('dynamicConfigFile')
+  const dynamic = dynamicFile === undefined ? [] : dynamicOf(properties, dynamicFile, readFile)
+  const servers = parseServers([...properties, ...dynamic].filter(isServer))
   checkLimits(settings, servers)
   const clientPortAddress = settings.text('clientPortAddress')
   const clientPort =
@@ -147,7 +114,8 @@ export function parseZooCfg(
   if (clientPort === undefined && clientPortAddress !== undefined) {
     throw usageFailure('clientPortAddress is set but clientPort is not set')
   }
-  const { readPassphrase = readFile } = fallbacks
+  const { readPassphrase = readFile, flags = new Set<string>() } = fallbacks
+  const circumstances = { settings, servers: servers.length, flags }
   const tls = tlsSettingsOf(settings, (key) => portOf(settings, key), readPassphrase)
   return {
     dataDir,
@@ -167,10 +135,10 @@ export function parseZooCfg(
     listensEverywhere: settings.flag('quorumListenOnAllIPs'),
     servers,
     warnings: [
-      ...warningsOf(properties),
+      ...ignoredLinesIn(properties, circumstances),
+      ...ignoredLinesIn(dynamic, circumstances).map((each) => `${dynamicFile}: ${each}`),
       ...servers.flatMap(serverWarnings),
       ...frameWarnings(settings),
-      ...tls.warnings,
     ],
   }
 }
@@ -223,23 +191,19 @@ function requiredAuthOf(settings: Settings, fallbacks: FlagFallbacks): readonly 
   )
 }
 
-/**
- * Returns the servers in the file. If the file names a dynamic configuration file, returns the
- * servers listed there.
- */
-function serversOf(
+/** Reads the dynamic configuration file, which replaces the `server.N` lines of zoo.cfg. */
+function dynamicOf(
   properties: readonly Property[],
-  dynamicFile: string | undefined,
+  dynamicFile: string,
   readFile: (path: string) => string,
-): ServerLine[] {
+): Property[] {
   const own = properties.filter(isServer)
-  if (dynamicFile === undefined) return parseServers(own)
   if (own[0] !== undefined) {
     throw usageFailure(`line ${own[0].line}: ${own[0].key} must be in ${dynamicFile}`)
   }
   const dynamic = propertiesOf(readFile(dynamicFile))
   const stray = dynamic.find(({ key }) => !/^(server|group|weight)\.|^version$/.test(key))
-  if (stray === undefined) return parseServers(dynamic.filter(isServer))
+  if (stray === undefined) return dynamic
   throw usageFailure(`${dynamicFile}: ${quoted(stray)}: this file is for servers only`)
 }
 
@@ -306,27 +270,6 @@ function portOf(settings: Settings, name: string): number | undefined {
 
 function listOf(text: string | undefined): string[] {
   return (text ?? '').split(',').flatMap((word) => word.trim() || [])
-}
-
-/** Returns one warning for each ignored key, in the order of the file. */
-function warningsOf(properties: readonly Property[]): string[] {
-  const ignored = new Map<string, Property>()
-  for (const property of properties) {
-    const { key } = property
-    if (KNOWN.has(key) || isServer(property) || isSecurityKey(key) || ignored.has(key)) continue
-    ignored.set(key, property)
-  }
-  const shown = [...ignored.values()].slice(0, IGNORED_KEYS_SHOWN)
-  const rest = ignored.size - shown.length
-  const warnings = shown.map((property) => {
-    const { key, line } = property
-    const meant = [...KNOWN].find((known) => known.toLowerCase() === key.toLowerCase())
-    if (meant !== undefined)
-      return `${quoted(property)} is ignored: the correct spelling is ${meant}`
-    const why = EXPLAINED[key]
-    return `line ${line}: ${key} is ignored${why === undefined ? '' : `: ${why}`}`
-  })
-  return rest === 0 ? warnings : [...warnings, `${rest} more keys are ignored`]
 }
 
 function frameWarnings(settings: Settings): string[] {

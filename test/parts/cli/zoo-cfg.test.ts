@@ -128,8 +128,8 @@ function parse(text: string, files: Readonly<Record<string, string>> = FILES): Z
   return parseZooCfg(text, (path) => files[path] ?? '')
 }
 
-test('the sample configuration of ZooKeeper causes no warning', (t) => {
-  const { tls, ...found } = parse(`
+test('the sample configuration of ZooKeeper is understood, and only its limits have no effect', (t) => {
+  const { tls, warnings, ...found } = parse(`
     # The number of milliseconds of each tick
     tickTime=2000
     initLimit=10
@@ -138,7 +138,11 @@ test('the sample configuration of ZooKeeper causes no warning', (t) => {
     clientPort=2181
     maxClientCnxns=60
   `)
-  t.like(tls, { securePort: undefined, members: undefined, warnings: [] })
+  t.like(tls, { securePort: undefined, members: undefined })
+  t.regex(
+    warnings.join('\n'),
+    /^line 4: initLimit is ignored: .*\nline 5: syncLimit is ignored: .*$/,
+  )
   t.deepEqual(found, {
     dataDir: '/tmp/zookeeper',
     clientPort: 2181,
@@ -160,11 +164,12 @@ test('the sample configuration of ZooKeeper causes no warning', (t) => {
     secretFile: undefined,
     listensEverywhere: false,
     servers: [],
-    warnings: [],
   })
 })
 
 const BASE = 'dataDir=/d\nclientPort=2181\n'
+
+const UNKNOWN_KEY = /is ignored$|spelling/m
 
 const UNDERSTOOD: readonly (readonly [string, Partial<ZooCfg>])[] = [
   ['clientPortAddress=0.0.0.0', { clientPortAddress: '0.0.0.0' }],
@@ -183,12 +188,13 @@ const UNDERSTOOD: readonly (readonly [string, Partial<ZooCfg>])[] = [
   ['znode.container.checkIntervalMs=500', { containerIntervalMs: 500 }],
   ['vivarium.secretFile=/etc/secret', { secretFile: '/etc/secret' }],
   ['DigestAuthenticationProvider.superDigest=super:abc=', { superDigest: 'super:abc=' }],
-  ['electionAlg=3\nstandaloneEnabled=false', { warnings: [] }],
+  ['electionAlg=3\nstandaloneEnabled=false', { servers: [] }],
 ]
 
 for (const [lines, expected] of UNDERSTOOD) {
   test(`understood: ${lines.replaceAll('\n', ', ')}`, (t) => {
-    t.like(parse(BASE + lines), { warnings: [], ...expected })
+    t.like(parse(BASE + lines), expected)
+    t.notRegex(parse(BASE + lines).warnings.join('\n'), UNKNOWN_KEY)
   })
 }
 
@@ -235,11 +241,10 @@ test('servers are ordered by number, and of two with the same number the last co
 
 test('the servers may be in a dynamic configuration file', (t) => {
   const dynamic = 'server.1=a:1:2:participant;2181\nversion=100000000\n'
-  const { servers, warnings } = parse('dataDir=/d\ndynamicConfigFile=/zoo.dynamic', {
+  const { servers } = parse('dataDir=/d\ndynamicConfigFile=/zoo.dynamic', {
     '/zoo.dynamic': dynamic,
   })
   t.like(servers, [{ id: 1, host: 'a', clientPort: 2181 }] as unknown as typeof servers)
-  t.deepEqual(warnings, [])
 })
 
 test('there is one warning for each key without an effect', (t) => {
@@ -291,8 +296,8 @@ const KEPT: readonly (readonly [string, Partial<ZooCfg>])[] = [
   ],
   // A restriction that is switched off needs no further settings.
   ['sslQuorum=false\nportUnification=FALSE\nssl.quorum.keyStore.location=', { warnings: [] }],
-  ['ssl.protocol=TLSv1.2\nssl.quorum.enabledProtocols=TLSv1.3,TLSv1.2', { warnings: [] }],
-  ['client.certReload=true\nsslQuorumReloadCertFiles=false', { warnings: [] }],
+  ['ssl.protocol=TLSv1.2\nssl.quorum.enabledProtocols=TLSv1.3,TLSv1.2', {}],
+  ['client.certReload=true\nsslQuorumReloadCertFiles=false', {}],
   ['DigestAuthenticationProvider.digestAlg=SHA1', { warnings: [] }],
 ]
 
@@ -306,7 +311,8 @@ for (const [lines, expected] of KEPT) {
     ['behind a byte order mark', `\ufeff${BASE}${lines}`],
   ] as const) {
     test(`an access restriction is parsed, ${how}: ${lines.replaceAll('\n', ', ')}`, (t) => {
-      t.like(parse(text), { dataDir: '/d', clientPort: 2181, warnings: [], ...expected })
+      t.like(parse(text), { dataDir: '/d', clientPort: 2181, ...expected })
+      t.notRegex(parse(text).warnings.join('\n'), UNKNOWN_KEY)
     })
   }
 }
@@ -389,7 +395,7 @@ test('stores of TLS are PEM files, each with its password', (t) => {
   t.is(parse(BASE).tls.members, undefined)
   const unused = parse(`${BASE}ssl.keyStore.location=/k.jks`)
   t.deepEqual(unused.warnings, [
-    'line 3: ssl.keyStore.location=/k.jks is ignored: secureClientPort is not set',
+    'line 3: ssl.keyStore.location is ignored: secureClientPort is not set',
   ])
 })
 
