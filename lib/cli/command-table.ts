@@ -82,6 +82,10 @@ const SERVE: OptionTable = {
   id: { value: 'N', help: 'with --listen and --peers: the id of this member' },
   listen: { value: 'ADDRESS', help: 'address for the other members, as in tcp://10.0.0.1:2888' },
   peers: { value: 'ID=ADDRESS,…', help: 'all voting members, this one included' },
+  'election-timeout': {
+    value: 'TIME',
+    help: 'silence after which a member has failed, 1s-60s (3s)',
+  },
   ...GATEWAY,
   'admin-port': { value: 'PORT', help: 'serve health, metrics and a console over HTTP' },
   'admin-address': { value: 'ADDRESS', help: 'address of that port (127.0.0.1)' },

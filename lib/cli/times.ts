@@ -37,7 +37,8 @@ export function parseDuration(
     throw refusal('a duration such as 500ms, 30s, 1.5m, 2h or 7d')
   const ms = Math.round(Number(number) * (UNITS_MS[unit] ?? 1))
   if (ms < minMs) throw refusal(`at least ${minMs}ms`)
-  if (ms > maxMs) throw refusal(`at most ${Math.floor(maxMs / DAY_MS)}d`)
+  if (ms > maxMs)
+    throw refusal(`at most ${maxMs < DAY_MS ? `${maxMs}ms` : `${Math.floor(maxMs / DAY_MS)}d`}`)
   return ms
 }
 

@@ -32,13 +32,17 @@ const SUPPORTED: readonly string[] = [
   'readonlymode.enabled',
   'quorumListenOnAllIPs',
   'dynamicConfigFile',
+  'vivarium.electionTimeout',
   'vivarium.loginFile',
   'vivarium.secretFile',
 ]
 
 /** The reasons for some of the keys that never have an effect. */
 const NEVER: readonly (readonly [RegExp, string])[] = [
-  [/^(init|sync)Limit$/, 'a silent member counts as failed after 3 s'],
+  [
+    /^(init|sync)Limit$/,
+    'vivarium.electionTimeout (ms) or --election-timeout sets when a silent member counts as failed',
+  ],
   [/^electionAlg$/, 'there is only one kind of election'],
   [/^standaloneEnabled$/, 'a single server is an ensemble of one'],
   [/^version$/, 'the version of the members is that of /zookeeper/config'],
@@ -66,6 +70,7 @@ const OVERRIDDEN: readonly (readonly [RegExp, flag: string])[] = [
   [/^4lw\.commands\.whitelist$/, 'four-letter-words'],
   [/^DigestAuthenticationProvider\.superDigest$/, 'super-digest'],
   [/^(enforce\.auth\.schemes|sessionRequireClientSASLAuth)$/, 'require-auth'],
+  [/^vivarium\.electionTimeout$/, 'election-timeout'],
   [/^vivarium\.loginFile$/, 'login-file'],
   [/^vivarium\.secretFile$/, 'secret-file'],
   [/^ssl\.(quorum\.)?trustStore\./, 'tls-ca'],

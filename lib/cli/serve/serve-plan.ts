@@ -9,6 +9,7 @@ import { join as joinPaths } from 'node:path'
 import { FRAME_BYTES_LIMIT } from '../../gateway/bounds.js'
 import type { GatewayOptions } from '../../gateway/options.js'
 import { isKnownWord } from '../../gateway/words.js'
+import { ELECTION_TIMEOUT_MS_MAX, ELECTION_TIMEOUT_MS_MIN } from '../../core/base/time-budget.js'
 import { encodeVoter, parseServer, validateVoter } from '../../core/protocol/voter-list.js'
 import type { ListedServer } from '../../core/protocol/voter-list.js'
 import type { JoinInternals } from '../../app/join/join.js'
@@ -68,6 +69,7 @@ export interface ServeFlags extends TlsFlags {
   readonly 'admin-address'?: string | undefined
   readonly 'admin-token-file'?: string | undefined
   readonly 'admin-write'?: boolean | undefined
+  readonly 'election-timeout'?: string | undefined
   readonly 'session-timeout'?: string | undefined
   readonly 'four-letter-words'?: string | undefined
   readonly 'strict-addresses'?: boolean | undefined
@@ -95,6 +97,7 @@ export function planFromFlags(flags: ServeFlags & { readonly dir: string }): Ser
       ...secrets,
       tls: flags.peers === undefined ? undefined : memberTls(flags),
       insecure: flags.insecure,
+      electionTimeout: electionTimeoutOf(flags),
       ...leaderRulesOf(flags),
     },
     gateway: {
@@ -172,6 +175,7 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
       ...secrets,
       tls: membersTls,
       insecure,
+      electionTimeout: electionTimeoutOf(flags) ?? config.electionTimeout,
       ...leaderRulesOf(flags),
     },
     gateway,
@@ -386,6 +390,12 @@ function leaderRulesOf(flags: ServeFlags): Pick<JoinOptions, 'maxStateBytes' | '
     ...(mib === undefined ? {} : { maxStateBytes: parseInteger('--max-state-mib', mib) * 2 ** 20 }),
     ...(strictAddresses === undefined ? {} : { strictAddresses }),
   }
+}
+
+function electionTimeoutOf({ 'election-timeout': text }: ServeFlags): number | undefined {
+  if (text === undefined) return undefined
+  const bounds = { maxMs: ELECTION_TIMEOUT_MS_MAX }
+  return parseDuration('--election-timeout', text, ELECTION_TIMEOUT_MS_MIN, bounds)
 }
 
 function adminOf(flags: ServeFlags): Pick<ServePlan, 'admin' | 'notes'> {

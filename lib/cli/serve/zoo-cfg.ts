@@ -7,6 +7,7 @@
  * @see org.apache.zookeeper.server.quorum.QuorumPeerConfig
  */
 import { FRAME_BYTES_LIMIT } from '../../gateway/bounds.js'
+import { ELECTION_TIMEOUT_MS_MAX, ELECTION_TIMEOUT_MS_MIN } from '../../core/base/time-budget.js'
 import { AUTH_SCHEMES } from '../../core/protocol/acl.js'
 import { usageFailure } from '../failure.js'
 import type { Failure } from '../failure.js'
@@ -27,6 +28,8 @@ export interface ZooCfg {
   readonly tickTime: number | undefined
   readonly minSessionTimeout: number | undefined
   readonly maxSessionTimeout: number | undefined
+  /** `vivarium.electionTimeout`, in ms. This key exists only in vivarium. */
+  readonly electionTimeout: number | undefined
   readonly maxClientCnxns: number | undefined
   /** `jute.maxbuffer`: the limit for one frame in bytes. */
   readonly frameBytesMax: number | undefined
@@ -122,6 +125,7 @@ export function parseZooCfg(
     clientPort,
     clientPortAddress,
     ...timesOf(settings, fallbacks),
+    electionTimeout: electionTimeoutOf(settings),
     maxClientCnxns: settings.integer('maxClientCnxns', 0),
     frameBytesMax: settings.integer('jute.maxbuffer', 64),
     containerIntervalMs: settings.integer('znode.container.checkIntervalMs', 1),
@@ -254,6 +258,13 @@ function timesOf(
     throw usageFailure('minSessionTimeout must not be larger than maxSessionTimeout')
   }
   return { tickTime, minSessionTimeout: least, maxSessionTimeout: most }
+}
+
+function electionTimeoutOf(settings: Settings): number | undefined {
+  const key = 'vivarium.electionTimeout'
+  const ms = settings.integer(key, ELECTION_TIMEOUT_MS_MIN)
+  if (ms === undefined || ms <= ELECTION_TIMEOUT_MS_MAX) return ms
+  throw settings.failure(key, `expected at most ${ELECTION_TIMEOUT_MS_MAX} (ms)`)
 }
 
 /** Returns a session timeout; `undefined` for −1, which means the default. */

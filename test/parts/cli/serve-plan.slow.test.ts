@@ -168,3 +168,26 @@ test('--max-client-connections sets the limit for one address, also against a zo
     message: /--max-client-connections many/,
   })
 })
+
+test('the election timeout comes from its flag or its key, which the note on syncLimit names', (t) => {
+  const key = (ms: number): string => `${ALONE}vivarium.electionTimeout=${ms}\n`
+  const flag = (text: string): ServeFlags => ({ 'election-timeout': text })
+  t.is(plan(t, ALONE).join.electionTimeout, undefined)
+  for (const ms of [1000, 60_000]) {
+    t.is(plan(t, key(ms)).join.electionTimeout, ms)
+    t.is(planFromFlags({ ...flag(`${ms / 1000}s`), dir: '/nowhere' }).join.electionTimeout, ms)
+  }
+  const both = plan(t, `${key(2000)}syncLimit=5`, flag('1500'))
+  t.is(both.join.electionTimeout, 1500)
+  t.regex(both.notes[0] ?? '', /^line 3: .* is ignored: --election-timeout overrides it$/)
+  t.regex(both.notes[1] ?? '', /^line 4: syncLimit is ignored: vivarium\.electionTimeout/)
+  for (const [ms, limit] of [
+    [999, 'least 1000'],
+    [60_001, 'most 60000'],
+  ] as const) {
+    t.throws(() => plan(t, key(ms)), { message: new RegExp(`Timeout=${ms}: .* at ${limit}`) })
+    t.throws(() => plan(t, ALONE, flag(`${ms}`)), {
+      message: new RegExp(`timeout ${ms}: .* at ${limit}ms`),
+    })
+  }
+})

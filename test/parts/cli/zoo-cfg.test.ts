@@ -150,6 +150,7 @@ test('the sample configuration of ZooKeeper is understood, and only its limits h
     tickTime: 2000,
     minSessionTimeout: undefined,
     maxSessionTimeout: undefined,
+    electionTimeout: undefined,
     maxClientCnxns: 60,
     frameBytesMax: undefined,
     containerIntervalMs: undefined,
