@@ -88,9 +88,9 @@ export interface OpenOptions
    * without limit. It limits neither `open` itself nor the wait for a lock's holder.
    *
    * The default is extended during a burst: while 100 or more calls are pending and the ensemble
-   * keeps answering, it counts from the latest answer. A failover does not use it up either: it counts
-   * from the last answer before the failover, and again from its end. A timeout that you set always
-   * counts from the call, so you can use it to shed load.
+   * keeps answering, it counts from the latest answer. A failover does not use it up either: it
+   * counts from the last answer before the failover, and again from its end. A timeout that you set
+   * always counts from the call, so you can use it to shed load.
    *
    * @default 5000, or 5/3 of an `electionTimeout` above 3000
    */

@@ -105,3 +105,8 @@ export class HeartbeatLog {
     return this.#sent.get(heartbeat)
   }
 }
+
+/** Limits the session timeout that a program has asked for to what a replica grants. */
+export function grantedTimeoutMs(askedMs: number): number {
+  return Math.min(Math.max(Math.ceil(askedMs), SESSION_TIMEOUT_MS_MIN), SESSION_TIMEOUT_MS_MAX)
+}

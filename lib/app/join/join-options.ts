@@ -141,9 +141,10 @@ export interface JoinOptions {
    */
   readonly sessionTimeout?: number | undefined
   /**
-   * The time in ms, from 1000 to 60,000, after which a silent member counts as failed. If that is the
-   * leader, the others elect a new one. Lower it for a faster failover, and raise it for distant
-   * regions or long pauses of a machine. A crash that closes the connections is noticed at once.
+   * The time in ms, from 1000 to 60,000, after which a silent member counts as failed. If that is
+   * the leader, the others elect a new one. Lower it for a faster failover, and raise it for
+   * distant regions or long pauses of a machine. A crash that closes the connections is noticed at
+   * once.
    *
    * Members may have different values, as during a rolling change. A failover then takes up to the
    * greatest one.

@@ -1,6 +1,8 @@
 /**
  * Builds the results of `status()` and `metrics()`, and the error of a replica that has stopped.
  */
+import { ELECTION_TIMEOUT_MS_DEFAULT } from '../../core/base/time-budget.js'
+import type { FailoverSettings } from '../../core/base/time-budget.js'
 import { ERRNO } from '../../core/protocol/error-code.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -172,4 +174,9 @@ export function failureCause(code: string, reason: string): Error {
   return Object.hasOwn(ERRNO, code)
     ? new ZooKeeperError(code as ErrorCode, reason)
     : new Error(reason)
+}
+
+export function failoverOf(status: ReplicaStatus | undefined): FailoverSettings {
+  const { electionTimeoutMs = ELECTION_TIMEOUT_MS_DEFAULT, spansMachines = false } = status ?? {}
+  return { electionTimeoutMs, spansMachines }
 }

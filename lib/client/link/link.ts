@@ -107,6 +107,11 @@ const TRANSIENT: ReadonlySet<number> = new Set([
   WIRE_ERROR.CONNECTION_LOSS,
 ])
 const NO_PASSWORD = new Uint8Array(16)
+const NO_CALLBACKS = {
+  onDisconnected: (): void => {},
+  onEnd: (): void => {},
+  onEvent: (): void => {},
+}
 
 export class Link {
   readonly #options: LinkOptions
@@ -380,10 +385,13 @@ export class Link {
         watch.health,
       )
     this.#search = new ServerSearch({
-      link: this.#options,
-      present: this.#target!,
+      clock: this.#options.clock,
       watch,
-      openLink: (options, listener) => new Link(options, listener),
+      openProbe: (times, onConnected) =>
+        new Link(
+          { ...this.#options, ...times, avoided: this.#target },
+          { ...NO_CALLBACKS, onConnected },
+        ),
       onFound: () => this.#listener?.onOtherServer?.(),
       mayMove: () => this.#listener?.mayMove?.(watch.health === 'silent') === true,
       move: () =>

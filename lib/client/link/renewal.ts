@@ -29,8 +29,8 @@ import { GatewayWatch } from './gateway-watch.js'
 // The following times are fractions of the session timeout.
 
 /**
- * The interval between two lease requests to a gateway of 0.7.0 or earlier, whose own heartbeats are
- * at most a sixth of the timeout apart.
+ * The interval between two lease requests to a gateway of 0.7.0 or earlier, whose own heartbeats
+ * are at most a sixth of the timeout apart.
  */
 const LEASE_INTERVAL = 0.22
 /**

@@ -7,18 +7,25 @@
  * reaches a leader with a quorum. The client moves there only if its own gateway has still not
  * recovered.
  */
-import type { TimerHandle } from '../../app/session/lifecycle/port.js'
+import type { Clock, TimerHandle } from '../../app/session/lifecycle/port.js'
 import type { GatewayWatch } from './gateway-watch.js'
-import type { Link, LinkListener, LinkOptions } from './link.js'
 import type { Target } from './network.js'
 
 const CHECK_MS = 50
 
+/** A second session, at any server but the present one. */
+interface Probe {
+  readonly target: Target | undefined
+  close(timeoutMs: number): Promise<unknown>
+}
+
 export interface SearchOptions {
-  readonly link: LinkOptions
-  readonly present: Target
+  readonly clock: Clock
   readonly watch: GatewayWatch
-  readonly openLink: (options: LinkOptions, listener: LinkListener) => Link
+  readonly openProbe: (
+    times: { readonly openingMs: number; readonly pauseMsMax: number },
+    onConnected: () => void,
+  ) => Probe
   /** Called when a server has opened the probe. */
   readonly onFound: () => void
   /** False while a reconnect would do more harm than waiting. */
@@ -32,58 +39,46 @@ export class ServerSearch {
   found: Target | undefined
   isOver = false
   readonly #options: SearchOptions
-  readonly #probe: Link
+  readonly #probe: Probe
   readonly #startedMono: number
   #foundMono = Infinity
   #timer: TimerHandle
 
   constructor(options: SearchOptions) {
-    const { link, watch } = options
+    const { clock, watch } = options
     this.#options = options
-    this.#startedMono = link.clock.mono()
-    this.#probe = options.openLink(
-      {
-        ...link,
-        avoided: options.present,
-        // A server whose leader has just failed opens the session when there is a new one.
-        openingMs: watch.budget.failoverMs,
-        pauseMsMax: watch.budget.recoveryMs / 10,
-      },
-      {
-        onConnected: () => this.#onFound(),
-        onDisconnected: () => undefined,
-        onEnd: () => undefined,
-        onEvent: () => undefined,
-      },
-    )
+    this.#startedMono = clock.mono()
+    // A server whose leader has just failed opens the session when there is a new one.
+    const times = { openingMs: watch.budget.failoverMs, pauseMsMax: watch.budget.recoveryMs / 10 }
+    this.#probe = options.openProbe(times, () => this.#onFound())
     this.#checkLater()
   }
 
   stop(): void {
     this.isOver = true
-    this.#options.link.clock.clearTimer(this.#timer)
+    this.#options.clock.clearTimer(this.#timer)
     void this.#probe.close(0)
   }
 
   #onFound(): void {
-    const { link, watch, onFound } = this.#options
+    const { clock, watch, onFound } = this.#options
     this.found = this.#probe.target
-    this.#foundMono = link.clock.mono()
+    this.#foundMono = clock.mono()
     void this.#probe.close(watch.budget.recoveryMs)
     onFound()
   }
 
   #checkLater(): void {
-    this.#timer = this.#options.link.clock.setTimer(CHECK_MS, () => this.#check())
+    this.#timer = this.#options.clock.setTimer(CHECK_MS, () => this.#check())
   }
 
   #check(): void {
-    const { link, watch, mayMove, move } = this.#options
+    const { clock, watch, mayMove, move } = this.#options
     const { health } = watch
     if (health === 'healthy') return this.stop()
     // After an election, a gateway that still answers needs a moment to renew the lease.
     const since = health === 'silent' ? this.#startedMono : this.#foundMono
-    const hasWaited = link.clock.mono() - since >= watch.budget.recoveryMs / 4
+    const hasWaited = clock.mono() - since >= watch.budget.recoveryMs / 4
     if (this.found !== undefined && hasWaited && mayMove()) move()
     else this.#checkLater()
   }

@@ -31,6 +31,7 @@ import { nextPosition } from './client-host.js'
 import type { ClientHost, HostedSession } from './client-host.js'
 import type { ReadBody, ReadResult } from './in-flight.js'
 import { connectionLoss, Pipeline } from './pipeline.js'
+import { isBackedUp, survivesReconnect } from './reconnect-cost.js'
 import { isReceipt } from '../../shell/jute/extensions.js'
 import { checkNumbers, codeOfErr } from './wire.js'
 
@@ -207,9 +208,10 @@ export class ClientCore extends SessionCore implements HostedSession {
 
   /** A move that makes calls reject waits until it is the last chance to keep the lease. */
   #mayMove(isSilent: boolean): boolean {
-    if (isSilent && this.#pipeline.isBackedUp) return false
+    const sent = this.#pipeline.inFlight.all.filter(({ state }) => state === 'sent')
+    if (isSilent && isBackedUp(sent)) return false
     const leaseAgeMs = this.#host.clock.mono() - this.#confirmed!.mono
-    return this.#pipeline.survivesReconnect || leaseAgeMs > this.timeoutMs * LAST_MOVE_SHARE
+    return survivesReconnect(sent) || leaseAgeMs > this.timeoutMs * LAST_MOVE_SHARE
   }
 
   #noServer(): ZooKeeperError {

@@ -318,3 +318,7 @@ function stalePath(body: RequestBody, outcome: Outcome | Error): string | undefi
   const refused = body.kind === 'multi' ? body.operations[outcome.index ?? 0] : body
   return refused !== undefined && 'path' in refused ? refused.path : undefined
 }
+
+export function isWrite({ request }: InFlightRequest): boolean {
+  return request.body.kind !== 'sync'
+}

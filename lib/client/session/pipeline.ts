@@ -36,7 +36,7 @@ import type { Copy } from '../copy/copy.js'
 import type { UserRequest, Link } from '../link/link.js'
 import type { ClientWatches } from './client-watches.js'
 import { Ephemerals } from './ephemerals.js'
-import { InFlightRequests } from './in-flight.js'
+import { InFlightRequests, isWrite } from './in-flight.js'
 import type { InFlightRequest, ReadBody, ReadResult } from './in-flight.js'
 import { findResults } from './lost-results.js'
 import { RECEIPT_OPERATIONS, Receipts, RECEIPTS_MAX, withReceipt } from './receipts.js'
@@ -70,11 +70,6 @@ const SMALL_BYTES = 4096
 const BREAKS_MAX = 10
 /** The pause after a server has throttled a request. */
 const THROTTLED_MS = 50
-
-/** Half of the requests at which a gateway pauses reading. */
-const BACKED_UP_REQUESTS = 500
-/** A link of 1 Mbit/s needs 2 s for this. */
-const BACKED_UP_BYTES = 256 * 1024
 
 export interface PipelineParts {
   readonly link: Link
@@ -147,31 +142,6 @@ export class Pipeline {
       else if (!this.#start(pending)) break
     }
     this.#isSending = false
-  }
-
-  /**
-   * True if so much is unanswered that the server may be silent only because it is still receiving
-   * it, or has paused reading.
-   */
-  get isBackedUp(): boolean {
-    const sent = this.#sent
-    const sentBytes = sent.reduce((sum, { bytes }) => sum + bytes, 0)
-    return sent.length > BACKED_UP_REQUESTS || sentBytes > BACKED_UP_BYTES
-  }
-
-  /** True if no request would reject if the connection broke now. */
-  get survivesReconnect(): boolean {
-    const sent = this.#sent
-    const lastWrite = sent.findLastIndex(isWrite)
-    return sent.every((pending, index) => {
-      const { receipt, request } = pending
-      if (isWrite(pending)) return receipt !== undefined
-      return index > lastWrite || request.isPatient || !('read' in request.body)
-    })
-  }
-
-  get #sent(): InFlightRequest[] {
-    return this.inFlight.all.filter(({ state }) => state === 'sent')
   }
 
   onConnected(): void {
@@ -508,10 +478,6 @@ export class Pipeline {
     }
     if (losses === this.#losses) this.#proceed()
   }
-}
-
-function isWrite({ request }: InFlightRequest): boolean {
-  return request.body.kind !== 'sync'
 }
 
 export function connectionLoss(what: string, reason: Error | undefined): ZooKeeperError {

@@ -7,8 +7,8 @@
  * needs no knowledge of ticks or clocks.
  *
  * A slow disk (disk-speed.ts) is synced in the background, one transaction at a time. Later writes
- * wait in memory. If that sync hangs, the host stops handling inputs, as if the thread were blocked.
- * That limits the waiting writes, and the other members replace a leader.
+ * wait in memory. If that sync hangs, the host stops handling inputs, as if the thread were
+ * blocked. That limits the waiting writes, and the other members replace a leader.
  */
 import { assert } from '../../core/base/assert.js'
 import type { Input, Instant, Ticket } from '../../core/replica/input.js'
@@ -114,8 +114,8 @@ export class Disk {
   }
 
   /**
-   * Writes everything that was requested since the last call, in one transaction. Does nothing while
-   * an earlier one is being synced.
+   * Writes everything that was requested since the last call, in one transaction. Does nothing
+   * while an earlier one is being synced.
    *
    * @throws StorageError if the transaction fails.
    */
@@ -171,7 +171,9 @@ export class Disk {
     }
   }
 
-  /** @param blockedMs For how long the host could handle no input; `Infinity` for the whole time. */
+  /**
+   * @param blockedMs For how long the host could handle no input; `Infinity` for the whole time.
+   */
   #finish({ tickets, writes, begun }: Transaction, blockedMs: number): void {
     const durationMs = mono() - begun.mono
     this.#fsyncs += 1

@@ -154,7 +154,9 @@ export class Housekeeping {
     return this.#walBytes >= CHECKPOINT_BYTES_MAX
   }
 
-  /** Deletes a little old data in the current transaction, for a disk that is too slow for `step`. */
+  /**
+   * Deletes a little old data in the current transaction, for a disk that is too slow for `step`.
+   */
   deleteSome(position: Position, openSnapshots: ReadonlyMap<number, unknown>): void {
     if (!this.#hasGarbage) return
     const freeBytes = this.#freeBytes

@@ -49,9 +49,9 @@ export interface Storage {
    */
   write(writes: readonly Write[]): void
   /**
-   * Like `write`, but the thread does not wait for the fsync. The transaction is on the disk when the
-   * promise resolves. Until then, the only allowed calls are a last `write` and `close`, after which
-   * the promise means nothing. The transaction also does one step of `maintain`'s deletions.
+   * Like `write`, but the thread does not wait for the fsync. The transaction is on the disk when
+   * the promise resolves. Until then, the only allowed calls are a last `write` and `close`, after
+   * which the promise means nothing. The transaction also does one step of `maintain`'s deletions.
    *
    * @returns `undefined` if nothing was written, because this transaction needs `write`.
    * @throws StorageError like `write`. The promise rejects in the same way.

@@ -13,7 +13,9 @@ const HEARTBEAT_MS = 1000
  */
 const MISSES_MAX = 5
 
-/** The counter's value while the thread runs, but its replica has long been waiting for the disk. */
+/**
+ * The counter's value while the thread runs, but its replica has long been waiting for the disk.
+ */
 const HANGING = -1
 
 /** Starts the heartbeats in the replica's thread. They end with that thread. */

@@ -24,7 +24,9 @@ const own = (names: string): string[] => names.split(' ').map((name) => LAID_OPE
 const TIMES = new Set([
   'heardAt',
   'since',
-  ...own('finalizeAt repeatAt since progressAt pingAt tickAt'),
+  'pingAt',
+  'epochSentAt',
+  ...own('finalizeAt repeatAt since progressAt tickAt'),
 ])
 const TICKETS = new Set(['ticket', ...own('metaTicket voterTicket')])
 const IGNORED = new Set([

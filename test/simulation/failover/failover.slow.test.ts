@@ -9,7 +9,7 @@ function holds(title: string, given: Case): void {
   test.serial(title, async (t) => {
     const { violation, pauseMs } = await simulate(given)
     t.is(violation, undefined, JSON.stringify(given))
-    t.true(pauseMs > 0)
+    t.is(pauseMs === 0, given.isIdle === true)
   })
 }
 
@@ -29,7 +29,7 @@ holds(
 
 holds(
   'a leader with a long election timeout keeps followers that have a short one',
-  caseOf(1, { size: 3, fault: 'none', electionTimeoutsMs: [1000, 1000, 30_000] }),
+  caseOf(1, { size: 3, fault: 'none', isIdle: true, electionTimeoutsMs: [1000, 1000, 30_000] }),
 )
 
 test.serial('a shorter election timeout gives a shorter pause', async (t) => {

@@ -1,4 +1,6 @@
-/** Each bug undoes one rule that limits the harm of a bad machine, as an edit of the compiled code. */
+/**
+ * Each bug undoes one rule that limits the harm of a bad machine, as an edit of the compiled code.
+ */
 import type { Mutant } from '../sim/mutants/mutant-list.js'
 import type { Case } from './simulation.js'
 
@@ -25,7 +27,7 @@ export const PLANTED: readonly (Mutant & { readonly in: Partial<Case> })[] = [
   {
     name: 'drops-waiting-learners',
     bug: 'a new leader drops the learners that wait for its own disk',
-    file: 'core/zab/leading.js',
+    file: 'core/zab/ping-schedule.js',
     edits: [['Math.max(this.#zab.silentSince(link), epochSentAt)', 'this.#zab.silentSince(link)']],
     in: { ...USUAL, fault: 'all disks are slow, and the leader vanishes', fsyncMs: 3500 },
   },
@@ -46,9 +48,9 @@ export const PLANTED: readonly (Mutant & { readonly in: Partial<Case> })[] = [
   {
     name: 'pings-seldom',
     bug: 'a leader pings by its own election timeout only',
-    file: 'core/zab/leading.js',
+    file: 'core/zab/ping-schedule.js',
     edits: [['link.member.electionTimeoutMs ?? ELECTION_TIMEOUT_MS_DEFAULT', 'Infinity']],
-    in: { size: 3, fault: 'none', electionTimeoutsMs: [1000, 1000, 30_000] },
+    in: { size: 3, fault: 'none', isIdle: true, electionTimeoutsMs: [1000, 1000, 30_000] },
   },
   {
     name: 'forgets-heartbeat',

@@ -59,7 +59,9 @@ export class Service {
     this.#repeat('lock', 2000, () => this.#shared.lock(`${name} free`, () => undefined))
   }
 
-  /** Keeps making calls that wait for `CONTENDED_LOCK`, which a healthy service must have by now. */
+  /**
+   * Keeps making calls that wait for `CONTENDED_LOCK`, which a healthy service must have by now.
+   */
   waitForLock(): void {
     if (this.workload !== 'busy') return
     this.#repeat('wait', 2000, async () => {

@@ -1,8 +1,8 @@
 /**
  * The property: while a majority of the voters is healthy and connected, one slow or vanished
- * machine costs the others a pause and nothing else. The real replicas, gateways, clients and `open`
- * run with their default timeouts. A seed chooses the fault, its victim and its moment, the number
- * of voters and the delay of the network.
+ * machine costs the others a pause and nothing else. The real replicas, gateways, clients and
+ * `open` run with their default timeouts. A seed chooses the fault, its victim and its moment, the
+ * number of voters and the delay of the network.
  */
 import { Random } from '../../../lib/core/base/random.js'
 import { DEFAULT_TIME_BUDGET, timeBudgetOf } from '../../../lib/core/base/time-budget.js'
@@ -29,6 +29,8 @@ export interface Case {
   /** The option `electionTimeout` of each voter. */
   readonly electionTimeoutsMs: readonly number[]
   readonly fsyncMs?: number
+  /** No sessions and no fault, so only the leader's own pings keep the followers. */
+  readonly isIdle?: boolean
   /** Default: that of the longest election timeout. */
   readonly sessionTimeoutMs?: number
 }
@@ -100,6 +102,7 @@ async function run(ensemble: Ensemble, given: Case): Promise<Verdict> {
   world.network.isCalm = true
   await ensemble.until(() => world.processes.every(({ replica }) => replica.status?.established))
   await ensemble.advance(10)
+  if (given.isIdle === true) return idle(ensemble, world)
   const leader = ensemble.leader!
   const followers = world.voterIds.filter((id) => id !== leader)
   const victim = given.hits === 'leader' ? leader : random.pick(followers)
@@ -140,6 +143,13 @@ async function run(ensemble: Ensemble, given: Case): Promise<Verdict> {
     pauseMs: pauseOf(healthy),
     replicaPauseMs: pauseOf(replicasWithout(placed, bad)),
   }
+}
+
+async function idle(ensemble: Ensemble, world: World): Promise<Verdict> {
+  const elections = electionsOf(world)
+  await ensemble.advance(30_000)
+  const violation = electionsOf(world) > elections ? 'an idle member began an election' : undefined
+  return { violation, pauseMs: 0, replicaPauseMs: 0 }
 }
 
 function replicasWithout(placed: readonly Placed[], id: number): Placed[] {

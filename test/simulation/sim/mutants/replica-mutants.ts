@@ -83,11 +83,11 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'ping-storm',
     bug: 'a leader pings four times in a tick',
-    file: 'core/zab/leading.js',
+    file: 'core/zab/ping-schedule.js',
     edits: [
       [
-        'this.#pingAt = Math.min(now + this.#pingIntervalMs(), silentAt);',
-        'this.#pingAt = now + options.timing.tickMs / 4;',
+        'this.pingAt = Math.min(now + this.#intervalMs(), silentAt);',
+        'this.pingAt = now + options.timing.tickMs / 4;',
       ],
     ],
   },
