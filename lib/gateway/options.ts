@@ -7,7 +7,7 @@ import type { OptionSet } from '../core/base/option-set.js'
 import { IDENTITY_UNITS_MAX } from '../core/base/limits.js'
 import { AUTH_SCHEMES } from '../core/protocol/acl.js'
 import { reasonOf } from '../core/base/kind.js'
-import { SESSION_TIMEOUT_MS_MAX, SESSION_TIMEOUT_MS_MIN } from '../app/api/lease.js'
+import { grantedTimeoutMs, SESSION_TIMEOUT_MS_MAX } from '../app/api/lease.js'
 import { checkTls } from '../shell/tls/credentials.js'
 import type { CheckedTls, TlsOptions } from '../shell/tls/credentials.js'
 import { FRAME_BYTES_LIMIT } from './bounds.js'
@@ -192,8 +192,8 @@ export function checkOptions(options: GatewayOptions = {}): CheckedOptions {
     sharePort: flag('sharePort', options.sharePort ?? false),
     tls: options.tls === undefined ? undefined : checkEncryption(options.tls),
     tickMs,
-    timeoutMsMin: clampTimeout(least),
-    timeoutMsMax: clampTimeout(most),
+    timeoutMsMin: grantedTimeoutMs(least),
+    timeoutMsMax: grantedTimeoutMs(most),
     connectionsPerAddress: integer(
       'maxClientConnections',
       maxClientConnections,
@@ -257,10 +257,6 @@ function checkSchemes(schemes: readonly string[], hasUsers: boolean): ReadonlySe
       throw bad(`requiredAuth: ${JSON.stringify(scheme)} is not one of ${AUTH_SCHEMES.join(', ')}`)
   }
   return new Set(schemes)
-}
-
-function clampTimeout(ms: number): number {
-  return Math.min(Math.max(ms, SESSION_TIMEOUT_MS_MIN), SESSION_TIMEOUT_MS_MAX)
 }
 
 function integer(name: string, value: unknown, least: number, most: number): number {

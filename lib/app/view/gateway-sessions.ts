@@ -7,7 +7,7 @@ import type { Zxid } from '../../core/protocol/zxid.js'
 import { badArguments } from '../api/arguments.js'
 import type { ReplicaHandle } from '../session/session.js'
 import type { Status } from '../session/handle.js'
-import { SESSION_TIMEOUT_MS_MAX, SESSION_TIMEOUT_MS_MIN } from '../api/lease.js'
+import { grantedTimeoutMs, SESSION_TIMEOUT_MS_MIN } from '../api/lease.js'
 import { EXPIRED, UNKNOWN_SESSION, refusalError } from '../api/refusal.js'
 import { RemoteCore } from './gateway-session.js'
 import type { RemoteClient, RemoteSession, RemoteSessions, SessionSummary } from './gateway-port.js'
@@ -89,7 +89,7 @@ class ViewRemoteSessions implements RemoteSessions {
   }
 
   open(timeoutMs: number, client: RemoteClient): Promise<RemoteSession> {
-    const bounded = Math.min(Math.max(timeoutMs, SESSION_TIMEOUT_MS_MIN), SESSION_TIMEOUT_MS_MAX)
+    const bounded = grantedTimeoutMs(timeoutMs)
     const password = randomBytes(PASSWORD_BYTES)
     return this.#view.openRemote(new RemoteCore(this.#view, bounded, password, client))
   }

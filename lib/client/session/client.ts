@@ -11,11 +11,7 @@ import type { RequestOptions, WatchListener } from '../../app/api/arguments.js'
 import { shownIdentity } from '../../app/api/auth.js'
 import type { Decoded, Encoding } from '../../app/api/data.js'
 import { attempt, Deferred, handledOnAbort } from '../../app/api/deferred.js'
-import {
-  SESSION_TIMEOUT_MS_DEFAULT,
-  SESSION_TIMEOUT_MS_MAX,
-  SESSION_TIMEOUT_MS_MIN,
-} from '../../app/api/lease.js'
+import { SESSION_TIMEOUT_MS_DEFAULT, grantedTimeoutMs } from '../../app/api/lease.js'
 import type { ReadOp } from '../../app/api/op.js'
 import { checkCreatePathOptions } from '../../app/api/request-body.js'
 import type { CreatePathOptions } from '../../app/api/request-body.js'
@@ -381,7 +377,7 @@ for (const name of ['existsSync', 'getDataSync', 'getChildrenSync'])
 /** Checks a requested timeout, and limits it as a replica does. */
 export function sessionTimeoutMs(name: string, given: number = SESSION_TIMEOUT_MS_DEFAULT): number {
   checkDuration(name, given, 1, Number.MAX_SAFE_INTEGER)
-  return Math.ceil(Math.min(Math.max(given, SESSION_TIMEOUT_MS_MIN), SESSION_TIMEOUT_MS_MAX))
+  return grantedTimeoutMs(given)
 }
 
 interface Opening {
