@@ -229,10 +229,14 @@ function violationsOf(
   return medianMs < 16 * delayMs + 100 ? [] : [`${name}: a write still takes ${medianMs} ms`]
 }
 
-/** If all disks are slow, calls may time out, but the ensemble must keep a leader and crawl. */
+/**
+ * If all disks are slow, calls may time out, but the ensemble must keep a leader and crawl. A
+ * checkpoint as the first slow write costs an election, which outlasts the clients' sessions.
+ */
 function slowViolations(placed: readonly Placed[], epochs: number, now: number): string[] {
   if (epochs > 2) return [`the leadership wandered through ${epochs} epochs`]
-  const stuck = placed.find(({ service: { workload, writes } }) => {
+  const stuck = placed.find(({ service: { workload, writes }, isClient }) => {
+    if (isClient && epochs > 0) return false
     return workload === 'plain' && !writes.some(({ endedAt }) => endedAt > now - 20_000)
   })
   return stuck === undefined ? [] : [`${stuck.service.name} has stopped writing`]
