@@ -130,11 +130,14 @@ async function run(ensemble: Ensemble, given: Case): Promise<Verdict> {
   const isOneLink = given.fault === 'loses one direction of one link'
   const bad = isOneLink && victim === leader ? (leader % given.size) + 1 : victim
   const healthy = placed.filter(({ server, isClient }) => isClient || server !== bad)
+  // A checkpoint as the first slow write looks like a failure. Clients then reconnect, and their
+  // attempts time out while a txn takes that long.
+  const hasElected = electionsOf(world) > elections
+  const crawling = hasElected ? replicasWithout(placed, isLeaderLost ? leader : 0) : placed
   const violations = areAllSlow
-    ? slowViolations(isLeaderLost ? replicasWithout(placed, leader) : placed, epochs, ensemble.now)
+    ? slowViolations(crawling, epochs, ensemble.now)
     : healthy.flatMap((each) => violationsOf(each, bad, faultAt + budget.sessionTimeoutMs, given))
-  if (given.fault === 'none' && electionsOf(world) > elections)
-    violations.push('a healthy member began an election')
+  if (given.fault === 'none' && hasElected) violations.push('a healthy member began an election')
   if (!areAllSlow && epochs > 2) violations.push(`there were ${epochs} elections`)
   const [first] = violations
   const scene = `${victim} is hit at ${faultAt.toFixed(0)}, and ${leader} led`
@@ -229,14 +232,10 @@ function violationsOf(
   return medianMs < 16 * delayMs + 100 ? [] : [`${name}: a write still takes ${medianMs} ms`]
 }
 
-/**
- * If all disks are slow, calls may time out, but the ensemble must keep a leader and crawl. A
- * checkpoint as the first slow write costs an election, which outlasts the clients' sessions.
- */
+/** If all disks are slow, calls may time out, but the ensemble must keep a leader and crawl. */
 function slowViolations(placed: readonly Placed[], epochs: number, now: number): string[] {
   if (epochs > 2) return [`the leadership wandered through ${epochs} epochs`]
-  const stuck = placed.find(({ service: { workload, writes }, isClient }) => {
-    if (isClient && epochs > 0) return false
+  const stuck = placed.find(({ service: { workload, writes } }) => {
     return workload === 'plain' && !writes.some(({ endedAt }) => endedAt > now - 20_000)
   })
   return stuck === undefined ? [] : [`${stuck.service.name} has stopped writing`]

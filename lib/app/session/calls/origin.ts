@@ -27,7 +27,7 @@ export interface SessionOptions {
    * long. It is limited to the range from 500 ms to one day, and a client's server may limit it
    * further. `session.timeout` has the actual value.
    *
-   * @default 10000
+   * @default 10000, or at a replica 10/3 of an `electionTimeout` above 3000
    */
   readonly timeout?: number | undefined
   /**
