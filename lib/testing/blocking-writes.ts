@@ -65,6 +65,7 @@ export class BlockingWrites {
   #end(batch: readonly PendingWrite[], writeMs: number, blockedMs: number): void {
     if (this.#isOver) return
     const process = this.#process
+    process.machine.blockedMsMax = Math.max(process.machine.blockedMsMax, blockedMs)
     process.machine.disk.write(batch.flatMap(({ writes }) => writes))
     for (const { ticket } of batch) process.step({ kind: 'persisted', ticket })
     const wasSlow = this.#speed.isSlow

@@ -23,7 +23,7 @@ export interface SearchOptions {
   readonly clock: Clock
   readonly watch: GatewayWatch
   readonly openProbe: (
-    times: { readonly openingMs: number; readonly pauseMsMax: number },
+    times: Readonly<Record<'openingMs' | 'pauseMsMax' | 'sessionTimeoutMs', number>>,
     onConnected: () => void,
   ) => Probe
   /** Called when a server has opened the probe. */
@@ -48,8 +48,10 @@ export class ServerSearch {
     const { clock, watch } = options
     this.#options = options
     this.#startedMono = clock.mono()
-    // A server whose leader has just failed opens the session when there is a new one.
-    const times = { openingMs: watch.budget.failoverMs, pauseMsMax: watch.budget.recoveryMs / 10 }
+    const { failoverMs, recoveryMs, sessionTimeoutMs } = watch.budget
+    // A server whose leader has just failed opens the session when there is a new one. A probe that
+    // is stopped meanwhile stays until it expires, so it must not have the client's long timeout.
+    const times = { openingMs: failoverMs, pauseMsMax: recoveryMs / 10, sessionTimeoutMs }
     this.#probe = options.openProbe(times, () => this.#onFound())
     this.#checkLater()
   }

@@ -13,6 +13,8 @@ export const ELECTION_TIMEOUT_MS_MAX = 60_000
 
 const HEARTBEAT_MS_MIN = 50
 const HEARTBEAT_MS_MAX = 2000
+/** A busy machine alone can delay a confirmation for nearly this long. */
+const OVERDUE_MS_MIN = 1000
 const MARGIN_MS_MIN = 50
 const MARGIN_MS_MAX = 1000
 /** The largest assumed difference between the rates of two monotonic clocks: 2 %. */
@@ -88,7 +90,8 @@ export function leaseMarginMs(timeoutMs: number): number {
  * ping by then, and its confirmation has come back.
  */
 export function leaseOverdueMs({ lateMs }: TimeBudget, sessionTimeoutMs: number): number {
-  return Math.min(heartbeatIntervalMs(sessionTimeoutMs) + lateMs, sessionTimeoutMs / 2)
+  const halfMs = Math.max(sessionTimeoutMs / 2, OVERDUE_MS_MIN)
+  return Math.min(heartbeatIntervalMs(sessionTimeoutMs) + lateMs, halfMs)
 }
 
 /** Asserts that a failover fits into the default timeouts of calls and sessions. */

@@ -10,14 +10,14 @@
  * file beside it, `N.db.witness`, stores the newest generation with an acknowledged write. A
  * database with that generation is complete.
  */
-import { closeSync, fdatasync, fdatasyncSync, writeSync } from 'node:fs'
-import { promisify } from 'node:util'
+import { closeSync, fdatasyncSync, writeSync } from 'node:fs'
 import type Database from 'better-sqlite3'
 import { openSync, readText } from '../platform/files.js'
 import { checksumOfRow } from './checksum.js'
 import { createFile } from './file-access.js'
 import type { MetaRow } from './meta-row.js'
 import type { Position } from './position-row.js'
+import { syncInBackground } from './sync-thread.js'
 
 /**
  * The first generation after each opening of the database is a multiple of this number. Later ones
@@ -91,7 +91,7 @@ export class AckedGeneration {
   /** Like `write`, but the thread does not wait for the disk. */
   writeInBackground(generation: number): Promise<void> {
     writeSync(this.#file, textOf(generation), 0, 'latin1')
-    return promisify(fdatasync)(this.#file)
+    return syncInBackground(this.#file)
   }
 
   close(): void {

@@ -1,6 +1,9 @@
 /** Transactions whose fsync does not block the thread. */
-import { readFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { closeSync, openSync, readFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { makeZxid } from '../../../lib/core/protocol/zxid.js'
@@ -19,7 +22,7 @@ import {
   zxidsOf,
 } from './support.js'
 
-const test = CAN_DELETE_OPEN_FILES ? ava : ava.skip
+const test = CAN_DELETE_OPEN_FILES ? ava.serial : ava.skip
 
 function start(t: ExecutionContext) {
   const dir = temporaryDirectory(t)
@@ -43,6 +46,22 @@ function zxidsIn(dir: string): number[] {
     storage.close()
   }
 }
+
+test('a sync does not wait for the thread pool of the application', async (t) => {
+  const { dir, write } = start(t)
+  const pipe = join(dir, 'pipe')
+  execFileSync('mkfifo', [pipe])
+  // Each of these occupies a thread of the pool until the pipe has a writer.
+  const readers = Array.from({ length: 16 }, () => open(pipe, 'r'))
+  const isSynced = await Promise.race([
+    write(append(1, 1, 3)).then(() => true),
+    setTimeout(20_000, false, { ref: false }),
+  ])
+  const writer = openSync(pipe, 'r+')
+  for (const reader of await Promise.all(readers)) await reader.close()
+  closeSync(writer)
+  t.true(isSynced)
+})
 
 test('the witness names a new WAL only after its first transaction is synced', async (t) => {
   const { dir, write } = start(t)

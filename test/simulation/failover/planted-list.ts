@@ -57,7 +57,7 @@ export const PLANTED: readonly (Mutant & { readonly in: Partial<Case> })[] = [
     bug: 'a gateway does not repeat a heartbeat that the failed leader got',
     file: 'app/view/gateway-session.js',
     edits: [[' || this.#reportedMono > this.#confirmed.mono', '']],
-    in: { ...LEADER_VANISHES, delayMs: 1, sessionTimeoutMs: 7000 },
+    in: LEADER_VANISHES,
   },
   {
     name: 'asks-seldom',

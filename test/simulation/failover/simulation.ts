@@ -132,13 +132,16 @@ async function run(ensemble: Ensemble, given: Case): Promise<Verdict> {
   const healthy = placed.filter(({ server, isClient }) => isClient || server !== bad)
   // A checkpoint as the first slow write looks like a failure. Clients then reconnect, and their
   // attempts time out while a txn takes that long.
-  const hasElected = electionsOf(world) > elections
-  const crawling = hasElected ? replicasWithout(placed, isLeaderLost ? leader : 0) : placed
+  const mayElect =
+    isLeaderLost ||
+    world.machines.some(({ blockedMsMax, fsyncMs = 0 }) => blockedMsMax > 2 * fsyncMs)
+  const crawling = mayElect ? replicasWithout(placed, isLeaderLost ? leader : 0) : placed
   const violations = areAllSlow
-    ? slowViolations(crawling, epochs, ensemble.now)
+    ? slowViolations(crawling, ensemble.now)
     : healthy.flatMap((each) => violationsOf(each, bad, faultAt + budget.sessionTimeoutMs, given))
-  if (given.fault === 'none' && hasElected) violations.push('a healthy member began an election')
-  if (!areAllSlow && epochs > 2) violations.push(`there were ${epochs} elections`)
+  if (given.fault === 'none' && electionsOf(world) > elections)
+    violations.push('a healthy member began an election')
+  if (epochs > (areAllSlow && !mayElect ? 0 : 2)) violations.push(`there were ${epochs} elections`)
   const [first] = violations
   const scene = `${victim} is hit at ${faultAt.toFixed(0)}, and ${leader} led`
   return {
@@ -233,8 +236,7 @@ function violationsOf(
 }
 
 /** If all disks are slow, calls may time out, but the ensemble must keep a leader and crawl. */
-function slowViolations(placed: readonly Placed[], epochs: number, now: number): string[] {
-  if (epochs > 2) return [`the leadership wandered through ${epochs} epochs`]
+function slowViolations(placed: readonly Placed[], now: number): string[] {
   const stuck = placed.find(({ service: { workload, writes } }) => {
     return workload === 'plain' && !writes.some(({ endedAt }) => endedAt > now - 20_000)
   })
