@@ -6,7 +6,7 @@
  */
 import type { Random } from '../core/base/random.js'
 import { timeBudgetOf } from '../core/base/time-budget.js'
-import { DiskSpeed } from '../shell/host/disk-speed.js'
+import { DiskSpeed } from '../core/replica/disk-speed.js'
 import type { Process } from './process.js'
 import type { World } from './world.js'
 import type { PendingWrite } from './write-queue.js'

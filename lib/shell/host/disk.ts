@@ -6,7 +6,7 @@
  * such as deleting old log entries. After a disk error it opens the storage again. So `Storage`
  * needs no knowledge of ticks or clocks.
  *
- * A slow disk (disk-speed.ts) is synced in the background, one transaction at a time. Later writes
+ * A slow disk (`DiskSpeed`) is synced in the background, one transaction at a time. Later writes
  * wait in memory. If that sync hangs, the host stops handling inputs, as if the thread were
  * blocked. That limits the waiting writes, and the other members replace a leader.
  */
@@ -20,7 +20,7 @@ import type { StorageErrorCode } from '../storage/storage-error.js'
 import type { Storage } from '../storage/storage.js'
 import { sizeOfTxn } from '../../core/tree/size.js'
 import { instant, mono } from './clock.js'
-import { DiskSpeed, SLOW_WRITE_MS } from './disk-speed.js'
+import { DiskSpeed, SLOW_WRITE_MS } from '../../core/replica/disk-speed.js'
 import { Retries } from './retries.js'
 import type { Retry } from './retries.js'
 

@@ -13,7 +13,7 @@ export const PLANTED: readonly (Mutant & { readonly in: Partial<Case> })[] = [
   {
     name: 'disk-blocks',
     bug: 'a slow disk keeps blocking the thread',
-    file: 'shell/host/disk-speed.js',
+    file: 'core/replica/disk-speed.js',
     edits: [['this.isSlow = now < this.heldUntil;', '']],
     in: { fault: 'has a slow disk', delayMs: 1 },
   },

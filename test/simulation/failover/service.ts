@@ -52,6 +52,9 @@ export class Service {
       this.#repeat('setData', 300, () => this.#timed(session.setData(`/${name}`, 'x')))
     }
     if (this.workload !== 'busy') return
+    // The first calls create their znodes. Together they would take a distant client 5 s.
+    await store.set('key', 0)
+    await queue.put(0)
     this.#repeat('set', 300, () => this.#timed(store.set('key', 1)))
     this.#repeat('get', 1000, () => store.get('key'))
     this.#repeat('update', 2000, () => store.update('count', (count = 0) => Number(count) + 1))

@@ -48,8 +48,9 @@ export function withoutWildcard(
   const hasNewPort = isRequested && address !== announced
   if (known !== undefined)
     return { ...server, address: hasNewPort ? withHostOf(known, address) : known }
-  // This leader dials a wildcard only for a member on its own machine. An observer's line needs a
-  // host, and no member dials it.
-  const isLocal = (id !== ownId && hasWildcard(option)) || server.isObserver === true
+  // No member dials an observer's line, so it stays as the operator has written it.
+  if (server.isObserver === true) return server
+  // This leader dials a wildcard only for a member on its own machine.
+  const isLocal = id !== ownId && hasWildcard(option)
   return { ...server, address: isLocal ? reachedBy(address) : '' }
 }

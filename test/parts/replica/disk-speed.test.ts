@@ -1,6 +1,6 @@
 /** When a disk counts as slow, and when the operator is told. */
 import test from 'ava'
-import { DiskSpeed } from '../../../lib/shell/host/disk-speed.js'
+import { DiskSpeed } from '../../../lib/core/replica/disk-speed.js'
 
 /** Each write is `[the time of its end, its duration]`. */
 function statesAfter(...writes: [number, number][]): string[] {
