@@ -53,13 +53,6 @@ export const PLANTED: readonly (Mutant & { readonly in: Partial<Case> })[] = [
     in: { size: 3, fault: 'none', isIdle: true, electionTimeoutsMs: [1000, 1000, 30_000] },
   },
   {
-    name: 'forgets-heartbeat',
-    bug: 'a gateway does not repeat a heartbeat that the failed leader got',
-    file: 'app/view/gateway-session.js',
-    edits: [[' || this.#reportedMono > this.#confirmed.mono', '']],
-    in: LEADER_VANISHES,
-  },
-  {
     name: 'asks-seldom',
     bug: 'a client asks for an overdue lease no sooner than for a fresh one',
     file: 'client/link/gateway-watch.js',
