@@ -89,9 +89,9 @@ export interface LinkListener {
    * of `onLease`.
    */
   onShorterTimeout?(): void
-  /** The server does not work, but another one has shown that the ensemble does. */
-  onOtherServer?(): void
-  /** True if the session may be moved to that server now. It is asked until it agrees. */
+  /** The lease was overdue, and this or another server has shown that the ensemble works. */
+  onRecovery?(): void
+  /** True if the session may be moved to the other server now. It is asked until it agrees. */
   mayMove?(isSilent: boolean): boolean
   /** An attempt has failed at every address of this server. */
   onUnreachable?(server: Server, error: ClientError): void
@@ -392,7 +392,7 @@ export class Link {
           { ...this.#options, ...times, avoided: this.#target },
           { ...NO_CALLBACKS, onConnected },
         ),
-      onFound: () => this.#listener?.onOtherServer?.(),
+      onRecovery: () => this.#listener?.onRecovery?.(),
       mayMove: () => this.#listener?.mayMove?.(watch.health === 'silent') === true,
       move: () =>
         connection.end(

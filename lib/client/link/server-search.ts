@@ -26,8 +26,8 @@ export interface SearchOptions {
     times: Readonly<Record<'openingMs' | 'pauseMsMax' | 'sessionTimeoutMs', number>>,
     onConnected: () => void,
   ) => Probe
-  /** Called when a server has opened the probe. */
-  readonly onFound: () => void
+  /** Called when a server has opened the probe, or the present one has recovered. */
+  readonly onRecovery: () => void
   /** False while a reconnect would do more harm than waiting. */
   readonly mayMove: () => boolean
   /** Ends the present connection. */
@@ -63,11 +63,11 @@ export class ServerSearch {
   }
 
   #onFound(): void {
-    const { clock, watch, onFound } = this.#options
+    const { clock, watch, onRecovery } = this.#options
     this.found = this.#probe.target
     this.#foundMono = clock.mono()
     void this.#probe.close(watch.budget.recoveryMs)
-    onFound()
+    onRecovery()
   }
 
   #checkLater(): void {
@@ -75,9 +75,12 @@ export class ServerSearch {
   }
 
   #check(): void {
-    const { clock, watch, mayMove, move } = this.#options
+    const { clock, watch, mayMove, move, onRecovery } = this.#options
     const { health } = watch
-    if (health === 'healthy') return this.stop()
+    if (health === 'healthy') {
+      this.stop()
+      return onRecovery()
+    }
     // After an election, a gateway that still answers needs a moment to renew the lease.
     const since = health === 'silent' ? this.#startedMono : this.#foundMono
     const hasWaited = clock.mono() - since >= watch.budget.recoveryMs / 4

@@ -116,7 +116,7 @@ export class ClientCore extends SessionCore implements HostedSession {
         checkReply: checkNumbers,
         needsLease: (path) => !isReceipt(path),
         onShorterTimeout: () => this.#onShorterTimeout(),
-        onOtherServer: () => (this.recoveredAt = clock.mono()),
+        onRecovery: () => (this.recoveredAt = clock.mono()),
         mayMove: (isSilent) => this.#mayMove(isSilent),
         onUnreachable: ({ name }, error) => this.#onUnreachable(name, error),
         onEvent: (event) => {

@@ -27,6 +27,8 @@ holds(
   caseOf(1, { ...LEADER_VANISHES, delayMs: 80, electionTimeoutsMs: three(3000) }),
 )
 
+holds('a call of a client gets time to finish after its own server has recovered', caseOf(144))
+
 holds(
   'a leader with a long election timeout keeps followers that have a short one',
   caseOf(1, { size: 3, fault: 'none', isIdle: true, electionTimeoutsMs: [1000, 1000, 30_000] }),

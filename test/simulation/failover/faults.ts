@@ -14,6 +14,7 @@ export interface FaultScene {
   readonly fsyncMs: number | undefined
 }
 
+export const HANGS_AFTER_MS_MAX = 3000
 const HOUR_MS = 3_600_000
 
 /** Loses all packets that the victim sends (`down`), or that it should get (`up`). */
@@ -62,7 +63,10 @@ export const FAULTS = {
   'has a slow disk that then hangs': ({ world, random, victim }) => {
     const machine = world.machine(victim)
     machine.fsyncMs = 300
-    world.scheduler.after(random.range(500, 3000), () => (machine.stalledUntil = HOUR_MS))
+    world.scheduler.after(
+      random.range(500, HANGS_AFTER_MS_MAX),
+      () => (machine.stalledUntil = HOUR_MS),
+    )
   },
   'all disks are slow': slowAllDisks,
   'all disks are slow, and the leader vanishes': (scene) => {

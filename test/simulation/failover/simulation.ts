@@ -15,7 +15,7 @@ import type { Ensemble } from '../../../lib/testing/ensemble.js'
 import type { World } from '../../../lib/testing/world.js'
 import { ClientMachine } from '../clients/client-machine.js'
 import { Gateways } from '../clients/gateways.js'
-import { FAULTS } from './faults.js'
+import { FAULTS, HANGS_AFTER_MS_MAX } from './faults.js'
 import type { FaultName } from './faults.js'
 import { CONTENDED_LOCK, Service } from './service.js'
 
@@ -123,7 +123,10 @@ async function run(ensemble: Ensemble, given: Case): Promise<Verdict> {
   FAULTS[given.fault]({ world, clients, random, leader, victim, fsyncMs: given.fsyncMs })
   const isLeaderLost = given.fault.endsWith('the leader vanishes')
   const slowMs = isLeaderLost ? 75_000 : 45_000
-  await ensemble.advance(areAllSlow ? slowMs : budget.sessionTimeoutMs + budget.callTimeoutMs)
+  // A disk that begins to hang stops its member only after the timeout of a call.
+  const onsetMs = given.fault.endsWith('then hangs') ? HANGS_AFTER_MS_MAX + budget.callTimeoutMs : 0
+  const settledMs = onsetMs + budget.sessionTimeoutMs
+  await ensemble.advance(areAllSlow ? slowMs : settledMs + budget.callTimeoutMs)
 
   const epochs = Math.max(...world.processes.map(({ replica }) => replica.status!.epoch)) - epoch
   // The two ends of a broken link are equally unhealthy, and the leader keeps its majority.
@@ -138,7 +141,7 @@ async function run(ensemble: Ensemble, given: Case): Promise<Verdict> {
   const crawling = mayElect ? replicasWithout(placed, isLeaderLost ? leader : 0) : placed
   const violations = areAllSlow
     ? slowViolations(crawling, ensemble.now)
-    : healthy.flatMap((each) => violationsOf(each, bad, faultAt + budget.sessionTimeoutMs, given))
+    : healthy.flatMap((each) => violationsOf(each, bad, faultAt + settledMs, given))
   if (given.fault === 'none' && electionsOf(world) > elections)
     violations.push('a healthy member began an election')
   if (epochs > (areAllSlow && !mayElect ? 0 : 2)) violations.push(`there were ${epochs} elections`)
