@@ -370,7 +370,8 @@ export async function serveSessions(
   options?: GatewayOptions,
   onClose?: () => void,
 ): Promise<Gateway> {
-  const gateway = new Gateway(sessions, checkOptions(options), onClose)
+  const checked = checkOptions(options, sessions.electionTimeoutMs)
+  const gateway = new Gateway(sessions, checked, onClose)
   await gateway.listen()
   return gateway
 }

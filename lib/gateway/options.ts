@@ -7,6 +7,7 @@ import type { OptionSet } from '../core/base/option-set.js'
 import { IDENTITY_UNITS_MAX } from '../core/base/limits.js'
 import { AUTH_SCHEMES } from '../core/protocol/acl.js'
 import { reasonOf } from '../core/base/kind.js'
+import { ELECTION_TIMEOUT_MS_DEFAULT, timeBudgetOf } from '../core/base/time-budget.js'
 import { grantedTimeoutMs, SESSION_TIMEOUT_MS_MAX } from '../app/api/lease.js'
 import { checkTls } from '../shell/tls/credentials.js'
 import type { CheckedTls, TlsOptions } from '../shell/tls/credentials.js'
@@ -64,7 +65,8 @@ export interface GatewayOptions {
    * The longest session timeout that the gateway grants, in ms. A client that asks for more gets
    * this value. It is limited to the range from 500 ms to one day.
    *
-   * @default 20 × tickTime, or minSessionTimeout if that is greater
+   * @default 20 × tickTime, but at least minSessionTimeout, and 10/3 of the replica's
+   *   `electionTimeout` if that is above 3000
    */
   readonly maxSessionTimeout?: number | undefined
   /**
@@ -170,14 +172,19 @@ const NAMES: OptionSet<GatewayOptions> = {
 }
 
 /** @throws TypeError (`BAD_ARGUMENTS`) for an unknown or invalid option. */
-export function checkOptions(options: GatewayOptions = {}): CheckedOptions {
+export function checkOptions(
+  options: GatewayOptions = {},
+  electionTimeoutMs: number = ELECTION_TIMEOUT_MS_DEFAULT,
+): CheckedOptions {
   if (typeof options !== 'object' || options === null) throw bad('options must be an object')
   for (const name of Object.keys(options)) {
     if (!Object.hasOwn(NAMES, name)) throw bad(`there is no option ${JSON.stringify(name)}`)
   }
   const tickMs = integer('tickTime', options.tickTime ?? 2000, 1, SESSION_TIMEOUT_MS_MAX)
   const least = options.minSessionTimeout ?? 2 * tickMs
-  const most = options.maxSessionTimeout ?? Math.max(20 * tickMs, least)
+  const isRaised = electionTimeoutMs > ELECTION_TIMEOUT_MS_DEFAULT
+  const neededMs = isRaised ? timeBudgetOf(electionTimeoutMs).sessionTimeoutMs : 0
+  const most = options.maxSessionTimeout ?? Math.max(20 * tickMs, least, neededMs)
   integer('minSessionTimeout', least, 1, Number.MAX_SAFE_INTEGER)
   integer('maxSessionTimeout', most, 1, Number.MAX_SAFE_INTEGER)
   if (least > most) throw bad('minSessionTimeout must not be above maxSessionTimeout')

@@ -47,6 +47,7 @@ export interface RemoteSessions {
   readonly isFull: boolean
   /** The last zxid that is applied here. */
   readonly lastZxid: Zxid
+  readonly electionTimeoutMs?: number
   status(): Status
   metrics(): Readonly<Record<string, number>>
   /** All sessions of the ensemble that have not ended, remote ones and those of processes. */

@@ -61,6 +61,10 @@ class ViewRemoteSessions implements RemoteSessions {
     return this.#view.bytesInFlight > REQUEST_BYTES_IN_FLIGHT_MAX
   }
 
+  get electionTimeoutMs(): number {
+    return this.#view.failover.electionTimeoutMs
+  }
+
   get lastZxid(): Zxid {
     return this.#view.localState.tree.lastZxid
   }

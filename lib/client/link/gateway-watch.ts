@@ -28,7 +28,7 @@ export class GatewayWatch {
   readonly #options: GatewayWatchOptions
   /** The longest interval between two requests. Each heartbeat of the gateway then follows one. */
   readonly #intervalMs: number
-  readonly #silenceMs: number
+  #silenceMs: number
   #timer: TimerHandle
   /** When the unanswered request was sent. */
   #askedMono = Infinity
@@ -57,7 +57,7 @@ export class GatewayWatch {
     const { clock, connection, timeoutMs, onTrouble } = this.#options
     if (this.#isStopped) return
     const now = clock.mono()
-    if (now - this.#answeredMono > 2 * this.#intervalMs + this.#silenceMs / 3)
+    if (now - this.#answeredMono > 2 * this.#intervalMs + this.budget.lateMs / 3)
       this.#steadyMono = now
     this.#answeredMono = now
     this.#askedMono = Infinity
@@ -66,6 +66,8 @@ export class GatewayWatch {
       return connection.end(connectionLoss('the server has not renewed the lease of the session'))
     const leftMs = leaseOverdueMs(this.budget, timeoutMs) - waitedMs
     this.#isOverdue = leftMs < 0
+    // A gateway stops reading when it has lost its leader, so it may never report an overdue lease.
+    this.#silenceMs = leftMs < this.#intervalMs ? this.budget.lateMs / 3 : this.budget.lateMs
     // An overdue lease may have little time left when it is renewed, so the client asks often then.
     const pauseMs = Math.min(Math.max(leftMs, this.budget.recoveryMs / 10), this.#intervalMs)
     this.#after(pauseMs, () => this.#ask())

@@ -77,7 +77,7 @@ export const PLANTED: readonly (Mutant & { readonly in: Partial<Case> })[] = [
     name: 'client-waits',
     bug: 'a client leaves a silent gateway only after half of the session timeout',
     file: 'client/link/gateway-watch.js',
-    edits: [['this.#silenceMs = this.budget.lateMs;', 'this.#silenceMs = 60_000;']],
+    edits: [['heardMono) + this.#silenceMs', 'heardMono) + 60_000']],
     in: { ...USUAL, fault: 'vanishes', hits: 'follower' },
   },
   {

@@ -225,10 +225,11 @@ function violationsOf(
 ): string[] {
   const { name, workload, lostAt, failures, writes } = service
   if (lostAt !== undefined) return [`${name} lost its lock at ${lostAt.toFixed(0)}`]
-  // ZooKeeper's protocol cannot tell the outcome of a plain write after a reconnect. A gateway
-  // also causes one after `tickTime`, if it waits for members with a longer election timeout.
-  const reconnects = isClient && (server === bad || new Set(electionTimeoutsMs).size > 1)
-  if (workload === 'plain' && reconnects && failures.length > 0) return []
+  // ZooKeeper's protocol cannot tell the outcome of a plain write after a reconnect. A gateway that
+  // waits for members with a longer election timeout closes its connections after `tickTime`, and
+  // its clients may then try the bad server.
+  const mayFail = (workload === 'plain' && server === bad) || new Set(electionTimeoutsMs).size > 1
+  if (isClient && mayFail && failures.length > 0) return []
   if (failures.length > 0) return [`${name}: ${failures[0]}`]
   if (workload === 'idle') return []
   const late = writes.filter(({ begunAt }) => begunAt > settledAt)

@@ -27,7 +27,7 @@ test('a longer election timeout raises the default session timeouts, and all joi
   await using shared = await open({ dir, electionTimeout: 12_000 })
   await using zk = await join({ dir, electionTimeout: 12_000 })
   await using further = await zk.replica.openSession()
-  await using gateway = await serve(zk.replica, { port: 0, maxSessionTimeout: 60_000 })
+  await using gateway = await serve(zk.replica, { port: 0, tickTime: 1000 })
   await using client = await open({ connect: `127.0.0.1:${gateway.port}`, electionTimeout: 12_000 })
   t.deepEqual(
     [shared.zk, zk, further, client.zk].map(({ timeout }) => timeout),
