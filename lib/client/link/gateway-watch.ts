@@ -74,6 +74,11 @@ export class GatewayWatch {
     if (this.#isOverdue) onTrouble()
   }
 
+  /** True if this process was blocked, so that answers may be waiting unread. */
+  isLateFor(dueMono: number): boolean {
+    return this.#options.clock.mono() - dueMono > this.budget.lateMs / 6
+  }
+
   stop(): void {
     this.#isStopped = true
     if (this.#timer !== undefined) this.#options.clock.clearTimer(this.#timer)
@@ -81,6 +86,13 @@ export class GatewayWatch {
 
   get #silentMono(): number {
     return Math.max(this.#askedMono, this.#options.connection.heardMono) + this.#silenceMs
+  }
+
+  /** Judges the gateway anew. A search would add to the load that has blocked this process. */
+  #restart(): void {
+    this.#steadyMono = this.#options.clock.mono()
+    this.#askedMono = Math.max(this.#askedMono, this.#steadyMono)
+    this.#isOverdue = false
   }
 
   #ask(): void {
@@ -98,6 +110,10 @@ export class GatewayWatch {
   #after(ms: number, fire: () => void): void {
     const { clock } = this.#options
     if (this.#timer !== undefined) clock.clearTimer(this.#timer)
-    this.#timer = clock.setTimer(Math.ceil(ms), fire)
+    const dueMono = clock.mono() + ms
+    this.#timer = clock.setTimer(Math.ceil(ms), () => {
+      if (this.isLateFor(dueMono)) this.#restart()
+      fire()
+    })
   }
 }

@@ -386,6 +386,7 @@ export class Link {
       )
     this.#search = new ServerSearch({
       clock: this.#options.clock,
+      present: this.#target!,
       watch,
       openProbe: (times, onConnected) =>
         new Link(

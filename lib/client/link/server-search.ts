@@ -21,6 +21,7 @@ interface Probe {
 
 export interface SearchOptions {
   readonly clock: Clock
+  readonly present: Target
   readonly watch: GatewayWatch
   readonly openProbe: (
     times: Readonly<Record<'openingMs' | 'pauseMsMax' | 'sessionTimeoutMs', number>>,
@@ -71,11 +72,15 @@ export class ServerSearch {
   }
 
   #checkLater(): void {
-    this.#timer = this.#options.clock.setTimer(CHECK_MS, () => this.#check())
+    const { clock, watch } = this.#options
+    const dueMono = clock.mono() + CHECK_MS
+    this.#timer = clock.setTimer(CHECK_MS, () =>
+      watch.isLateFor(dueMono) ? this.#checkLater() : this.#check(),
+    )
   }
 
   #check(): void {
-    const { clock, watch, mayMove, move, onRecovery } = this.#options
+    const { clock, present, watch, mayMove, move, onRecovery } = this.#options
     const { health } = watch
     if (health === 'healthy') {
       this.stop()
@@ -84,7 +89,10 @@ export class ServerSearch {
     // After an election, a gateway that still answers needs a moment to renew the lease.
     const since = health === 'silent' ? this.#startedMono : this.#foundMono
     const hasWaited = clock.mono() - since >= watch.budget.recoveryMs / 4
-    if (this.found !== undefined && hasWaited && mayMove()) move()
+    // The same address may be a load balancer's, or lead back to a server that is only overloaded.
+    const isSame = this.found?.address === present.address && this.found.port === present.port
+    const isBetter = this.found !== undefined && (!isSame || health === 'silent')
+    if (isBetter && hasWaited && mayMove()) move()
     else this.#checkLater()
   }
 }

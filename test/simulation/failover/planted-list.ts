@@ -84,7 +84,7 @@ export const PLANTED: readonly (Mutant & { readonly in: Partial<Case> })[] = [
     name: 'client-moves-blindly',
     bug: 'a client moves before another server has proved that it works',
     file: 'client/link/server-search.js',
-    edits: [['this.found !== undefined && hasWaited && mayMove()', 'true']],
+    edits: [['isBetter && hasWaited && mayMove()', 'true']],
     in: LEADER_VANISHES,
   },
   {
