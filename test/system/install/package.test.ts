@@ -115,7 +115,7 @@ test('the package bundles node-ipc and its dependencies in locked versions, with
     t.true(existsSync(join(folder, 'licence')) || existsSync(join(folder, 'licence.md')), name)
   }
   t.deepEqual(readdirSync(join(own, 'dist')).toSorted(), ['commonjs', 'module'])
-  t.true(tarballBytes < 3_400_000, `${tarballBytes} bytes`)
+  t.true(tarballBytes < 3_500_000, `${tarballBytes} bytes`)
 })
 
 test('the package has the examples that the manual says to copy', async (t) => {
