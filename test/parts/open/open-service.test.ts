@@ -131,7 +131,7 @@ test('a failover uses up only a timeout that the program has set', async (t) => 
     await clock.advance(5000)
     t.is(service.extension(), isDefault ? 2000 : 0)
     core.progressAt = clock.now
-    t.true(service.extension() <= 0, 'an ensemble that answers others is only slow')
+    t.is(service.extension(), isDefault ? 2000 : 0, 'answers to other calls give no further time')
     core.recoveredAt = clock.now - 100
     t.is(service.extension(), isDefault ? 4900 : 0)
   }

@@ -31,6 +31,8 @@ holds('a call of a client gets time to finish after its own server has recovered
 
 holds('a client leaves a gateway that stops reading before the lease is overdue', caseOf(356))
 
+holds('a call is not ended by the first answers after a failover', caseOf(631))
+
 holds(
   'a leader with a long election timeout keeps followers that have a short one',
   caseOf(1, { size: 3, fault: 'none', isIdle: true, electionTimeoutsMs: [1000, 1000, 30_000] }),

@@ -92,7 +92,7 @@ export const PLANTED: readonly (Mutant & { readonly in: Partial<Case> })[] = [
     bug: 'the wait for the holder of a lock counts as a part of the outage',
     file: 'open/shared-lock.js',
     edits: [['PROBE_AFTER_MS = 300', 'PROBE_AFTER_MS = 2500']],
-    also: { file: 'open/open-service.js', edits: [['this.#silentSince, scope', 'scope']] },
+    also: { file: 'open/open-service.js', edits: [['silentSince, scope', 'scope']] },
     in: LEADER_VANISHES,
   },
   {
