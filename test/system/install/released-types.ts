@@ -290,6 +290,20 @@ export const schedule: QueueSchedule<string> = { id: 'a', when: '* * * * *', val
 export const status: WorkerStatus = { number: 1, state: 'ready', pid: 1, replica: 1, role: undefined, votes: true, leads: true, failures: 0, death: undefined }
 `
 
+const FOR_OVERLAP = `
+import type { Session, Shared } from 'vivarium'
+import { startWorkers } from 'vivarium/cluster'
+import { GroupMembership } from 'vivarium/recipes'
+declare const shared: Shared
+declare const zk: Session
+
+const reports = shared.queue<string>('a')
+reports.work(() => {}, { keepCompleted: { count: 1, evict: true } })
+export const changed: Promise<boolean> = reports.schedule('a', { every: 1000 }, 'x', { overlap: false })
+export const workers = startWorkers({ exec: 'server.js', keepPortsOpen: true })
+export const joined = new GroupMembership(zk, '/a').join('a', { leaveOnShutdown: false })
+`
+
 export const RELEASED_TYPES: Readonly<Record<string, string>> = {
   '0.1.0': FOR_SESSIONS,
   '0.2.0': FOR_CLIENTS,
@@ -297,4 +311,5 @@ export const RELEASED_TYPES: Readonly<Record<string, string>> = {
   '0.4.0': FOR_MANAGING,
   '0.5.0': FOR_SHUTDOWN,
   '0.6.0': FOR_RESULTS,
+  '0.7.0': FOR_OVERLAP,
 }
