@@ -1,6 +1,6 @@
 /**
- * Wildcard hosts such as `0.0.0.0`. A member can listen at one, but whoever dials it reaches their
- * own machine. So it says nothing about where the member runs.
+ * Wildcard hosts such as `0.0.0.0`. A member can listen at one, but a connection to it goes to the
+ * local machine. So it says nothing about where the member runs.
  */
 
 /** All spellings of the unspecified address of IPv4 and IPv6, with or without brackets. */
