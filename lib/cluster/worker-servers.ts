@@ -20,6 +20,8 @@ interface Listen {
 export class WorkerServers implements Servers {
   /** Resolves with `close`. */
   readonly closed: Deferred<void> = new Deferred()
+  /** The number of calls of `listen` so far. */
+  listens = 0
   readonly #requests = new Requests([], { onlyAdded: true })
   readonly #open = new Set<Server>()
   readonly #onClose: () => void
@@ -29,8 +31,9 @@ export class WorkerServers implements Servers {
     this.#onClose = onClose
     subscribe(LISTEN, (message) => {
       const { server, options } = message as Listen
-      if (!options.exclusive && !options.reusePort)
-        server.once('listening', () => this.#add(server))
+      if (options.exclusive || options.reusePort) return
+      this.listens += 1
+      server.once('listening', () => this.#add(server))
     })
   }
 
@@ -51,6 +54,7 @@ export class WorkerServers implements Servers {
       server.close()
     }
     await this.#requests.close(onError)
+    await this.#requests.arrived()
     for (const server of servers) (server as Partial<HttpServer>).closeIdleConnections?.()
     await Promise.all(closed)
     this.closed.resolve()

@@ -78,9 +78,10 @@ export interface ShutdownOptions {
    */
   readonly delay?: number | undefined
   /**
-   * Disconnects the servers' WebSockets when requests and jobs have finished, so that their `close`
-   * listeners can still use the shared state. These get 250 ms to begin their writes. Clients get
-   * no close frame: to send one, close the sockets in a function of the option `server`.
+   * Disconnects the servers' WebSockets when running requests and jobs have finished, so that their
+   * `close` listeners can still use the shared state. These get 250 ms to begin their writes.
+   * Clients get no close frame: to send one, close the sockets in a function of the option
+   * `server`.
    *
    * @default false
    */
@@ -285,7 +286,7 @@ class Shutdown implements InstalledShutdown {
 
   async #run(signalled: Promise<unknown> | undefined, keepsPorts: boolean): Promise<void> {
     const registrations = [...this.#registrations]
-    const { restMs } = await finishWork({
+    const { restMs, arrivalMs } = await finishWork({
       servers: () => [...this.#registrations].map((each) => each.requests),
       jobs: () => this.#sessions().map((session) => session.jobs.all),
       delayMs: Math.max(...registrations.map((each) => each.delayMs ?? 0)),
@@ -298,7 +299,8 @@ class Shutdown implements InstalledShutdown {
       onError: this.#fail,
     })
     log.debug('drains and closes the sessions')
-    const drains = this.#sessions().map((session) => session.drain({ timeout: restMs() }))
+    const timeout = Math.min(restMs() + arrivalMs, TIMEOUT_MS_MAX)
+    const drains = this.#sessions().map((session) => session.drain({ timeout }))
     if ((await Promise.all(drains)).includes(false)) this.#hasFailed = true
     // A silent client must not use up the time of the cleanup. `ARRIVAL_MS` does not exceed
     // `CLEANUP_MS_MIN`, so the longest shutdown stays the same.

@@ -18,6 +18,7 @@ import type { Jobs } from '../session/lifecycle/jobs.js'
 import { supervision } from '../session/lifecycle/supervision.js'
 import { clearTimeout, performance, setTimeout } from '../../shell/time/real-time.js'
 import type { Timer } from '../../shell/time/real-time.js'
+import { ARRIVAL_MS } from './requests.js'
 import type { Requests } from './requests.js'
 
 const log = new Log('shutdown')
@@ -29,7 +30,8 @@ const log = new Log('shutdown')
 const REQUESTS_SHARE = 0.8
 
 /** What the phases need of a group of servers. */
-export type Servers = Pick<Requests, 'size' | 'close' | 'idle' | 'destroy'>
+export type Servers = Pick<Requests, 'size' | 'close' | 'idle' | 'destroy'> &
+  Partial<Pick<Requests, 'arrived' | 'closeSockets'>>
 
 export interface Work {
   /** This and `jobs` are functions, because the program may add to them during the delay. */
@@ -61,6 +63,8 @@ export interface Progress {
   readonly isFinished: boolean
   /** Returns what is left of the timeout. */
   readonly restMs: () => number
+  /** The part of the timeout in which nothing ran, because a request was still arriving. */
+  readonly arrivalMs: number
 }
 
 /** Without a delay, the first three phases are synchronous. */
@@ -84,13 +88,14 @@ export async function finishWork(work: Work): Promise<Progress> {
     each.shutdown = shutdown
     each.drain(work.drained)
   }
-  void closed.then(work.onRequestsEnded, handledElsewhere)
+  const arrived = closed.then(() => Promise.all(servers.map(async (each) => each.arrived?.())))
+  void arrived.then(work.onRequestsEnded, handledElsewhere)
   if (work.signalled !== undefined) await work.signalled
   const extension = supervision()?.extension
   if (extension !== undefined) {
     log.debug('waits for its jobs as long as the supervisor allows')
     // A running request may still start a job, but a stream must not use up the whole time.
-    const ended = settlesWithin(requestsMs, closed).then(() =>
+    const ended = settlesWithin(requestsMs, arrived).then(() =>
       Promise.all(jobs.map(currentJobsEnded)),
     )
     await Promise.race([extension, ended])
@@ -104,19 +109,27 @@ export async function finishWork(work: Work): Promise<Progress> {
   await settlesWithin(requestsMs, closed)
   // Later jobs do not keep the listeners going. Listeners start jobs themselves, so a steady
   // stream of events would never let the shutdown end.
-  const finishing = Promise.all(jobs.map(currentJobsEnded)).then(async () => {
+  const idle = async (): Promise<unknown> => isServing() || allIdle([...servers, ...jobs])
+  const finishing = Promise.all(jobs.map(currentJobsEnded)).then(() => {
     hasEarlierJobs = false
-    await closed
-    if (!isServing()) await allIdle([...servers, ...jobs])
+    return closed.then(idle)
   })
-  const isFinished = await settlesWithin(restOfLimitMs(), finishing)
+  let isFinished = await settlesWithin(restOfLimitMs(), finishing)
+  const idleAt = performance.now()
+  // A request may never arrive, so the `close` listeners of sockets do not wait for it.
+  const disconnected = Promise.all(servers.map(async (each) => each.closeSockets?.()))
+  isFinished &&= await settlesWithin(restOfLimitMs(), arrived.then(idle))
+  const arrivalMs = jobs.some(isBusy) ? 0 : Math.min(performance.now() - idleAt, ARRIVAL_MS)
   if (isFinished) log.debug('all requests and jobs have finished')
   else if (log.isEnabled) log.debug('the time is up for %s', describeWork(servers, jobs))
   if (servers.some(isBusy))
     warn(`the shutdown cuts off requests that are still running after ${limitMs} ms`)
   supervision()?.cutOff({ requests: requestsOf(servers), jobs: [] })
-  await settlesWithin(restMs(), Promise.all(servers.map((each) => each.destroy())))
-  return { isFinished, restMs }
+  await settlesWithin(
+    restMs(),
+    Promise.all([disconnected, ...servers.map((each) => each.destroy())]),
+  )
+  return { isFinished, restMs, arrivalMs: Math.floor(arrivalMs) }
 }
 
 async function closeServers(servers: readonly Servers[], work: Work): Promise<void> {

@@ -10,11 +10,12 @@ import { Server } from 'node:net'
 import type { Socket } from 'node:net'
 import { badArguments, describe } from '../api/arguments.js'
 import { bindContext } from '../api/caller-context.js'
+import { Deferred } from '../api/deferred.js'
 import { clearTimeout, performance, setImmediate, setTimeout } from '../../shell/time/real-time.js'
 import type { Timer } from '../../shell/time/real-time.js'
 import { Connections } from './connections.js'
 import { endKeepAlive } from './keep-alive.js'
-import { Sockets } from './sockets.js'
+import { disconnect, Sockets } from './sockets.js'
 
 /**
  * What {@link gracefulShutdown} can close: a server of `node:http`, `node:https`, `node:http2` or
@@ -49,6 +50,7 @@ interface RequestsOptions {
 export class Requests {
   /** True if the shutdown has spent time on a request that had not arrived yet. */
   hasAwaitedArrival = false
+  #isClosing = false
   #arrivalDeadline = 0
   /**
    * True if the program has named no server, so that each HTTP server is added with its first
@@ -68,15 +70,14 @@ export class Requests {
    * finished.
    */
   readonly #others = new Set<Http2Session | Closable>()
+  /** The HTTP/2 sessions that have begun after `close`, until their first request. */
+  readonly #newSessions = new Set<Http2Session>()
   /** The servers that have stopped listening, and still have connections. */
   readonly #closing = new Set<Server>()
   /** Set with the option `closeSockets`. */
   readonly #sockets: Sockets | undefined
-  /**
-   * Resolves the promise of `close` or `idle`. It is set from the call of `close` on, and so also
-   * shows that the shutdown has begun.
-   */
-  #onFinished: (() => void) | undefined
+  /** The pending promise of `idle`. */
+  #idle: Deferred<void> | undefined
   #idleTimer: Timer | undefined
 
   /** @throws TypeError (`BAD_ARGUMENTS`) if one of the values is no server. */
@@ -107,39 +108,49 @@ export class Requests {
   }
 
   /**
-   * Stops listening, and tells clients not to reuse their connections. Resolves when all requests
-   * have finished, including those that arrive within `ARRIVAL_MS`. It does not wait for upgraded
-   * connections such as WebSockets, because they do not end by themselves.
+   * Stops listening, and tells clients not to reuse their connections. Resolves like `idle`. It
+   * does not wait for upgraded connections such as WebSockets, which do not end by themselves.
    *
    * @param onError Gets the error of a function that closes a server.
    */
   close(onError: (error: unknown) => void): Promise<void> {
     this.#arrivalDeadline = performance.now() + ARRIVAL_MS
-    return new Promise((resolve) => {
-      this.#onFinished = resolve
-      for (const [socket, response] of this.#responses) this.#endKeepAlive(socket, response)
-      for (const session of this.#others) (session as Http2Session).close()
-      for (const server of this.#servers) this.#stopListening(server)
-      for (const closer of this.#closers) {
-        this.#others.add(closer)
-        void Promise.resolve()
-          .then(closer)
-          .catch(onError)
-          .then(() => this.#finish(closer))
-      }
-      this.#check()
-    })
+    this.#isClosing = true
+    for (const [socket, response] of this.#responses) this.#endKeepAlive(socket, response)
+    for (const session of this.#others) (session as Http2Session).close()
+    for (const server of this.#servers) this.#stopListening(server)
+    for (const closer of this.#closers) {
+      this.#others.add(closer)
+      void Promise.resolve()
+        .then(closer)
+        .catch(onError)
+        .then(() => this.#finish(closer))
+    }
+    return this.idle()
+  }
+
+  /** After `close`: resolves when no request is running. */
+  idle(): Promise<void> {
+    const { promise } = (this.#idle ??= new Deferred())
+    this.#check()
+    return promise
   }
 
   /**
-   * Resolves when no request is running. For requests that have arrived after the promise of
-   * `close` had resolved.
+   * After `close` has resolved: waits up to `ARRIVAL_MS` for the requests that are still arriving,
+   * and then until they have finished.
    */
-  idle(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#onFinished = resolve
-      this.#check()
-    })
+  async arrived(): Promise<void> {
+    while ((await this.#isArriving()) || this.size > 0) {
+      this.hasAwaitedArrival = true
+      if (this.#closing.size === 0) await new Promise((resolve) => afterIdleTime(resolve))
+      await this.idle()
+    }
+  }
+
+  /** With the option `closeSockets`, disconnects the WebSockets, unless a request is running. */
+  async closeSockets(): Promise<void> {
+    if (this.#sockets !== undefined && this.size === 0) await disconnect(this.#connections.upgraded)
   }
 
   /** Before `close`: resolves when the present requests and HTTP/2 sessions have ended. */
@@ -161,14 +172,17 @@ export class Requests {
     for (const server of this.#servers)
       (server as { closeAllConnections?(): void }).closeAllConnections?.()
     for (const socket of this.#responses.keys()) socket.destroy()
-    for (const other of this.#others) if ('destroy' in other) other.destroy()
+    for (const other of [...this.#others, ...this.#newSessions])
+      if ('destroy' in other) other.destroy()
     this.stopTracking()
     await this.#sockets?.destroy((server) => isHttp(server) && this.#covers(server))
   }
 
   stopTracking(): void {
     clearTimeout(this.#idleTimer)
-    this.#onFinished = undefined
+    this.#isClosing = false
+    this.#arrivalDeadline = 0
+    this.#idle = undefined
     this.#sockets?.stopTracking()
     this.#connections.stopTracking()
     unsubscribe(REQUEST_START, this.#onRequestStart)
@@ -181,7 +195,7 @@ export class Requests {
     this.#servers.add(server)
     if (isHttp(server)) this.#connections.watch(server)
     if (isHttp2(server)) server.on('session', this.#onSession)
-    if (this.#onFinished !== undefined) this.#stopListening(server)
+    if (this.#isClosing) this.#stopListening(server)
   }
 
   /** Forgets a server that `add` was given, once it has closed. */
@@ -223,7 +237,7 @@ export class Requests {
       this.#finishResponse(socket)
     })
     this.#connections.track(socket)
-    if (this.#onFinished === undefined) return
+    if (!this.#isClosing) return
     this.#endKeepAlive(socket, response)
     this.#check()
   }
@@ -235,12 +249,19 @@ export class Requests {
   }
 
   readonly #onSession = (session: Http2Session): void => {
-    this.#others.add(session)
-    session.once('close', () => this.#finish(session))
-    if (this.#onFinished === undefined) return
+    session.once('close', () => {
+      this.#newSessions.delete(session)
+      this.#finish(session)
+    })
+    if (!this.#isClosing) return void this.#others.add(session)
     // The client connected before the shutdown. An immediate GOAWAY would refuse its request.
     const close = (): void => session.close()
-    session.once('stream', () => setTimeout(close, IDLE_MS).unref())
+    this.#newSessions.add(session)
+    session.once('stream', () => {
+      this.#newSessions.delete(session)
+      this.#others.add(session)
+      setTimeout(close, IDLE_MS).unref()
+    })
     setTimeout(close, Math.max(this.#arrivalDeadline - performance.now(), IDLE_MS)).unref()
     this.hasAwaitedArrival = true
   }
@@ -267,25 +288,32 @@ export class Requests {
   }
 
   #check(): void {
-    const onFinished = this.#onFinished
-    if (onFinished === undefined) return
+    if (this.#idle === undefined) return
     clearTimeout(this.#idleTimer)
     if (this.size > 0) return
-    if (this.#closing.size === 0 && !this.#connections.isReceiving) return onFinished()
-    // If the thread was blocked, requests may be waiting in their sockets. Node reads them before
-    // it runs an immediate.
-    this.#idleTimer = setTimeout(() => setImmediate(() => void this.#finishIfIdle()), IDLE_MS)
+    if (this.#closing.size === 0) return this.#resolveIfIdle()
+    this.#idleTimer = afterIdleTime(() => this.#resolveIfIdle())
   }
 
-  async #finishIfIdle(): Promise<void> {
+  #resolveIfIdle(): void {
     if (this.size > 0) return
-    const awaitsArrival =
-      performance.now() < this.#arrivalDeadline &&
-      (this.#connections.isReceiving || (await this.#connections.hasEarlierRequests()))
-    if (!awaitsArrival) return this.#onFinished?.()
-    this.hasAwaitedArrival = true
-    this.#check()
+    this.#idle?.resolve()
+    this.#idle = undefined
   }
+
+  async #isArriving(): Promise<boolean> {
+    if (performance.now() >= this.#arrivalDeadline) return false
+    const connections = this.#connections
+    return this.#newSessions.size > 0 || connections.isReceiving || connections.hasEarlierRequests()
+  }
+}
+
+/**
+ * If the thread was blocked, requests may be waiting in their sockets. Node reads them before it
+ * runs an immediate.
+ */
+function afterIdleTime(run: (nothing: void) => void): Timer {
+  return setTimeout(() => setImmediate(run), IDLE_MS)
 }
 
 export const isHttp = (server: Server): boolean => isHttp1(server) || isHttp2(server)

@@ -14,7 +14,11 @@ import type { FakeServer } from './fake-servers.js'
 
 function track(t: ExecutionContext, ...args: ConstructorParameters<typeof Requests>) {
   const [fake, requests] = [new FakeProcess(t), new Requests(...args)]
-  return { fake, requests, close: () => requests.close(() => t.fail()) }
+  return {
+    fake,
+    requests,
+    close: () => requests.close(() => t.fail()).then(() => requests.arrived()),
+  }
 }
 
 test.serial('the option server refuses applications and other values', (t) => {
@@ -227,7 +231,7 @@ test.serial('an HTTP/2 session that begins late gets time for its request', asyn
   t.is(requests.size, 1)
   t.is(await fake.msOf(close()), 0)
   openSession(server)
-  t.is(await fake.msOf(requests.idle()), 2000)
+  t.is(await fake.msOf(requests.arrived()), 2000)
   t.true(requests.hasAwaitedArrival)
   openSession(server).emit('stream')
   t.is(await fake.msOf(requests.idle()), 250)
