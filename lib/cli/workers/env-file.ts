@@ -3,11 +3,14 @@
  * takes that for itself, even after the name of a script.
  */
 import { resolve } from 'node:path'
-import * as util from 'node:util'
 import { isInside } from '../../cluster/release-links.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { usageFailure } from '../failure.js'
 import { readText } from '../serve/config-files.js'
+import { parseEnv } from './env-syntax.js'
+import type { ParsedEnv } from './env-syntax.js'
+
+const LINE_WARNINGS_MAX = 20
 
 export class EnvFile {
   readonly #path: string | undefined
@@ -20,7 +23,9 @@ export class EnvFile {
 
   /** Returns the variables that the file adds now. As in Node, the environment takes precedence. */
   read(): Record<string, string> {
-    return Object.fromEntries(this.#entries().filter(([name]) => process.env[name] === undefined))
+    return Object.fromEntries(
+      [...this.#parse().variables].filter(([name]) => process.env[name] === undefined),
+    )
   }
 
   /** Like `read`, but its error completes the words "has died with". */
@@ -34,33 +39,32 @@ export class EnvFile {
 
   /** Returns the reasons why a new process may not get what its env file says. */
   warnings(): string[] {
-    if (process.execArgv.some((flag) => flag.startsWith('--env-file'))) {
-      return [
-        'the variables that Node has read with --env-file keep their first values, so a reload can mix them with new ones. Use vivarium start --dotenv FILE instead of that flag',
-      ]
-    }
+    const isReadByNode = process.execArgv.some((flag) => flag.startsWith('--env-file'))
+    const ofFlag =
+      'the variables that Node has read with --env-file keep their first values, so a reload can mix them with new ones. Use vivarium start --dotenv FILE instead of that flag'
     try {
-      const names = this.#entries().flatMap(([name, value]) =>
+      const { variables, warnings } = this.#parse()
+      const names = [...variables].flatMap(([name, value]) =>
         (process.env[name] ?? value) === value ? [] : name,
       )
-      const text = `the environment of vivarium start overrides ${names.join(', ')} of ${this.#path}`
-      return names.length === 0 ? [] : [text]
+      const overridden = `the environment of vivarium start overrides ${names.join(', ')} of ${this.#path}`
+      const more = warnings.length - LINE_WARNINGS_MAX
+      return [
+        ...warnings.slice(0, LINE_WARNINGS_MAX).map((text) => `${this.#path}: ${text}`),
+        ...(more > 0 ? [`${this.#path}: ${more} more lines have such faults`] : []),
+        ...(isReadByNode ? [ofFlag] : names.length > 0 ? [overridden] : []),
+      ]
     } catch (error) {
       return [reasonOf(error)]
     }
   }
 
-  #entries(): [name: string, value: string][] {
-    if (this.#path === undefined) return []
-    const text = readText(this.#path).replaceAll(/\r\n?/g, '\n')
-    // Node 24 takes the next line for the value if only blanks follow the `=`.
-    const parsed = util.parseEnv(`${text.replaceAll(/=[ \t]+$/gm, '=')}\n`)
-    return Object.entries(parsed as Record<string, string>).flatMap(([key, value]) => {
-      // Node 20 makes preceding lines without `=` a part of the name. Later versions skip them.
-      const name = /(?:^|\n)\s*(?:export\s+)?([\w.-]+)\s*$/.exec(key)?.[1]
-      if (name === undefined) return []
-      if (!value.includes('\ufffd')) return [[name, value]]
-      throw usageFailure(`${name} in ${this.#path} is not UTF-8 text: save it as UTF-8`)
-    })
+  #parse(): ParsedEnv {
+    const parsed = parseEnv(this.#path === undefined ? '' : readText(this.#path))
+    for (const [name, value] of parsed.variables) {
+      if (value.includes('\ufffd'))
+        throw usageFailure(`${name} in ${this.#path} is not UTF-8 text: save it as UTF-8`)
+    }
+    return parsed
   }
 }

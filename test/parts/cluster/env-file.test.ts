@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import test from 'ava'
 import { EnvFile } from '../../../lib/cli/workers/env-file.js'
+import { parseEnv } from '../../../lib/cli/workers/env-syntax.js'
 import { temporaryDirectory } from '../../support.js'
 
 const TEXT = 'A_1=ä\n \t\n  # OFF=1\nEMPTY= \nexport B_1 = "x y" # why\n  # a note\nC_1="1\n2"'
@@ -15,6 +16,29 @@ test('an env file gives the same variables however it was saved, or names the ca
   }
   writeFileSync(`${dir}/.env`, TEXT, 'latin1')
   t.throws(() => new EnvFile(dir, '.env').read(), { message: /^A_1 in .* is not UTF-8/ })
+})
+
+test('a value keeps its text, and each doubtful line is named by its number', (t) => {
+  for (const [text, values, lines] of [
+    ['A="The Shop" <shop@example.com> # why', ['"The Shop" <shop@example.com>'], [1]],
+    ['A="{"color":"#fff"}"', ['{"color":"#fff"}'], []],
+    ['A="a # b" c', ['"a # b" c'], [1]],
+    ['A="open\nB=1\nC="x"', ['"open', '1', 'x'], [1]],
+    ['A="say \\"hi\\" # now"', ['say \\"hi\\" # now'], []],
+    ['A="C:\\repo\\"\nB="a\\nb"', ['C:\\repo\\', 'a\nb'], []],
+    ["A='a\\n\n\nB=1'\nsecret\nC=`'\"`", ['a\\n\n\nB=1', `'"`], [4]],
+    ["A=pass#word\nB=#none\nC=it's # why", ['pass', '', "it's"], [1]],
+    ['A: 1\nB:2\nmy secret=3\nexport C=\n=secret', ['1', ''], [2, 3, 5]],
+  ] as const) {
+    const { variables, warnings } = parseEnv(text)
+    t.deepEqual([...variables.values()], values, text)
+    t.deepEqual(
+      warnings.map((each) => Number(/^line (\d+) /.exec(each)?.[1])),
+      lines,
+      text,
+    )
+    t.notRegex(warnings.join(), /secret|Shop|pass/)
+  }
 })
 
 test('the environment overrides the file, with a warning that shows no value', (t) => {
