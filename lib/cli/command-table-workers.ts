@@ -89,9 +89,10 @@ number lasts until vivarium start ends. Work that is cut off is named, as by rel
 the longest delay of the event loop in the last 10 s, or the length of a block that still lasts.
 RESTARTS does not count reloads. A hung worker is replaced only with --hang-timeout.
 
-The exit code is 1 if a worker is sick: it has been blocked or without a leader for 10 s, is not
-ready after a crash or after --ready-timeout, was restarted three times in five minutes, or has
-exceeded --max-memory.`,
+The exit code is 1 if a worker is sick: it has been blocked or without a leader for 10 s, has closed
+a port or its channel, is not ready after a crash or after --ready-timeout, was restarted three
+times in five minutes, or has exceeded --max-memory. It is also 1 if a program is still starting
+after --timeout.`,
     options: CONTROL,
     positionals: [0, 0],
     run: async (flags, _positionals, output) =>

@@ -2,10 +2,10 @@
 import type { Worker } from 'node:cluster'
 import { terminate } from '../shell/platform/processes.js'
 import { setImmediate } from '../shell/time/real-time.js'
-import { portCountOf } from './handoffs.js'
 import { COMMAND } from './messages.js'
 import type { Message, Order } from './messages.js'
 import { reportIn } from './report.js'
+import { portsOf } from './shared-ports.js'
 import type { ProcessEvents, WorkerProcess } from './supervisor/machine.js'
 import type { Death } from './worker-status.js'
 
@@ -48,7 +48,11 @@ export class ClusterProcess implements WorkerProcess {
   }
 
   get portCount(): number {
-    return portCountOf(this.#worker.process)
+    return portsOf(this.#worker.process).length
+  }
+
+  get ports(): string[] {
+    return portsOf(this.#worker.process).flatMap(({ name }) => name ?? [])
   }
 
   get isConnected(): boolean {

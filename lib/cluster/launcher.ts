@@ -11,11 +11,15 @@ import { fileURLToPath } from 'node:url'
 import { WORKER_VARIABLE } from '../shell/directory/memory-use.js'
 import { ownFile } from '../shell/thread/own-file.js'
 import { ClusterProcess } from './cluster-process.js'
+import { FormerData } from './former-data.js'
 import { trackHandoffs } from './handoffs.js'
+import { SERVICE_VARIABLE } from './messages.js'
+import type { ServiceState } from './messages.js'
 import type { Program } from './options.js'
-import type { PinnedDirectories } from './pinned-directories.js'
+import { PinnedDirectories } from './pinned-directories.js'
 import { installedFileOf, isInside, realPathOf } from './release-links.js'
 import type { Report } from './report.js'
+import { heldSocketPaths } from './shared-sockets.js'
 import type { ProcessEvents, WorkerProcess } from './supervisor/machine.js'
 
 /**
@@ -30,6 +34,7 @@ export class Launcher {
   readonly program: Program
   /** Set after the first start, if the option `cwd` is given. */
   pinned: PinnedDirectories | undefined
+  readonly #formerData = new FormerData()
   /** One primary may run several programs, whose workers have the same numbers. */
   readonly #id: string = randomUUID()
 
@@ -37,18 +42,35 @@ export class Launcher {
     this.program = program
   }
 
+  /** Keeps later processes on the data of the first ones, whose reports these are. */
+  pin(reports: readonly Report[]): void {
+    this.pinned = new PinnedDirectories(this.program, reports)
+    this.#formerData.pin()
+  }
+
   launch(number: number, events: ProcessEvents): WorkerProcess {
+    const tracked = this.#formerData.track(number)
     let openedCount = 0
     const onReport = (report: Report): void => {
-      const { directories = [] } = report
+      const { directories = [], data = [] } = report
+      if (report.objection !== undefined)
+        return events.onObjection(`SIGKILL, because ${report.objection}`)
       const hasJoined = directories.length > openedCount
       const objection = hasJoined ? this.pinned?.objectionTo(number, directories) : undefined
       if (objection !== undefined) return events.onObjection(objection)
       openedCount = directories.length
+      const warning = this.#formerData.onOpened(tracked, data)
+      if (warning !== undefined) events.onWarning(warning)
       events.onReport(report)
     }
+    const onExit: ProcessEvents['onExit'] = (death) => {
+      this.#formerData.onExit(tracked)
+      events.onExit(death)
+    }
     const exec = mainPathOf(this.program)
-    return new ClusterProcess(this.#fork(number, exec), realPathOf(exec), { ...events, onReport })
+    const service = { sockets: heldSocketPaths(), data: this.#formerData.guardOf(tracked) }
+    const worker = this.#fork(number, exec, service)
+    return new ClusterProcess(worker, realPathOf(exec), { ...events, onReport, onExit })
   }
 
   /**
@@ -56,7 +78,7 @@ export class Launcher {
    * port of its own. Restores the settings of node:cluster afterwards, because the application may
    * use them too.
    */
-  #fork(number: number, exec: string): Worker {
+  #fork(number: number, exec: string, service: ServiceState): Worker {
     const { args, execArgv, cwd, env, readEnvFile, stopMs, memoryBytesMax } = this.program
     // Node's own error would name its executable as the missing file.
     if (cwd !== undefined && !existsSync(cwd))
@@ -74,14 +96,17 @@ export class Launcher {
       ...(cwd !== undefined && { cwd }),
     })
     try {
+      const fromFile = readEnvFile?.()
+      const pinnedDir = this.pinned?.overrideFor(fromFile)?.pinned
       const worker = cluster.fork({
-        ...readEnvFile?.(),
+        ...fromFile,
         NODE_APP_INSTANCE: String(number - 1),
         ...(cwd !== undefined && { PWD: cwd }),
         ...env,
-        ...(this.pinned?.ofVariable !== undefined && { VIVARIUM_DIR: this.pinned.ofVariable }),
+        ...(pinnedDir !== undefined && { VIVARIUM_DIR: pinnedDir }),
         ...(memoryBytesMax !== undefined && { VIVARIUM_RSS_BYTES_MAX: String(memoryBytesMax) }),
         [WORKER_VARIABLE]: `${process.pid}:${this.#id}:${number}`,
+        [SERVICE_VARIABLE]: JSON.stringify(service),
         VIVARIUM_DRAIN_MS: String(Math.floor(stopMs * DRAIN_SHARE)),
       })
       trackHandoffs(worker.process)

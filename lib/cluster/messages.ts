@@ -8,6 +8,26 @@ import type { RunningWork } from '../app/session/lifecycle/supervision.js'
 export const COMMAND = 'NODE_VIVARIUM'
 export const HEARTBEAT_MS = 1000
 
+/**
+ * The variable that has a `ServiceState` as JSON. With the prefix `VIVARIUM_`, older workers would
+ * warn of an unknown variable.
+ */
+export const SERVICE_VARIABLE = 'NODE_VIVARIUM_SERVICE'
+
+/** What a new process must know before its program runs. */
+export interface ServiceState {
+  /** The files of the Unix sockets on which other workers listen. */
+  readonly sockets: readonly string[]
+  readonly data: DataGuard
+}
+
+export interface DataGuard {
+  /** The directories and connect strings that the former process has opened. */
+  readonly places: readonly string[]
+  /** Those that no running process has open. */
+  readonly unused: readonly string[]
+}
+
 export type Order =
   /** Take no more work. With `keepsPorts`, go on accepting requests until SIGTERM. */
   | { readonly act: 'closing'; readonly keepsPorts: boolean }

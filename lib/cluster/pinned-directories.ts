@@ -9,22 +9,21 @@ import { realPathOf } from './release-links.js'
 import type { Report } from './report.js'
 
 export class PinnedDirectories {
-  /**
-   * The real path of the directory of `open()`, if the workers use it. It becomes `VIVARIUM_DIR`.
-   */
+  /** The real path of the directory of `open()`, if the workers use it. */
   readonly ofVariable: string | undefined
+  readonly #program: Program
   /** The real paths that each of the first workers has opened. */
   readonly #opened: readonly (readonly string[])[]
   /** Those that all have opened. They bind the workers that `scale` adds. */
   readonly #common: readonly string[]
 
   /** @param reports Those of the first workers, in the order of their numbers. */
-  constructor({ cwd = '', env, readEnvFile }: Program, reports: readonly Report[]) {
+  constructor(program: Program, reports: readonly Report[]) {
+    this.#program = program
     const opened = reports.map(({ directories = [] }) => directories.map(realPathOf))
     this.#opened = opened
     this.#common = (opened[0] ?? []).filter((dir) => opened.every((each) => each.includes(dir)))
-    const variable = { ...process.env, ...readEnvFile?.(), ...env }['VIVARIUM_DIR'] || 'data'
-    const path = realPathOf(resolve(realPathOf(cwd), variable))
+    const path = this.#directoryOfStart(program.readEnvFile?.())
     this.ofVariable = this.#common.includes(path) ? path : undefined
     if (reports.some(({ replica, directories }) => replica !== 0 && directories === undefined)) {
       warn(
@@ -36,6 +35,27 @@ export class PinnedDirectories {
   /** A directory that all workers share. */
   get shared(): string | undefined {
     return this.ofVariable ?? this.#common[0]
+  }
+
+  /**
+   * Returns both directories if `open()` would now open another one than at the start. A new
+   * process then gets the pinned one in `VIVARIUM_DIR`. Otherwise the variable stays as it is,
+   * because it would hide a change in the program's own env file until the next start.
+   */
+  overrideFor(
+    fromFile: Program['env'] | undefined,
+  ): { readonly pinned: string; readonly ignored: string } | undefined {
+    if (this.ofVariable === undefined) return undefined
+    const ignored = this.#directoryOfStart(fromFile)
+    return ignored === realPathOf(this.ofVariable)
+      ? undefined
+      : { pinned: this.ofVariable, ignored }
+  }
+
+  #directoryOfStart(fromFile: Program['env'] | undefined): string {
+    const { cwd = '', env } = this.#program
+    const variable = { ...process.env, ...fromFile, ...env }['VIVARIUM_DIR'] || 'data'
+    return realPathOf(resolve(realPathOf(cwd), variable))
   }
 
   /** Returns the reason why a process that has opened these directories must not run. */

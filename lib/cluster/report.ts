@@ -4,6 +4,13 @@
  */
 import type { Status } from '../app/session/handle.js'
 
+export interface OpenedData {
+  /** The directory, or the connect string. */
+  readonly place: string
+  /** The ensemble's id, with a client's chroot; `undefined` if the server does not tell it. */
+  readonly id: string | undefined
+}
+
 export interface Report {
   /** The id of the replica; 0 while there is none. */
   readonly replica: number
@@ -30,6 +37,14 @@ export interface Report {
   readonly failure?: string | undefined
   /** True if the program has called `ready`. */
   readonly serves?: boolean | undefined
+  /** The number of shared servers whose `listen` was called before `ready`. */
+  readonly listensBeforeReady?: number | undefined
+  /** True once the program has background work, such as a queue's worker, and its loop has run. */
+  readonly takesJobs?: boolean | undefined
+  /** The data that the program has opened, in that order. Workers up to 0.7.0 report none. */
+  readonly data?: readonly OpenedData[] | undefined
+  /** Why the process has refused to found an ensemble. */
+  readonly objection?: string | undefined
   /** The data directories that the program has joined. Workers of 0.5.0 report none. */
   readonly directories?: readonly string[] | undefined
   /**

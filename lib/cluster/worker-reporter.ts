@@ -6,6 +6,8 @@ import type { Session } from '../app/session/session.js'
 import { warnOnce } from '../app/api/warning.js'
 import { reasonOf } from '../core/base/kind.js'
 import { messageOf, NO_REPLICA, reportOf } from './report.js'
+import type { OpenedData } from './report.js'
+import { setImmediate } from '../shell/time/real-time.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 
 /** The exception's text must fit into the channel's buffer, because the process exits next. */
@@ -14,6 +16,8 @@ const EXCEPTION_UNITS_MAX = 4000
 /** The message of `vivarium:client`: `open` has made this process a client. */
 export interface ClientMessage {
   readonly session: Coordinator
+  /** Absent up to 0.7.0. */
+  readonly data?: OpenedData
 }
 
 export class WorkerReporter {
@@ -22,6 +26,10 @@ export class WorkerReporter {
   #failure: string | undefined
   #serves: true | undefined
   #directories: readonly string[] | undefined
+  #listensBeforeReady: number | undefined
+  #takesJobs: true | undefined
+  #data: readonly OpenedData[] = []
+  #objection: string | undefined
   #excessiveBytes: number | undefined
   #exception: string | undefined
   #isPinged = false
@@ -38,10 +46,15 @@ export class WorkerReporter {
     return this.#clients
   }
 
+  get data(): readonly OpenedData[] {
+    return this.#data
+  }
+
   joined({ replica, session }: ReplicaMessage): void {
     this.#sessions.push(session)
     const { directory } = replica as Partial<OpenReplica>
     if (directory) this.#directories = [...new Set(this.#directories).add(directory)]
+    if (directory) this.#opened({ place: directory, id: replica.status().clusterId || undefined })
     // The program has called `join` again, so forget the failure of its previous replica.
     this.#failure = undefined
     session.on('state', (state, error) => {
@@ -54,16 +67,29 @@ export class WorkerReporter {
     this.report()
   }
 
-  connected({ session }: ClientMessage): void {
+  connected({ session, data }: ClientMessage): void {
     this.#clients.push(session)
+    if (data !== undefined) this.#opened(data)
+    this.report()
+  }
+
+  #opened(data: OpenedData): void {
+    if (!this.#data.some(({ place }) => place === data.place)) this.#data = [...this.#data, data]
+    // The program's first job may block it before the next periodic report.
+    setImmediate(() => this.report())
+  }
+
+  objects(objection: string): void {
+    this.#objection = objection
     this.report()
   }
 
   readonly #onQuorum = (): void => this.report()
 
   /** Called when the program has called `ready`. */
-  serves(): void {
+  serves(listens: number): void {
     this.#serves = true
+    this.#listensBeforeReady ??= listens
     this.report()
   }
 
@@ -100,6 +126,8 @@ export class WorkerReporter {
     this.#sessions = this.#sessions.filter(({ state }) => state !== 'closed' && state !== 'failed')
     const newest = this.#sessions.at(-1)
     this.#clients = this.#clients.filter(({ endReason }) => endReason === undefined)
+    if (this.#takesJobs === undefined && [...this.#sessions, ...this.#clients].some(awaitsWork))
+      this.#takesJobs = true
     const report =
       newest === undefined
         ? { ...NO_REPLICA, inSync: this.#clients.at(-1)?.state === 'connected' }
@@ -108,6 +136,10 @@ export class WorkerReporter {
       ...report,
       failure: this.#failure,
       serves: this.#serves,
+      listensBeforeReady: this.#listensBeforeReady,
+      takesJobs: this.#takesJobs,
+      data: this.#data.length > 0 ? this.#data : undefined,
+      objection: this.#objection,
       directories: this.#directories,
       excessiveBytes: this.#excessiveBytes,
       exception: this.#exception,
@@ -121,4 +153,9 @@ export class WorkerReporter {
     // callback, Node would emit an `error` event on the application's `process`.
     process.send?.(message, undefined, undefined, () => undefined)
   }
+}
+
+/** A session of an older version of this package may lack these properties. */
+function awaitsWork({ jobs }: Coordinator): boolean {
+  return jobs?.all.awaitsWork === true
 }

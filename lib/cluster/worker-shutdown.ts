@@ -8,7 +8,7 @@ import { warn, warningsDelivered } from '../app/api/warning.js'
 import type { OpenReplica } from '../app/join/replica-handle.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import type { Jobs } from '../app/session/lifecycle/jobs.js'
-import type { RunningWork, Supervision } from '../app/session/lifecycle/supervision.js'
+import type { RunningWork } from '../app/session/lifecycle/supervision.js'
 import { replicasToSave } from '../app/session/last-saves.js'
 import { installedShutdown } from '../app/shutdown/installed.js'
 import { finishWork, settlesWithin } from '../app/shutdown/phases.js'
@@ -18,20 +18,19 @@ import { setInterval, setTimeout } from '../shell/time/real-time.js'
 import { HEARTBEAT_MS } from './messages.js'
 import type { WorkerHeartbeat } from './worker-heartbeat.js'
 import type { WorkerReporter } from './worker-reporter.js'
-import { WorkerServers } from './worker-servers.js'
+import type { WorkerServers } from './worker-servers.js'
 
 /** After SIGTERM, the worker waits at most this long for its pending writes. */
 const SETTLE_MS_MAX = 2000
 /** The time in which idle consumers and schedules sign off, so that they do not count as jobs. */
 const STANDBY_MS_MAX = 250
 
-export class WorkerShutdown implements Supervision {
+export class WorkerShutdown {
   readonly #worker: Worker
   readonly #reporter: WorkerReporter
   readonly #heartbeat: WorkerHeartbeat
   readonly #drainMs: number
-  /** A program may kill itself next, and its finished requests must not count as cut off. */
-  readonly #servers = new WorkerServers(() => this.#heartbeat.send())
+  readonly #servers: WorkerServers
   /** Resolves at SIGTERM, or when the primary, which would send it, is gone. */
   readonly #signalled = new Deferred<void>()
   /** Who ends the process. The listeners at the first SIGTERM decide. */
@@ -45,20 +44,18 @@ export class WorkerShutdown implements Supervision {
     worker: Worker,
     reporter: WorkerReporter,
     heartbeat: WorkerHeartbeat,
+    servers: WorkerServers,
     drainMs: number,
   ) {
     this.#worker = worker
     this.#reporter = reporter
     this.#heartbeat = heartbeat
+    this.#servers = servers
     this.#drainMs = drainMs
   }
 
   get extension(): Promise<void> | undefined {
     return this.#extension?.promise
-  }
-
-  cutOff(work: RunningWork): void {
-    this.#heartbeat.cutOff(work)
   }
 
   onDrain(drainMs: number): void {
@@ -110,7 +107,7 @@ export class WorkerShutdown implements Supervision {
     if (this.#isOnlyListener && this.#awaitsDisconnect) return
     if (this.#isOnlyListener) void this.#leave(keepsPorts)
     // A further listener is the program's own, which must run at the beginning of the shutdown.
-    else if (process.listenerCount('SIGTERM') === 2)
+    else if (programListenerCount() === 1)
       installedShutdown()?.startEarly?.(this.#signalled.promise, keepsPorts)
     this.#worker.once('disconnect', () => this.#signalled.resolve())
   }
@@ -122,7 +119,7 @@ export class WorkerShutdown implements Supervision {
   }
 
   get #isOnlyListener(): boolean {
-    return process.listenerCount('SIGTERM') === 1
+    return programListenerCount() <= 0
   }
 
   #decideOwner(): 'library' | 'program' {
@@ -137,8 +134,8 @@ export class WorkerShutdown implements Supervision {
     this.#heartbeat.beginShutdown(this.#running)
     this.#signalled.resolve()
     if (this.#decideOwner() === 'library') return void this.#leave()
-    // Remove this listener before the other SIGTERM listeners run. Some libraries, such as
-    // signal-exit, end the process only if no listener but their own is registered.
+    // Remove this listener before the other SIGTERM listeners run. Some of them end the process
+    // only if no other is registered.
     process.off('SIGTERM', this.onTerminate)
     // The channel to the primary process does not keep this process running any more. So the
     // process ends once the program has closed everything.
@@ -236,4 +233,18 @@ export class WorkerShutdown implements Supervision {
       process.removeAllListeners(event).on(event, () => undefined)
     await Promise.allSettled(archived.map((replica) => replica.saveBeforeExit()))
   }
+}
+
+/**
+ * Counts the listeners for SIGTERM besides that of this file, and those of signal-exit. Many
+ * libraries load that package, which does nothing while another listener exists. Its versions 3 and
+ * 4 publish their counts in different places.
+ */
+function programListenerCount(): number {
+  const emitters = [
+    Reflect.get(process, '__signal_exit_emitter__'),
+    Reflect.get(globalThis, Symbol.for('signal-exit emitter')),
+  ] as ({ readonly count?: number } | undefined)[]
+  const passive = emitters.reduce((sum, emitter) => sum + (emitter?.count ?? 0), 0)
+  return process.listenerCount('SIGTERM') - 1 - passive
 }

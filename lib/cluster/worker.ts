@@ -11,14 +11,18 @@ import { channel } from 'node:diagnostics_channel'
 import type { Channel } from 'node:diagnostics_channel'
 import type { ReplicaMessage } from '../app/join/join.js'
 import { SUPERVISION } from '../app/session/lifecycle/supervision.js'
+import type { Supervision } from '../app/session/lifecycle/supervision.js'
 import { setInterval } from '../shell/time/real-time.js'
 import { acceptTermination } from '../shell/platform/processes.js'
-import { COMMAND } from './messages.js'
-import type { Message } from './messages.js'
+import { COMMAND, SERVICE_VARIABLE } from './messages.js'
+import type { Message, ServiceState } from './messages.js'
+import { checkFounding } from './worker-data.js'
 import { TICK_MS, WorkerHeartbeat } from './worker-heartbeat.js'
 import { WorkerReporter } from './worker-reporter.js'
 import type { ClientMessage } from './worker-reporter.js'
+import { WorkerServers } from './worker-servers.js'
 import { WorkerShutdown } from './worker-shutdown.js'
+import { protectSockets } from './worker-sockets.js'
 
 const MEMORY_CHECK_MS = 1000
 
@@ -38,11 +42,25 @@ if (cluster.worker !== undefined) {
   const drainMs = Number(inUrl ?? process.env['VIVARIUM_DRAIN_MS'])
   const reporter = new WorkerReporter()
   const heartbeat = new WorkerHeartbeat()
-  const shutdown = new WorkerShutdown(cluster.worker, reporter, heartbeat, drainMs)
-  Reflect.defineProperty(globalThis, SUPERVISION, { value: shutdown })
+  // A program may kill itself next, and its finished requests must not count as cut off.
+  const servers = new WorkerServers(() => heartbeat.send())
+  const shutdown = new WorkerShutdown(cluster.worker, reporter, heartbeat, servers, drainMs)
+  // A primary up to 0.7.0 does not set the variable.
+  const { sockets = [], data } = JSON.parse(
+    process.env[SERVICE_VARIABLE] ?? '{}',
+  ) as Partial<ServiceState>
+  protectSockets(sockets)
+  const supervision: Supervision = {
+    get extension() {
+      return shutdown.extension
+    },
+    cutOff: (work) => heartbeat.cutOff(work),
+    checkFounding: (dir) => data && checkFounding(dir, data, reporter),
+  }
+  Reflect.defineProperty(globalThis, SUPERVISION, { value: supervision })
   channels.replica.subscribe((message) => reporter.joined(message as ReplicaMessage))
   channels.client.subscribe((message) => reporter.connected(message as ClientMessage))
-  channels.ready.subscribe(() => reporter.serves())
+  channels.ready.subscribe(() => reporter.serves(servers.listens))
   process.on('uncaughtExceptionMonitor', reporter.onException)
   const bytesMax = Number(process.env['VIVARIUM_RSS_BYTES_MAX'])
   if (bytesMax > 0) setInterval(() => reporter.checkMemory(bytesMax), MEMORY_CHECK_MS).unref()

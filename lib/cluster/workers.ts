@@ -6,7 +6,7 @@ import { warn, warningsDelivered } from '../app/api/warning.js'
 import { Launcher } from './launcher.js'
 import { checkWorkersOptions, WORKERS_MAX } from './options.js'
 import type { CheckedWorkers, OpenWorkersOptions, WorkersOptions } from './options.js'
-import { PinnedDirectories } from './pinned-directories.js'
+import type { PinnedDirectories } from './pinned-directories.js'
 import { realMachine } from './real-machine.js'
 import { watchReleaseLink } from './release-links.js'
 import { Supervisor } from './supervisor/supervisor.js'
@@ -56,20 +56,30 @@ export class Workers {
    * call {@link startWorkers} instead.
    */
   static async start(checked: CheckedWorkers): Promise<Workers> {
+    return Workers.begin(checked).started
+  }
+
+  /** @internal Like `start`, but returns the workers at once. */
+  static begin(checked: CheckedWorkers): {
+    readonly workers: Workers
+    readonly started: Promise<Workers>
+  } {
     if (!cluster.isPrimary)
       throw badArguments(
         'startWorkers must be called in the primary process, not in a worker of node:cluster',
       )
     checked.signal?.throwIfAborted()
     const workers = new Workers(checked)
+    return { workers, started: workers.#start() }
+  }
+
+  async #start(): Promise<Workers> {
     try {
-      const reports = await workers.#supervisor.start()
-      const launcher = workers.#launcher
-      if (checked.program.cwd !== undefined)
-        launcher.pinned = new PinnedDirectories(checked.program, reports)
-      return workers
+      const reports = await this.#supervisor.start()
+      if (this.#launcher.program.cwd !== undefined) this.#launcher.pin(reports)
+      return this
     } catch (error) {
-      await workers.close()
+      await this.close()
       throw error
     }
   }
@@ -79,9 +89,9 @@ export class Workers {
     return this.#supervisor
   }
 
-  /** @internal With the option `cwd`, the data directory that all workers share. */
-  get directory(): string | undefined {
-    return this.#launcher.pinned?.shared
+  /** @internal Set after the start, with the option `cwd`. */
+  get pinned(): PinnedDirectories | undefined {
+    return this.#launcher.pinned
   }
 
   /**

@@ -7,6 +7,7 @@ import { join } from '../app/join/join.js'
 import { checkElectionTimeout } from '../app/join/join-options.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import { addOpenSession } from '../app/session/open-sessions.js'
+import type { ClientCore } from '../client/session/client-core.js'
 import { SharedKeys } from '../recipes/store/shared-keys.js'
 import { checkOpenOptions, deploymentOf } from './open-options.js'
 import type { Deployment, OpenOptions } from './open-options.js'
@@ -58,7 +59,8 @@ async function sessionOf(deployment: Deployment): Promise<Coordinator> {
     const { connect } = await import('../client/index.js')
     const session = await connect(deployment.servers, deployment.options)
     addOpenSession(session)
-    connected.publish({ session })
+    const { dataId: id } = session.scope.core as ClientCore
+    connected.publish({ session, data: { place: deployment.servers, id } })
     return session
   }
   const { kind, options, auth } = deployment

@@ -127,6 +127,7 @@ export interface RemoteSession {
    */
   readonly oldestProtocol: number
   readonly failover: FailoverSettings
+  readonly clusterId: string
   /** The client has sent something. Its session timeout starts again. */
   touch(): void
   /**

@@ -36,7 +36,7 @@ import type { Rounds } from '../session/requests/request-queue.js'
 /** Approximate memory of a watch in addition to its path. */
 const WATCH_BYTES = 200
 
-type RemoteHost = SessionHost & Pick<RemoteSession, 'failover'>
+type RemoteHost = SessionHost & Pick<RemoteSession, 'failover' | 'clusterId'>
 
 export class RemoteCore implements ViewSession, RemoteSession {
   readonly timeoutMs: number
@@ -124,6 +124,10 @@ export class RemoteCore implements ViewSession, RemoteSession {
 
   get failover(): RemoteSession['failover'] {
     return this.#host.failover
+  }
+
+  get clusterId(): string {
+    return this.#host.clusterId
   }
 
   opened(id: SessionId, attached: Zxid, sent: Moment): void {

@@ -18,6 +18,8 @@ export type ControlRequest = ChangeRequest | { readonly command: 'workers' }
 export interface Listing {
   readonly name: string
   readonly workers: readonly WorkerHealth[]
+  /** True until all workers have started. */
+  readonly isStarting?: boolean | undefined
   /** Why the next reload is at risk. */
   readonly warning?: string | undefined
 }

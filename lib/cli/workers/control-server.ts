@@ -1,10 +1,13 @@
 /** The side of `vivarium start` that carries out the requests of the other commands. */
 import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
+import { ignoring } from '../../app/api/ignored-errors.js'
+import { settlesWithin } from '../../app/shutdown/phases.js'
 import { listenForControl } from '../../cluster/control-socket.js'
+import type { ControlSocket } from '../../cluster/control-socket.js'
 import type { Workers } from '../../cluster/index.js'
 import { realPathOf } from '../../cluster/release-links.js'
-import { codeOf, reasonOf } from '../../core/base/kind.js'
+import { reasonOf } from '../../core/base/kind.js'
 import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { Output } from '../output.js'
 import { messagesOf, send } from './control-messages.js'
@@ -13,12 +16,17 @@ import { cleanUpDisk } from './disk-cleanup.js'
 import { describeResult, progressListener, showWaits } from './progress.js'
 
 const CHECK_MS = 1000
+const START_CHECK_MS = 50
 
 export interface Service {
   readonly workers: Workers
   readonly name: string
   readonly exec: string
-  readonly dir: string
+  /** Returns the directory for the socket, which may be unknown or change during the start. */
+  readonly dir: () => string | undefined
+  /** Resolves when all workers have started, or the start has failed. */
+  readonly startEnded: Promise<unknown>
+  readonly readyMs: number
   /** Returns the warnings that each reload repeats. */
   readonly warnings: () => readonly string[]
 }
@@ -33,18 +41,20 @@ export async function serveControl(
   signal: AbortSignal,
 ): Promise<void> {
   const onConnection = (socket: Socket): void => void answer(socket.unref(), service, output)
-  try {
-    while (!signal.aborted) {
-      const control = await listenForControl(service.dir, onConnection)
-      try {
-        while (!control.isMissing()) await delay(CHECK_MS, undefined, { signal })
-      } finally {
-        control.close()
-      }
+  const { supervisor } = service.workers
+  while (!signal.aborted) {
+    const dir = service.dir()
+    let control: ControlSocket | undefined
+    try {
+      if (dir !== undefined) control = await listenForControl(dir, onConnection)
+    } catch (error) {
+      output.note(`reload and scale cannot reach this process: ${reasonOf(error)}`)
     }
-  } catch (error) {
-    if (codeOf(error) === 'ABORT_ERR') return
-    output.note(`reload and scale cannot reach this process: ${reasonOf(error)}`)
+    while (!signal.aborted && service.dir() === dir && control?.isMissing() !== true) {
+      const ms = supervisor.isStarting ? START_CHECK_MS : CHECK_MS
+      await delay(ms, undefined, { signal }).catch(ignoring('wait for a change', 'ABORT_ERR'))
+    }
+    control?.close()
   }
 }
 
@@ -60,17 +70,33 @@ async function answer(socket: Socket, service: Service, output: Output): Promise
 }
 
 function listingOf({ name, workers: { supervisor } }: Service): Listing {
-  return { name, workers: supervisor.health(), warning: supervisor.overlapWarning() }
+  const { isStarting } = supervisor
+  return { name, workers: supervisor.health(), isStarting, warning: supervisor.overlapWarning() }
+}
+
+/** A change needs to know the data and the ports of the first processes. */
+async function awaitStart(service: Service, tell: (note: string) => void): Promise<void> {
+  const { name, workers, startEnded, readyMs } = service
+  const { supervisor } = workers
+  if (!supervisor.isStarting) return
+  tell(`waits for ${name} to start`)
+  await settlesWithin(readyMs, startEnded)
+  if (!supervisor.isStarting) return
+  const cause = supervisor.isClosing
+    ? 'has not started: see the log of vivarium start'
+    : `has not started within ${readyMs} ms, and is left as it is. It waits for ${supervisor.awaited(0).join(', ')}`
+  throw new Failure(EXIT.refused, 'FAILED', `${name} ${cause}`)
 }
 
 async function carryOut(
   request: ChangeRequest,
   socket: Socket,
-  { workers, exec, warnings }: Service,
+  service: Service,
   output: Output,
 ): Promise<void> {
   const { command, drainMs } = request
-  const { supervisor, directory } = workers
+  const { workers, exec, warnings } = service
+  const { supervisor } = workers
   const since = Date.now()
   const tell = (note: string): void => send(socket, { note })
   const onWorker = progressListener(() => workers.status(), tell)
@@ -85,6 +111,7 @@ async function carryOut(
     }),
   ]
   try {
+    await awaitStart(service, tell)
     if (command === 'reload') {
       tell(`deploying ${program}`)
       warnings().forEach(tell)
@@ -113,6 +140,7 @@ async function carryOut(
       tell(
         'the reload has stopped, and the log of vivarium start has the new process’s output. Repair or roll back the files and reload again, because a worker that crashes is restarted from them',
       )
+    const directory = workers.pinned?.shared
     if (code === 'WORKER_FAILED' && directory !== undefined && !supervisor.isClosing) {
       await cleanUpDisk(directory, since, exec).catch((reason: unknown) =>
         output.note(`the database of a failed process stays for the next one: ${reasonOf(reason)}`),

@@ -1,4 +1,5 @@
 /** `vivarium workers`: lists the workers, and says which are sick. */
+import { setTimeout as delay } from 'node:timers/promises'
 import type { WorkerHealth } from '../../cluster/supervisor/health.js'
 import { escaped } from '../../core/base/brief.js'
 import type { Flags } from '../command.js'
@@ -7,7 +8,7 @@ import type { ExitCode } from '../failure.js'
 import type { Output } from '../output.js'
 import { table } from '../table.js'
 import { UNITS_MS } from '../times.js'
-import { listAll, withPrimaries } from './primaries.js'
+import { listAll, RETRY_MS, withPrimaries } from './primaries.js'
 
 type Row = WorkerHealth & { readonly name: string }
 
@@ -25,8 +26,16 @@ const COLUMNS: Readonly<Record<string, (row: Row) => string | number | null>> = 
 }
 
 export function listWorkers(flags: Flags, output: Output): Promise<ExitCode> {
-  return withPrimaries(flags, output, async (primaries) => {
-    const { listings, failures } = await listAll(primaries)
+  return withPrimaries(flags, output, async (primaries, deadline) => {
+    let { listings, failures } = await listAll(primaries)
+    while (
+      failures.length === 0 &&
+      listings.some((each) => each?.isStarting) &&
+      performance.now() < deadline
+    ) {
+      await delay(RETRY_MS)
+      ;({ listings, failures } = await listAll(primaries))
+    }
     const rows = listings.flatMap(
       (listing) => listing?.workers.map((each) => ({ name: listing.name, ...each })) ?? [],
     )

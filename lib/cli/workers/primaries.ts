@@ -12,7 +12,7 @@ import { messagesOf, send } from './control-messages.js'
 import type { ControlReply, ControlRequest, Listing } from './control-messages.js'
 import { directoryOf, nameOf } from './flags.js'
 
-const RETRY_MS = 100
+export const RETRY_MS = 100
 
 export class Primary {
   readonly #socket: Socket
@@ -58,13 +58,13 @@ export class Primary {
 }
 
 /**
- * Calls `use` with at least one primary. A primary creates its socket when all workers are ready,
- * and the first ones may serve already, so the search goes on until `--timeout`.
+ * Calls `use` with at least one primary. One that was only just started may lack its socket, so the
+ * search goes on until `--timeout`, whose end `use` gets.
  */
 export async function withPrimaries(
   flags: Flags,
   output: Output,
-  use: (primaries: readonly Primary[]) => Promise<ExitCode>,
+  use: (primaries: readonly Primary[], deadline: number) => Promise<ExitCode>,
 ): Promise<ExitCode> {
   const [dir, name] = [directoryOf(flags), nameOf(flags)]
   const { timeout } = waitOptionsOf(flags, REPLY_TIMEOUT_MS)
@@ -73,12 +73,12 @@ export async function withPrimaries(
     const sockets = await connect(dir)
     try {
       const all = sockets.map((socket) => new Primary(socket, timeout, output))
-      if (name === undefined && all.length > 0) return await use(all)
+      if (name === undefined && all.length > 0) return await use(all, deadline)
       const { listings, failures } = await listAll(all)
       const named = all.filter((_, at) => listings[at]?.name.toLowerCase() === name?.toLowerCase())
       if (named.length > 0) {
         for (const failure of failures) output.note(`skips a program: ${reasonOf(failure)}`)
-        return await use(named)
+        return await use(named, deadline)
       }
       if (failures.length > 0) throw failures[0]
       if (performance.now() < deadline) continue

@@ -1,10 +1,10 @@
 /** `vivarium start`: starts workers with the settings that suit most services. */
-import { once } from 'node:events'
 import { existsSync, lstatSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { isAbsolute, parse, relative, resolve } from 'node:path'
+import { ignore } from '../../app/api/ignored-errors.js'
 import { checkWorkersOptions, sizeIn } from '../../cluster/options.js'
-import type { CheckedWorkers, OpenWorkersOptions } from '../../cluster/options.js'
+import type { CheckedWorkers, OpenWorkersOptions, Program } from '../../cluster/options.js'
 import { isInside, namedWorkingDirectory, realPathOf } from '../../cluster/release-links.js'
 import { Workers } from '../../cluster/workers.js'
 import { Variables } from '../../open/variables.js'
@@ -45,24 +45,36 @@ export async function start(
   const name = nameOf(flags) ?? parse(exec).name
   const envFile = new EnvFile(cwd, flagValue(flags, 'dotenv'))
   const given = isAbsolute(file) ? exec : relative(cwd, exec) || '.'
-  let workers: Workers
+  const settings = settingsOf(flags, envFile, { cwd, exec: given, args, signal })
+  const note = (line: string): void => output.note(line)
+  // These may explain why the start fails.
+  envFile.warnings().forEach(note)
+  if (signal.aborted) return EXIT.ok
+  const controlDirectoryOf = controlDirectories(flags, envFile)
+  const release = realPathOf(cwd)
+  const { workers, started } = Workers.begin(settings)
+  const dir = (): string | undefined => controlDirectoryOf(workers)
+  const warnings = (): string[] => [
+    ...dataInReleaseWarnings(cwd, release, dir() ?? ''),
+    ...envFile.warnings(),
+    ...ignoredSettingWarnings(workers, settings, flags),
+  ]
+  const startEnded = Promise.allSettled([started])
+  const service = { workers, name, exec, dir, warnings, startEnded, readyMs: settings.readyMs }
+  const failure = new AbortController()
+  const served = serveControl(service, output, AbortSignal.any([signal, failure.signal]))
   try {
-    workers = await Workers.start(settingsOf(flags, envFile, { cwd, exec: given, args, signal }))
+    await started
   } catch (error) {
+    failure.abort()
+    await served
     if (signal.aborted) return EXIT.ok
     throw error
   }
-  const dir = workers.directory ?? directoryOf(flags)
-  const release = realPathOf(cwd)
-  const warnings = (): string[] => [
-    ...dataInReleaseWarnings(cwd, release, dir),
-    ...envFile.warnings(),
-  ]
-  const note = (line: string): void => output.note(line)
   note(
-    `started ${realPathOf(exec)} in ${workerCountText(workers.status().length)}, with the directory ${dir}`,
+    `started ${realPathOf(exec)} in ${workerCountText(workers.status().length)}, with the directory ${dir()}`,
   )
-  warnings().forEach(note)
+  dataInReleaseWarnings(cwd, release, dir() ?? '').forEach(note)
   workers.on(
     'worker',
     progressListener(() => workers.status(), note),
@@ -70,10 +82,31 @@ export async function start(
   workers.supervisor.onNotice(({ kind, text }) => {
     if (kind !== 'warning') note(text)
   })
-  await serveControl({ workers, name, exec, dir, warnings }, output, signal)
-  if (!signal.aborted) await once(signal, 'abort')
+  await served
   await workers.closeAtOnce()
   return EXIT.ok
+}
+
+/**
+ * Returns a function that gives the directory of the control socket. During the start, that is the
+ * one that a worker has opened, or else the one that it is expected to open. Such a guess must
+ * exist already, so that no stray directory is created.
+ */
+function controlDirectories(
+  flags: Flags,
+  envFile: EnvFile,
+): (workers: Workers) => string | undefined {
+  const fallback = realPathOf(directoryOf(flags))
+  const inFile = 'dir' in flags ? undefined : new Variables(envFile.read()).dir()
+  const expected = inFile === undefined ? fallback : realPathOf(resolve(inFile))
+  let opened: string | undefined
+  return ({ pinned, supervisor }) => {
+    if (pinned !== undefined) return pinned.shared ?? fallback
+    opened ??= supervisor.reports.find(({ directories }) => directories)?.directories?.[0]
+    if (opened !== undefined) return opened
+    if (supervisor.reports.some(({ inSync }) => inSync)) return fallback
+    return 'dir' in flags || existsSync(expected) ? expected : undefined
+  }
 }
 
 /** As with `node`, the name may lack its extension. The path keeps its symbolic links. */
@@ -87,11 +120,14 @@ function programPathOf(cwd: string, file: string): string {
 }
 
 function settingsOf(flags: Flags, envFile: EnvFile, options: OpenWorkersOptions): CheckedWorkers {
-  const env = { ...process.env, ...envFile.read() }
+  const env = { ...process.env, ...withDirectory(flags, envFile.read()) }
   const checked = checkWorkersOptions({ ...optionsOf(flags, env), ...options })
   return {
     ...checked,
-    program: { ...checked.program, readEnvFile: () => envFile.readForProcess() },
+    program: {
+      ...checked.program,
+      readEnvFile: () => withDirectory(flags, envFile.readForProcess()),
+    },
     waitsForReady: isSet(flags, 'wait-ready'),
     drainMs: durationOf(flags, 'drain-timeout', 0) ?? checked.drainMs,
     hangMs: durationOf(flags, 'hang-timeout', HANG_MS_MIN) ?? checked.hangMs,
@@ -103,13 +139,9 @@ function optionsOf(flags: Flags, env: NodeJS.ProcessEnv): Omit<OpenWorkersOption
     const text = flagValue(flags, name)
     return text === undefined ? undefined : parseValue(`--${name}`, text)
   }
-  const cores = Math.min(availableParallelism(), DEFAULT_WORKERS_MAX)
-  // Without the flag, the variable stays unset, because it would override the program's env file.
-  // For clients, the directory has only the control socket.
-  const setsDir = 'dir' in flags && new Variables(env).connect() === undefined
   return {
-    workers: read('workers', parseWorkerCount) ?? Math.max(cores, sizeIn(env)),
-    env: { VIVARIUM_SIGHUP: 'ignore', ...(setsDir && { VIVARIUM_DIR: directoryOf(flags) }) },
+    workers: read('workers', parseWorkerCount) ?? defaultWorkerCount(env),
+    env: { VIVARIUM_SIGHUP: 'ignore' },
     overlap: true,
     minUptime: durationOf(flags, 'min-uptime', 0) ?? UPTIME_MS_MIN,
     maxRestartDelay: durationOf(flags, 'max-restart-delay', 0) ?? RESTART_DELAY_MS_MAX,
@@ -117,6 +149,45 @@ function optionsOf(flags: Flags, env: NodeJS.ProcessEnv): Omit<OpenWorkersOption
     readyTimeout: durationOf(flags, 'ready-timeout', 1),
     stopTimeout: durationOf(flags, 'stop-timeout', 0),
   }
+}
+
+function defaultWorkerCount(env: NodeJS.ProcessEnv): number {
+  return Math.max(Math.min(availableParallelism(), DEFAULT_WORKERS_MAX), sizeIn(env))
+}
+
+/**
+ * Adds `--dir` to the variables of the env file. Without the flag, the variable stays unset,
+ * because it would override the program's own env file. For clients, the directory has only the
+ * control socket.
+ */
+function withDirectory(flags: Flags, fromFile: Record<string, string>): Record<string, string> {
+  const isClient = new Variables({ ...process.env, ...fromFile }).connect() !== undefined
+  return 'dir' in flags && !isClient ? { ...fromFile, VIVARIUM_DIR: directoryOf(flags) } : fromFile
+}
+
+/** Names the settings that a reload ignores, and the next start would use. */
+function ignoredSettingWarnings(
+  { pinned }: Workers,
+  settings: CheckedWorkers,
+  flags: Flags,
+): string[] {
+  let fromFile: Program['env'] | undefined
+  try {
+    fromFile = settings.program.readEnvFile?.()
+  } catch (error) {
+    // The reload fails with that error.
+    ignore(error, 'read the env file')
+    return []
+  }
+  const override = pinned?.overrideFor(fromFile)
+  const count =
+    'workers' in flags ? settings.workers : defaultWorkerCount({ ...process.env, ...fromFile })
+  return [
+    override &&
+      `the workers keep the directory ${override.pinned}, but at the next start of the service, VIVARIUM_DIR or its default leads to ${override.ignored}, and not to their data. Correct the variable, or stop the service and move the directory`,
+    count !== settings.workers &&
+      `a reload keeps the number of workers, but with the present VIVARIUM_SIZE, the next start of the service has ${count}`,
+  ].flatMap((text) => text || [])
 }
 
 /**

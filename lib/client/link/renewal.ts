@@ -64,6 +64,7 @@ export interface ServerKind {
   readonly stateLimitBytes: number | undefined
   readonly oldestProtocol?: number | undefined
   readonly failover?: FailoverSettings | undefined
+  readonly clusterId?: string | undefined
 }
 
 export const ZOOKEEPER: ServerKind = {
@@ -131,13 +132,14 @@ export class Renewal {
       this.#after(LEASE_INTERVAL, LEASE, (next, sent) => this.#onLease(next, sent))
     this.#watch?.onAnswer(lease?.ageMs ?? Infinity)
     if (lease === undefined) return
-    const { ageMs, stateLimitBytes, oldestProtocol, failover } = lease
+    const { ageMs, stateLimitBytes, oldestProtocol, failover, clusterId } = lease
     this.server = {
       isGateway: true,
       checksZxids: stateLimitBytes !== undefined,
       stateLimitBytes,
       oldestProtocol,
       failover,
+      clusterId,
     }
     if (ageMs !== Infinity) this.#options.confirm({ mono: mono - ageMs, wall: wall - ageMs })
   }

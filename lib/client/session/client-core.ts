@@ -88,6 +88,12 @@ export class ClientCore extends SessionCore implements HostedSession {
     return this.#pipeline.inFlight.answeredAt
   }
 
+  /** Identifies the data that the session sees; `undefined` if the server does not tell. */
+  get dataId(): string | undefined {
+    const { clusterId } = this.#link.server
+    return clusterId && clusterId + this.#host.settings.chroot
+  }
+
   /** 0 until the session is open. */
   get sessionId(): Long {
     return this.id === 0 ? 0 : this.#link.sessionId

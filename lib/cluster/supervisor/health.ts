@@ -1,6 +1,7 @@
 /** Describes a worker for `vivarium workers`, and decides whether it is sick. */
 import type { WorkerState } from '../worker-status.js'
 import type { Context } from './machine.js'
+import type { Pool } from './pool.js'
 import { FREQUENT_MS, FREQUENT_RESTARTS } from './restart-history.js'
 import type { SupervisedWorker } from './supervised-worker.js'
 
@@ -21,16 +22,21 @@ export interface WorkerHealth {
   readonly problem: string | null
 }
 
-export function healthOf(worker: SupervisedWorker, { machine, settings }: Context): WorkerHealth {
+export function healthOf(
+  worker: SupervisedWorker,
+  pool: Pool,
+  { machine, settings }: Context,
+): WorkerHealth {
   const { child, history, firstResidentBytes } = worker
   const { heartbeat, blockedMs } = worker.watchdog
   const { last } = history
   const now = machine.now()
   const memoryBytes = heartbeat?.residentBytes ?? null
+  const outage = worker.isRetired ? undefined : pool.outageOf(worker)
   return {
     worker: worker.number,
     pid: child?.pid ?? null,
-    state: worker.isHung ? 'hung' : worker.state,
+    state: worker.isHung ? 'hung' : pool.statusOf(worker).state,
     release: child?.release ?? null,
     uptimeMs: child === undefined ? null : Math.round(now - worker.startedAt),
     restarts: history.count,
@@ -38,7 +44,7 @@ export function healthOf(worker: SupervisedWorker, { machine, settings }: Contex
     memoryBytes,
     memoryGrowthBytes: memoryBytes && memoryBytes - (firstResidentBytes ?? memoryBytes),
     eventLoopDelayMs: heartbeat ? Math.max(heartbeat.delayMs, blockedMs) : null,
-    problem: problemOf(worker, now, settings.readyMs) ?? null,
+    problem: problemOf(worker, now, settings.readyMs) ?? outage ?? null,
   }
 }
 

@@ -35,6 +35,8 @@ export interface WorkerProcess {
   readonly release: string
   /** The number of ports on which it listens through the primary. */
   readonly portCount: number
+  /** The names of those that the program has chosen, such as `port 8080`. */
+  readonly ports: readonly string[]
   /** False once its channel to the primary is closed. */
   readonly isConnected: boolean
   send(order: Order): void
@@ -53,6 +55,8 @@ export interface ProcessEvents {
   onReadyMessage(): void
   /** The process has opened the wrong data, and must not run. */
   onObjection(reason: string): void
+  /** The process may run, but the operator must know. */
+  onWarning(text: string): void
   onExit(death: Death): void
 }
 

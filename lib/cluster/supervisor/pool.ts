@@ -7,6 +7,7 @@ import { refusalError } from '../../app/api/refusal.js'
 import { assert } from '../../core/base/assert.js'
 import { causeOfDeath } from '../worker-status.js'
 import type { WorkerStatus } from '../worker-status.js'
+import { PortPeaks } from './expected-ports.js'
 import { log } from './machine.js'
 import type { Context } from './machine.js'
 import { SupervisedWorker } from './supervised-worker.js'
@@ -25,6 +26,8 @@ const SERVE_WAIT_MS = 10_000
  * How often `until` polls. Events are not enough, because some conditions depend on elapsed time.
  */
 const CHECK_MS = 100
+/** A port or channel also closes just before an exit, and while a lock passes to another worker. */
+const OUTAGE_CHECKS = 2
 
 export interface Wait {
   /** Returns the reason why the wait fails because of that worker. */
@@ -38,6 +41,12 @@ export interface Awaited {
   readonly since: number
 }
 
+interface Outage {
+  readonly pid: number | undefined
+  /** The number of calls of `observe` in a row that have found it. */
+  readonly checks: number
+}
+
 export class Pool {
   /** The time for running jobs that a replaced or surplus process gets, before `stopTimeout`. */
   drainMs: number
@@ -46,6 +55,9 @@ export class Pool {
   /** The pending calls of `until`. */
   readonly #checks = new Map<() => void, Awaited>()
   readonly #reported = new WeakMap<SupervisedWorker, string>()
+  readonly #portPeaks = new PortPeaks()
+  /** Why a worker that was ready no longer serves, as of the last `observe`. */
+  readonly #outages = new WeakMap<SupervisedWorker, Outage>()
   #workers: readonly SupervisedWorker[] = []
   /**
    * The peak number of workers that have served (listened on a port or called `ready`) at the same
@@ -117,6 +129,60 @@ export class Pool {
     )
   }
 
+  /** Returns the ports that the worker has lost, and that no other one has taken over. */
+  lostPortsOf(worker: SupervisedWorker): string[] {
+    return this.#portPeaks.lostBy(worker, this.#staying)
+  }
+
+  /** Returns why clients cannot reach the worker as before. It is not restarted for that. */
+  outageOf(worker: SupervisedWorker): string | undefined {
+    if (worker.child?.isConnected === false) return 'it has closed its channel to the primary'
+    const lost = this.lostPortsOf(worker)
+    return lost.length === 0 ? undefined : `it no longer listens on ${lost.join(' and ')}`
+  }
+
+  /** Like the worker's own status, but a process is ready only as long as it serves. */
+  statusOf(worker: SupervisedWorker): WorkerStatus {
+    const status = worker.status()
+    const { pid, checks = 0 } = this.#outages.get(worker) ?? {}
+    const isOut = status.state === 'ready' && pid === status.pid && checks >= OUTAGE_CHECKS
+    return isOut ? { ...status, state: 'starting' } : status
+  }
+
+  /** Looks at the ports and channels, whose changes cause no event. Must be called periodically. */
+  observe(): void {
+    for (const worker of this.#staying) {
+      const pid = worker.child?.pid
+      const before = this.#outages.get(worker)
+      const outage = worker.state === 'ready' ? this.outageOf(worker) : undefined
+      const checks =
+        outage === undefined ? 0 : (before?.pid === pid ? (before?.checks ?? 0) : 0) + 1
+      this.#outages.set(worker, { pid, checks })
+      if (checks === OUTAGE_CHECKS)
+        this.#context.notify('note', `worker ${worker.number} is not ready: ${outage}`)
+      if (checks + (before?.checks ?? 0) > 0) this.#onChange(worker)
+    }
+  }
+
+  get openPorts(): string[] {
+    return this.#workers.flatMap(({ openPorts }) => openPorts)
+  }
+
+  /** From now on, only the ports of the present processes are expected. */
+  onReloaded(): void {
+    const { openPorts } = this
+    for (const { history, expectedPorts } of this.#workers) {
+      history.onReloaded()
+      expectedPorts.onReloaded(openPorts)
+    }
+    this.#portPeaks.reset()
+    this.#portPeaks.record(this.#staying)
+  }
+
+  get #staying(): SupervisedWorker[] {
+    return this.#workers.filter(({ isRetired }) => !isRetired)
+  }
+
   /** Shortens the time for the jobs of the processes that are stopping already. */
   limitDrains(drainMs: number): void {
     for (const { termination } of this.#workers) termination?.limitDrain(drainMs)
@@ -134,6 +200,14 @@ export class Pool {
   mayStillServe({ state, serves, since }: SupervisedWorker): boolean {
     const isYoung = this.#context.machine.now() - since < SERVE_WAIT_MS
     return this.#servingPeak > 0 && state === 'ready' && !serves && isYoung
+  }
+
+  /** Returns a port of the worker's former process that its new one may be about to open. */
+  awaitedPortOf(worker: SupervisedWorker): string | undefined {
+    const { report, since, expectedPorts } = worker
+    if (report.serves === true || this.#context.machine.now() - since >= SERVE_WAIT_MS)
+      return undefined
+    return this.lostPortsOf(worker).find((port) => !expectedPorts.own.has(port))
   }
 
   /**
@@ -174,7 +248,8 @@ export class Pool {
     const serving = servingAmong(this.#workers)
     this.#servingPeak = Math.max(this.#servingPeak, serving)
     if (serving === this.#servingPeak) for (const each of this.#workers) each.waiveServing()
-    const status = worker.status()
+    this.#portPeaks.record(this.#staying)
+    const status = this.statusOf(worker)
     const text = JSON.stringify(status)
     if (this.#reported.get(worker) !== text) {
       this.#reported.set(worker, text)

@@ -17,6 +17,8 @@ const MISSING_MS = 10_000
  * attempt. A limit that every process exceeds would otherwise keep the machine busy with starts.
  */
 const MEMORY_PAUSE_MS = 10_000
+/** How long a new process may be without a port that it has had, as while it opens it again. */
+const REOPEN_MS = 10_000
 const MIB = 2 ** 20
 const VOTERS = 'enough voters to be in sync, so that a majority remains without the old process'
 
@@ -25,7 +27,10 @@ export class Replacements {
   readonly #context: Context
   /** The new process of an overlap, until it is decided which process stays. */
   #successor: SupervisedWorker | undefined
+  readonly #outageSince = new WeakMap<SupervisedWorker, number>()
   #restarts = 0
+  /** The ports that were expected when the latest replacement was requested. */
+  #formerPorts: readonly string[] = []
   #memoryPausedUntil = 0
 
   constructor(pool: Pool, context: Context) {
@@ -44,6 +49,7 @@ export class Replacements {
     if (this.#successor !== undefined) void pool.remove(this.#successor, 0)
     // Crashed workers skip their backoff delay, because their program may have been repaired.
     for (const worker of pool.workers) worker.resetFailures()
+    const formerPorts = this.#recordPorts()
     const wait = { signal, faultOf: (worker: SupervisedWorker) => this.#faultOf(worker, start) }
     const isDone = (): boolean =>
       pool.workers.every((worker) => this.#isProven(worker) && worker.startedAt >= start)
@@ -60,7 +66,10 @@ export class Replacements {
         const next = this.#next(start)
         if (typeof next !== 'string') await this.#replace(next, wait)
       }
-      for (const { history } of pool.workers) history.onReloaded()
+      pool.onReloaded()
+      for (const port of formerPorts)
+        if (!pool.openPorts.includes(port))
+          this.#context.notify('note', `no worker listens on ${port} any more`)
     } finally {
       this.#restarts -= 1
     }
@@ -85,6 +94,7 @@ export class Replacements {
     )
     const faultOf: Wait['faultOf'] = (each) =>
       each === this.#successor ? this.#faultOf(each, start) : undefined
+    this.#recordPorts()
     try {
       await this.#replace(worker, { faultOf }, `exceeding its memory limit with ${used} MiB`)
     } catch (error) {
@@ -110,7 +120,51 @@ export class Replacements {
     const { overlaps } = this.#context.settings
     // With overlap the old process still serves, and a further attempt would only fail requests.
     const limit = overlaps && worker.deadProcessStartedAt >= start ? 0 : undefined
-    return crashFaultOf(worker, limit) ?? timeoutFaultOf(worker, this.#context)
+    return (
+      crashFaultOf(worker, limit) ??
+      timeoutFaultOf(worker, this.#context) ??
+      this.#outageFaultOf(worker)
+    )
+  }
+
+  #outageFaultOf(worker: SupervisedWorker): string | undefined {
+    const outage = this.#outageOf(worker)
+    if (outage === undefined) return void this.#outageSince.delete(worker)
+    const now = this.#context.machine.now()
+    const since = this.#outageSince.get(worker) ?? now
+    this.#outageSince.set(worker, since)
+    return now - since < REOPEN_MS
+      ? undefined
+      : `worker ${worker.number} has stopped serving: ${outage}`
+  }
+
+  /** Leaves out a port that a process has closed itself, because it may be only for its start. */
+  #recordPorts(): readonly string[] {
+    const ports = this.#pool.workers.flatMap(({ expectedPorts: { all, own }, openPorts }) =>
+      [...all].filter((port) => openPorts.includes(port) || !own.has(port)),
+    )
+    this.#formerPorts = [...new Set(ports)]
+    return this.#formerPorts
+  }
+
+  /** Returns why a new process no longer serves as the former ones did. */
+  #outageOf(worker: SupervisedWorker): string | undefined {
+    if (worker.child?.isConnected === false) return this.#pool.outageOf(worker)
+    const { expectedPorts, openPorts } = worker
+    // The process beside a successor still listens, but is about to stop.
+    const isLost = (port: string): boolean =>
+      worker === this.#successor
+        ? !openPorts.includes(port)
+        : this.#pool.lostPortsOf(worker).includes(port)
+    const lost = this.#formerPorts.filter((port) => expectedPorts.own.has(port) && isLost(port))
+    return lost.length === 0 ? undefined : `it has closed ${lost.join(' and ')}`
+  }
+
+  #awaitedOf(worker: SupervisedWorker): string {
+    const outage = worker.hasPassedProbation ? this.#outageOf(worker) : undefined
+    return outage === undefined
+      ? worker.awaited
+      : `worker ${worker.number} to serve again: ${outage}`
   }
 
   /** Returns the worker that must be replaced next, or else what a restart must wait for. */
@@ -125,7 +179,9 @@ export class Replacements {
     const young = old.find((worker) => this.#pool.mayStillServe(worker))
     if (young !== undefined) return young.awaited
     // A stuck worker is replaced first, because the others may be waiting for it.
-    return old.find(({ isStuck }) => isStuck) ?? this.#unhealthy(start)?.awaited ?? old[0] ?? VOTERS
+    const stuck = old.find(({ isStuck }) => isStuck)
+    const unhealthy = this.#unhealthy(start)
+    return stuck ?? (unhealthy && this.#awaitedOf(unhealthy)) ?? old[0] ?? VOTERS
   }
 
   /** Returns a worker that is not ready, or was started since `start` and is on probation. */
@@ -140,8 +196,11 @@ export class Replacements {
    * a hang, so only then does a restart wait until the process runs again or is killed.
    */
   #isProven(worker: SupervisedWorker): boolean {
+    const isHung = this.#context.settings.hangMs !== Infinity && worker.isHung
     return (
-      worker.hasPassedProbation && !(this.#context.settings.hangMs !== Infinity && worker.isHung)
+      worker.hasPassedProbation &&
+      !isHung &&
+      (this.#outageOf(worker) ?? this.#pool.awaitedPortOf(worker)) === undefined
     )
   }
 
@@ -155,9 +214,9 @@ export class Replacements {
   #canSpare(worker: SupervisedWorker, start: number): boolean {
     const { workers } = this.#pool
     const changedAt = Math.max(start, ...workers.map(({ since }) => since))
-    // A process that hangs goes on leading, but never reports that a voter has caught up.
-    const reports = workers.map(({ report, isHung }) =>
-      isHung ? { ...report, votersInSync: undefined } : report,
+    // A process that hangs or has no channel goes on leading, but reports no voter that catches up.
+    const reports = workers.map(({ report, isHung, child }) =>
+      isHung || child?.isConnected === false ? { ...report, votersInSync: undefined } : report,
     )
     return canSpare(worker.report, reports, this.#context.machine.now() - changedAt >= MISSING_MS)
   }
@@ -181,7 +240,8 @@ export class Replacements {
     this.#successor = successor
     const awaited = (): string | undefined => {
       if (successor.isRetired) return undefined
-      if (!successor.hasPassedProbation) return successor.awaited
+      if (!successor.hasPassedProbation || this.#outageOf(successor) !== undefined)
+        return this.#awaitedOf(successor)
       const other = pool.stoppingVoterBeside(worker)
       return other?.awaited ?? (this.#canSpare(worker, 0) ? undefined : VOTERS)
     }

@@ -13,6 +13,7 @@ import { NO_REPLICA } from '../report.js'
 import type { Report } from '../report.js'
 import { causeOfDeath } from '../worker-status.js'
 import type { Death, WorkerState, WorkerStatus } from '../worker-status.js'
+import { ExpectedPorts } from './expected-ports.js'
 import { log } from './machine.js'
 import type { Cancel, Context, WorkerProcess } from './machine.js'
 import { RestartHistory } from './restart-history.js'
@@ -31,6 +32,7 @@ const STEADY_MS = 500
 export class SupervisedWorker {
   readonly number: number
   history: RestartHistory = new RestartHistory()
+  readonly expectedPorts: ExpectedPorts = new ExpectedPorts()
   /** This and the next three belong to the current process. */
   child: WorkerProcess | undefined
   watchdog: Watchdog = new Watchdog()
@@ -60,6 +62,8 @@ export class SupervisedWorker {
    */
   #isServingWaived = false
   #isReady = false
+  /** True once the process has loaded its program: it has joined, and serves or takes jobs. */
+  #hasLoaded = false
   #since = 0
   #startedAt = 0
   #firstReadyAt: number | undefined
@@ -139,6 +143,10 @@ export class SupervisedWorker {
     return uptimeMs >= (this.#context.settings.program.uptimeMsMin ?? 0)
   }
 
+  get openPorts(): readonly string[] {
+    return this.child?.ports ?? []
+  }
+
   get #portCount(): number {
     return this.child?.portCount ?? 0
   }
@@ -211,6 +219,7 @@ export class SupervisedWorker {
     this.#startedAt = this.#context.machine.now()
     this.#since = this.#startedAt
     this.#firstReadyAt = undefined
+    this.#hasLoaded = false
     try {
       this.#supervise()
     } catch (error) {
@@ -222,7 +231,10 @@ export class SupervisedWorker {
    * Starts a process that is to replace the running one of `other`, and so must serve as it does.
    */
   startBeside(other: SupervisedWorker): void {
-    this.#predecessor = { serves: other.serves, portCount: other.#portCount }
+    // After a crash, the old process may still lack some of the worker's ports.
+    const { all, own } = other.expectedPorts
+    const lacking = [...all].filter((port) => !own.has(port) && !other.openPorts.includes(port))
+    this.#predecessor = { serves: other.serves, portCount: other.#portCount + lacking.length }
     this.start()
   }
 
@@ -241,6 +253,7 @@ export class SupervisedWorker {
       onHeartbeat: (heartbeat) => this.#onHeartbeat(heartbeat),
       onListening: () => {
         this.#isListening = true
+        this.expectedPorts.onListening(this.openPorts, this.#report)
         this.#changed()
       },
       onReadyMessage: () => {
@@ -248,6 +261,7 @@ export class SupervisedWorker {
         this.#changed()
       },
       onObjection: (reason) => this.kill(reason),
+      onWarning: (text) => this.#context.notify('warning', `worker ${this.number} ${text}`),
       onExit: (death) => {
         this.#onEnd(death)
         ended.resolve()
@@ -265,12 +279,19 @@ export class SupervisedWorker {
   }
 
   get isHung(): boolean {
-    return this.watchdog.blockedMs >= this.#toleratedBlockMs(HUNG_MS)
+    const { readyMs } = this.#context.settings
+    return this.watchdog.blockedMs >= (this.wasReady ? HUNG_MS : Math.max(HUNG_MS, readyMs))
   }
 
-  /** Loading a program may block its process, so it gets at least `readyTimeout` for that. */
-  #toleratedBlockMs(limitMs: number): number {
-    return this.wasReady ? limitMs : Math.max(limitMs, this.#context.settings.readyMs)
+  /**
+   * Loading a program may block its process, so it gets at least `readyTimeout` for that. What
+   * other processes have done must not matter here, because a first start knows nothing of them.
+   */
+  get #toleratedBlockMs(): number {
+    const { hangMs, readyMs } = this.#context.settings
+    if (this.#hasLoaded) return hangMs
+    if (!this.wasReady) return Math.max(hangMs, readyMs)
+    return this.#context.machine.now() - this.#startedAt < readyMs ? Infinity : hangMs
   }
 
   /** Warns of a process that hangs, or kills it. Must be called every `STALL_CHECK_MS`. */
@@ -280,7 +301,7 @@ export class SupervisedWorker {
     watchdog.check(child.isConnected)
     const { blockedMs } = watchdog
     const reason = `the event loop of process ${child.pid} has been blocked for ${blockedMs} ms`
-    if (blockedMs >= this.#toleratedBlockMs(this.#context.settings.hangMs)) {
+    if (blockedMs >= this.#toleratedBlockMs) {
       this.#context.notify('warning', `worker ${number} is killed: ${reason}`)
       this.kill(`SIGKILL, because its event loop was blocked for ${blockedMs} ms`)
     } else if (this.isHung && !watchdog.hasWarned) {
@@ -291,6 +312,7 @@ export class SupervisedWorker {
 
   #onReport(report: Report): void {
     this.#report = report
+    this.expectedPorts.onReport(this.openPorts, report)
     if (report.haveRequestsEnded === true) this.#onRequestsEnded?.()
     if (report.failure !== undefined && this.state !== 'stopping') {
       this.#failure = new Error(report.failure)
@@ -376,6 +398,7 @@ export class SupervisedWorker {
     this.#report = NO_REPLICA
     this.#isListening = false
     this.#isServingWaived = false
+    this.expectedPorts.onExit()
     const failure = this.#failure
     this.#failure = undefined
     if (!this.#isStopping) {
@@ -384,6 +407,8 @@ export class SupervisedWorker {
       this.#deadProcessStartedAt = this.#startedAt
       this.#resetFailuresIfStable()
       this.#failures += 1
+      // Otherwise `#changed` would reset the count again.
+      this.#since = this.#context.machine.now()
       if (!this.#isRetired && this.#predecessor === undefined) this.#restartLater()
     }
     this.#changed()
@@ -411,6 +436,8 @@ export class SupervisedWorker {
       this.#since = this.#context.machine.now()
     }
     this.#isReady = isReady
+    const takesJobs = this.#report.takesJobs === true && !this.#context.settings.waitsForReady
+    this.#hasLoaded ||= this.#report.inSync && (this.serves || takesJobs)
     if (isReady) this.#firstReadyAt ??= this.#context.machine.now()
     this.#onChange()
   }

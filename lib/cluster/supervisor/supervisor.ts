@@ -27,6 +27,7 @@ export class Supervisor {
   readonly #cancelChecks: Cancel
   /** Resolves when the calls of `scale` so far have settled. */
   #scaled: Promise<unknown> = Promise.resolve()
+  #isStarting = true
 
   constructor(
     machine: Machine,
@@ -42,6 +43,7 @@ export class Supervisor {
     const stalls = new Stalls(settings.stallMs, (pids) => machine.stoppedAmong(pids))
     this.#cancelChecks = machine.every(STALL_CHECK_MS, () => {
       for (const worker of this.#pool.workers) worker.checkForHang()
+      this.#pool.observe()
       if (settings.stallMs !== Infinity) this.#killStalled(stalls)
       if (settings.program.memoryBytesMax !== undefined) void this.#replacements.replaceOversized()
     })
@@ -57,11 +59,25 @@ export class Supervisor {
   }
 
   status(): WorkerStatus[] {
-    return this.#pool.workers.map((worker) => worker.status())
+    return this.#pool.workers.map((worker) => this.#pool.statusOf(worker))
   }
 
   health(): WorkerHealth[] {
-    return this.#pool.workers.map((worker) => healthOf(worker, this.#context))
+    return this.#pool.workers.map((worker) => {
+      const health = healthOf(worker, this.#pool, this.#context)
+      if (!this.#isStarting || worker.isRetired || this.#hasStarted(worker)) return health
+      return { ...health, problem: health.problem ?? `the start waits for ${worker.awaited}` }
+    })
+  }
+
+  /** True until `start` has succeeded. */
+  get isStarting(): boolean {
+    return this.#isStarting
+  }
+
+  /** The latest report of each worker. */
+  get reports(): Report[] {
+    return this.#pool.workers.map(({ report }) => report)
   }
 
   overlapWarning(): string | undefined {
@@ -80,14 +96,12 @@ export class Supervisor {
     const { machine, settings } = this.#context
     const pool = this.#pool
     const cancelWarning = machine.after(WARN_AFTER_MS, () => this.#warnOfWaiting())
-    const hasStarted = ({ state, serves, hasPassedProbation }: SupervisedWorker): boolean =>
-      state === 'ready' &&
-      (settings.program.uptimeMsMin === undefined || serves || hasPassedProbation)
     try {
       this.#grow(settings.workers)
       const wait = { faultOf: crashFaultOf, signal: settings.signal }
-      await pool.until(() => pool.workers.find((each) => !hasStarted(each))?.awaited, wait)
-      return pool.workers.map(({ report }) => report)
+      await pool.until(() => pool.workers.find((each) => !this.#hasStarted(each))?.awaited, wait)
+      this.#isStarting = false
+      return this.reports
     } finally {
       cancelWarning()
     }
@@ -151,6 +165,11 @@ export class Supervisor {
         this.#context.settings.keepsPorts && groups.slice(0, index).flat().some(runsJobs)
       await Promise.all(group.map((worker) => worker.finishRequests(keepsPorts)))
     }
+  }
+
+  #hasStarted({ state, serves, hasPassedProbation }: SupervisedWorker): boolean {
+    const { uptimeMsMin } = this.#context.settings.program
+    return state === 'ready' && (uptimeMsMin === undefined || serves || hasPassedProbation)
   }
 
   get #count(): number {

@@ -15,6 +15,8 @@ export class Termination {
   readonly #child: WorkerProcess
   readonly #watchdog: Watchdog
   readonly #context: Context
+  /** Without a channel, the process cannot say what it cuts off. */
+  readonly #wasConnected: boolean
   #drainEnd = -Infinity
   #cancel: Cancel | undefined
 
@@ -22,6 +24,7 @@ export class Termination {
     this.since = context.machine.now()
     this.#number = number
     this.#child = child
+    this.#wasConnected = child.isConnected
     this.#watchdog = watchdog
     this.#context = context
   }
@@ -67,7 +70,7 @@ export class Termination {
     const isClean = death.code === 0 || death.code === SIGTERM_CODE || death.signal === 'SIGTERM'
     const tell = (text: string): void => this.#context.notify('cutOff', `${this.#name} ${text}`)
     if (lost !== '') tell(`has cut off ${lost}`)
-    if (unknown !== '' || (lost === '' && !isClean))
+    if (unknown !== '' || (lost === '' && !(isClean && this.#wasConnected)))
       tell(`has ended with ${causeOfDeath(death)}, which may have cut off ${unknown || 'its work'}`)
     if (heartbeat?.cutOff?.jobs.length && this.#drainEnd === -Infinity)
       this.#context.notify('note', 'to let the jobs finish in a reload, use --drain-timeout')

@@ -36,7 +36,9 @@ const PROTOCOL_AT: number = AGE_BYTES + LIMIT_BYTES
 const PROTOCOL_BYTES = 8
 const ELECTION_AT: number = PROTOCOL_AT + PROTOCOL_BYTES
 const MACHINES_AT: number = ELECTION_AT + 4
-const LEASE_BYTES: number = MACHINES_AT + 1
+const CLUSTER_AT: number = MACHINES_AT + 1
+const CLUSTER_BYTES = 16
+const LEASE_BYTES: number = CLUSTER_AT + CLUSTER_BYTES
 const AGE_MS_MAX = 0xffff_ffff
 const ZXID_CHECK = /^vivarium:zxid:(\d{1,16})(\/.*)$/s
 const RECEIPT = /\/vivarium-receipt-[\da-f]+-\d+$/
@@ -58,8 +60,9 @@ export interface LeaseAnswer {
    * Absent up to release 0.4.0.
    */
   readonly oldestProtocol: number | undefined
-  /** Absent up to release 0.7.0. */
+  /** This and `clusterId` are absent up to release 0.7.0. */
   readonly failover: FailoverSettings | undefined
+  readonly clusterId: string | undefined
 }
 
 export function encodeLease(
@@ -67,13 +70,15 @@ export function encodeLease(
   stateLimitBytes: number,
   oldestProtocol: number,
   failover: FailoverSettings,
+  clusterId: string,
 ): Uint8Array {
-  const bytes = Buffer.allocUnsafe(LEASE_BYTES)
+  const bytes = Buffer.alloc(LEASE_BYTES)
   bytes.writeUInt32BE(Math.min(Math.ceil(ageMs), AGE_MS_MAX))
   bytes.writeDoubleBE(stateLimitBytes, AGE_BYTES)
   bytes.writeDoubleBE(oldestProtocol, PROTOCOL_AT)
   bytes.writeUInt32BE(failover.electionTimeoutMs, ELECTION_AT)
   bytes.writeUInt8(Number(failover.spansMachines), MACHINES_AT)
+  bytes.write(clusterId, CLUSTER_AT, 'hex')
   return bytes
 }
 
@@ -84,17 +89,20 @@ export function decodeLease(data: Uint8Array | undefined): LeaseAnswer | undefin
   const ageMs = view.getUint32(0)
   const hasLimit = data.length >= AGE_BYTES + LIMIT_BYTES
   const hasProtocol = data.length >= PROTOCOL_AT + PROTOCOL_BYTES
+  const isWhole = data.length >= LEASE_BYTES
   return {
     ageMs: ageMs === AGE_MS_MAX ? Infinity : ageMs,
     stateLimitBytes: hasLimit ? view.getFloat64(AGE_BYTES) : undefined,
     oldestProtocol: hasProtocol ? view.getFloat64(PROTOCOL_AT) : undefined,
-    failover:
-      data.length >= LEASE_BYTES
-        ? {
-            electionTimeoutMs: view.getUint32(ELECTION_AT),
-            spansMachines: view.getUint8(MACHINES_AT) !== 0,
-          }
-        : undefined,
+    clusterId: isWhole
+      ? Buffer.from(data.subarray(CLUSTER_AT, LEASE_BYTES)).toString('hex')
+      : undefined,
+    failover: isWhole
+      ? {
+          electionTimeoutMs: view.getUint32(ELECTION_AT),
+          spansMachines: view.getUint8(MACHINES_AT) !== 0,
+        }
+      : undefined,
   }
 }
 

@@ -1,69 +1,41 @@
 // The console in a real browser, behind nginx with a password. Skipped without them: apt-get
 // install chromium nginx.
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { admin } from '../../../lib/admin/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
-import { freePorts, rootPath } from '../../support.js'
+import { hasNginx, locationIn, startNginx } from '../../nginx.js'
+import { temporaryDirectory } from '../../support.js'
 import { world } from '../testing/support.js'
 import { isInstalled, Page, REMOTE_NAME } from './chromium.js'
 
-const NGINX = '/usr/sbin/nginx'
 const LOGIN = { username: 'ops', password: 'open-sesame' }
-const behindNginx = isInstalled && existsSync(NGINX) ? test.serial : test.skip
+const behindNginx = isInstalled && hasNginx ? test.serial : test.skip
 
 /**
  * Starts nginx with the manual's `location` in front of the listener, and returns the console's
  * address.
  */
-async function startNginx(
+async function startProxy(
   t: ExecutionContext,
   listener: RequestListener,
   settings = '',
 ): Promise<URL> {
   const server = createServer(listener).listen(0, '127.0.0.1')
   await once(server, 'listening')
-  const port = await freePorts(1)
-  const dir = mkdtempSync(join(tmpdir(), 'vivarium-nginx-'))
-  const manual = readFileSync(rootPath('docs/running/console.md'), 'utf8')
-  const location = /```nginx\n([^]*?)```/
-    .exec(manual)![1]!
+  t.teardown(() => server.close().closeAllConnections())
+  const dir = temporaryDirectory(t)
+  writeFileSync(join(dir, 'htpasswd'), `${LOGIN.username}:{PLAIN}${LOGIN.password}\n`)
+  const location = locationIn('docs/running/console.md')
     .replace('9464', String((server.address() as AddressInfo).port))
     .replace('/etc/nginx', dir)
-  const folders = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
-    (name) => `${name}_temp_path ${name};`,
-  )
-  writeFileSync(join(dir, 'htpasswd'), `${LOGIN.username}:{PLAIN}${LOGIN.password}\n`)
-  // A master process would overwrite its environment, by which test/guard.ts finds it after a
-  // crash.
-  writeFileSync(
-    join(dir, 'nginx.conf'),
-    `daemon off; master_process off; pid pid; events {} http { access_log off; ${folders.join(' ')} ${settings}
-     server { listen 127.0.0.1:${port}; ${location} } }`,
-  )
-  const nginx = spawn(NGINX, ['-p', dir, '-c', 'nginx.conf', '-e', 'errors'], { stdio: 'ignore' })
-  const ended = once(nginx, 'exit')
-  t.teardown(async () => {
-    nginx.kill()
-    await ended
-    server.close()
-    server.closeAllConnections()
-    rmSync(dir, { recursive: true })
-  })
-  // nginx writes this file once it listens.
-  while (!existsSync(join(dir, 'pid'))) {
-    if (nginx.exitCode !== null) throw new Error(readFileSync(join(dir, 'errors'), 'utf8'))
-    await delay(20)
-  }
+  const port = await startNginx(t, location, settings)
   return new URL(`http://${REMOTE_NAME}:${port}/vivarium/`)
 }
 
@@ -93,7 +65,7 @@ behindNginx(
     const handler = admin(zk, { token: 'secret', write: true })
     t.teardown(() => handler.close())
     let isDown = false
-    const url = await startNginx(t, (request, response) => {
+    const url = await startProxy(t, (request, response) => {
       if (isDown) request.socket.destroy()
       else handler(request, response)
     })
@@ -158,7 +130,7 @@ behindNginx(
       else if (!request.url?.startsWith('/api/progress')) handler(request, response)
       else response.end(questionsLeft-- > 0 ? '{"done":1,"total":2}' : '{}')
     }
-    const url = await startNginx(t, slow, 'proxy_read_timeout 3s;')
+    const url = await startProxy(t, slow, 'proxy_read_timeout 3s;')
     const page = await openPage(
       t,
       Object.assign(new URL('#queue?path=/mails&state=dead', url), LOGIN),

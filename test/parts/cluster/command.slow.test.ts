@@ -89,7 +89,7 @@ test.serial(
     release('c', service('c', '', "'./data'"))
     t.regex(
       (await reload()).stderr,
-      /has opened the directory \S+c\/data, but the data of the workers is in \S+a\/data/,
+      /would start with empty data in \S+c\/data, whereas the former process had \S+a\/data/,
     )
     await primary.kill('SIGTERM')
     fs.renameSync(join(root, 'a/data'), data)

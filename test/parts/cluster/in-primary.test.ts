@@ -10,18 +10,20 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { ClusterProcess } from '../../../lib/cluster/cluster-process.js'
 import { connectToPrimaries, listenForControl } from '../../../lib/cluster/control-socket.js'
-import { portCountOf, trackHandoffs } from '../../../lib/cluster/handoffs.js'
+import { trackHandoffs } from '../../../lib/cluster/handoffs.js'
 import { startWorkers } from '../../../lib/cluster/index.js'
 import { checkWorkersOptions } from '../../../lib/cluster/options.js'
 import { overlapWarning } from '../../../lib/cluster/overlap-memory.js'
 import { PinnedDirectories } from '../../../lib/cluster/pinned-directories.js'
 import { namedWorkingDirectory, watchReleaseLink } from '../../../lib/cluster/release-links.js'
 import { canSpare, NO_REPLICA } from '../../../lib/cluster/report.js'
+import { portsOf } from '../../../lib/cluster/shared-ports.js'
 import { temporaryDirectory } from '../../support.js'
 import { onUnix } from '../../systems.js'
 
 const code = 'BAD_ARGUMENTS'
 const cmd = 'NODE_CLUSTER'
+const portCountOf = (child: ChildProcess) => portsOf(child).length
 const check = (options: object) => checkWorkersOptions({ exec: 'a.js', ...options })
 
 function fakeWorker(members: object = {}): Worker {
@@ -38,7 +40,7 @@ function fakeWorker(members: object = {}): Worker {
 function fakeForks(t: ExecutionContext, directories: string[] = []) {
   const forks: (ClusterSettings & { env: Record<string, string> })[] = []
   replace(t, cluster, 'fork', (env: Record<string, string>) => {
-    const worker = fakeWorker()
+    const worker = fakeWorker({ isConnected: () => true, send: () => true })
     forks.push({ ...cluster.settings, env })
     queueMicrotask(() =>
       worker.emit('message', { vivarium: { ...NO_REPLICA, inSync: true, directories } }),
@@ -133,6 +135,7 @@ onUnix.serial('processes get the options, and the calls of Workers take effect',
   t.deepEqual(env, {
     A: 'b',
     NODE_APP_INSTANCE: '1',
+    NODE_VIVARIUM_SERVICE: '{"sockets":[],"data":{"places":[],"unused":[]}}',
     VIVARIUM_DIR: '/data',
     VIVARIUM_SIZE: '2',
     VIVARIUM_RSS_BYTES_MAX: '16777216',
@@ -155,7 +158,7 @@ onUnix.serial('processes get the options, and the calls of Workers take effect',
   await workers.on('worker', listener).scale(1)
   await workers.off('worker', listener)[Symbol.asyncDispose]()
   t.deepEqual(
-    [states, workers.status()[0]?.state, workers.directory, fake.warnings],
+    [states, workers.status()[0]?.state, workers.pinned?.shared, fake.warnings],
     [['stopping', 'stopped'], 'stopped', undefined, []],
   )
   t.is(workers.close(), workers.closeAtOnce())
@@ -201,7 +204,10 @@ onUnix.serial(
       execArgv: ['--require', preload],
       env: { PWD: cwd, VIVARIUM_DIR: data, VIVARIUM_RSS_BYTES_MAX: undefined },
     })
-    t.deepEqual([workers.directory, cluster.settings.cwd, fake.warnings], [data, undefined, []])
+    t.deepEqual(
+      [workers.pinned?.shared, cluster.settings.cwd, fake.warnings],
+      [data, undefined, []],
+    )
   },
 )
 

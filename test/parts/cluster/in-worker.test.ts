@@ -293,6 +293,8 @@ test.serial(
 test.serial(
   'a worker stops early only if its program has no listener that must run first',
   async (t) => {
+    const loadSignalExit = () =>
+      Object.assign(process, { __signal_exit_emitter__: { count: 1 } }).on('SIGTERM', ignore)
     const programs: [(worker: Worker) => unknown, string][] = [
       [ignore, 'close'],
       [() => process.on('SIGTERM', ignore), 'early false'],
@@ -300,6 +302,8 @@ test.serial(
       [() => process.on('SIGTERM', ignore).on('SIGTERM', ignore), ''],
       [() => process.removeAllListeners('SIGTERM').on('SIGTERM', ignore), ''],
       [() => process.on('disconnect', ignore), ''],
+      [() => loadSignalExit(), 'close'],
+      [() => loadSignalExit().on('SIGTERM', ignore), 'early false'],
       [(worker) => worker.on('disconnect', ignore), ''],
     ]
     for (const [program, expected] of programs) {

@@ -163,7 +163,8 @@ test.serial(
       site.program = program
       const outcome = outcomeOf(site.supervisor.restart())
       t.is(await site.msUntil(() => outcome() !== 'pending'), ms)
-      t.regex([outcome(), ...site.notices].join(' '), expected)
+      const notices = site.notices.filter((text) => !text.includes('no worker listens'))
+      t.regex([outcome(), ...notices].join(' '), expected)
       t.deepEqual(
         site.supervisor.status().map(({ pid }) => pid),
         [outcome() === 'resolved' ? 2 : 1],

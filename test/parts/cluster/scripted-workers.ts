@@ -21,7 +21,7 @@ export class ScriptedProcess implements WorkerProcess {
   readonly release = '/a.js'
   /** The orders and signals so far, such as `drain 500`. */
   readonly received: string[] = []
-  portCount = 0
+  ports: string[] = []
   isConnected = true
   /** False if it ignores SIGTERM. */
   obeys = true
@@ -29,6 +29,10 @@ export class ScriptedProcess implements WorkerProcess {
   constructor(pid: number, events: ProcessEvents) {
     this.pid = pid
     this.events = events
+  }
+
+  get portCount(): number {
+    return this.ports.length
   }
 
   send(order: Order): void {
@@ -56,8 +60,8 @@ export class ScriptedProcess implements WorkerProcess {
     return this
   }
 
-  listen(): this {
-    this.portCount += 1
+  listen(port = `port ${this.portCount + 1}`): this {
+    this.ports.push(port)
     this.events.onListening()
     return this
   }

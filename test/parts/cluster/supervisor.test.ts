@@ -35,7 +35,10 @@ test.serial('a slow start names the waiting workers, and a reason that they shar
     t.is(await site.msUntil(() => site.notices.length), 10_000)
     t.deepEqual(site.notices, [`warning: workers 1, 3 are not ready yet${reason}`])
     t.deepEqual(site.supervisor.awaited(10_000), [`worker 1 to become ready: ${missing}`])
-    t.deepEqual([site.supervisor.awaited(10_001), problemIn(site)], [[], null])
+    t.deepEqual(
+      [site.supervisor.awaited(10_001), problemIn(site)],
+      [[], `the start waits for worker 1 to become ready: ${missing}`],
+    )
     await site.advance(1)
     t.is(problemIn(site), `it is not ready: ${missing}`)
   }
@@ -198,8 +201,11 @@ test.serial(
   'a blocked process causes a warning after ten seconds, and is killed at its limit',
   async (t) => {
     const site = await new ScriptedWorkers(t, {}, { hangMs: 12_000 }).started()
-    site.child().beat().isConnected = false
+    site.child().listen().beat().isConnected = false
     await site.advance(15_000)
+    t.deepEqual(site.notices.splice(0), [
+      'note: worker 1 is not ready: it has closed its channel to the primary',
+    ])
     site.child().isConnected = true
     // One heartbeat and one check may pass before the block begins.
     t.is(await site.msUntil(() => site.notices.length), 11_500)

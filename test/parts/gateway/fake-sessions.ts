@@ -20,6 +20,7 @@ export class FakeSession implements RemoteSession {
   readonly leaseAgeMs = 0
   readonly stateLimitBytes: number = Infinity
   readonly oldestProtocol: number = Infinity
+  readonly clusterId = 'c1'.repeat(16)
   readonly failover = { electionTimeoutMs: 3000, spansMachines: false }
   readonly id: number
   readonly password: Uint8Array = new Uint8Array(16).fill(7)

@@ -2,6 +2,7 @@
  * Compares what the supervisor does and says with what has really happened to its processes.
  * docs/internals/workers.md explains each invariant.
  */
+import { PORTS } from './process.js'
 import type { SimulatedProcess } from './process.js'
 import type { Observer, Signal, World } from './world.js'
 
@@ -19,6 +20,8 @@ export type Invariant =
   | 'health'
   | 'ports'
   | 'memory'
+  | 'reachable'
+  | 'restartable'
 
 /** A hang must be noticed this long after its limit. */
 const NOTICE_MS = 2500
@@ -35,8 +38,13 @@ export class Invariants implements Observer {
   isClosing = false
   readonly #world: World
   /** When each process was told to stop, and whether it was a successor that is given up. */
-  readonly #stops = new Map<SimulatedProcess, { at: number; isSuccessor: boolean }>()
+  readonly #stops = new Map<
+    SimulatedProcess,
+    { at: number; isSuccessor: boolean; wasConnected: boolean }
+  >()
   readonly #closing = new Map<SimulatedProcess, number>()
+  /** Nothing shows that a program will listen on a port, until it has done so once. */
+  readonly #openedPorts = new Set<string>()
   readonly #wasReady = new Set<number | undefined>()
 
   constructor(world: World) {
@@ -76,23 +84,30 @@ export class Invariants implements Observer {
     const isSuccessor = second?.pid === child.pid
     this.check('count', !this.#stops.has(child), `process ${child.pid} gets a second SIGTERM`)
     const voter = processes.find((each) => this.#stops.has(each) && hasVote(each))
-    this.#stops.set(child, { at: this.#world.now(), isSuccessor })
+    this.#stops.set(child, { at: this.#world.now(), isSuccessor, wasConnected: child.isConnected })
     if (this.isClosing || isSuccessor) return
     this.check('majority', !(voter && hasVote(child)), `voters ${voter?.pid} and ${child.pid} stop`)
     if (child.number > this.keptWorkers()) return
     this.#checkMajority(child)
     const successor = processes.find(({ pid }) => pid === second?.pid)
     const isOlder = child.startedAt < (successor?.startedAt ?? Infinity)
-    if (settings.overlaps && child.hasAnnounced && isOlder) this.#checkTakeover(child, successor)
+    if (settings.overlaps && child.hasAnnounced && child.portCount > 0 && isOlder)
+      this.#checkTakeover(child, successor)
   }
 
   onExit(child: SimulatedProcess): void {
     const stop = this.#stops.get(child)
     if (stop === undefined) return
-    const { pid, job, death } = child
+    const { pid, job, death, isConnected } = child
     const said = this.#world.notices.find(
       ({ kind, text }) => kind === 'cutOff' && text.startsWith(`process ${pid} `),
     )
+    if (!isConnected)
+      return this.check(
+        'cut-off',
+        stop.wasConnected || said !== undefined,
+        `${pid} ends in silence`,
+      )
     if (job === undefined) {
       const wasIdle = death?.code === 0 && child.jobEnd < this.#world.now() - 200
       return this.check('cut-off', !(wasIdle && said), `untrue: ${said?.text}`)
@@ -120,20 +135,42 @@ export class Invariants implements Observer {
   onStep(): void {
     const { processes, supervisor, settings } = this.#world
     if (this.isClosing) return
+    this.#checkReachable()
     if (processes.some(({ pid }) => !this.#wasReady.has(pid))) {
       for (const { pid, state } of supervisor.status())
         if (state === 'ready') this.#wasReady.add(pid)
     }
     for (const child of processes) {
-      const { pid, hasHeartbeat, death } = child
-      if (!hasHeartbeat || death !== undefined || !this.#wasReady.has(pid)) continue
+      const { pid, hasHeartbeat, death, isConnected } = child
+      if (!hasHeartbeat || !isConnected || death !== undefined || !this.#wasReady.has(pid)) continue
       const ms = this.#blockedMs(child) - NOTICE_MS
-      this.check('hang', ms < settings.hangMs, `process ${pid} hangs, and is not killed`)
+      const isLoading =
+        !child.hasAnnounced && this.#world.now() - child.startedAt < settings.readyMs + NOTICE_MS
+      this.check(
+        'hang',
+        ms < settings.hangMs || isLoading,
+        `process ${pid} hangs, and is not killed`,
+      )
       if (ms < HUNG_MS || ms > HUNG_MS + 200) continue
       this.check('hang', this.#hasSaid(`process ${pid} has been blocked`), `no warning of ${pid}`)
       const health = supervisor.health().find((each) => each.pid === pid)
       const isShown = health?.state === 'hung' && health.problem !== null
       this.check('health', isShown, `process ${pid} hangs, and is listed as healthy`)
+    }
+  }
+
+  /** `vivarium workers` exits with 0 if no worker has a problem. */
+  #checkReachable(): void {
+    const { processes, supervisor } = this.#world
+    const listeners = (port: string) => processes.filter(({ ports }) => ports.includes(port))
+    for (const port of PORTS) {
+      const answers = (child: SimulatedProcess): boolean =>
+        !child.hasHeartbeat || this.#blockedMs(child) < HUNG_MS + NOTICE_MS
+      if (listeners(port).length > 0) this.#openedPorts.add(port)
+      if (!this.#openedPorts.has(port) || listeners(port).some(answers)) continue
+      this.count('steps without an answer')
+      const isShown = supervisor.health().some(({ problem }) => problem !== null)
+      this.check('reachable', isShown, `nobody answers at ${port}, and no worker is sick`)
     }
   }
 
@@ -153,7 +190,7 @@ export class Invariants implements Observer {
   #checkTakeover({ pid, number }: SimulatedProcess, successor: SimulatedProcess | undefined): void {
     this.count('takeovers')
     const { release = 'is missing', hasAnnounced = false } = successor ?? {}
-    const isSound = release === 'good' || release === 'never announces'
+    const isSound = ['good', 'never announces'].includes(release) || release.startsWith('warms up')
     this.check('takeover', isSound, `process ${pid} stops, but its successor ${release}`)
     if (hasAnnounced) return
     const isWarned = this.#hasSaid(`worker ${number}: the old process had announced`)

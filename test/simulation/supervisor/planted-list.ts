@@ -46,6 +46,12 @@ const BUGS: Record<Invariant, readonly [Bug, ...Bug[]]> = {
       '!successor.hasPassedProbation',
       "successor.state !== 'ready'",
     ],
+    [
+      'a successor may close its port',
+      'replacements',
+      'this.#outageOf(successor) !== undefined',
+      'false',
+    ],
     ['a blocked successor takes over', 'replacements', 'await this.#ping(successor, wait);', ''],
   ],
   readiness: [
@@ -73,14 +79,32 @@ const BUGS: Record<Invariant, readonly [Bug, ...Bug[]]> = {
     [
       'the hang timeout is ignored',
       'supervised-worker',
-      'this.#context.settings.hangMs',
-      'Infinity',
+      'blockedMs >= this.#toleratedBlockMs',
+      'false',
     ],
   ],
-  health: [['a repaired release stays sick', 'replacements', 'history.onReloaded();', ';']],
+  health: [['a repaired release stays sick', 'pool', 'history.onReloaded();', ';']],
   ports: [
     ['ports stay open unasked', 'supervisor', 'this.#context.settings.keepsPorts', 'true'],
     ['only the previous group counts', 'supervisor', 'slice(0, index)', 'slice(index - 1, index)'],
+  ],
+  reachable: [
+    ['a closed port is not noticed', 'health', 'pool.outageOf(worker)', 'undefined'],
+    ['a crash forgets the ports', 'expected-ports', 'this.#listens = 0;', 'this.all = new Set();'],
+  ],
+  restartable: [
+    [
+      'a first start has no time to load',
+      'supervised-worker',
+      '< readyMs ? Infinity',
+      '< 0 ? Infinity',
+    ],
+    [
+      'a reload has more time to load',
+      'supervised-worker',
+      'if (this.#hasLoaded)',
+      'if (this.#hasLoaded && this.wasReady)',
+    ],
   ],
   memory: [
     ['an overlap does not check the memory', 'replacements', 'this.overlapWarning()', 'undefined'],

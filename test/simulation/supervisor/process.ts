@@ -14,8 +14,15 @@ export const BROKEN_RELEASES = [
   'never listens',
   'never announces',
   'blocks',
+  'closes its port',
+  'warms up between its ports',
 ] as const
-export type Release = 'good' | (typeof BROKEN_RELEASES)[number]
+/** `warms up` blocks between joining and listening. */
+export type Release = 'good' | 'warms up' | (typeof BROKEN_RELEASES)[number]
+
+export const PORTS: readonly string[] = ['port 9090', 'port 8080']
+/** Longer than one of the hang timeouts, and shorter than the time after which it is a hang. */
+const WARM_UP_MS = 8000
 
 /** The timeout of the program's own shutdown. */
 export const SHUTDOWN_MS = 7000
@@ -31,11 +38,11 @@ export class SimulatedProcess implements WorkerProcess {
   readonly number: number
   readonly release: Release
   readonly startedAt: number
-  readonly isConnected = true
   readonly events: ProcessEvents
   /** False for a worker of 0.6.0. */
   hasHeartbeat = true
-  portCount = 0
+  isConnected = true
+  ports: readonly string[] = []
   hasJoined = false
   hasAnnounced = false
   leaks = false
@@ -56,6 +63,8 @@ export class SimulatedProcess implements WorkerProcess {
   #breakAt = Infinity
   #beatAt = 0
   #replica: Report | undefined
+  #opened = 0
+  #hasWarmedUp = false
   #isPinged = false
   #isClosing = false
   /** When the timeout of its shutdown begins. */
@@ -81,12 +90,17 @@ export class SimulatedProcess implements WorkerProcess {
     return this.#around.now() < this.jobEnd ? `job ${this.pid}` : undefined
   }
 
+  get portCount(): number {
+    return this.ports.length
+  }
+
   get takesWork(): boolean {
     return this.portCount > 0 && !this.#isClosing
   }
 
   send(order: Order): void {
     this.#around.onOrder(this, order)
+    if (!this.isConnected) return
     if (this.hasHeartbeat || order.act === 'ping' || order.act === 'closing')
       this.#inbox.push(order)
   }
@@ -105,6 +119,16 @@ export class SimulatedProcess implements WorkerProcess {
     this.death ??= { code: 1, signal: null }
   }
 
+  closePort(): void {
+    this.ports = this.ports.slice(0, -1)
+  }
+
+  /** As `cluster.worker.disconnect()` does. */
+  disconnect(): void {
+    this.isConnected = false
+    this.ports = []
+  }
+
   block(forMs: number, isSuspended = false): void {
     const since = this.#around.now()
     this.blocked ??= { since, until: since + forMs, isSuspended }
@@ -120,6 +144,7 @@ export class SimulatedProcess implements WorkerProcess {
       this.blocked = { since: this.blocked?.since ?? now, until: Infinity, isSuspended: false }
       return
     }
+    if (now >= this.#breakAt && this.release === 'closes its port') this.ports = []
     this.blocked = undefined
     if (this.#inbox.length > 0) this.#beatAt = 0
     for (const order of this.#inbox.splice(0)) this.#carryOut(order, now)
@@ -148,11 +173,16 @@ export class SimulatedProcess implements WorkerProcess {
       if (release !== 'never announces') this.#announceAt = this.#listenAt + 100
       this.#breakAt = this.#listenAt + 300
     }
-    if (now >= this.#listenAt && this.portCount === 0) {
-      this.portCount = 1
+    while (now >= this.#listenAt && this.isConnected && this.#opened < PORTS.length) {
+      const warmsUp = release === (this.#opened === 0 ? 'warms up' : 'warms up between its ports')
+      if (warmsUp && !this.#hasWarmedUp) {
+        this.#hasWarmedUp = true
+        return this.block(WARM_UP_MS)
+      }
+      this.ports = [...this.ports, PORTS[this.#opened++]!]
       this.events.onListening()
     }
-    if (now >= this.#announceAt && !this.hasAnnounced) {
+    if (now >= this.#announceAt && !this.hasAnnounced && this.isConnected) {
       this.hasAnnounced = true
       this.events.onReadyMessage()
     }
@@ -170,7 +200,7 @@ export class SimulatedProcess implements WorkerProcess {
       own.isPinged === last?.isPinged &&
       own.haveRequestsEnded === last.haveRequestsEnded &&
       own.excessiveBytes === last.excessiveBytes
-    if (isSame) return
+    if (isSame || !this.isConnected) return
     this.#replica = replica
     this.reported = { ...replica, ...own }
     this.events.onReport(this.reported)
@@ -178,7 +208,7 @@ export class SimulatedProcess implements WorkerProcess {
 
   #beat(isExiting: boolean): void {
     this.#beatAt = this.#around.now() + HEARTBEAT_MS - 1
-    if (!this.hasHeartbeat) return
+    if (!this.hasHeartbeat || !this.isConnected) return
     const work = { requests: 0, jobs: this.#isClosing && this.job ? [this.job] : [] }
     this.hasReportedJob = !isExiting && work.jobs.length > 0
     const residentBytes = this.leaks ? 2 ** 30 : 2 ** 26

@@ -5,7 +5,8 @@
 import { codeOf } from '../../../lib/core/base/kind.js'
 import { Random } from '../../../lib/core/base/random.js'
 import { Invariants } from './invariants.js'
-import { BROKEN_RELEASES } from './process.js'
+import { BROKEN_RELEASES, PORTS } from './process.js'
+import type { Release } from './process.js'
 import { World } from './world.js'
 
 const ACTIONS = 20
@@ -52,6 +53,8 @@ class Day {
   readonly #calls = new Set<Promise<unknown>>()
   /** The arguments of the pending scalings, and that of the last successful one. */
   readonly #targets: number[] = []
+  /** The releases whose reload has succeeded. */
+  readonly #deployed = new Set<Release>()
   #count: number
 
   constructor(random: Random, print: ((line: string) => void) | undefined) {
@@ -76,13 +79,35 @@ class Day {
     }
     if (random.chance(0.6)) await this.#repair()
     await this.#close()
+    this.#deployed.delete('good')
+    for (const release of this.#deployed) await this.#startFromNothing(release)
+  }
+
+  /** As after a reboot. */
+  async #startFromNothing(release: Release): Promise<void> {
+    const { settings, votes } = this.#world
+    const world = new World(this.#random.fork('reboot'), { size: votes.slots.length }, settings)
+    world.release = release
+    const serves = (): boolean => world.processes.some(({ ports }) => ports.length === PORTS.length)
+    const started = world.supervisor.start().catch(() => undefined)
+    const hasServed = await world.advance(2 * settings.readyMs, serves)
+    const isKilled = world.notices.some(({ text }) => text.includes('is killed'))
+    this.invariants.count('reboots')
+    this.invariants.check(
+      'restartable',
+      hasServed && !isKilled,
+      `a release that ${release} was deployed`,
+    )
+    await world.finish(Promise.allSettled([started, world.supervisor.close()]))
   }
 
   #act(): string {
     const [world, random] = [this.#world, this.#random]
     const action = random.pick(['reload', 'reload', 'scale', 'jobs', 'jobs', 'fault', 'fault'])
     if (action === 'reload') {
-      world.release = random.chance(0.6) ? 'good' : random.pick(BROKEN_RELEASES)
+      world.release = random.chance(0.6)
+        ? random.pick(['good', 'good', 'warms up'])
+        : random.pick(BROKEN_RELEASES)
       world.hasHeartbeats = random.chance(0.9)
       this.#call('reloads', () => this.#reload())
       return `reloads a release: ${world.release}`
@@ -98,9 +123,18 @@ class Day {
       return 'starts jobs'
     }
     const child = random.pick(world.processes)
-    const fault = random.pick(['crashes', 'leaks', 'blocks', 'is suspended'])
+    const fault = random.pick([
+      'crashes',
+      'leaks',
+      'blocks',
+      'is suspended',
+      'closes a port',
+      'disconnects',
+    ])
     if (fault === 'crashes') child.crash()
     else if (fault === 'leaks') child.leaks = true
+    else if (fault === 'closes a port') child.closePort()
+    else if (fault === 'disconnects') child.disconnect()
     else child.block(random.pick([2000, 14_000, Infinity]), fault === 'is suspended')
     return `process ${child.pid} ${fault}`
   }
@@ -122,11 +156,14 @@ class Day {
   }
 
   async #reload(): Promise<void> {
-    const before = this.#world.processes
+    const { processes: before, release } = this.#world
     await this.#world.supervisor.restart()
     const old = this.#world.processes.find((each) => before.includes(each))
     this.invariants.check('replaced', old === undefined, `process ${old?.pid} survives a reload`)
     this.invariants.onReloaded()
+    // Workers of 0.6.0 are never killed for a hang.
+    if (this.#world.processes.every((each) => each.release === release && each.hasHeartbeat))
+      this.#deployed.add(release)
   }
 
   async #scale(count: number): Promise<void> {

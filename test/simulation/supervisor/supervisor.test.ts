@@ -31,7 +31,7 @@ test.serial('the invariants hold under reloads, scalings, faults and stops', asy
     t.is(violation, undefined, `seed ${seed}`)
     for (const name of counts.keys()) met.add(name)
   }
-  t.is(met.size, 9, `the seeds have met only ${[...met].join(', ')}`)
+  t.is(met.size, 11, `the seeds have met only ${[...met].join(', ')}`)
 })
 
 test.serial('a pause of the whole machine is blamed on no worker', async (t) => {

@@ -92,6 +92,11 @@ export class Jobs {
     return this.#running.size
   }
 
+  /** True if a consumer, a schedule or the like has been started. */
+  get awaitsWork(): boolean {
+    return this.unawaitedWork > 0 || [...this.#running].some(({ isStandby }) => isStandby)
+  }
+
   /** The names of the running jobs, each once. */
   get names(): string[] {
     return [...new Set([...this.#running].map(({ name }) => name))]

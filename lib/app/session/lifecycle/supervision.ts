@@ -1,6 +1,6 @@
 /**
- * Connects each kind of shutdown with the supervisor of a worker process. The worker's preload
- * (cluster/worker.ts) installs the other end. It is a separate copy of this package.
+ * Connects `join` and each kind of shutdown with the supervisor of a worker process. The worker's
+ * preload (cluster/worker.ts) installs the other end. It is a separate copy of this package.
  */
 export const SUPERVISION: unique symbol = Symbol.for('vivarium.supervision')
 
@@ -18,6 +18,11 @@ export interface Supervision {
   readonly extension: Promise<void> | undefined
   /** Tells what a shutdown no longer waits for, which may be nothing. */
   cutOff(work: RunningWork): void
+  /**
+   * Called before a `join` that founds an ensemble if `dir` has no data. Throws if the process
+   * would lose the data of its service by that. Absent up to 0.7.0.
+   */
+  checkFounding?(dir: string): void
 }
 
 export function supervision(): Supervision | undefined {

@@ -1,0 +1,83 @@
+/**
+ * Compares the data that a new process opens with that of the process before it. Paths cannot show
+ * that: a client has none, and several addresses may lead to one ensemble.
+ */
+import type { DataGuard } from './messages.js'
+import type { OpenedData } from './report.js'
+
+export interface TrackedProcess {
+  readonly number: number
+  /** What the process before it had opened at its start. Empty for the first processes. */
+  readonly former: readonly OpenedData[]
+  opened: readonly OpenedData[]
+}
+
+export class FormerData {
+  /** Oldest first. */
+  readonly #running = new Set<TrackedProcess>()
+  /** For each worker, the data of its last process. */
+  readonly #last = new Map<number, readonly OpenedData[]>()
+  /** For each of the first workers, how much data it needed to start. It may open more later. */
+  #counts: ReadonlyMap<number, number> | undefined
+
+  /** Call it when the first workers have started. */
+  pin(): void {
+    this.#counts = new Map([...this.#running].map(({ number, opened }) => [number, opened.length]))
+  }
+
+  /** The result counts as running from its first `onOpened` until `onExit`. */
+  track(number: number): TrackedProcess {
+    return { number, former: this.#counts === undefined ? [] : this.#dataOf(number), opened: [] }
+  }
+
+  /** A directory may be founded anew if it was emptied while no process had its data. */
+  guardOf({ former }: TrackedProcess): DataGuard {
+    const inUse = [...this.#running].flatMap(({ opened }) => opened.map(({ place }) => place))
+    const places = former.map(({ place }) => place)
+    return { places, unused: places.filter((place) => !inUse.includes(place)) }
+  }
+
+  /** Returns a warning if the process has just moved to other data. */
+  onOpened(tracked: TrackedProcess, opened: readonly OpenedData[]): string | undefined {
+    const { former, opened: before } = tracked
+    if (opened.length === before.length) return undefined
+    tracked.opened = opened
+    this.#running.add(tracked)
+    if (before.length >= former.length || opened.length < former.length) return undefined
+    const [missing] = without(former, opened)
+    const [other] = without(opened, former)
+    if (missing === undefined || other === undefined) return undefined
+    const data = missing.id && other.id ? 'other data' : 'another address'
+    return `moves to ${data}: its new process has opened ${other.place}, and the former one had ${missing.place}`
+  }
+
+  onExit(tracked: TrackedProcess): void {
+    // A new process that is given up leaves the data of its worker as it was.
+    const isOldest = this.#oldestOf(tracked.number) === tracked
+    if (isOldest && tracked.opened.length >= tracked.former.length)
+      this.#last.set(tracked.number, tracked.opened)
+    this.#running.delete(tracked)
+  }
+
+  /** A worker that a scaling adds needs the data that all first workers share. */
+  #dataOf(number: number): readonly OpenedData[] {
+    const count = this.#counts?.get(number)
+    if (count !== undefined)
+      return (this.#oldestOf(number)?.opened ?? this.#last.get(number) ?? []).slice(0, count)
+    const [first = [], ...others] = Array.from(this.#counts?.keys() ?? [], (each) =>
+      this.#dataOf(each),
+    )
+    const hasOwnData = others.length === 0 ? [] : others.flatMap((data) => without(first, data))
+    return without(first, hasOwnData)
+  }
+
+  #oldestOf(number: number): TrackedProcess | undefined {
+    return [...this.#running].find((each) => each.number === number)
+  }
+}
+
+function without(all: readonly OpenedData[], others: readonly OpenedData[]): OpenedData[] {
+  const isSame = (a: OpenedData, b: OpenedData): boolean =>
+    a.id !== undefined && b.id !== undefined ? a.id === b.id : a.place === b.place
+  return all.filter((data) => !others.some((other) => isSame(data, other)))
+}

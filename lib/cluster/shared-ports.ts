@@ -1,0 +1,111 @@
+/**
+ * The ports on which the workers listen through the primary. Node has no API for this, so this file
+ * reads the messages of node:cluster. If their form changes, it knows no ports.
+ */
+import type { ChildProcess } from 'node:child_process'
+import { HAS_UNIX_SOCKETS } from '../shell/platform/system.js'
+import { isSocketReachable, listenAtSocket, releaseSocket } from './shared-sockets.js'
+
+export const CLUSTER = 'NODE_CLUSTER'
+
+export interface ClusterMessage {
+  readonly cmd?: unknown
+  readonly act?: unknown
+  /** The number of a message, and the number of the message that it answers. */
+  readonly seq?: unknown
+  readonly ack?: unknown
+  /** Identifies a listening socket. */
+  readonly key?: unknown
+  readonly errno?: unknown
+  readonly accepted?: unknown
+  /** These three belong to a worker's `listen`. */
+  readonly address?: unknown
+  readonly addressType?: unknown
+  readonly port?: unknown
+}
+
+/** One listening socket. Node closes it when the last worker leaves. */
+export interface Port {
+  readonly workers: Set<ChildProcess>
+  /** `undefined` if the system has chosen the address, so that no client can rely on it. */
+  readonly name: string | undefined
+  /** The file of a Unix socket. */
+  readonly path: string | undefined
+}
+
+/** The open ports by their keys. Like node:cluster's own table, it is one for the process. */
+const ports = new Map<unknown, Port>()
+
+/** Call it with each new worker's process. */
+export function trackPorts(child: ChildProcess): void {
+  const unanswered = new Map<unknown, ClusterMessage>()
+  const [emit, send] = [child.emit.bind(child), child.send.bind(child)]
+  child.emit = (...args: unknown[]): boolean => {
+    const pass = (): boolean => Reflect.apply(emit, undefined, args) as boolean
+    const [event, message] = args as [string, ClusterMessage | undefined]
+    if (event !== 'internalMessage' || message?.cmd !== CLUSTER || message.act !== 'queryServer')
+      return pass()
+    unanswered.set(message.seq, message)
+    const path = pathOf(message)
+    if (path === undefined) return pass()
+    // Node would never remove a worker that has exited meanwhile.
+    listenAtSocket(path, () => child.connected && pass())
+    return true
+  }
+  child.send = (...args: unknown[]): boolean => {
+    const { cmd, act, key, ack, errno } = (args[0] ?? {}) as ClusterMessage
+    // Besides a connection, only the answer to a worker's `listen` has a key.
+    if (cmd === CLUSTER && key !== undefined && act !== 'newconn') {
+      const request = unanswered.get(ack) ?? {}
+      unanswered.delete(ack)
+      if (!errno) enter(key, child, request)
+    }
+    return Reflect.apply(send, undefined, args) as boolean
+  }
+  child.on('internalMessage', ({ cmd, act, key }: ClusterMessage) => {
+    if (cmd === CLUSTER && act === 'close') leave(key, child)
+  })
+  child.once('disconnect', () => {
+    for (const key of ports.keys()) leave(key, child)
+  })
+}
+
+export function portOf(key: unknown): Port | undefined {
+  return ports.get(key)
+}
+
+/** Returns the ports at which clients can reach that worker. */
+export function portsOf(child: ChildProcess): Port[] {
+  return [...ports.values()].filter(
+    ({ workers, path }) => workers.has(child) && (path === undefined || isSocketReachable(path)),
+  )
+}
+
+function enter(key: unknown, child: ChildProcess, request: ClusterMessage): void {
+  const port = ports.get(key) ?? {
+    workers: new Set(),
+    name: nameOf(request),
+    path: pathOf(request),
+  }
+  port.workers.add(child)
+  ports.set(key, port)
+}
+
+function leave(key: unknown, child: ChildProcess): void {
+  const port = ports.get(key)
+  if (port?.workers.delete(child) !== true || port.workers.size > 0) return
+  ports.delete(key)
+  if (port.path !== undefined) releaseSocket(port.path)
+}
+
+function nameOf({ address, addressType, port }: ClusterMessage): string | undefined {
+  if (addressType === -1) return `the socket ${String(address)}`
+  if (!(Number(port) > 0)) return undefined
+  return `${typeof addressType === 'string' ? 'UDP ' : ''}port ${Number(port)}`
+}
+
+/** The name of an abstract socket contains a null byte. */
+function pathOf({ address, addressType }: ClusterMessage): string | undefined {
+  const isPath = HAS_UNIX_SOCKETS && addressType === -1 && typeof address === 'string'
+  return isPath && !address.includes('\0') ? address : undefined
+}

@@ -1,0 +1,28 @@
+/**
+ * Keeps a new process from deleting a Unix socket on which other workers are listening. The primary
+ * would put it back (shared-sockets.ts), but clients that connect meanwhile would be refused.
+ */
+import fs from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
+import { resolve } from 'node:path'
+
+type Deletion = (path: unknown, ...rest: unknown[]) => unknown
+
+/** Makes the deletion of these paths through `node:fs` succeed without an effect. */
+export function protectSockets(paths: readonly string[]): void {
+  if (paths.length === 0) return
+  const skip = (owner: object, name: string, succeed: (rest: unknown[]) => unknown): void => {
+    const original = Reflect.get(owner, name) as Deletion
+    const guarded: Deletion = (path, ...rest) =>
+      typeof path === 'string' && paths.includes(resolve(path))
+        ? succeed(rest)
+        : original(path, ...rest)
+    Reflect.set(owner, name, guarded)
+  }
+  for (const name of ['unlink', 'rm']) {
+    skip(fs, `${name}Sync`, () => undefined)
+    skip(fs, name, (rest) => process.nextTick(rest.at(-1) as () => void, null))
+    skip(fs.promises, name, () => Promise.resolve())
+  }
+  syncBuiltinESMExports()
+}

@@ -1,0 +1,71 @@
+/** How the data of a new process is compared with that of the process before it. */
+import { existsSync, writeFileSync } from 'node:fs'
+import test from 'ava'
+import { FormerData } from '../../../lib/cluster/former-data.js'
+import type { OpenedData } from '../../../lib/cluster/report.js'
+import { realPathOf } from '../../../lib/cluster/release-links.js'
+import { checkFounding } from '../../../lib/cluster/worker-data.js'
+import { temporaryDirectory } from '../../support.js'
+
+const at = (place: string, id?: string): OpenedData => ({ place, id })
+
+function pinned(...workers: OpenedData[][]) {
+  const former = new FormerData()
+  const first = workers.map((opened, index) => {
+    const tracked = former.track(index + 1)
+    former.onOpened(tracked, opened)
+    return tracked
+  })
+  former.pin()
+  return { former, first }
+}
+
+test('a move is found by the id of the data, or else by its address', (t) => {
+  const warningOf = (before: OpenedData[], after: OpenedData[]) => {
+    const { former } = pinned(before)
+    return former.onOpened(former.track(1), after)
+  }
+  t.is(warningOf([at('a:1', 'x')], [at('b:1', 'x')]), undefined)
+  t.is(warningOf([at('a:1')], [at('a:1', 'x')]), undefined)
+  t.is(warningOf([at('a:1', 'x')], [at('/new', 'y'), at('a:1', 'x')]), undefined)
+  t.is(
+    warningOf([at('a:1', 'x')], [at('/data', 'y')]),
+    'moves to other data: its new process has opened /data, and the former one had a:1',
+  )
+  t.regex(warningOf([at('a:1', 'x')], [at('a:1', 'y')])!, /^moves to other data/)
+  t.regex(warningOf([at('a:1')], [at('b:1')])!, /^moves to another address/)
+})
+
+test('only a process that has taken over changes the data of its worker', (t) => {
+  const { former, first } = pinned([at('a', 'x')])
+  const [failed, next] = [former.track(1), former.track(1)]
+  former.onOpened(failed, [at('b', 'y')])
+  former.onExit(failed)
+  former.onExit(first[0]!)
+  t.deepEqual(former.guardOf(former.track(1)), { places: ['a'], unused: ['a'] })
+  former.onOpened(next, [at('b', 'y')])
+  former.onOpened(next, [at('b', 'y'), at('/tmp/later', 'z')])
+  t.deepEqual(former.guardOf(former.track(1)), { places: ['b'], unused: [] })
+})
+
+test('an added worker needs the data that all first workers share', (t) => {
+  const { former } = pinned([at('all', 'x'), at('one', 'y')], [at('all', 'x'), at('two', 'z')])
+  t.deepEqual(former.guardOf(former.track(3)).places, ['all'])
+})
+
+test('a process may found an ensemble only beside its data, or where that was lost', (t) => {
+  const dir = realPathOf(temporaryDirectory(t))
+  const objections: string[] = []
+  const check = (path: string, unused: string[], data: OpenedData[] = []) =>
+    checkFounding(path, { places: ['a:1'], unused }, {
+      data,
+      objects: objections.push.bind(objections),
+    } as never)
+  for (const path of [dir, `${dir}/new`])
+    t.throws(() => check(path, []), { code: 'FOREIGN_CLUSTER', message: /had a:1\. Check/ })
+  check(dir, [dir])
+  check(dir, [], [at('a:1')])
+  writeFileSync(`${dir}/1.db`, '')
+  check(dir, [])
+  t.deepEqual([objections.length, existsSync(`${dir}/new`)], [2, false])
+})

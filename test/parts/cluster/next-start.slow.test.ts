@@ -1,0 +1,117 @@
+/**
+ * With real processes: a reload that succeeds leaves a service that works, also after a restart.
+ */
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import test from 'ava'
+import { Child, eventually, freePorts } from '../../support.js'
+import { COMMAND } from '../cli/support.js'
+import { HANG_MS, service, site } from './site.js'
+import { request } from './support.js'
+
+test.serial('a reload refuses empty data, and warns only of a move to other data', async (t) => {
+  const { root, current, data, port, release, start, run } = await site(t)
+  const serve = async (name: string) => {
+    const clientPort = await freePorts(1)
+    const server = Child.start(t, COMMAND, [
+      'serve',
+      '--dir',
+      `${root}/${name}`,
+      '--client-port',
+      String(clientPort),
+    ])
+    await eventually(
+      'the server',
+      () => (server.lines.join() + server.stderr).includes(String(clientPort)),
+      HANG_MS,
+    )
+    return clientPort
+  }
+  const [one, two] = await Promise.all([serve('one'), serve('two')])
+  const reloadWith = (text: string) => (writeFileSync(`${current}/.env`, text), run('reload'))
+  release('a')
+  writeFileSync(`${current}/.env`, `VIVARIUM_CONNECT=127.0.0.1:${one}`)
+  await start('--dir', data, '--dotenv', '.env')
+  t.is(await request(port, '/count'), '1')
+
+  const refused = await reloadWith('')
+  t.is(refused.code, 1)
+  t.regex(refused.stderr, /would start with empty data/)
+  t.deepEqual(readdirSync(data).sort(), ['.gitignore', 'start1.ctl'])
+  t.notRegex((await reloadWith(`VIVARIUM_CONNECT=localhost:${one}`)).stderr, /moves|FAILED/)
+  t.is(await request(port, '/count'), '2')
+  const moved = await reloadWith(`VIVARIUM_CONNECT=127.0.0.1:${two}`)
+  t.is(moved.code, 0)
+  t.regex(moved.stderr, /worker 1 moves to other data/)
+})
+
+test.serial('a new directory is not created, and an ignored one is named', async (t) => {
+  const { root, current, data, release, start, run } = await site(t)
+  release('a')
+  writeFileSync(`${current}/.env`, `VIVARIUM_DIR=${data}`)
+  await start('--dotenv', '.env')
+  writeFileSync(`${current}/.env`, `VIVARIUM_DIR=${root}/typo\nnot a variable`)
+  const { code, stderr } = await run('reload')
+  t.is(code, 0)
+  t.regex(stderr, /at the next start of the service, VIVARIUM_DIR .*\/typo/)
+  t.regex(stderr, /\.env: line 2 is ignored/)
+  release('b', service('b', '', "'./own'"))
+  writeFileSync(`${current}/.env`, `VIVARIUM_DIR=${data}`)
+  t.is((await run('reload')).code, 1)
+  t.deepEqual([`${root}/typo`, `${current}/own`].filter(existsSync), [])
+})
+
+test.serial('`workers` and `reload` see a program that is still starting', async (t) => {
+  const { current, data, env, port, release, run, releaseJob } = await site(t)
+  const slow = `while (process.env.NODE_APP_INSTANCE === '1' && !existsSync(process.env.RELEASE_JOB)) await delay(20)`
+  release('a', service('a').replace('const shared', `${slow}\nconst shared`))
+  mkdirSync(data)
+  Child.start(
+    t,
+    COMMAND,
+    ['start', 'service.mjs', '--workers', '2', '--min-uptime', '0', '--dir', data],
+    { cwd: current, env },
+  )
+  await eventually('an answer', () => request(port).then(Boolean, () => false), HANG_MS)
+  const workers = await Child.start(t, COMMAND, ['workers', '--dir', data]).end()
+  t.is(workers.code, 1)
+  release('b')
+  const reload = Child.start(t, COMMAND, ['reload', '--dir', data, '--timeout', '1m'])
+  await eventually('the wait', () => reload.stderr.includes('waits for service to start'), HANG_MS)
+  releaseJob()
+  t.is((await reload.end()).code, 0)
+  t.deepEqual([await request(port), await request(port)], ['b b', 'b b'])
+  t.is((await run('workers')).code, 0)
+})
+
+for (const call of [
+  'server.close()',
+  "import('node:cluster').then((cluster) => cluster.default.worker.disconnect())",
+])
+  test.serial(`after ${call}, \`workers\` fails until a reload`, async (t) => {
+    const { data, port, release, start, run } = await site(t)
+    release(
+      'a',
+      service('a').replace("if (url === '/job')", `if (url === '/close') void ${call}\n$&`),
+    )
+    await start('--dir', data)
+    await request(port, '/close')
+    await eventually('a sick worker', async () => (await run('workers')).code === 1, HANG_MS)
+    t.is((await run('reload')).code, 0)
+    t.deepEqual([await request(port), (await run('workers')).code], ['a a', 0])
+  })
+
+test.serial('a job that has loaded signal-exit gets its time, and its hook runs', async (t) => {
+  const { data, port, release, start, run, releaseJob } = await site(t)
+  const hook = ";(await import('signal-exit')).onExit(() => console.log('the hook runs'))"
+  release('a', service('a').replace(/gracefulShutdown\(.*/, hook))
+  const primary = await start('--dir', data)
+  await request(port, '/job')
+  await primary.said('the job begins')
+  const reloaded = run('reload', '--drain-timeout', '30m')
+  await eventually('the stop', () => primary.stderr.includes('is stopping'), HANG_MS)
+  await request(port)
+  releaseJob()
+  t.notRegex((await reloaded).stderr, /cut off/)
+  await primary.said('the hook runs')
+  t.deepEqual(primary.lines, ['the job begins', 'the job is done', 'the hook runs'])
+})

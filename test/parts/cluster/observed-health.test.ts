@@ -1,0 +1,122 @@
+/** What the supervisor makes of closed ports and channels, and of a program that is loading. */
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { ScriptedWorkers } from './scripted-workers.js'
+import type { ScriptedProcess } from './scripted-workers.js'
+
+const problems = ({ supervisor }: ScriptedWorkers) =>
+  supervisor.health().map(({ problem }) => problem)
+const states = ({ supervisor }: ScriptedWorkers) => supervisor.status().map(({ state }) => state)
+
+function started(
+  t: ExecutionContext,
+  program: (child: ScriptedProcess) => unknown,
+  options: ConstructorParameters<typeof ScriptedWorkers>[1] = {},
+  flags = {},
+): Promise<ScriptedWorkers> {
+  return Object.assign(new ScriptedWorkers(t, options, flags), { program }).started()
+}
+
+const web = (child: ScriptedProcess) => child.say().listen('port 80').listen('port 81')
+
+test.serial(
+  'a worker is sick while it lacks a port or its channel, and keeps running',
+  async (t) => {
+    const workers = await started(t, web, { workers: 2 })
+    const child = workers.child(1)
+    child.ports = ['port 81']
+    t.deepEqual(problems(workers), ['it no longer listens on port 80', null])
+    await workers.advance(60_000)
+    t.deepEqual(states(workers), ['starting', 'ready'])
+    t.like(workers.statuses.at(-1), { pid: 1, state: 'starting' })
+    child.listen('port 80')
+    await workers.advance(500)
+    t.deepEqual(
+      [problems(workers), states(workers)],
+      [
+        [null, null],
+        ['ready', 'ready'],
+      ],
+    )
+    child.isConnected = false
+    t.deepEqual(problems(workers), ['it has closed its channel to the primary', null])
+    t.deepEqual(child.received, [])
+    t.deepEqual(workers.notices, ['note: worker 1 is not ready: it no longer listens on port 80'])
+  },
+)
+
+test.serial('a port may pass to another worker', async (t) => {
+  const workers = await started(t, (child) => child.say(), { workers: 2 })
+  workers.child(1).listen('port 80').ports = []
+  t.deepEqual(problems(workers), ['it no longer listens on port 80', null])
+  workers.child(2).listen('port 80')
+  await workers.advance(60_000)
+  t.deepEqual([problems(workers), workers.notices], [[null, null], []])
+})
+
+test.serial('with ready(), only the ports that are open at that call must stay open', async (t) => {
+  const workers = await started(t, (child) => child.say().listen('port 1'))
+  const child = workers.child()
+  child.ports = []
+  child.say({ serves: true, listensBeforeReady: 2 }).listen('port 2').listen('port 3')
+  t.deepEqual(problems(workers), [null])
+  child.ports = []
+  t.deepEqual(problems(workers), ['it no longer listens on port 2'])
+})
+
+test.serial('after a crash, a worker is sick until it has all its ports again', async (t) => {
+  const workers = await started(t, web, { overlap: true, readyTimeout: 20_000 })
+  await workers.advance(60_000)
+  workers.program = () => undefined
+  workers.child().exit(1)
+  await workers.advance(1000)
+  t.like(workers.supervisor.status()[0], { failures: 1 })
+  t.deepEqual(problems(workers), ['it has died, and is not ready again yet'])
+  workers.child().say().listen('port 81')
+  t.deepEqual(problems(workers), ['it no longer listens on port 80'])
+  workers.program = (child) => child.say().listen('port 81')
+  const reloaded = t.throwsAsync(workers.supervisor.restart(), { message: /on 1 of the 2 ports/ })
+  await workers.msOf(reloaded)
+})
+
+test.serial('a reload fails if a new process closes a port, and names a changed one', async (t) => {
+  const workers = await started(t, web, { overlap: true })
+  workers.program = (child) => (
+    web(child).say({ serves: true, listensBeforeReady: 2 }),
+    void child.ports.shift()
+  )
+  const message = 'worker 1 has stopped serving: it has closed port 80'
+  await workers.msOf(t.throwsAsync(workers.supervisor.restart(), { message }))
+  t.deepEqual(workers.stopped, [2])
+  workers.program = (child) => child.say().listen('port 81').listen('port 82')
+  await workers.msOf(workers.supervisor.restart())
+  t.is(workers.notices.at(-1), 'note: no worker listens on port 80 any more')
+  t.deepEqual(problems(workers), [null])
+})
+
+test.serial('a worker is listed as sick until it has started', async (t) => {
+  const workers = new ScriptedWorkers(t, { workers: 2 })
+  workers.program = (child) => child.pid === 1 && child.say()
+  const start = workers.supervisor.start()
+  await workers.advance(1000)
+  t.deepEqual(problems(workers), [
+    null,
+    'the start waits for worker 2 to become ready: its program has not joined',
+  ])
+  workers.child(2).say()
+  await workers.msOf(start)
+  t.deepEqual([problems(workers), workers.supervisor.isStarting], [[null, null], false])
+})
+
+test.serial('a process may block for readyTimeout until it serves or takes jobs', async (t) => {
+  for (const [program, ms] of [
+    [(child) => child.say(), 30_000],
+    [(child) => child.say().listen(), 3500],
+    [(child) => child.say({ takesJobs: true }), 3500],
+  ] as [(child: ScriptedProcess) => ScriptedProcess, number][]) {
+    const workers = new ScriptedWorkers(t, { readyTimeout: 30_000 }, { hangMs: 2000 })
+    workers.program = (child) => program(child).beat()
+    void workers.supervisor.start()
+    t.is(await workers.msUntil(() => workers.child(1).received.length, 60_000), ms)
+  }
+})

@@ -1,0 +1,70 @@
+/** A service on a Unix socket, behind nginx with the manual's configuration. */
+import { readdirSync, rmSync, statSync } from 'node:fs'
+import test from 'ava'
+import { hasNginx, locationIn, startNginx } from '../../nginx.js'
+import { Child, eventually } from '../../support.js'
+import { COMMAND } from '../cli/support.js'
+import { HANG_MS, site } from './site.js'
+import { request } from './support.js'
+
+const behindNginx = hasNginx ? test.serial : test.skip
+
+for (const [name, deletion] of [
+  ['keeps', ''],
+  ['deletes', 'if (existsSync(path)) await unlink(path).catch(() => {})'],
+] as const)
+  behindNginx(
+    `a program that ${name} its socket answers in a reload, and after a kill`,
+    async (t) => {
+      const { root, current, data, env, release, run } = await site(t)
+      const path = `${root}/web.sock`
+      const program = (version: string) => `
+      import { existsSync } from 'node:fs'
+      import { unlink } from 'node:fs/promises'
+      import { createServer } from 'node:http'
+      import { open } from 'vivarium'
+      const path = '${path}'
+      ${deletion}
+      await open()
+      createServer((request, response) => response.end('${version}')).listen({ path, writableAll: true })`
+      const port = await startNginx(
+        t,
+        locationIn('docs/running/workers.md').replace('/run/service', root),
+      )
+      const answers = (version: string) =>
+        eventually('an answer', async () => (await request(port)) === version, HANG_MS)
+      async function start(): Promise<Child> {
+        const args = ['start', 'service.mjs', '--workers', '3', '--min-uptime', '0', '--dir', data]
+        const primary = Child.start(t, COMMAND, args, { cwd: current, env })
+        await eventually('the start', async () => (await run('workers')).code === 0, HANG_MS)
+        return primary
+      }
+      release('a', program('a'))
+      const first = await start()
+      await answers('a')
+
+      release('b', program('b'))
+      const seen = new Set<string>()
+      const reload = { isOver: false }
+      const reloaded = run('reload').finally(() => (reload.isOver = true))
+      while (!reload.isOver) seen.add(await request(port))
+      t.deepEqual([(await reloaded).code, [...seen].sort()], [0, ['a', 'b']])
+      rmSync(path)
+      await answers('b')
+      t.is(statSync(path).mode & 0o222, 0o222)
+
+      const listed = (await run('workers', '--json')).stdout.trim().split('\n')
+      const pids = listed.map((line) => JSON.parse(line).pid as number)
+      for (const pid of [...pids, first.process.pid!]) process.kill(pid, 'SIGKILL')
+      await first.end()
+      const second = await start()
+      await answers('b')
+      t.notRegex(second.stderr, /EADDRINUSE/)
+      second.process.kill('SIGTERM')
+      await second.end()
+      t.deepEqual(
+        readdirSync(root).filter((file) => file.includes('sock')),
+        [],
+      )
+    },
+  )
