@@ -1,5 +1,6 @@
 /** `startWorkers`, and the public interface to its workers: start, restart, scaling and stop. */
 import cluster from 'node:cluster'
+import { throwIfAborted } from '../app/api/abort.js'
 import { badArguments, checkOptions, checkSignal, describe } from '../app/api/arguments.js'
 import { Listeners } from '../app/api/listeners.js'
 import { warn, warningsDelivered } from '../app/api/warning.js'
@@ -68,7 +69,7 @@ export class Workers {
       throw badArguments(
         'startWorkers must be called in the primary process, not in a worker of node:cluster',
       )
-    checked.signal?.throwIfAborted()
+    throwIfAborted(checked.signal)
     const workers = new Workers(checked)
     return { workers, started: workers.#start() }
   }

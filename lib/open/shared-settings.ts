@@ -256,7 +256,9 @@ export class SharedSettings<T = unknown, Input = T> {
     const { service, config, initial, check, preserve, clone } = this.#parts
     const target = { session: service.session, path: this.path, validate: check, preserve }
     const changeValue =
-      clone === true ? change : allowingChanges(change, SharedSettings.prototype, 'update')
+      clone === true
+        ? change
+        : allowingChanges(change, SharedSettings.prototype, 'update', options?.signal)
     return service.call(this.path, options, async (effective) => {
       checkTimeoutOptions(effective)
       checkFunction('the first argument of update', change)

@@ -3,6 +3,7 @@
  * simulated machines, disks and networks. Tests can cause faults. Nothing here opens a file, a
  * socket or a thread.
  */
+import { throwIfAborted } from '../app/api/abort.js'
 import { reasonOf } from '../core/base/kind.js'
 import { DEFAULT_BOUNDS } from '../core/replica/options.js'
 import { badArguments, describe } from '../app/api/arguments.js'
@@ -205,7 +206,7 @@ export class Ensemble {
           `join(${id}) was already called; open further sessions with session.replica.openSession()`,
         )
       }
-      signal?.throwIfAborted()
+      throwIfAborted(signal)
       return replica.openOwningSession({ timeout, resume, signal })
     })
   }

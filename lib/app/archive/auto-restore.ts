@@ -4,6 +4,7 @@
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { throwIfAborted } from '../api/abort.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { RESCUED_BACKUP } from '../../core/replica/start-rule.js'
 import { incompleteIn } from '../../shell/directory/ensemble-file.js'
@@ -36,7 +37,7 @@ export async function restoreIfEmpty(
   let warnAt = performance.now() + WARN_AFTER_MS
   try {
     while (needsData(dir, download)) {
-      signal?.throwIfAborted()
+      throwIfAborted(signal)
       if (!isLocked && (isLocked = lock.tryAcquire())) continue
       const answer = isLocked ? await founder.answer(true) : undefined
       if (answer?.kind === 'empty') return

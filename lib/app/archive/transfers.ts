@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { explain } from '../../core/base/explanation.js'
 import { isBytes } from '../../core/base/kind.js'
 import { clearTimeout, setTimeout, wallMs } from '../../shell/time/real-time.js'
-import { onAbort } from '../api/abort.js'
+import { onAbort, throwIfAborted } from '../api/abort.js'
 import { CallerContext } from '../api/caller-context.js'
 import { describe } from '../api/arguments.js'
 import { errorName, Log } from '../api/log.js'
@@ -148,7 +148,7 @@ export class Transfers implements ArchiveFiles {
     timeoutMs: number,
     run: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    this.#stop.throwIfAborted()
+    throwIfAborted(this.#stop)
     const controller = new AbortController()
     const { signal } = controller
     const late = (): void => controller.abort(new Error(`no answer within ${timeoutMs / 1000} s`))

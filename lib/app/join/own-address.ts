@@ -2,6 +2,7 @@
 import { createSocket } from 'node:dgram'
 import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
+import { throwIfAborted } from '../api/abort.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { isWildcardHost } from '../../core/protocol/wildcard.js'
 import type { InstanceEnsemble } from '../../shell/directory/slots.js'
@@ -58,7 +59,7 @@ async function awaitOwnHost(
   }, WARN_AFTER_MS)
   try {
     for (;;) {
-      signal?.throwIfAborted()
+      throwIfAborted(signal)
       const attempt = new Deferred<string | undefined>(signal, (reason) => attempt.reject(reason))
       const listing = listAddresses(checked).catch(
         (error: unknown) => void (failure = reasonOf(error)),

@@ -1,4 +1,5 @@
 /** `replica.reconfigure`: adds and removes voters, one at a time. */
+import { throwIfAborted } from '../api/abort.js'
 import type { Identity } from '../../core/protocol/acl.js'
 import type { ReconfigureOperation } from '../../core/protocol/request.js'
 import { CONFIG_PATH, VOTERS_MAX, validateVoter, votersIn } from '../../core/protocol/voter-list.js'
@@ -68,7 +69,7 @@ export async function reconfigure(
   const end = clock.mono() + timeout
   const change: Change = async (body) => {
     for (;;) {
-      signal?.throwIfAborted()
+      throwIfAborted(signal)
       try {
         return await sendChange(replica, body, signal)
       } catch (error) {

@@ -1,6 +1,7 @@
 /** Makes the databases of a new ensemble from a backup. */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { throwIfAborted } from '../api/abort.js'
 import { SNAPSHOT_SLICE_BYTES } from '../../core/base/limits.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { epochOf, makeZxid } from '../../core/protocol/zxid.js'
@@ -317,7 +318,7 @@ async function writeState(
       if (nodes.length > 0) writes.push({ kind: 'snapshotNodes', snapshot, nodes })
       await slicer.next()
     }
-    signal?.throwIfAborted()
+    throwIfAborted(signal)
     if (writes.length > 0) storage.write(writes)
     storage.maintain(YIELD_INTERVAL_MS)
   }

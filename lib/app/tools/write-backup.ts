@@ -2,6 +2,7 @@
  * Writes the state of a directory's replicas into one file. It reads from a running replica or, if
  * none runs, from the files.
  */
+import { throwIfAborted } from '../api/abort.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import { BackupWriter, readBackup, writeBackupSync } from '../../shell/storage/backup-file.js'
@@ -64,7 +65,7 @@ export async function backupDirectory(
   file: string,
   options: BackupOptions = {},
 ): Promise<Backup> {
-  options.signal?.throwIfAborted()
+  throwIfAborted(options.signal)
   const real = realDirectory(dir)
   const live = await LiveDirectory.open(real, options)
   try {
@@ -146,7 +147,7 @@ async function catchUp(
       onWait?.(`replica ${client.id} to catch up with the other replicas`)
     }
     await new Promise((resolve) => setTimeout(resolve, POLL_MS))
-    signal?.throwIfAborted()
+    throwIfAborted(signal)
   }
 }
 
@@ -182,11 +183,11 @@ async function backupLive(
   const writer = withCodes(() => new BackupWriter(file))
   try {
     for await (const bytes of client.backup()) {
-      signal?.throwIfAborted()
+      throwIfAborted(signal)
       await writer.take(bytes)
       onProgress?.(writer.size)
     }
-    signal?.throwIfAborted()
+    throwIfAborted(signal)
     const written = await writer.finish()
     return { ...written, id: client.id, isStopped: false, decided: written.zxid }
   } catch (error) {

@@ -1,7 +1,7 @@
 /**
  * Describes an error that the application has thrown, as text. The message alone often says
- * nothing: `fetch` has the reason in `cause`, an `AggregateError` has it in `errors`, and some
- * libraries throw plain objects.
+ * nothing: `fetch` has the reason in `cause`, an `AggregateError` has it in `errors`, a
+ * `SuppressedError` in `error` and `suppressed`, and some libraries throw plain objects.
  */
 
 /** The greatest length of an explanation, in UTF-16 code units. */
@@ -18,8 +18,8 @@ const ENTRIES_MAX = 20
 const OBJECTS_MAX = 100
 
 /**
- * Returns the message of a thrown value, followed by its `code`, `errors` and `cause` unless the
- * message contains them. A value without a message is shown with its properties. Never throws.
+ * Returns the message of a thrown value, followed by its `code` and the errors that it wraps, unless
+ * the message contains them. A value without a message is shown with its properties. Never throws.
  */
 export function explain(thrown: unknown): string {
   return cut(textOf(thrown, 0, new Set()), TEXT_UNITS_MAX)
@@ -52,7 +52,8 @@ function errorText(
 ): string {
   const start = cut(message === '' ? inner(read(error, 'name') ?? 'Error') : message, unitsMax)
   const details: string[] = []
-  for (const key of ['code', 'errors', 'cause']) {
+  const suppression = read(error, 'name') === 'SuppressedError' ? ['suppressed', 'error'] : []
+  for (const key of ['code', 'errors', ...suppression, 'cause']) {
     const part = read(error, key)
     if (part === undefined || part === null) continue
     const text = inner(part)

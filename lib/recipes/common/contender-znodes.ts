@@ -13,6 +13,7 @@
  * a reconnect. A receipt is an ephemeral that the same multi sets (client/session/receipts.ts).
  * Only a write for which the client could not use one needs the search (`deleteUnconfirmed`).
  */
+import { throwIfAborted } from '../../app/api/abort.js'
 import { codeOf } from '../../core/base/kind.js'
 import type { Acl } from '../../core/protocol/acl.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
@@ -158,7 +159,7 @@ export async function enter(
   options: EnterOptions,
   signal: AbortSignal | undefined,
 ): Promise<OwnContender> {
-  signal?.throwIfAborted()
+  throwIfAborted(signal)
   return abortable(create(options, signal), signal, (contender) => {
     deleteOwn(options.session, contender.path).catch(ignoring('leave a wait queue'))
   })
@@ -210,7 +211,7 @@ async function create(
     if (isOnce === true || !isWithoutReceipt(session, error)) throw session.endReason ?? error
     log.debug('%s: the outcome of a create is unknown, so its call queues again', path)
     await deleteUnconfirmed(session, path, namePrefix)
-    signal?.throwIfAborted()
+    throwIfAborted(signal)
     return create(options, signal, hadLastNumber)
   }
 }

@@ -6,6 +6,7 @@
  * moves on to a new one after each expiry. Its `current` is the present session alone, and does not
  * resume. Recipes own ephemerals only through `current`.
  */
+import { throwIfAborted } from '../../app/api/abort.js'
 import { codeOf } from '../../core/base/kind.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { INTERRUPTED, ignore } from '../../app/api/ignored-errors.js'
@@ -60,7 +61,7 @@ export async function inSessions<T, S extends Coordinator>(
     } catch (error) {
       // A session that resumes hides its expiries, also from a call that is aborted at the same
       // time.
-      if (initial.resumes && codeOf(error) === EXPIRED.code) signal?.throwIfAborted()
+      if (initial.resumes && codeOf(error) === EXPIRED.code) throwIfAborted(signal)
       if (!isExpired(session) || signal?.aborted === true) throw error
       if (!continues) throw codeOf(error) === EXPIRED.code ? refusalError(EXPIRED) : error
       // NO_NODE: a session's ephemerals disappear before its expiry is reported.

@@ -6,7 +6,7 @@
  * bug: CURATOR-GH-1290).
  */
 import { codeOf } from '../../core/base/kind.js'
-import { onAbort } from '../../app/api/abort.js'
+import { onAbort, throwIfAborted } from '../../app/api/abort.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Extent } from '../../app/session/state/mirror.js'
 import { mirrored } from './reads.js'
@@ -47,7 +47,7 @@ export function waitFor<T>(
   { wakers = [], signal, timeoutMs }: WaitOptions,
 ): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
-    signal?.throwIfAborted()
+    throwIfAborted(signal)
     const stops: (() => void)[] = []
     let isOpen = true
     const finish = <Result>(settle: (result: Result) => void, result: Result): void => {

@@ -10,6 +10,7 @@
  *
  * @see ZooKeeper paper §2.4; org.apache.curator.framework.recipes.barriers.DistributedDoubleBarrier
  */
+import { throwIfAborted } from '../../app/api/abort.js'
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
 import { badArguments, checkBoolean, checkOptions, describe } from '../../app/api/arguments.js'
@@ -298,7 +299,7 @@ export class DoubleBarrier {
     let [from, to] = [0, members.length - 1]
     const hasLeft = (index: number): boolean => !this.#isThere(members[index] ?? '')
     for (;;) {
-      signal?.throwIfAborted()
+      throwIfAborted(signal)
       // Usually only `ready` is left in the end. Then no member need be looked up.
       if (this.#session.local.existsSync(this.path)?.numChildren === 1 && this.#isThere(READY))
         return

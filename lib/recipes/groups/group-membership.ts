@@ -10,7 +10,7 @@ import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { ZOOKEEPER_SEQUENCE_LAST, nextNumberOf } from '../../core/protocol/sequence.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import { onAbort } from '../../app/api/abort.js'
+import { onAbort, throwIfAborted } from '../../app/api/abort.js'
 import { sessionName } from '../../app/api/session-name.js'
 import { withoutContext } from '../../app/api/caller-context.js'
 import { ignoring } from '../../app/api/ignored-errors.js'
@@ -253,7 +253,7 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
     if (waitForName === true && name === undefined)
       throw badArguments("option 'waitForName' needs the option 'name'")
     const data = toJson(metadata)
-    signal?.throwIfAborted()
+    throwIfAborted(signal)
     const kind = name === undefined ? this.#identity.kind : `${this.#identity.kind}/${name}`
     const identity = { ...this.#identity, kind, text: name ?? data }
     return inSessions(this.#session, { signal }, async (session) => {
@@ -342,7 +342,7 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
     signal: AbortSignal | undefined,
   ): Promise<void> {
     const signals = signal ? [this.#closing.signal, signal] : [this.#closing.signal]
-    for (const each of signals) each.throwIfAborted()
+    for (const each of signals) throwIfAborted(each)
     logNameTaken(session, path)
     const stopping = new AbortController()
     const stops = signals.map((each) => onAbort(each, () => stopping.abort(each.reason)))

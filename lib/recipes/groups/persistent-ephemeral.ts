@@ -3,6 +3,7 @@
  *
  * @see org.apache.curator.framework.recipes.nodes.PersistentNode
  */
+import { throwIfAborted } from '../../app/api/abort.js'
 import { Deferred } from '../../app/api/deferred.js'
 import { sessionName } from '../../app/api/session-name.js'
 import { withoutContext } from '../../app/api/caller-context.js'
@@ -158,7 +159,7 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
 
   async #ready(options: RequestOptions | undefined): Promise<number> {
     checkOptions(options, { signal: true })
-    options?.signal?.throwIfAborted()
+    throwIfAborted(options?.signal)
     const { token } = this
     if (token !== undefined) return token
     if (this.#failure !== undefined) throw this.#failure.reason
@@ -300,7 +301,7 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
   async #create(session: S, data: Uint8Array): Promise<number> {
     const { signal } = this.#closing
     for (;;) {
-      signal.throwIfAborted()
+      throwIfAborted(signal)
       try {
         const options = { ephemeral: true, stat: true } as const
         const made = await withParent(session, parentOf(this.path), () =>

@@ -16,6 +16,8 @@ const FULL_NAME =
 const OPEN_STEP = /(?<=^|,)(\d*|[a-z]{3})\/(\d+)(?=,|$)/gi
 /** Three numbers that do not begin with a full year, and are no part of a time. */
 const NUMERIC_DATE = /(?<=^|[\s,])(\d\d?)[\s./-]+(\d\d?)[\s.,/-]+\d+(?![\d:])/
+/** The names that `Date.parse` knows. croner would take such a date for a local one. */
+const ZONE_NAME = /(?<![a-z])(GMT|UTC?|[ECMP][SD]T|Z)(?![a-z])/i
 
 /**
  * Writes the forms that croner refuses, and that have only one meaning, in croner's syntax. An
@@ -68,6 +70,12 @@ export function warningFor(expression: string): string | undefined {
     return `${subject} has a number for a weekday. Here 1 is Monday, as in cron and Spring. In Quartz 1 is Sunday. Write names, such as MON-FRI`
   }
   return undefined
+}
+
+/** Returns the instant of a date that names its zone; `undefined` for any other date. */
+export function instantOf(date: string): number | undefined {
+  // For `Date.parse`, text in parentheses is a comment.
+  return ZONE_NAME.test(date.replaceAll(/\([^)]*\)/g, '')) ? Date.parse(date) : undefined
 }
 
 /** Returns a warning if day and month of a date could be swapped, as in `01/06/2027 09:00`. */

@@ -15,7 +15,7 @@ import type * as Croner from 'croner'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
-import { translate, warningFor, warningForDate } from './cron-dialects.js'
+import { instantOf, translate, warningFor, warningForDate } from './cron-dialects.js'
 import { memoize } from './memoize.js'
 import { DAY_MS, TimeZone } from './time-zone.js'
 import { dateOf } from '../common/date.js'
@@ -44,9 +44,9 @@ export class Cron {
    * meant something else.
    */
   readonly warnings: readonly string[]
-  readonly #zone: TimeZone
   /** The only time of an expression that is a date. */
-  readonly #date: number | undefined
+  readonly date: number | undefined
+  readonly #zone: TimeZone
   readonly #isEveryHour: boolean
   /** True if a local time that occurs twice, because the clocks go back, matches both times. */
   readonly #repeats: boolean
@@ -62,18 +62,17 @@ export class Cron {
     }
     this.#zone = new TimeZone(timeZone)
     this.timeZone = this.#zone.name
-    const { Cron: Parsed } = loadCroner()
+    loadCroner()
     const problem = `cron expression ${describe(expression)}`
     try {
       this.expression = translate(expression.trim())
       const { isDate, isEveryHour } = parse(this.expression)
-      if (isDate)
-        this.#date = new Parsed(this.expression, { timezone: this.timeZone }).getOnce()?.getTime()
+      if (isDate) this.date = dateIn(this.expression, this.timeZone)
       this.#isEveryHour = isEveryHour
     } catch (error) {
       throw badArguments(`${problem}: ${reasonOf(error)}`)
     }
-    const warningOf = this.#date === undefined ? warningFor : warningForDate
+    const warningOf = this.date === undefined ? warningFor : warningForDate
     this.warnings = [warningOf(expression.trim()), this.#zone.warning].flatMap((one) => one ?? [])
     const fields = this.expression.split(/\s+/)
     this.#repeats = this.#isEveryHour || /^[*?]/.test(fields[fields.length > 5 ? 1 : 0] ?? '')
@@ -83,7 +82,7 @@ export class Cron {
 
   /** Returns the first matching time after `ms`; Infinity if there is none. */
   after(ms: number): number {
-    if (this.#date !== undefined) return this.#date > ms ? this.#date : Infinity
+    if (this.date !== undefined) return this.date > ms ? this.date : Infinity
     for (let from = Math.floor(ms); ;) {
       const time = this.#afterNear(from)
       if (time <= from + DAY_MS || time === Infinity) return time
@@ -130,6 +129,13 @@ export class Cron {
   #localAfter(local: number): number {
     return parse(this.expression).local.nextRun(dateOf(local))?.getTime() ?? Infinity
   }
+}
+
+/** Like all times of a schedule, the result is a whole second. */
+function dateIn(text: string, timezone: string): number | undefined {
+  const instant = instantOf(text)
+  if (instant !== undefined) return instant - (instant % SECOND_MS)
+  return new (loadCroner().Cron)(text, { timezone }).getOnce()?.getTime()
 }
 
 /** `require` is used because a dynamic import does not work in a CommonJS file under Jest. */

@@ -7,6 +7,7 @@
  * the job. That write is a compare-and-set, so no time is settled twice. A request for a manual run
  * is a flag in the same znode (schedule-state.ts).
  */
+import { throwIfAborted } from '../../app/api/abort.js'
 import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
 import { badArguments, checkFunction, checkOptions, describe } from '../../app/api/arguments.js'
@@ -260,7 +261,7 @@ async function runAsOwner(
   let ended: EndedRun | undefined
   let loggedWakeAt: number | undefined
   for (;;) {
-    signal.throwIfAborted()
+    throwIfAborted(signal)
     const [found] = await fetchTexts(session, [path], signal).catch(unlessRepairing)
     if (found === undefined || !ownership.held) {
       await sleep(session, REPAIR_MS, signal)
@@ -309,7 +310,7 @@ async function runAsOwner(
     if (log.isEnabled && written !== undefined && 'time' in step)
       logSettled(plan, record, step.time, time === step.time)
     if (written === undefined || running === undefined) continue
-    plan.signal?.throwIfAborted()
+    throwIfAborted(plan.signal)
     if (!ownership.held) continue
     // The job also runs during a drain (graceful shutdown), because no other process would make up
     // for a time that is recorded as settled.

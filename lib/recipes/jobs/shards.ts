@@ -8,7 +8,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { nameOf } from '../../core/protocol/path.js'
-import { onAbort } from '../../app/api/abort.js'
+import { onAbort, throwIfAborted } from '../../app/api/abort.js'
 import { CallerContext } from '../../app/api/caller-context.js'
 import { badArguments, checkOptions, describe } from '../../app/api/arguments.js'
 import { ignoring } from '../../app/api/ignored-errors.js'
@@ -164,7 +164,7 @@ async function start(
   job: ShardJob<Coordinator>,
   signal: AbortSignal,
 ): Promise<never> {
-  signal.throwIfAborted()
+  throwIfAborted(signal)
   const kind = `shards ${(initial.origin.context.of(ShardsCalls).count += 1)}`
   const own = await inSessions(initial, { signal, resume: true }, async (current) => {
     const session = initial.resumes ? initial : current

@@ -10,7 +10,7 @@ import {
   checkOptions,
   describe,
 } from '../../app/api/arguments.js'
-import { onAbort } from '../../app/api/abort.js'
+import { onAbort, throwIfAborted } from '../../app/api/abort.js'
 import { ignoring } from '../../app/api/ignored-errors.js'
 import { Log, errorName } from '../../app/api/log.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
@@ -197,7 +197,7 @@ export async function runWhenElected<T>(
     // `resign` is not awaited, because without a quorum it stays pending. Its delete is still sent
     // before all later requests of the session.
     leadership.resign().catch(ignoring('resign from a job'))
-    stop.throwIfAborted()
+    throwIfAborted(stop)
     if (outcome?.wasLeader === true) return outcome.result()
   }
 }

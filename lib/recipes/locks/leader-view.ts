@@ -7,7 +7,7 @@
  * leader, so it gets no event when other candidates come or go.
  */
 import { codeOf } from '../../core/base/kind.js'
-import { onAbort } from '../../app/api/abort.js'
+import { onAbort, throwIfAborted } from '../../app/api/abort.js'
 import { withoutContext } from '../../app/api/caller-context.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { joinPath } from '../../core/protocol/path.js'
@@ -283,7 +283,7 @@ class LeaderCache {
     const stops = [onAliveChange(session, onState), onAbort(signal, () => this.#wake())]
     try {
       for (;;) {
-        signal.throwIfAborted()
+        throwIfAborted(signal)
         const changed = new Promise<void>((resolve) => (this.#wake = resolve))
         const served = this.#waiting.length
         this.#publish({ first: await this.#read(session, watches) }, served)

@@ -3,7 +3,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
-import { onAbort } from '../../app/api/abort.js'
+import { onAbort, throwIfAborted } from '../../app/api/abort.js'
 import {
   checkRequestOptions,
   badArguments,
@@ -231,7 +231,7 @@ export class Locks<S extends Coordinator = DefaultSession> {
 
   async #acquire(request: LockRequest): Promise<LockHandle<Coordinator> | undefined> {
     const { name, mode, ifAvailable, signal } = request
-    signal?.throwIfAborted()
+    throwIfAborted(signal)
     const [session, path] = [this.#session, this.path]
     const both = new ReadWriteLock(session, this.#pathOf(name))
     const lock = mode === 'shared' ? both.read : both.write

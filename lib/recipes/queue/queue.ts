@@ -5,6 +5,7 @@
  * @see org.apache.curator.framework.recipes.queue
  */
 // oxlint-disable max-lines -- one public class
+import { throwIfAborted } from '../../app/api/abort.js'
 import { nameOf } from '../../core/protocol/path.js'
 import {
   checkBoolean,
@@ -569,7 +570,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
       this.#inSessions(stop, async (session) => {
         for (;;) {
           const signals = [this.#closing.signal, stop]
-          for (const signal of signals) signal.throwIfAborted()
+          for (const signal of signals) throwIfAborted(signal)
           const claim = await claimFirst(indexOf(session, this.path), signals)
           const taken = await take(claim, stop)
           if (taken !== undefined) return taken

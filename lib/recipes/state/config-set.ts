@@ -8,6 +8,7 @@
  * after it. The option `{ ready: true }` is for changes that are too large for a multi, and for
  * readers and writers that do not use multi.
  */
+import { throwIfAborted } from '../../app/api/abort.js'
 import { assert } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
@@ -437,12 +438,13 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
     waitSignal: AbortSignal | undefined = signal,
   ): Promise<readonly OperationResult<Coordinator['id']>[]> {
     for (;;) {
-      waitSignal?.throwIfAborted()
+      throwIfAborted(waitSignal)
       if (this.#hasReady && log.isEnabled) this.#logWriter(session)
       if (this.#hasReady) await awaitAbsence(session, this.#at(WRITING), waitSignal)
       // A plan from a mixture of two states could write a part of the values.
       while (!mirror.isExact)
         await awaitState(session, this.path, () => mirror.isExact || undefined, waitSignal, EXTENT)
+      throwIfAborted(waitSignal)
       const ops = plan()
       if (ops.length === 0) return []
       try {
@@ -515,7 +517,7 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
     signal: AbortSignal | undefined,
   ): Promise<void> {
     for (let begin = 0; begin < changes.length; begin += IN_FLIGHT_MAX) {
-      signal?.throwIfAborted()
+      throwIfAborted(signal)
       const writes = changes.slice(begin, begin + IN_FLIGHT_MAX).flatMap(([path, data]) => {
         const operation = this.#operation(path, data)
         return operation === undefined ? [] : [session.patient.multi([check, operation])]

@@ -4,6 +4,7 @@
  *
  * @see org.apache.curator.framework.recipes.shared.SharedValue
  */
+import { throwIfAborted } from '../../app/api/abort.js'
 import { escaped } from '../../core/base/brief.js'
 import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -347,7 +348,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
    * @throws ZooKeeperError `NO_NODE` if there is no znode and no `initial`.
    */
   update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
-    const changeValue = allowingChanges(change, Config.prototype, 'update')
+    const changeValue = allowingChanges(change, Config.prototype, 'update', options?.signal)
     const updating = mirrored(this.#session, this.path, 'znode', () =>
       this.#update(changeValue, options),
     )
@@ -391,7 +392,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
     change: (value: T) => T | Promise<T>,
     signal: AbortSignal | undefined,
   ): Promise<{ readonly value: T } | undefined> {
-    signal?.throwIfAborted()
+    throwIfAborted(signal)
     const { value, stored, stat } = this.#current()
     const context = {
       session: this.#session,

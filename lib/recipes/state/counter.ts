@@ -6,6 +6,7 @@
  *
  * @see org.apache.curator.framework.recipes.atomic.DistributedAtomicLong, …shared.SharedCount
  */
+import { throwIfAborted } from '../../app/api/abort.js'
 import { codeOf } from '../../core/base/kind.js'
 import { badArguments, checkRequestOptions, describe } from '../../app/api/arguments.js'
 import { Log } from '../../app/api/log.js'
@@ -275,7 +276,7 @@ export class Counter {
       const found = await patient.getACL(this.path, { signal }).catch(unlessGone)
       this.#fetchedAcl = found && { ...found, auth }
     }
-    signal?.throwIfAborted()
+    throwIfAborted(signal)
     return hasSameAcl(this.#fetchedAcl?.stat, stat) ? this.#fetchedAcl?.acl : undefined
   }
 
@@ -295,7 +296,7 @@ export class Counter {
         fetchTexts(session, [this.path], signal),
         lastStat !== undefined && fetchIsContended(session, lastStat, signal),
       ])
-      signal?.throwIfAborted()
+      throwIfAborted(signal)
       this.#lastStat = found?.stat
       if (found === undefined || hasSameAcl(lastStat, found.stat))
         return { ...this.#parse(found), isShared }
@@ -430,7 +431,7 @@ class CounterCalls {
         const choose = (value: number): Addition => this.#choose(first.call, value)
         this.#last = await znode.tryAdd(choose, this.#last, signal)
         if (typeof this.#last === 'number') this.#resolveAdditions(this.#last)
-        else this.#signal?.throwIfAborted()
+        else throwIfAborted(this.#signal)
       } else {
         await znode.overwrite(amount, signal)
         this.#resolve(first, undefined)

@@ -4,6 +4,7 @@
  * whose function changes its argument is repeated with a copy, and a write that may have lost such
  * an assignment causes a warning. The option `clone` needs neither.
  */
+import { throwIfAborted } from '../../app/api/abort.js'
 import { checkValueSize } from '../../app/api/value-size.js'
 import { warnOnce } from '../../app/api/warning.js'
 import { ignore } from '../../app/api/ignored-errors.js'
@@ -48,13 +49,19 @@ const FROZEN_MESSAGE =
  * changes its copy.
  *
  * @param method The name of the method of `prototype` that the program has called.
+ * @param signal No run starts after its abort.
  */
 export function allowingChanges<T, Result, Name extends string>(
-  change: (value: T) => Result,
+  given: (value: T) => Result,
   prototype: Record<Name, (...args: never[]) => unknown>,
   method: Name,
+  signal?: AbortSignal,
 ): (value: T) => Result {
-  if (typeof change !== 'function') return change
+  if (typeof given !== 'function') return given
+  const change = (value: T): Result => {
+    throwIfAborted(signal)
+    return given(value)
+  }
   const isSloppy = isCallerSloppy(prototype[method])
   return (value) => {
     if (!isPlain(value)) return change(value)

@@ -5,7 +5,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
-import { onAbort } from '../../app/api/abort.js'
+import { onAbort, throwIfAborted } from '../../app/api/abort.js'
 import { INTERRUPTED, ignoring } from '../../app/api/ignored-errors.js'
 import { Deferred, handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -71,7 +71,7 @@ class Overwrites {
     try {
       const version = await this.#tryWrite(call, mayCreate && call.version === -1)
       if (version === undefined) {
-        call.signal?.throwIfAborted()
+        throwIfAborted(call.signal)
         this.#waiting.add(call)
       } else {
         if (call.number > this.#written.number) this.#written = { number: call.number, version }

@@ -59,7 +59,7 @@ export async function loadBackup(
       else if (part.kind === 'log') restoration.log(part.entries)
       else end = part.end
       onProgress?.(read, size)
-      signal?.throwIfAborted()
+      if (signal?.aborted === true) throw signal.reason
       await slicer.next()
     }
   } catch (error) {

@@ -2,6 +2,7 @@
  * Creates a znode with its missing ancestors, and deletes a znode with its subtree. Neither is
  * atomic: each znode has its own request, so other sessions may see a partial result.
  */
+import { throwIfAborted } from '../../api/abort.js'
 import { parentOf } from '../../../core/protocol/path.js'
 import type { CreateOperation } from '../../../core/protocol/request.js'
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
@@ -131,7 +132,7 @@ export async function deleteRecursive(
     const last = reasons.at(-1)
     if (paths.at(-1) === root && (last === undefined || (hasStarted && hasCode(last, 'NO_NODE'))))
       return
-    signal?.throwIfAborted()
+    throwIfAborted(signal)
     for (const reason of reasons) {
       const isRace = hasCode(reason, 'NOT_EMPTY') || (hasStarted && hasCode(reason, 'NO_NODE'))
       if (reason !== undefined && !isRace) throw reason

@@ -1,4 +1,5 @@
 /** The methods of a session that add and remove watches without reading. They send no request. */
+import { throwIfAborted } from '../../api/abort.js'
 import type { WatchEvent } from '../../../core/protocol/watch-event.js'
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
 import { checkListener, checkOptions, checkSignal } from '../../api/arguments.js'
@@ -17,7 +18,7 @@ export function iterateEvents(
   checkSignal(options?.signal)
   const at = namespace.toTreePath(path)
   namespace.checkOpen()
-  options?.signal?.throwIfAborted()
+  throwIfAborted(options?.signal)
   const mode = options?.recursive === true ? 'persistentRecursive' : 'persistent'
   return namespace.watches.iterate(at, mode, options?.signal)
 }

@@ -10,7 +10,7 @@
  */
 // oxlint-disable max-lines -- one state machine
 import { codeOf } from '../../../core/base/kind.js'
-import { onAbort } from '../../../app/api/abort.js'
+import { onAbort, throwIfAborted } from '../../../app/api/abort.js'
 import type { CallerContext } from '../../../app/api/caller-context.js'
 import { microtask } from '../../../app/api/microtask.js'
 import type { Op } from '../../../app/api/op.js'
@@ -138,7 +138,7 @@ export class ConsumeLoop {
 
   /** @param session A session that does not resume. */
   constructor(session: Coordinator, plan: ConsumePlan, running: RunningItems) {
-    for (const signal of plan.signals) signal.throwIfAborted()
+    for (const signal of plan.signals) throwIfAborted(signal)
     this.#session = session
     this.#plan = plan
     this.#running = running
@@ -439,6 +439,8 @@ export class ConsumeLoop {
       if (!isDone && rules && isFinalAttempt(rules, item.place.claim.crashRecords))
         await this.#handleFinalAttempt(item, rules, isAlone)
       if (!isDone && this.#throttle && item.held) await this.#awaitPermit(item, this.#throttle)
+      if (!isDone && item.held && this.#ending.signal.aborted)
+        await item.requeue().catch(this.#unlessHarmless)
       const mayRun = !isDone && item.held && !item.wasCancelled()
       const outcome = mayRun ? await this.#process(item) : (success ?? withoutRecord)
       if (item.held) storing = this.#store(item, outcome).catch(this.#unlessHarmless)

@@ -4,6 +4,7 @@
  * `retryAll` can meet a tree that has reached its size limit. It then moves some dead letters into
  * the limit's reserve (common/reserve.ts), and waits for consumers to free space for the rest.
  */
+import { throwIfAborted } from '../../../app/api/abort.js'
 import { codeOf } from '../../../core/base/kind.js'
 import { joinPath } from '../../../core/protocol/path.js'
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
@@ -158,7 +159,7 @@ export async function removeScanned(
     return [{ ops, onApplied, sendAlone }]
   }
   const parts = await Promise.all(batch.map(partOf))
-  signal?.throwIfAborted()
+  throwIfAborted(signal)
   await sendBatch(session, parts.flat())
   await forgetRemoved(
     session,

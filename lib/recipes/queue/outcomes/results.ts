@@ -5,7 +5,7 @@
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { ZooKeeperError } from '../../../core/protocol/zookeeper-error.js'
-import { onAbort } from '../../../app/api/abort.js'
+import { onAbort, throwIfAborted } from '../../../app/api/abort.js'
 import { describe } from '../../../app/api/arguments.js'
 import { withoutContext } from '../../../app/api/caller-context.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
@@ -109,7 +109,7 @@ class DeletionWaits {
       const check = (): void => {
         if (!this.#checks.has(check)) return
         try {
-          signal?.throwIfAborted()
+          throwIfAborted(signal)
           if (session.endReason !== undefined) throw session.endReason
           if (watch.isThere) return watch.renew()
           resolve()

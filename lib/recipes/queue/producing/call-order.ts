@@ -17,7 +17,7 @@
  * previous one has been answered.
  */
 import { codeOf } from '../../../core/base/kind.js'
-import { onAbort } from '../../../app/api/abort.js'
+import { onAbort, throwIfAborted } from '../../../app/api/abort.js'
 import { Deferred } from '../../../app/api/deferred.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { perPath } from '../../common/per-path.js'
@@ -75,7 +75,7 @@ export function putInOrder(
   item: NewItem,
   replace: Replace | undefined,
 ): Promise<string | undefined> {
-  item.signal?.throwIfAborted()
+  throwIfAborted(item.signal)
   const lists = perPath(session, CallLists).get(queue)
   if (lists === undefined && item.idMarker === undefined) return putItem(session, queue, item)
   const before = item.idMarker === undefined ? undefined : lists?.last.get(item.idMarker)?.call

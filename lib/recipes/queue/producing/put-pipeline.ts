@@ -18,7 +18,7 @@ import { assert } from '../../../core/base/assert.js'
 import { codeOf } from '../../../core/base/kind.js'
 import { joinPath, nameOf } from '../../../core/protocol/path.js'
 import { nextNumberOf } from '../../../core/protocol/sequence.js'
-import { onAbort } from '../../../app/api/abort.js'
+import { onAbort, throwIfAborted } from '../../../app/api/abort.js'
 import { withoutContext } from '../../../app/api/caller-context.js'
 import { op } from '../../../app/api/op.js'
 import { INTERRUPTED, ignoring } from '../../../app/api/ignored-errors.js'
@@ -107,7 +107,7 @@ export function putItem(
   item: NewItem,
   order?: KeyOrder,
 ): Promise<string | undefined> {
-  item.signal?.throwIfAborted()
+  throwIfAborted(item.signal)
   checkCapacity(session, queue)
   const make = (forget: () => void): PutPipeline => new PutPipeline(session, queue, forget)
   return perPath(session, PutPipeline, 'namespace').ensure(queue, make).add(item, order)

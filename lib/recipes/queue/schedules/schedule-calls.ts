@@ -57,9 +57,9 @@ export async function storeSchedule(
   const { session, queue, signal } = target
   const { id, when, timeZone } = definition
   const data = checkData(session, given)
-  if (typeof when === 'string')
-    for (const warning of new Cron(when, timeZone).warnings)
-      warnOnce(`the schedule ${describe(id)} of ${queue}: ${warning}`, warning)
+  const cron = typeof when === 'string' ? new Cron(when, timeZone) : undefined
+  for (const warning of cron?.warnings ?? [])
+    warnOnce(`the schedule ${describe(id)} of ${queue}: ${warning}`, warning)
   let reading: { readonly revision: string | undefined; readonly now: number } | undefined
   const fetchFirstTime = async (old: StoredSchedule | undefined): Promise<number> => {
     // Refuses an expression without a further time before the write that reads the clock.
@@ -73,12 +73,13 @@ export async function storeSchedule(
   }
   const isChanged = await change(target, id, async (found) => {
     const old = found?.schedule
-    if (old && found.hasTimer && isSame(old.definition, definition) && old.data.equals(data))
-      return undefined
-    const lastAt = old?.lastAt
     const keepsTimes =
       old && isSame(old.definition.when, when) && old.definition.timeZone === timeZone
-    const nextAt = keepsTimes ? old.nextAt : await fetchFirstTime(old)
+    // Up to 0.7.0, a date that names its zone may have been stored with another time.
+    const nextAt = keepsTimes ? (cron?.date ?? old.nextAt) : await fetchFirstTime(old)
+    const isStored = old?.nextAt === nextAt && isSame(old.definition, definition)
+    if (isStored && found?.hasTimer === true && old.data.equals(data)) return undefined
+    const lastAt = old?.lastAt
     const revision = newRevision(session, definition)
     const skipped = definition.overlap === false ? old?.skipped : undefined
     const schedule = { definition, data, isTemporary, revision, nextAt, lastAt, skipped }

@@ -56,6 +56,9 @@ export function dueTimes(
   { now, since }: Readings,
 ): { readonly time: number | undefined; readonly nextAt: number } {
   const times = typeof when === 'string' ? new Cron(when, timeZone) : interval(when.every, nextAt)
+  // Up to 0.7.0, a date that names its zone may have been stored as due too early.
+  const { date = nextAt } = times
+  if (nextAt < date) return { time: undefined, nextAt: date }
   let [time, following] = [nextAt, times.after(nextAt)]
   const missedUntil = now - time > LATE_MS_MAX ? now : Math.min(since, now)
   if (following <= missedUntil) {
@@ -66,7 +69,7 @@ export function dueTimes(
   return { time: isSkipped ? undefined : time, nextAt: following }
 }
 
-function interval(everyMs: number, first: number): Pick<Cron, 'after' | 'until'> {
+function interval(everyMs: number, first: number): Pick<Cron, 'after' | 'until' | 'date'> {
   const until = (ms: number): number => ms - ((ms - first) % everyMs)
-  return { until, after: (ms) => until(ms) + everyMs }
+  return { date: undefined, until, after: (ms) => until(ms) + everyMs }
 }
