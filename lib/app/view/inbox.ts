@@ -80,7 +80,7 @@ export class Inbox {
   }
 
   get #hasHeldEvents(): boolean {
-    return this.#options.view.localState.deliveries.eventHolders.size > 0
+    return this.#options.view.localState.deliveries.holdsEvents
   }
 
   /** Tells whether a watched path was read since the last call. */

@@ -84,6 +84,7 @@ export class InFlightRequests {
   #lastAnswered: InFlightRequest | undefined
   /** The events that wait for a read to reach its caller. Later answers wait for them. */
   readonly #heldEvents = new Fifo<() => void>()
+  #releaseHold: (() => void) | undefined
   #isReadOnItsWay = false
   /** True while the first answer waits for its step in `#deliveries`. */
   #isRetryDue = false
@@ -188,8 +189,7 @@ export class InFlightRequests {
       if (first === this.#lastAnswered) this.#lastAnswered = undefined
     }
     const hasBlockedEvents = this.#isRetryDue && !this.#emitAheadOfAnswers()
-    if (hasBlockedEvents || this.#heldEvents.length > 0) this.#deliveries.eventHolders.add(this)
-    else this.#deliveries.eventHolders.delete(this)
+    this.#holdEvents(hasBlockedEvents || this.#heldEvents.length > 0)
     this.#isSettling = false
     this.#onCapacity()
   }
@@ -217,8 +217,7 @@ export class InFlightRequests {
     const deliveries = this.#deliveries
     if (this.#isRetryDue) return true
     const zxid = outcome !== undefined && 'kind' in outcome ? outcome.zxid : 0
-    const isBehind = isOwnStep ? deliveries.holdsEventsUpTo(zxid) : deliveries.eventHolders.size > 0
-    if (!isBehind && deliveries.refreshingStores === 0) return false
+    if (!deliveries.mustWait(zxid, isOwnStep)) return false
     deliveries.add(this.#clock, zxid, () => {
       this.#isRetryDue = false
       this.#settleDone(true)
@@ -251,14 +250,20 @@ export class InFlightRequests {
   }
 
   #emit(event: () => void): void {
-    if (!this.#isReadOnItsWay) return event()
+    if (!this.#isReadOnItsWay) return this.#deliveries.attempt(event)
     this.#heldEvents.push(event)
-    this.#deliveries.eventHolders.add(this)
+    this.#holdEvents(true)
   }
 
   #releaseEvents(): void {
-    while (this.#heldEvents.length > 0) this.#heldEvents.shift()!()
-    this.#deliveries.eventHolders.delete(this)
+    while (this.#heldEvents.length > 0) this.#deliveries.attempt(this.#heldEvents.shift()!)
+    this.#holdEvents(false)
+  }
+
+  #holdEvents(isHeld: boolean): void {
+    if (isHeld) return void (this.#releaseHold ??= this.#deliveries.hold())
+    this.#releaseHold?.()
+    this.#releaseHold = undefined
   }
 
   /**

@@ -7,6 +7,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort, throwIfAborted } from '../../app/api/abort.js'
+import { HeldDeliveries } from '../../app/session/state/held-deliveries.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Extent } from '../../app/session/state/mirror.js'
 import { mirrored } from './reads.js'
@@ -50,16 +51,25 @@ export function waitFor<T>(
     throwIfAborted(signal)
     const stops: (() => void)[] = []
     let isOpen = true
+    let hasWaited = false
     const finish = <Result>(settle: (result: Result) => void, result: Result): void => {
       isOpen = false
       for (const stop of stops.splice(0)) stop()
       settle(result)
     }
+    // A client's copy may show the state while a store still holds back earlier events.
+    const resolveInOrder = (value: T): void => {
+      if (session.hasWholeTree || !hasWaited) return resolve(value)
+      const { state } = session.scope
+      HeldDeliveries.of(state).deliverSoon(session.clock, Number.MAX_SAFE_INTEGER, () =>
+        resolve(value),
+      )
+    }
     const wake = (): void => {
       if (!isOpen) return
       try {
         const value = check()
-        if (value !== undefined) return finish(resolve, value)
+        if (value !== undefined) return finish(resolveInOrder, value)
       } catch (error) {
         if (codeOf(error) !== 'CONNECTION_LOSS') return finish(reject, session.endReason ?? error)
       }
@@ -68,6 +78,7 @@ export function waitFor<T>(
     }
     wake()
     if (!isOpen) return
+    hasWaited = true
     for (const waker of wakers) stops.push(waker(wake))
     stops.push(onAliveChange(session, wake))
     if (signal !== undefined) stops.push(onAbort(signal, () => finish(reject, signal.reason)))

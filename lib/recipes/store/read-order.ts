@@ -11,6 +11,7 @@
  * the reads of the previous round. A batch also begins a round while the session holds back
  * earlier events, such as those of another store.
  */
+import { assert } from '../../core/base/assert.js'
 import { afterMicrotasks } from '../../app/api/microtask.js'
 import { HeldDeliveries } from '../../app/session/state/held-deliveries.js'
 import { ListNode } from '../common/list-node.js'
@@ -74,14 +75,14 @@ export class ReadOrder {
   /** The zxid of the latest batch. */
   #zxid = 0
   #endJob: (() => void) | undefined
+  #releaseHold: (() => void) | undefined
   #isForgetting = false
 
   constructor(keySet: KeySetRef, listeners: ReadonlySet<unknown>) {
     this.#keySet = keySet
     this.#listeners = listeners
-    // A session of 0.6.0 has none.
-    this.deliveries = keySet.session.scope.state.deliveries ?? new HeldDeliveries()
-    this.#round.release()
+    this.deliveries = HeldDeliveries.of(keySet.session.scope.state)
+    this.#round.release(this.deliveries)
   }
 
   /** The round of the table's current state. */
@@ -235,20 +236,20 @@ export class ReadOrder {
     const next = (this.#round = new ReadRound())
     const addStep = (run: () => void): void => this.deliveries.add(session.clock, this.#zxid, run)
     this.#endJob ??= session.jobs.begin({ name: `a read of ${path}`, isPipeline: true })
-    if (this.#listeners.size > 0) this.deliveries.eventHolders.add(this)
+    if (this.#listeners.size > 0) this.#releaseHold ??= this.deliveries.hold()
     if (!session.hasWholeTree) addStep(() => this.#settleWritesBefore(last))
     addStep(() => last.wakeReads())
-    addStep(() => this.#release(next))
+    addStep(() => this.#release(next, last))
   }
 
-  #release(round: ReadRound): void {
-    round.release()
+  #release(round: ReadRound, previous: ReadRound): void {
+    this.deliveries.attempt(() => assert(previous.isDue, 'rounds must be released in their order'))
+    round.release(this.deliveries)
     if (round !== this.#round) return
-    const endJob = this.#endJob
-    this.#endJob = undefined
-    this.deliveries.eventHolders.delete(this)
+    const ends = [this.#releaseHold, this.#endJob]
+    this.#releaseHold = this.#endJob = undefined
     this.#forgetSoon()
-    endJob?.()
+    for (const end of ends) end?.()
   }
 
   #forgetSoon(): void {

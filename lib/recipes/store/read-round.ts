@@ -3,6 +3,7 @@
  * them makes a read of the same round outdated.
  */
 import { Deferred } from '../../app/api/deferred.js'
+import type { HeldDeliveries } from '../../app/session/state/held-deliveries.js'
 
 /** `undefined` stands for all keys. */
 type Key = string | undefined
@@ -62,8 +63,8 @@ export class ReadRound {
     return (this.#due ??= new Deferred()).promise.then(() => result)
   }
 
-  release(): void {
-    for (const deliver of this.#held) deliver()
+  release(deliveries: HeldDeliveries): void {
+    for (const deliver of this.#held) deliveries.attempt(deliver)
     this.#held.length = 0
     this.isDue = true
     this.#due?.resolve()

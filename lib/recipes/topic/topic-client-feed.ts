@@ -13,6 +13,7 @@ import { nameOf, parentOf } from '../../core/protocol/path.js'
 import { Deferred } from '../../app/api/deferred.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { HeldDeliveries } from '../../app/session/state/held-deliveries.js'
 import type { Mirror } from '../../app/session/state/mirror.js'
 import type { TimerHandle } from '../../app/session/lifecycle/port.js'
 import { isSameZnode } from '../../core/protocol/stat.js'
@@ -55,7 +56,7 @@ export class ClientFeed {
   /** @param path The znode of the messages. */
   constructor(session: Coordinator, path: string, callbacks: FeedCallbacks) {
     this.started = this.#start.promise
-    this.#reader = { session, path, callbacks }
+    this.#reader = { session, path, callbacks: inOrder(session, callbacks) }
     this.#session = session.patient
     this.#registration = new TopicRegistration(session, path)
     this.#positions = new PositionTracker(path, {
@@ -65,7 +66,7 @@ export class ClientFeed {
     const listener = {
       onEvent: (event: WatchEvent): void => this.#onEvent(event),
       onState: (): void => this.#readSoon(),
-      onEnd: callbacks.onEnd,
+      onEnd: this.#reader.callbacks.onEnd,
     }
     this.#mirror = session.mirror(path, 'atomicSubtree')
     this.#stopWatching = persistentWatch(session, path, 'atomicSubtree', listener)
@@ -194,5 +195,17 @@ export class ClientFeed {
 
   #sweepLater(): void {
     if (!this.#isStopped) this.#timer = this.#session.clock.setTimer(SWEEP_MS, this.#onTimer)
+  }
+}
+
+/** Keeps a message from overtaking the events of earlier writes that a store holds back. */
+function inOrder(session: Coordinator, { onLines, onGap, onEnd }: FeedCallbacks): FeedCallbacks {
+  const deliveries = HeldDeliveries.of(session.scope.state)
+  let last = 0
+  return {
+    onLines: (lines, zxid) =>
+      deliveries.deliver(session.clock, (last = zxid), () => onLines(lines, zxid)),
+    onGap: (cause) => deliveries.deliver(session.clock, last, () => onGap(cause)),
+    onEnd: (error) => deliveries.deliver(session.clock, last, () => onEnd(error)),
   }
 }

@@ -28,7 +28,7 @@ import { persistentWatch } from '../common/persistent-watch.js'
 
 export interface FeedCallbacks {
   /** Gets the lines of one write. */
-  readonly onLines: (lines: string) => void
+  readonly onLines: (lines: string, zxid: number) => void
   /** Writes were missed, or may have been. */
   readonly onGap: (cause: string) => void
   readonly onEnd: (error: Error) => void
@@ -197,9 +197,9 @@ function keptSince(
   return { kept: kept.reverse(), isComplete: number < first }
 }
 
-function report({ session, callbacks }: Reader, { path }: Write): void {
+function report({ session, callbacks }: Reader, { path, zxid }: Write): void {
   try {
-    callbacks.onLines(session.local.getDataSync(path, { encoding: 'utf8' }).data.trim())
+    callbacks.onLines(session.local.getDataSync(path, { encoding: 'utf8' }).data.trim(), zxid)
   } catch (error) {
     if (codeOf(error) !== 'BAD_DATA') throw error
     callbacks.onGap('a write was not UTF-8')

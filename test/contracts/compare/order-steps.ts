@@ -84,3 +84,42 @@ export async function znodeOrder(step: Step): Promise<void> {
     listen: (onEvent) => zk.addWatch(path, 'persistent', () => onEvent(++events)),
   })
 }
+
+/** Each round writes to a store while it is read, and then to one of the other recipes. */
+export async function crossOrder(step: Step): Promise<void> {
+  const { shared, recipes, isVirtual } = step.stage
+  const [store, other] = [shared.store(step.name), shared.store(`${step.name}-other`)]
+  const topic = shared.topic(step.name)
+  const settings = await shared.settings(step.name, { initial: 0 })
+  const path = await shared.zk.create(`/${step.name}`)
+  await using cache = await new recipes.Cache(shared.zk, path).ready()
+  let order: string[] = []
+  let count = 0
+  const see = (name: string) => () => void order.push(name)
+  await Promise.all([store.set('a', 0), other.set('a', 0)])
+  store.onChange(see('store'))
+  other.onChange(see('other store'))
+  settings.onChange(see('settings'))
+  cache.on('change', see('cache'))
+  await topic.subscribe(see('message')).ready()
+  const writes = {
+    message: () => topic.publish(1),
+    lock: () => shared.lock(step.name, see('lock')),
+    'other store': () => other.set('a', ++count),
+    settings: () => settings.set(++count),
+    cache: () => shared.zk.setData(path, String(++count)),
+  }
+  for (const [name, write] of Object.entries(writes)) {
+    const first: unknown[] = []
+    for (let round = 0; round < 5; round += 1) {
+      order = []
+      await Promise.all([store.get('a'), store.set('a', ++count), store.get('b'), write()])
+      await step.stage.until(() => order.length === 2)
+      first.push(order[0])
+    }
+    // In real time, the order also depends on which txns arrive together.
+    if (isVirtual) step.seen.set(`first of a store and ${name}`, first)
+    else if (name === 'message' || name === 'lock')
+      step.seen.set(`${name} usually overtakes`, first.filter((each) => each === name).length > 2)
+  }
+}

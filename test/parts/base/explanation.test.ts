@@ -58,3 +58,9 @@ test('cycles, getters that throw and revoked proxies are explained too', (t) => 
   revoke()
   t.is(explain(new Error('outer', { cause: proxy })), 'outer (cause: (unreadable))')
 })
+
+test('a SuppressedError shows both of its errors', (t) => {
+  const [suppressed, error] = [new Error('no such table'), new Error('cannot close')]
+  const thrown = Object.assign(new Error(), { name: 'SuppressedError', suppressed, error })
+  t.is(explain(thrown), 'SuppressedError (suppressed: no such table; error: cannot close)')
+})

@@ -7,7 +7,7 @@ import type * as Testing from '../../../lib/testing/index.js'
 import { simulated } from '../../parts/client/simulated.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
-import { V0_5_0, V0_6_0, test } from './test.js'
+import { LAST, V0_5_0, V0_6_0, test } from './test.js'
 
 async function replicaOf(t: ExecutionContext, { library }: Build): Promise<Coordinator> {
   const { ensemble } = (await import(`${library}testing/index.js`)) as typeof Testing
@@ -37,6 +37,9 @@ async function useRecipes(t: ExecutionContext, { library }: Build, zk: Coordinat
   const store = new recipes.Store(zk, '/store')
   await store.set('key', 1)
   t.is(await store.get('key'), 1)
+  // The event of this write must wait for the read.
+  const changed = new Promise((resolve) => store.on('change', resolve))
+  t.like(await Promise.all([store.get('key'), store.set('key', 2), changed]), [1])
 
   const queue = new recipes.Queue(zk, '/queue')
   await queue.put('job', { id: 'a', delay: 100 })
@@ -53,6 +56,8 @@ for (const [recipes, session] of [
   [V0_5_0, TODAY],
   [V0_6_0, TODAY],
   [TODAY, V0_6_0],
+  [LAST, TODAY],
+  [TODAY, LAST],
 ] as const) {
   test(`the recipes of ${recipes.name} work with a replica's session of ${session.name}`, async (t) =>
     useRecipes(t, recipes, await replicaOf(t, session)))

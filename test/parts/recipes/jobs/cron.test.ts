@@ -133,6 +133,17 @@ test('an expression has a warning only if Quartz or AWS understands it otherwise
     t.is(warningOf(expression), '')
 })
 
+test('a date that names its zone is that instant in every time zone', (t) => {
+  for (const [date, hour] of [
+    ['Tue, 20 Jun 2028 09:00:00 GMT', 9],
+    ['2028-06-20 09:00:00.500 utc', 9],
+    ['Tue Jun 20 09:00:00 PDT 2028', 16],
+    ['Tue Jun 20 2028 09:00:00 GMT+0200 (Central European Summer Time)', 7],
+    ['2028-06-20 09:00 (not UTC)', 0],
+  ] as const)
+    t.is(new Cron(date, 'Asia/Tokyo').after(0), Date.UTC(2028, 5, 20, hour), date)
+})
+
 test('a date keeps its meaning, and has a warning if day and month could be swapped', (t) => {
   for (const date of [
     '01/06/2027 09:00',

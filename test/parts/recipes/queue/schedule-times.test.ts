@@ -17,6 +17,14 @@ function due(definition: Definition, nextAt: number, now: number, since = 0): un
   return [times.time, times.nextAt]
 }
 
+test('a date that 0.7.0 has stored with another time gets one job, and not early', (t) => {
+  const date = Date.UTC(2028, 5, 20, 9)
+  const launch = checkDefinition('a', new Date(date).toUTCString(), { timeZone: 'Asia/Tokyo' })
+  t.deepEqual(due(launch, date - HOUR_MS, date - HOUR_MS), [undefined, date])
+  t.deepEqual(due(launch, date, date), [date, Infinity])
+  t.deepEqual(due(launch, date + HOUR_MS, date + HOUR_MS), [date + HOUR_MS, Infinity])
+})
+
 test("a queue's daily job follows its time zone, also into summer time", (t) => {
   const daily = checkDefinition('a', '0 9 * * *', { timeZone: 'Europe/Berlin' })
   const friday = Date.parse('2025-03-28T09:00+01:00')
