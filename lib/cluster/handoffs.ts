@@ -16,7 +16,7 @@
 import type { ChildProcess } from 'node:child_process'
 import cluster from 'node:cluster'
 import { CLUSTER, portOf, trackPorts } from './shared-ports.js'
-import type { ClusterMessage, Port } from './shared-ports.js'
+import type { ClusterMessage, Port, PortEvents } from './shared-ports.js'
 
 interface Connection {
   close?(): void
@@ -30,11 +30,11 @@ interface Handoff {
 const tracked = new WeakSet<ChildProcess>()
 
 /** Call it with each new worker's process. */
-export function trackHandoffs(child: ChildProcess): void {
+export function trackHandoffs(child: ChildProcess, events: PortEvents): void {
   // A process that could not be started has no channel.
   if (typeof child.send !== 'function') return
   tracked.add(child)
-  trackPorts(child)
+  trackPorts(child, events)
   const unanswered = new Map<unknown, Handoff>()
   const send = child.send.bind(child)
   child.send = (...args: unknown[]): boolean => {

@@ -60,7 +60,7 @@ export class Launcher {
       if (objection !== undefined) return events.onObjection(objection)
       openedCount = directories.length
       const warning = this.#formerData.onOpened(tracked, data)
-      if (warning !== undefined) events.onWarning(warning)
+      if (warning !== undefined) events.onMove(warning)
       events.onReport(report)
     }
     const onExit: ProcessEvents['onExit'] = (death) => {
@@ -70,6 +70,7 @@ export class Launcher {
     const exec = mainPathOf(this.program)
     const service = { sockets: heldSocketPaths(), data: this.#formerData.guardOf(tracked) }
     const worker = this.#fork(number, exec, service)
+    trackHandoffs(worker.process, events)
     return new ClusterProcess(worker, realPathOf(exec), { ...events, onReport, onExit })
   }
 
@@ -98,7 +99,7 @@ export class Launcher {
     try {
       const fromFile = readEnvFile?.()
       const pinnedDir = this.pinned?.overrideFor(fromFile)?.pinned
-      const worker = cluster.fork({
+      return cluster.fork({
         ...fromFile,
         NODE_APP_INSTANCE: String(number - 1),
         ...(cwd !== undefined && { PWD: cwd }),
@@ -109,8 +110,6 @@ export class Launcher {
         [SERVICE_VARIABLE]: JSON.stringify(service),
         VIVARIUM_DRAIN_MS: String(Math.floor(stopMs * DRAIN_SHARE)),
       })
-      trackHandoffs(worker.process)
-      return worker
     } finally {
       cluster.setupPrimary(cwd === undefined ? before : { ...before, cwd: before.cwd })
     }

@@ -3,8 +3,10 @@
  * reads the messages of node:cluster. If their form changes, it knows no ports.
  */
 import type { ChildProcess } from 'node:child_process'
+import { getSystemErrorName } from 'node:util'
 import { HAS_UNIX_SOCKETS } from '../shell/platform/system.js'
 import { isSocketReachable, listenAtSocket, releaseSocket } from './shared-sockets.js'
+import type { ProcessEvents } from './supervisor/machine.js'
 
 export const CLUSTER = 'NODE_CLUSTER'
 
@@ -18,11 +20,15 @@ export interface ClusterMessage {
   readonly key?: unknown
   readonly errno?: unknown
   readonly accepted?: unknown
-  /** These three belong to a worker's `listen`. */
+  /** These belong to a worker's `listen`. */
   readonly address?: unknown
   readonly addressType?: unknown
   readonly port?: unknown
+  readonly readableAll?: unknown
+  readonly writableAll?: unknown
 }
+
+export type PortEvents = Pick<ProcessEvents, 'onListenError' | 'onWarning'>
 
 /** One listening socket. Node closes it when the last worker leaves. */
 export interface Port {
@@ -31,13 +37,15 @@ export interface Port {
   readonly name: string | undefined
   /** The file of a Unix socket. */
   readonly path: string | undefined
+  /** The `listen` of its first worker, which has decided on its settings. */
+  readonly request: ClusterMessage
 }
 
 /** The open ports by their keys. Like node:cluster's own table, it is one for the process. */
 const ports = new Map<unknown, Port>()
 
 /** Call it with each new worker's process. */
-export function trackPorts(child: ChildProcess): void {
+export function trackPorts(child: ChildProcess, events: PortEvents): void {
   const unanswered = new Map<unknown, ClusterMessage>()
   const [emit, send] = [child.emit.bind(child), child.send.bind(child)]
   child.emit = (...args: unknown[]): boolean => {
@@ -58,7 +66,9 @@ export function trackPorts(child: ChildProcess): void {
     if (cmd === CLUSTER && key !== undefined && act !== 'newconn') {
       const request = unanswered.get(ack) ?? {}
       unanswered.delete(ack)
-      if (!errno) enter(key, child, request)
+      const name = nameOf(request)
+      if (!errno) enter(key, child, request, events)
+      else if (name !== undefined) events.onListenError(name, codeOf(errno))
     }
     return Reflect.apply(send, undefined, args) as boolean
   }
@@ -81,14 +91,28 @@ export function portsOf(child: ChildProcess): Port[] {
   )
 }
 
-function enter(key: unknown, child: ChildProcess, request: ClusterMessage): void {
+function enter(
+  key: unknown,
+  child: ChildProcess,
+  request: ClusterMessage,
+  events: PortEvents,
+): void {
   const port = ports.get(key) ?? {
     workers: new Set(),
     name: nameOf(request),
     path: pathOf(request),
+    request,
   }
   port.workers.add(child)
   ports.set(key, port)
+  if (port.path !== undefined && !isSocketReachable(port.path))
+    events.onListenError(port.name!, 'its file is gone')
+  const differs = (option: 'readableAll' | 'writableAll'): boolean =>
+    Boolean(request[option]) !== Boolean(port.request[option])
+  if (port.path !== undefined && (differs('readableAll') || differs('writableAll')))
+    events.onWarning(
+      `asks for another readableAll or writableAll of ${port.name}, which only the next start of the service will use`,
+    )
 }
 
 function leave(key: unknown, child: ChildProcess): void {
@@ -96,6 +120,12 @@ function leave(key: unknown, child: ChildProcess): void {
   if (port?.workers.delete(child) !== true || port.workers.size > 0) return
   ports.delete(key)
   if (port.path !== undefined) releaseSocket(port.path)
+}
+
+function codeOf(errno: unknown): string {
+  return Number.isInteger(errno) && Number(errno) < 0
+    ? getSystemErrorName(Number(errno))
+    : String(errno)
 }
 
 function nameOf({ address, addressType, port }: ClusterMessage): string | undefined {

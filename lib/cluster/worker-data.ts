@@ -16,7 +16,7 @@ export function checkFounding(dir: string, guard: DataGuard, reporter: WorkerRep
   const path = realPathOf(dir)
   if (reporter.data.length >= guard.places.length || guard.unused.includes(path)) return
   if (existsSync(path) && hasDatabase(path)) return
-  const objection = `it would start with empty data in ${path}, whereas the former process had ${guard.places.join(' and ')}. Check the directory and the variables that the program gives to open`
+  const objection = `it would start with empty data in ${path}, whereas the former process had ${guard.places.join(' and ')}. Check the directory and the variables that the program gives to open. To add a directory, open the former data first`
   reporter.objects(objection)
   throw new ZooKeeperError('FOREIGN_CLUSTER', `this worker is stopped, because ${objection}`)
 }

@@ -8,6 +8,7 @@ import type { Server } from 'node:net'
 import { Deferred } from '../app/api/deferred.js'
 import type { Servers } from '../app/shutdown/phases.js'
 import { isHttp, Requests } from '../app/shutdown/requests.js'
+import { protectSocket } from './worker-sockets.js'
 
 /** Node publishes each call of `listen` here. */
 const LISTEN = 'tracing:net.server.listen:asyncStart'
@@ -76,6 +77,8 @@ export class WorkerServers implements Servers {
   #add(server: Server): void {
     if (!server.listening) return
     this.#open.add(server)
+    const address = server.address()
+    if (typeof address === 'string') protectSocket(address)
     server.once('close', () => {
       this.#open.delete(server)
       this.#requests.delete(server)

@@ -200,11 +200,16 @@ export class WorkerShutdown {
     // A sync settles after all earlier requests of its session.
     const connected = this.#reporter.sessions.filter(({ state }) => state === 'connected')
     const syncs = connected.map((session) => session.sync())
-    const closings = this.#reporter.clients.map((client) => client.close())
+    // A hook of signal-exit may take the shutdown over, and then needs its session.
+    const closings = this.#reporter.clients.map((client) =>
+      signalExitCount() > 0 ? client.sync() : client.close(),
+    )
     await settlesWithin(SETTLE_MS_MAX, Promise.allSettled([...syncs, ...closings]))
     await this.#saveToArchives()
     await warningsDelivered()
     process.off('SIGTERM', this.onTerminate)
+    // Node would exit before it calls a listener.
+    if (signalExitCount() > 0) setTimeout(() => undefined, SETTLE_MS_MAX)
     process.kill(process.pid, 'SIGTERM')
   }
 
@@ -235,16 +240,19 @@ export class WorkerShutdown {
   }
 }
 
-/**
- * Counts the listeners for SIGTERM besides that of this file, and those of signal-exit. Many
- * libraries load that package, which does nothing while another listener exists. Its versions 3 and
- * 4 publish their counts in different places.
- */
+/** Counts the listeners for SIGTERM besides that of this file, and those of signal-exit. */
 function programListenerCount(): number {
+  return process.listenerCount('SIGTERM') - 1 - signalExitCount()
+}
+
+/**
+ * Many libraries load signal-exit, which does nothing while another listener exists. Its versions 3
+ * and 4 publish the number of their listeners in different places.
+ */
+function signalExitCount(): number {
   const emitters = [
     Reflect.get(process, '__signal_exit_emitter__'),
     Reflect.get(globalThis, Symbol.for('signal-exit emitter')),
   ] as ({ readonly count?: number } | undefined)[]
-  const passive = emitters.reduce((sum, emitter) => sum + (emitter?.count ?? 0), 0)
-  return process.listenerCount('SIGTERM') - 1 - passive
+  return emitters.reduce((sum, emitter) => sum + (emitter?.count ?? 0), 0)
 }

@@ -1,5 +1,5 @@
 /**
- * Keeps a new process from deleting a Unix socket on which other workers are listening. The primary
+ * Keeps a process from deleting a Unix socket that the workers share. The primary
  * would put it back (shared-sockets.ts), but clients that connect meanwhile would be refused.
  */
 import fs from 'node:fs'
@@ -8,15 +8,19 @@ import { resolve } from 'node:path'
 
 type Deletion = (path: unknown, ...rest: unknown[]) => unknown
 
-/** Makes the deletion of these paths through `node:fs` succeed without an effect. */
-export function protectSockets(paths: readonly string[]): void {
-  if (paths.length === 0) return
+const paths = new Set<string>()
+
+/** Makes the deletion of this path through `node:fs` succeed without an effect. */
+export function protectSocket(path: string): void {
+  if (paths.size === 0) guardDeletions()
+  paths.add(resolve(path))
+}
+
+function guardDeletions(): void {
   const skip = (owner: object, name: string, succeed: (rest: unknown[]) => unknown): void => {
     const original = Reflect.get(owner, name) as Deletion
     const guarded: Deletion = (path, ...rest) =>
-      typeof path === 'string' && paths.includes(resolve(path))
-        ? succeed(rest)
-        : original(path, ...rest)
+      typeof path === 'string' && paths.has(resolve(path)) ? succeed(rest) : original(path, ...rest)
     Reflect.set(owner, name, guarded)
   }
   for (const name of ['unlink', 'rm']) {

@@ -22,7 +22,7 @@ import { WorkerReporter } from './worker-reporter.js'
 import type { ClientMessage } from './worker-reporter.js'
 import { WorkerServers } from './worker-servers.js'
 import { WorkerShutdown } from './worker-shutdown.js'
-import { protectSockets } from './worker-sockets.js'
+import { protectSocket } from './worker-sockets.js'
 
 const MEMORY_CHECK_MS = 1000
 
@@ -49,7 +49,7 @@ if (cluster.worker !== undefined) {
   const { sockets = [], data } = JSON.parse(
     process.env[SERVICE_VARIABLE] ?? '{}',
   ) as Partial<ServiceState>
-  protectSockets(sockets)
+  sockets.forEach(protectSocket)
   const supervision: Supervision = {
     get extension() {
       return shutdown.extension

@@ -299,8 +299,13 @@ class Shutdown implements InstalledShutdown {
       onError: this.#fail,
     })
     log.debug('drains and closes the sessions')
-    const timeout = Math.min(restMs() + arrivalMs, TIMEOUT_MS_MAX)
-    const drains = this.#sessions().map((session) => session.drain({ timeout }))
+    // A pending request has had that time already, and must not postpone the cleanup.
+    const drains = this.#sessions().map((session) => {
+      const isIdle = session.state === 'connected' && session.scope.core.pending === 0
+      return session.drain({
+        timeout: Math.min(restMs() + (isIdle ? arrivalMs : 0), TIMEOUT_MS_MAX),
+      })
+    })
     if ((await Promise.all(drains)).includes(false)) this.#hasFailed = true
     // A silent client must not use up the time of the cleanup. `ARRIVAL_MS` does not exceed
     // `CLEANUP_MS_MIN`, so the longest shutdown stays the same.

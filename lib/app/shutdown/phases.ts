@@ -74,6 +74,7 @@ export async function finishWork(work: Work): Promise<Progress> {
   const { limitMs = requestsMs } = work
   let isAwaited: (callMs: number) => boolean = () => true
   let hasEarlierJobs = true
+  let hasArrived = false
   const shutdown = { needsListeners: (callMs = 0) => isAwaited(callMs) || isServing() }
   for (const each of work.jobs()) each.shutdown = shutdown
   log.debug('reports not ready, and keeps serving for %d ms', delayMs)
@@ -89,7 +90,10 @@ export async function finishWork(work: Work): Promise<Progress> {
     each.drain(work.drained)
   }
   const arrived = closed.then(() => Promise.all(servers.map(async (each) => each.arrived?.())))
-  void arrived.then(work.onRequestsEnded, handledElsewhere)
+  void arrived.then(() => {
+    hasArrived = true
+    work.onRequestsEnded?.()
+  }, handledElsewhere)
   if (work.signalled !== undefined) await work.signalled
   const extension = supervision()?.extension
   if (extension !== undefined) {
@@ -104,7 +108,8 @@ export async function finishWork(work: Work): Promise<Progress> {
   const [restMs, restOfLimitMs] = [countdown(timeoutMs), countdown(limitMs)]
   // An endless stream must leave the last calls of listeners enough time to finish.
   isAwaited = (callMs) =>
-    restMs() - callMs > timeoutMs - requestsMs && (hasEarlierJobs || servers.some(isBusy))
+    restMs() - callMs > timeoutMs - requestsMs &&
+    (hasEarlierJobs || !hasArrived || servers.some(isBusy))
   if (log.isEnabled) log.debug('waits up to %d ms for %s', limitMs, describeWork(servers, jobs))
   await settlesWithin(requestsMs, closed)
   // Later jobs do not keep the listeners going. Listeners start jobs themselves, so a steady

@@ -1,6 +1,8 @@
 /**
  * `vivarium reload` and `vivarium scale`: send a request to `vivarium start`, and show its answers.
  */
+import { dirname } from 'node:path'
+import { isInside, namedWorkingDirectory, realPathOf } from '../../cluster/release-links.js'
 import type { Flags } from '../command.js'
 import { EXIT, Failure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
@@ -34,8 +36,22 @@ function askAll(request: ChangeRequest, flags: Flags, output: Output): Promise<E
     for (const primary of primaries) {
       const { result, error } = await primary.ask({ ...request, drainMs })
       if (error !== undefined) throw new Failure(EXIT.refused, error.code, error.message)
-      if (result !== undefined) output.result(result, () => `${describeResult(request, result)}\n`)
+      if (result === undefined) continue
+      if (request.command === 'reload')
+        otherReleaseWarnings(result.program).forEach((text) => output.note(text))
+      output.result(result, () => `${describeResult(request, result)}\n`)
     }
     return EXIT.ok
   })
+}
+
+/** A primary that was started without the link's name stays with its first release. */
+function otherReleaseWarnings(program: string): string[] {
+  const link = namedWorkingDirectory()
+  const release = realPathOf(link)
+  if (link === release || isInside(release, program) || !isInside(dirname(release), program))
+    return []
+  return [
+    `${link} leads to ${release}, but the service does not follow that link. To deploy that release, restart the service with a path to the program that leads through the link`,
+  ]
 }

@@ -44,13 +44,16 @@ export async function serveControl(
   const { supervisor } = service.workers
   while (!signal.aborted) {
     const dir = service.dir()
+    const { isStarting } = supervisor
     let control: ControlSocket | undefined
     try {
       if (dir !== undefined) control = await listenForControl(dir, onConnection)
     } catch (error) {
-      output.note(`reload and scale cannot reach this process: ${reasonOf(error)}`)
+      if (!isStarting) output.note(`reload and scale cannot reach this process: ${reasonOf(error)}`)
     }
-    while (!signal.aborted && service.dir() === dir && control?.isMissing() !== true) {
+    const isOutdated = (): boolean =>
+      service.dir() !== dir || (control?.isMissing() ?? isStarting !== supervisor.isStarting)
+    while (!signal.aborted && !isOutdated()) {
       const ms = supervisor.isStarting ? START_CHECK_MS : CHECK_MS
       await delay(ms, undefined, { signal }).catch(ignoring('wait for a change', 'ABORT_ERR'))
     }

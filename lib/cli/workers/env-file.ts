@@ -39,9 +39,10 @@ export class EnvFile {
 
   /** Returns the reasons why a new process may not get what its env file says. */
   warnings(): string[] {
-    const isReadByNode = process.execArgv.some((flag) => flag.startsWith('--env-file'))
+    const flags = [...process.execArgv, process.env['NODE_OPTIONS']].join(' ')
+    const isReadByNode = /(^| )--env-file|\bdotenv\/config\b/.test(flags)
     const ofFlag =
-      'the variables that Node has read with --env-file keep their first values, so a reload can mix them with new ones. Use vivarium start --dotenv FILE instead of that flag'
+      'the variables that Node has read with --env-file or dotenv/config keep their first values, so a reload can mix them with new ones. Use vivarium start --dotenv FILE instead of that flag'
     try {
       const { variables, warnings } = this.#parse()
       const names = [...variables].flatMap(([name, value]) =>

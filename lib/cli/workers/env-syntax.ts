@@ -4,10 +4,12 @@
  * of a quoted Windows path into a carriage return.
  */
 
-const NAME = /^\s*(?:export\s+)?([\w.-]+)(?:\s*=|:[ \t])[ \t]*/
+const NAME = /^\s*(?:export\s+)?([\w.-]+)(\s*=|:[ \t])[ \t]*/
 const NO_VARIABLE = /^\s*(#|$)/
 const QUOTES = '"\'`'
-const END_OF_VALUE = /[ \t]*[#\n]/y
+const END_OF_VALUE = /[^\S\n]*[#\n]/y
+/** A later line that sets a variable or is a comment. Base64 may end in `=`. */
+const OTHER_LINE = /\n[^\S\n]*(#|(export )?[\w.-]+ *=(?!=*$))/m
 
 export interface ParsedEnv {
   readonly variables: Map<string, string>
@@ -28,8 +30,9 @@ export function parseEnv(saved: string): ParsedEnv {
   for (let start = 0, number = 1; start < source.length;) {
     let end = source.indexOf('\n', start)
     const line = source.slice(start, end)
-    const [prefix = '', name] = NAME.exec(line) ?? []
-    if (name !== undefined) {
+    const [prefix = '', name, separator = ''] = NAME.exec(line) ?? []
+    // Node ignores `NAME: text`, so such a line must not replace a value.
+    if (name !== undefined && (separator.endsWith('=') || !parsed.variables.has(name))) {
       const value =
         quotedAt(source, start + prefix.length) ?? restOf(line.slice(prefix.length), end)
       parsed.variables.set(name, value.text)
@@ -45,19 +48,31 @@ export function parseEnv(saved: string): ParsedEnv {
 
 /**
  * Returns the value if it is in quotes, and only a comment follows. It may have several lines. A
- * quote after a backslash ends it only if no later one does.
+ * quote after a backslash ends it if no later one does, or if other variables lie between them.
  */
 function quotedAt(source: string, start: number): Value | undefined {
   const quote = source.charAt(start)
   if (!QUOTES.includes(quote)) return undefined
+  const valueUpTo = (end: number): Value => ({
+    text: withLineBreaks(source.slice(start + 1, end), quote),
+    end,
+  })
+  const hasOtherLines = (from: number, to: number): boolean =>
+    OTHER_LINE.test(source.slice(from, to + 1))
   let end: number | undefined
-  for (let at = start; (at = source.indexOf(quote, at + 1)) !== -1;) {
+  for (let at = start, from = start; (at = source.indexOf(quote, at + 1)) !== -1; from = at) {
+    if (end !== undefined && hasOtherLines(from, at)) break
     END_OF_VALUE.lastIndex = at + 1
     if (END_OF_VALUE.test(source)) end = at
-    if (source[at - 1] !== '\\') break
+    if (source[at - 1] === '\\') continue
+    if (end === undefined && source.lastIndexOf('\n', at) > start && !hasOtherLines(start, at))
+      return {
+        ...valueUpTo(at),
+        warning: 'has text after the closing quote of its value, which is ignored',
+      }
+    break
   }
-  if (end === undefined) return undefined
-  return { text: withLineBreaks(source.slice(start + 1, end), quote), end }
+  return end === undefined ? undefined : valueUpTo(end)
 }
 
 /** Any other value ends with its line, or at a comment. */

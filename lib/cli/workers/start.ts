@@ -90,7 +90,7 @@ export async function start(
 /**
  * Returns a function that gives the directory of the control socket. During the start, that is the
  * one that a worker has opened, or else the one that it is expected to open. Such a guess must
- * exist already, so that no stray directory is created.
+ * exist already, because a program may test for its directory, or open another.
  */
 function controlDirectories(
   flags: Flags,
@@ -105,7 +105,7 @@ function controlDirectories(
     opened ??= supervisor.reports.find(({ directories }) => directories)?.directories?.[0]
     if (opened !== undefined) return opened
     if (supervisor.reports.some(({ inSync }) => inSync)) return fallback
-    return 'dir' in flags || existsSync(expected) ? expected : undefined
+    return existsSync(expected) ? expected : undefined
   }
 }
 
@@ -179,12 +179,14 @@ function ignoredSettingWarnings(
     ignore(error, 'read the env file')
     return []
   }
-  const override = pinned?.overrideFor(fromFile)
+  // The next start resolves a relative `--dir` in the new release.
+  const flag = flagValue(flags, 'dir')
+  const override = pinned?.overrideFor({ ...fromFile, ...(flag && { VIVARIUM_DIR: flag }) })
   const count =
     'workers' in flags ? settings.workers : defaultWorkerCount({ ...process.env, ...fromFile })
   return [
     override &&
-      `the workers keep the directory ${override.pinned}, but at the next start of the service, VIVARIUM_DIR or its default leads to ${override.ignored}, and not to their data. Correct the variable, or stop the service and move the directory`,
+      `the workers keep the directory ${override.pinned}, but at the next start of the service, ${flag ? '--dir' : 'VIVARIUM_DIR or its default'} leads to ${override.ignored}, and not to their data. Correct that, or stop the service and move the directory`,
     count !== settings.workers &&
       `a reload keeps the number of workers, but with the present VIVARIUM_SIZE, the next start of the service has ${count}`,
   ].flatMap((text) => text || [])

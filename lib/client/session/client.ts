@@ -7,6 +7,7 @@ import type { Acl, Identity } from '../../core/protocol/acl.js'
 import type { AnySessionId, Stat } from '../../core/protocol/stat.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { checkDuration, checkRequestOptions } from '../../app/api/arguments.js'
+import { throwIfAborted } from '../../app/api/abort.js'
 import type { RequestOptions, WatchListener } from '../../app/api/arguments.js'
 import { shownIdentity } from '../../app/api/auth.js'
 import type { Decoded, Encoding } from '../../app/api/data.js'
@@ -391,7 +392,7 @@ export function openClient(
   settings: ClientSettings,
   { prefix, resumes, signal, parent }: Opening,
 ): Promise<Client> {
-  signal?.throwIfAborted()
+  throwIfAborted(signal)
   const host = new ClientHost(settings, parent)
   const chain: SessionChain = new SessionChain(host, {
     timeoutMs: settings.sessionTimeoutMs,

@@ -4,44 +4,91 @@
  */
 import type { Report } from '../report.js'
 
+/** A port that opens after the start may belong to one task, unless it stays open for this long. */
+const LASTING_MS = 10_000
+
 export class ExpectedPorts {
-  /** Those of the worker's processes since its last reload. */
-  all: ReadonlySet<string> = new Set()
   /** Those of the current process. */
   own: ReadonlySet<string> = new Set()
+  /** Describes a failed `listen` of the current process, until it opens another port. */
+  failed: string | undefined
+  /** Those of the worker's former process. */
+  #former: ReadonlySet<string> = new Set()
+  /** When each port has opened that does not count yet; `Infinity` if it never will. */
+  #openedAt = new Map<string, number>()
   #listens = 0
-  #seen: readonly string[] = []
   #hasCalledReady = false
 
-  /** A port that the program opens after `ready()` may be closed again, as with a lock. */
-  onListening(open: readonly string[], { serves, listensBeforeReady = 0 }: Report): void {
-    const added = open.filter((port) => !this.#seen.includes(port))
-    this.#seen = [...this.#seen, ...added]
+  /**
+   * The ports of the former process that this one still lacks. Each new port may stand for one of
+   * them, because some programs choose a port for each process.
+   */
+  get lacking(): string[] {
+    return this.lackingCount === 0 ? [] : [...this.#former].filter((port) => !this.own.has(port))
+  }
+
+  get lackingCount(): number {
+    return Math.max(this.#former.size - this.own.size, 0)
+  }
+
+  get all(): string[] {
+    return [...this.own, ...this.lacking]
+  }
+
+  /**
+   * A port that the program opens after `ready()` may be closed again, as with a lock.
+   *
+   * @param lateAt The present time, if the process has finished its start.
+   */
+  onListening(open: readonly string[], report: Report, lateAt: number | undefined): void {
     this.#listens += 1
-    if (serves === true && this.#listens > listensBeforeReady) return
-    this.own = new Set([...this.own, ...added])
-    this.all = new Set([...this.all, ...added])
+    const hasOpenPort = open.some((port) => this.own.has(port))
+    const isOptional = report.serves === true && this.#listens > (report.listensBeforeReady ?? 0)
+    for (const port of open.filter((each) => !this.own.has(each) && !this.#openedAt.has(each))) {
+      this.failed = undefined
+      if (isOptional) this.#openedAt.set(port, Infinity)
+      else if (lateAt !== undefined && hasOpenPort && !this.#former.has(port))
+        this.#openedAt.set(port, lateAt)
+      else {
+        // A port that was closed before another one opens was only needed for the start.
+        this.own = new Set([...this.own].filter((each) => open.includes(each))).add(port)
+      }
+    }
+  }
+
+  /** Express 5 passes the error to the callback of `listen`, which may announce readiness. */
+  onListenError(port: string, code: string): void {
+    this.failed = `it could not listen on ${port} (${code})`
   }
 
   /** A port that the program has closed before `ready()` was only needed for its start. */
   onReport(open: readonly string[], { serves }: Report): void {
     if (serves !== true || this.#hasCalledReady) return
     this.#hasCalledReady = true
-    const isKept = (port: string): boolean => open.includes(port) || !this.own.has(port)
-    this.all = new Set([...this.all].filter(isKept))
-    this.own = new Set([...this.own].filter(isKept))
+    this.own = new Set([...this.own].filter((port) => open.includes(port)))
+  }
+
+  /** Must be called periodically. */
+  observe(open: readonly string[], now: number): void {
+    for (const [port, openedAt] of this.#openedAt) {
+      const isLasting = open.includes(port) && now - openedAt >= LASTING_MS
+      if (isLasting) this.own = new Set(this.own).add(port)
+      if (isLasting || !open.includes(port)) this.#openedAt.delete(port)
+    }
   }
 
   onExit(): void {
+    if (this.lackingCount === 0) this.#former = this.own
     this.own = new Set()
+    this.failed = undefined
+    this.#openedAt = new Map()
     this.#listens = 0
-    this.#seen = []
     this.#hasCalledReady = false
   }
 
   /** A new release may have other ports. @param open Those of all workers. */
   onReloaded(open: readonly string[]): void {
-    this.all = new Set([...this.all].filter((port) => this.own.has(port) || open.includes(port)))
+    this.#former = new Set([...this.#former].filter((port) => open.includes(port)))
   }
 }
 
@@ -57,10 +104,12 @@ export class PortPeaks {
   #peaks = new Map<string, number>()
 
   record(workers: readonly Listener[]): void {
-    const ports = new Set(workers.flatMap(({ expectedPorts }) => [...expectedPorts.all]))
+    const ports = new Set(workers.flatMap(({ expectedPorts }) => expectedPorts.all))
     this.#peaks = new Map(
       Array.from(ports, (port) => {
-        const expected = countOf(workers.filter(({ expectedPorts }) => expectedPorts.all.has(port)))
+        const expected = countOf(
+          workers.filter(({ expectedPorts }) => expectedPorts.all.includes(port)),
+        )
         const peak = Math.max(this.#peaks.get(port) ?? 1, listenersOf(port, workers))
         return [port, Math.min(peak, expected)]
       }),
@@ -73,7 +122,7 @@ export class PortPeaks {
 
   /** Returns the expected ports on which neither the worker listens, nor another one instead. */
   lostBy({ expectedPorts, openPorts }: Listener, workers: readonly Listener[]): string[] {
-    return [...expectedPorts.all].filter(
+    return expectedPorts.all.filter(
       (port) =>
         !openPorts.includes(port) && listenersOf(port, workers) < (this.#peaks.get(port) ?? 1),
     )

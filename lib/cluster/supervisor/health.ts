@@ -58,6 +58,8 @@ function problemOf(worker: SupervisedWorker, now: number, readyMs: number): stri
   if (wasReady ? worker.isStuck : state === 'starting' && now - worker.since >= readyMs)
     return `it is not ready: ${worker.missing}`
   if (worker.failures > 0 && !wasReady) return 'it has died, and is not ready again yet'
+  if (worker.history.hasMoved)
+    return 'it was restarted with other data, which no reload has deployed'
   if (report.excessiveBytes !== undefined) return 'it has exceeded its memory limit'
   return report.failure
 }

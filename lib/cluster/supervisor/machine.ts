@@ -51,12 +51,16 @@ export interface ProcessEvents {
   onReport(report: Report): void
   onHeartbeat(heartbeat: Heartbeat): void
   onListening(): void
+  /** @param code A short reason, such as `EADDRINUSE`. */
+  onListenError(port: string, code: string): void
   /** The program has called `process.send('ready')`, as for pm2. */
   onReadyMessage(): void
   /** The process has opened the wrong data, and must not run. */
   onObjection(reason: string): void
   /** The process may run, but the operator must know. */
   onWarning(text: string): void
+  /** The process has opened other data than the one before it. */
+  onMove(text: string): void
   onExit(death: Death): void
 }
 

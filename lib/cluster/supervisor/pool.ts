@@ -138,7 +138,8 @@ export class Pool {
   outageOf(worker: SupervisedWorker): string | undefined {
     if (worker.child?.isConnected === false) return 'it has closed its channel to the primary'
     const lost = this.lostPortsOf(worker)
-    return lost.length === 0 ? undefined : `it no longer listens on ${lost.join(' and ')}`
+    if (lost.length > 0) return `it no longer listens on ${lost.join(' and ')}`
+    return worker.child?.portCount === 0 ? worker.expectedPorts.failed : undefined
   }
 
   /** Like the worker's own status, but a process is ready only as long as it serves. */
@@ -146,12 +147,13 @@ export class Pool {
     const status = worker.status()
     const { pid, checks = 0 } = this.#outages.get(worker) ?? {}
     const isOut = status.state === 'ready' && pid === status.pid && checks >= OUTAGE_CHECKS
-    return isOut ? { ...status, state: 'starting' } : status
+    return isOut && this.outageOf(worker) !== undefined ? { ...status, state: 'starting' } : status
   }
 
   /** Looks at the ports and channels, whose changes cause no event. Must be called periodically. */
   observe(): void {
     for (const worker of this.#staying) {
+      worker.expectedPorts.observe(worker.openPorts, this.#context.machine.now())
       const pid = worker.child?.pid
       const before = this.#outages.get(worker)
       const outage = worker.state === 'ready' ? this.outageOf(worker) : undefined

@@ -17,8 +17,9 @@ const MISSING_MS = 10_000
  * attempt. A limit that every process exceeds would otherwise keep the machine busy with starts.
  */
 const MEMORY_PAUSE_MS = 10_000
-/** How long a new process may be without a port that it has had, as while it opens it again. */
-const REOPEN_MS = 10_000
+/** How long a takeover waits for a port that the new release may have replaced by another. */
+const PORT_WAIT_MS = 10_000
+const HANDOVER_MS = 1000
 const MIB = 2 ** 20
 const VOTERS = 'enough voters to be in sync, so that a majority remains without the old process'
 
@@ -49,7 +50,8 @@ export class Replacements {
     if (this.#successor !== undefined) void pool.remove(this.#successor, 0)
     // Crashed workers skip their backoff delay, because their program may have been repaired.
     for (const worker of pool.workers) worker.resetFailures()
-    const formerPorts = this.#recordPorts()
+    this.#recordPorts()
+    const [expected, open] = [this.#formerPorts, pool.openPorts]
     const wait = { signal, faultOf: (worker: SupervisedWorker) => this.#faultOf(worker, start) }
     const isDone = (): boolean =>
       pool.workers.every((worker) => this.#isProven(worker) && worker.startedAt >= start)
@@ -67,9 +69,7 @@ export class Replacements {
         if (typeof next !== 'string') await this.#replace(next, wait)
       }
       pool.onReloaded()
-      for (const port of formerPorts)
-        if (!pool.openPorts.includes(port))
-          this.#context.notify('note', `no worker listens on ${port} any more`)
+      await this.#noteClosedPorts(expected, open, signal)
     } finally {
       this.#restarts -= 1
     }
@@ -133,18 +133,33 @@ export class Replacements {
     const now = this.#context.machine.now()
     const since = this.#outageSince.get(worker) ?? now
     this.#outageSince.set(worker, since)
-    return now - since < REOPEN_MS
+    return now - since < this.#context.settings.readyMs
       ? undefined
       : `worker ${worker.number} has stopped serving: ${outage}`
   }
 
-  /** Leaves out a port that a process has closed itself, because it may be only for its start. */
-  #recordPorts(): readonly string[] {
-    const ports = this.#pool.workers.flatMap(({ expectedPorts: { all, own }, openPorts }) =>
-      [...all].filter((port) => openPorts.includes(port) || !own.has(port)),
-    )
+  #recordPorts(): void {
+    const ports = this.#pool.workers.flatMap(({ expectedPorts }) => expectedPorts.all)
     this.#formerPorts = [...new Set(ports)]
-    return this.#formerPorts
+  }
+
+  /** Names the ports that are no longer open. One that goes with a lock gets a moment. */
+  async #noteClosedPorts(
+    expected: readonly string[],
+    open: readonly string[],
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    const { machine } = this.#context
+    const end = machine.now() + HANDOVER_MS
+    const closed = (): string[] =>
+      [...new Set([...expected, ...open])].filter((port) => !this.#pool.openPorts.includes(port))
+    const awaited = (): string | undefined => closed().find((port) => !expected.includes(port))
+    await this.#pool.until(() => (machine.now() < end ? awaited() : undefined), {
+      signal,
+      faultOf: () => undefined,
+    })
+    for (const port of closed())
+      this.#context.notify('note', `no worker listens on ${port} any more`)
   }
 
   /** Returns why a new process no longer serves as the former ones did. */
@@ -157,7 +172,29 @@ export class Replacements {
         ? !openPorts.includes(port)
         : this.#pool.lostPortsOf(worker).includes(port)
     const lost = this.#formerPorts.filter((port) => expectedPorts.own.has(port) && isLost(port))
-    return lost.length === 0 ? undefined : `it has closed ${lost.join(' and ')}`
+    if (lost.length > 0)
+      return `it has closed ${lost.join(' and ')}. If that is on purpose, call ready() afterwards`
+    const former = this.#pool.workers.find(({ number }) => number === worker.number)!.expectedPorts
+    return openPorts.length < former.all.length ? expectedPorts.failed : undefined
+  }
+
+  /**
+   * Returns a port of the old process that its successor may be about to open. A release may also
+   * change its ports, so each is awaited only once. A port that none of the other workers has may
+   * belong to that one process.
+   */
+  #awaitedPortOf(successor: SupervisedWorker, old: SupervisedWorker): string | undefined {
+    if (successor.report.serves === true || this.#context.settings.waitsForReady) return undefined
+    const others = this.#pool.workers.filter(({ number }) => number !== old.number)
+    const missing = this.#formerPorts.filter(
+      (port) =>
+        old.openPorts.includes(port) &&
+        !successor.openPorts.includes(port) &&
+        (others.length === 0 || others.some(({ openPorts }) => openPorts.includes(port))),
+    )
+    if (this.#context.machine.now() - successor.since < PORT_WAIT_MS) return missing[0]
+    this.#formerPorts = this.#formerPorts.filter((port) => !missing.includes(port))
+    return undefined
   }
 
   #awaitedOf(worker: SupervisedWorker): string {
@@ -242,6 +279,8 @@ export class Replacements {
       if (successor.isRetired) return undefined
       if (!successor.hasPassedProbation || this.#outageOf(successor) !== undefined)
         return this.#awaitedOf(successor)
+      const port = this.#awaitedPortOf(successor, worker)
+      if (port !== undefined) return `worker ${worker.number} to listen on ${port}`
       const other = pool.stoppingVoterBeside(worker)
       return other?.awaited ?? (this.#canSpare(worker, 0) ? undefined : VOTERS)
     }

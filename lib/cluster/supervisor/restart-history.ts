@@ -7,6 +7,8 @@ export const FREQUENT_MS = 300_000
 export class RestartHistory {
   count = 0
   last: { readonly at: number; readonly cause: string } | undefined
+  /** True if a restart has opened other data, so that the workers may disagree until a reload. */
+  hasMoved = false
   /** The times of the latest restarts since the last reload. */
   #recent: readonly number[] = []
 
@@ -23,5 +25,6 @@ export class RestartHistory {
   /** A new release is not blamed for the crashes of the old one. */
   onReloaded(): void {
     this.#recent = []
+    this.hasMoved = false
   }
 }

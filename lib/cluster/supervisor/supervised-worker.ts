@@ -29,6 +29,13 @@ const STABLE_MS = 10_000
 /** How long each worker must be ready without interruption before a restart continues. */
 const STEADY_MS = 500
 
+interface Offer {
+  readonly serves: boolean
+  readonly portCount: number
+  /** Without those whose number the system has chosen. */
+  readonly fixedCount: number
+}
+
 export class SupervisedWorker {
   readonly number: number
   history: RestartHistory = new RestartHistory()
@@ -51,7 +58,7 @@ export class SupervisedWorker {
   #failure: Error | undefined
   #isRetired = false
   /** What the process beside this one offers. It is set until this one has taken over. */
-  #predecessor: { readonly serves: boolean; readonly portCount: number } | undefined
+  #predecessor: Offer | undefined
   #cancelRetry: Cancel | undefined
   #report = NO_REPLICA
   #isListening = false
@@ -174,6 +181,9 @@ export class SupervisedWorker {
     if (!inSync) return replica === 0 ? 'its program has not joined' : 'its replica is not in sync'
     if (this.#context.settings.waitsForReady)
       return "it has not called ready() or process.send('ready'), which --wait-ready requires"
+    if (this.expectedPorts.failed !== undefined) return this.expectedPorts.failed
+    if (this.serves && this.#portCount >= (this.#predecessor?.portCount ?? Infinity))
+      return 'it listens on a random port instead of a fixed one: is a variable such as PORT missing?'
     if (this.serves && this.#predecessor !== undefined)
       return `it listens on ${this.#portCount} of the ${this.#predecessor.portCount} ports of the former process, and has not called ready()`
     return 'it does not listen on a port as the former process did, and has not called ready()'
@@ -232,9 +242,10 @@ export class SupervisedWorker {
    */
   startBeside(other: SupervisedWorker): void {
     // After a crash, the old process may still lack some of the worker's ports.
-    const { all, own } = other.expectedPorts
-    const lacking = [...all].filter((port) => !own.has(port) && !other.openPorts.includes(port))
-    this.#predecessor = { serves: other.serves, portCount: other.#portCount + lacking.length }
+    const { lackingCount } = other.expectedPorts
+    const portCount = other.#portCount + lackingCount
+    const fixedCount = other.openPorts.length + lackingCount
+    this.#predecessor = { serves: other.serves, portCount, fixedCount }
     this.start()
   }
 
@@ -253,15 +264,22 @@ export class SupervisedWorker {
       onHeartbeat: (heartbeat) => this.#onHeartbeat(heartbeat),
       onListening: () => {
         this.#isListening = true
-        this.expectedPorts.onListening(this.openPorts, this.#report)
+        const hasStarted = this.hasPassedProbation
+        const lateAt = hasStarted ? this.#context.machine.now() : undefined
+        this.expectedPorts.onListening(this.openPorts, this.#report, lateAt)
         this.#changed()
       },
+      onListenError: (port, code) => this.expectedPorts.onListenError(port, code),
       onReadyMessage: () => {
         this.#hasSentReady = true
         this.#changed()
       },
       onObjection: (reason) => this.kill(reason),
       onWarning: (text) => this.#context.notify('warning', `worker ${this.number} ${text}`),
+      onMove: (text) => {
+        if (this.#failures > 0) this.history.hasMoved = true
+        this.#context.notify('warning', `worker ${this.number} ${text}`)
+      },
       onExit: (death) => {
         this.#onEnd(death)
         ended.resolve()
@@ -445,9 +463,9 @@ export class SupervisedWorker {
   get #servesEnough(): boolean {
     if (this.#context.settings.waitsForReady) return this.hasAnnounced
     if (this.#predecessor === undefined) return this.serves || this.#isServingWaived
-    const { serves, portCount } = this.#predecessor
+    const { serves, portCount, fixedCount } = this.#predecessor
     if (!serves || this.#report.serves === true) return true
-    return this.serves && this.#portCount >= portCount
+    return this.serves && this.#portCount >= portCount && this.openPorts.length >= fixedCount
   }
 
   /**

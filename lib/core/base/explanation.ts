@@ -18,8 +18,9 @@ const ENTRIES_MAX = 20
 const OBJECTS_MAX = 100
 
 /**
- * Returns the message of a thrown value, followed by its `code` and the errors that it wraps, unless
- * the message contains them. A value without a message is shown with its properties. Never throws.
+ * Returns the message of a thrown value, followed by its `code` and the errors that it wraps,
+ * unless the message contains them. A value without a message is shown with its properties. Never
+ * throws.
  */
 export function explain(thrown: unknown): string {
   return cut(textOf(thrown, 0, new Set()), TEXT_UNITS_MAX)

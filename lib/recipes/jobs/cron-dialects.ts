@@ -4,6 +4,7 @@
  * of forms that are ambiguous.
  */
 import { describe } from '../../app/api/arguments.js'
+import { dateOf } from '../common/date.js'
 
 /**
  * The greatest value of each field, from the seconds to the year. Schedulers disagree on the
@@ -75,7 +76,7 @@ export function warningFor(expression: string): string | undefined {
 /** Returns the instant of a date that names its zone; `undefined` for any other date. */
 export function instantOf(date: string): number | undefined {
   // For `Date.parse`, text in parentheses is a comment.
-  return ZONE_NAME.test(date.replaceAll(/\([^)]*\)/g, '')) ? Date.parse(date) : undefined
+  return ZONE_NAME.test(date.replaceAll(/\([^)]*\)/g, '')) ? dateOf(date).getTime() : undefined
 }
 
 /** Returns a warning if day and month of a date could be swapped, as in `01/06/2027 09:00`. */

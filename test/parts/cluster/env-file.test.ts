@@ -27,6 +27,8 @@ test('a value keeps its text, and each doubtful line is named by its number', (t
     ['A="say \\"hi\\" # now"', ['say \\"hi\\" # now'], []],
     ['A="C:\\repo\\"\nB="a\\nb"', ['C:\\repo\\', 'a\nb'], []],
     ["A='a\\n\n\nB=1'\nsecret\nC=`'\"`", ['a\\n\n\nB=1', `'"`], [4]],
+    ['A="C:\\dir\\"\nB="#fff"', ['C:\\dir\\', '#fff'], []],
+    ['A="key\nQQ==\nend";\nB="x"\u00a0# why\nB: secret', ['key\nQQ==\nend', 'x'], [1, 5]],
     ["A=pass#word\nB=#none\nC=it's # why", ['pass', '', "it's"], [1]],
     ['A: 1\nB:2\nmy secret=3\nexport C=\n=secret', ['1', ''], [2, 3, 5]],
   ] as const) {

@@ -331,8 +331,8 @@ test.serial('a connection in transit is closed unless another worker can answer 
       1: { process: child, isConnected: () => true },
       2: { process: second, isConnected: () => other !== 'gone' },
     })
-    trackHandoffs(child)
-    if (other === 'listens' || other === 'idle') trackHandoffs(second)
+    trackHandoffs(child, {} as never)
+    if (other === 'listens' || other === 'idle') trackHandoffs(second, {} as never)
     for (const message of [
       { cmd, key: 'a' },
       { cmd, key: 'b', errno: -1 },

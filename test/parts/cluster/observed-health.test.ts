@@ -80,17 +80,87 @@ test.serial('after a crash, a worker is sick until it has all its ports again', 
 })
 
 test.serial('a reload fails if a new process closes a port, and names a changed one', async (t) => {
-  const workers = await started(t, web, { overlap: true })
+  const workers = await started(t, web, { overlap: true, readyTimeout: 20_000 })
   workers.program = (child) => (
     web(child).say({ serves: true, listensBeforeReady: 2 }),
     void child.ports.shift()
   )
-  const message = 'worker 1 has stopped serving: it has closed port 80'
+  const message =
+    'worker 1 has stopped serving: it has closed port 80. If that is on purpose, call ready() afterwards'
   await workers.msOf(t.throwsAsync(workers.supervisor.restart(), { message }))
   t.deepEqual(workers.stopped, [2])
   workers.program = (child) => child.say().listen('port 81').listen('port 82')
   await workers.msOf(workers.supervisor.restart())
   t.is(workers.notices.at(-1), 'note: no worker listens on port 80 any more')
+  t.deepEqual(problems(workers), [null])
+})
+
+test.serial('a reload accepts no failed listen, random port or repeated closing', async (t) => {
+  const failing = (child: ScriptedProcess) => {
+    child.say({ serves: true }).listen('port 81').events.onListenError('port 80', 'EACCES')
+  }
+  const random = (child: ScriptedProcess) => {
+    Object.defineProperty(child, 'portCount', { value: 2 }).say().listen('port 81')
+  }
+  const closing = (child: ScriptedProcess) => web(child).ports.shift()
+  for (const [program, message] of [
+    [failing, /could not listen on port 80 \(EACCES\)/],
+    [random, /a random port/],
+    [closing, /has closed port 80/],
+  ] as const) {
+    const workers = await started(t, web, { overlap: true, readyTimeout: 20_000 })
+    if (program === closing) workers.child().ports.shift()
+    workers.program = program
+    await workers.msOf(t.throwsAsync(workers.supervisor.restart(), { message }))
+    t.deepEqual(workers.stopped, [2])
+  }
+})
+
+test.serial('a process may replace a port, but is sick if it could open none', async (t) => {
+  const workers = await started(t, (child) => child.say())
+  const child = workers.child()
+  child.events.onListenError('port 80', 'EADDRINUSE')
+  t.deepEqual(problems(workers), ['it could not listen on port 80 (EADDRINUSE)'])
+  child.listen('port 81').ports = []
+  child.listen('port 82')
+  t.deepEqual(problems(workers), [null])
+})
+
+test.serial('ports that belong to one process or one task are not expected later', async (t) => {
+  const workers = await started(
+    t,
+    (child) => child.say().listen('port 80').listen(`port 900${child.pid}`),
+    { workers: 2, overlap: true },
+  )
+  workers.child().listen('port 3306').ports.pop()
+  t.deepEqual(problems(workers), [null, null])
+  workers.child().exit(1)
+  await workers.advance(1000)
+  t.deepEqual(problems(workers), [null, null])
+  t.is(await workers.msOf(workers.supervisor.restart()), 1000)
+  workers.child().listen('port 3306')
+  await workers.advance(11_000)
+  workers.child().ports.pop()
+  t.true(problems(workers).includes('it no longer listens on port 3306'))
+})
+
+test.serial('a release that adds a port takes over when it has the old one too', async (t) => {
+  const workers = await started(t, (child) => child.say().listen('port 80'), { overlap: true })
+  workers.program = (child) => child.say().listen('port 81')
+  const reloaded = workers.supervisor.restart()
+  await workers.advance(9000)
+  t.deepEqual([workers.stopped, workers.awaited], [[], 'worker 1 to listen on port 80'])
+  workers.child().listen('port 80')
+  t.is(await workers.msOf(reloaded), 0)
+})
+
+test.serial('a worker that a crash has moved to other data is sick until a reload', async (t) => {
+  const workers = await started(t, web, { overlap: true })
+  workers.program = (child) => web(child).events.onMove('moves')
+  workers.child().exit(1)
+  await workers.advance(60_000)
+  t.regex(problems(workers).join(), /restarted with other data/)
+  await workers.msOf(workers.supervisor.restart())
   t.deepEqual(problems(workers), [null])
 })
 

@@ -143,7 +143,7 @@ const SUCCESSORS: [(child: ScriptedProcess) => unknown, number, RegExp][] = [
     500,
     /^resolved note: worker 1: the old process had announced/,
   ],
-  [(child) => child.say({ serves: true }), 500, /^resolved$/],
+  [(child) => child.say({ serves: true }), 1500, /^resolved$/],
   [(child) => child.say().listen(), 900, /it listens on 1 of the 2 ports of the former process/],
   [(child) => child.say(), 900, /it does not listen on a port/],
   [(child) => child.exit(3), 0, /^worker 1 has died with exit code 3; see its output$/],

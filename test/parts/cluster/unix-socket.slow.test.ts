@@ -11,7 +11,10 @@ const behindNginx = hasNginx ? test.serial : test.skip
 
 for (const [name, deletion] of [
   ['keeps', ''],
-  ['deletes', 'if (existsSync(path)) await unlink(path).catch(() => {})'],
+  [
+    'deletes',
+    'if (existsSync(path)) await unlink(path).catch(() => {}); process.on("disconnect", () => rmSync(path, { force: true }))',
+  ],
 ] as const)
   behindNginx(
     `a program that ${name} its socket answers in a reload, and after a kill`,
@@ -19,7 +22,7 @@ for (const [name, deletion] of [
       const { root, current, data, env, release, run } = await site(t)
       const path = `${root}/web.sock`
       const program = (version: string) => `
-      import { existsSync } from 'node:fs'
+      import { existsSync, rmSync } from 'node:fs'
       import { unlink } from 'node:fs/promises'
       import { createServer } from 'node:http'
       import { open } from 'vivarium'

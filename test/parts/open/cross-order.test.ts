@@ -25,7 +25,7 @@ inBoth(
       message: () => news.publish(1),
       lock: () => one.lock('lock', see('lock')),
       sync: () => zk.sync().then(see('sync')),
-      barrier: () => zk.delete('/barrier'),
+      barrier: () => zk.patient.delete('/barrier'),
       stock: () => stock.set('tea', ++count),
       settings: () => settings.set(++count),
       cache: () => zk.setData('/cache', String(++count)),
@@ -38,7 +38,7 @@ inBoth(
       Array.from({ length: random.range(0, 2) }, () =>
         random.pick([prices, stock]).get(random.pick(['tea', 'milk'])),
       )
-    for (let round = 0; round < 60; round += 1) {
+    for (let round = 0; round < 150; round += 1) {
       const [name, write] = random.pick(Object.entries(later))
       if (name === 'barrier')
         void new Barrier(zk, await zk.create('/barrier')).wait().then(see(name))

@@ -13,7 +13,7 @@ export function fakeServer(kind: 'tcp' | 'http' | 'https' | 'http2' = 'http'): F
     count: 0,
     listen: true,
     listening: true,
-    address: true,
+    address: () => null,
     getConnections: (done: (error: null, count: number) => void) => done(null, server.count),
     close(done = (): void => undefined) {
       server.once('close', done).calls.push('close')

@@ -112,19 +112,25 @@ for (const kind of ['unused', 'half-sent', 'earlier'])
 test.serial(
   'a silent connection takes no time from close listeners or from the drain',
   async (t) => {
-    for (const [listenerMs, timeout] of [
-      [0, 2500],
-      [2700, 350],
+    for (const [listenerMs, pending, timeout] of [
+      [0, 0, 2500],
+      [0, 1, 750],
+      [2700, 0, 350],
     ] as const) {
       const [fake, server] = [new FakeProcess(t), fakeServer()]
       const drains: unknown[] = []
-      const session = sessionWith({ drain: async (options: unknown) => drains.push(options) > 0 })
+      const session = sessionWith({
+        state: 'connected',
+        scope: { core: { pending } },
+        drain: async (options: unknown) => drains.push(options) > 0,
+      })
       const shutDown = gracefulShutdown(session, { server, closeSockets: true, timeout: 3000 })
       accept(server)
       const upgraded = accept(server, { bytesRead: 1, bytesWritten: 1 })
       upgraded.once('close', () => jobFor(listenerMs, session.jobs))
       shutDown()
       t.is(await fake.msUntil(() => upgraded.destroyed), 250)
+      t.true(session.jobs.needsListeners())
       await fake.msUntil(() => fake.exits.length)
       t.like(drains, [{ timeout }])
     }

@@ -91,8 +91,7 @@ export class Invariants implements Observer {
     this.#checkMajority(child)
     const successor = processes.find(({ pid }) => pid === second?.pid)
     const isOlder = child.startedAt < (successor?.startedAt ?? Infinity)
-    if (settings.overlaps && child.hasAnnounced && child.portCount > 0 && isOlder)
-      this.#checkTakeover(child, successor)
+    if (settings.overlaps && child.hasAnnounced && isOlder) this.#checkTakeover(child, successor)
   }
 
   onExit(child: SimulatedProcess): void {

@@ -90,7 +90,7 @@ const BUGS: Record<Invariant, readonly [Bug, ...Bug[]]> = {
   ],
   reachable: [
     ['a closed port is not noticed', 'health', 'pool.outageOf(worker)', 'undefined'],
-    ['a crash forgets the ports', 'expected-ports', 'this.#listens = 0;', 'this.all = new Set();'],
+    ['a crash forgets the ports', 'expected-ports', 'this.#former = this.own;', ';'],
   ],
   restartable: [
     [

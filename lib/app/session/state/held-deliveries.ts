@@ -63,7 +63,9 @@ export class HeldDeliveries {
     return () => assert(this.eventHolders.delete(holder), 'a hold must be released only once')
   }
 
-  /** Calls `refresh` in a microtask. Only then does a client's store know if it must hold events. */
+  /**
+   * Calls `refresh` in a microtask. Only then does a client's store know if it must hold events.
+   */
   refreshSoon(refresh: () => void): void {
     this.refreshingStores += 1
     microtask(() => {
