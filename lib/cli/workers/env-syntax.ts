@@ -4,7 +4,7 @@
  * of a quoted Windows path into a carriage return.
  */
 
-const NAME = /^\s*(?:export\s+)?([\w.-]+)(\s*=|:[ \t])[ \t]*/
+const NAME = /^\s*(?:export\s+)?([\w.-]+)(\s*=|:[ \t])\s*/
 const NO_VARIABLE = /^\s*(#|$)/
 const QUOTES = '"\'`'
 const END_OF_VALUE = /[^\S\n]*[#\n]/y
