@@ -17,6 +17,11 @@ export function realPathOf(path: string): string {
   }
 }
 
+/** Resolves the links of the directory alone, as the system does when it creates the file. */
+export function realPlaceOf(path: string): string {
+  return join(realPathOf(dirname(path)), basename(path))
+}
+
 /**
  * Returns the working directory by the name under which it was given. A shell has that name in
  * `PWD`. Under systemd, it is only in the paths of the command line.

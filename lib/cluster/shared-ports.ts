@@ -4,7 +4,9 @@
  */
 import type { ChildProcess } from 'node:child_process'
 import { getSystemErrorName } from 'node:util'
+import { SOCKET_PATH_BYTES_MAX } from '../core/base/limits.js'
 import { HAS_UNIX_SOCKETS } from '../shell/platform/system.js'
+import { realPlaceOf } from './release-links.js'
 import { isSocketReachable, listenAtSocket, releaseSocket } from './shared-sockets.js'
 import type { ProcessEvents } from './supervisor/machine.js'
 
@@ -21,7 +23,7 @@ export interface ClusterMessage {
   readonly errno?: unknown
   readonly accepted?: unknown
   /** These belong to a worker's `listen`. */
-  readonly address?: unknown
+  address?: unknown
   readonly addressType?: unknown
   readonly port?: unknown
   readonly readableAll?: unknown
@@ -33,6 +35,8 @@ export type PortEvents = Pick<ProcessEvents, 'onListenError' | 'onWarning'>
 /** One listening socket. Node closes it when the last worker leaves. */
 export interface Port {
   readonly workers: Set<ChildProcess>
+  /** The path that each worker has asked for. A symbolic link in it may change. */
+  readonly askedPaths: WeakMap<ChildProcess, string>
   /** `undefined` if the system has chosen the address, so that no client can rely on it. */
   readonly name: string | undefined
   /** The file of a Unix socket. */
@@ -47,6 +51,7 @@ const ports = new Map<unknown, Port>()
 /** Call it with each new worker's process. */
 export function trackPorts(child: ChildProcess, events: PortEvents): void {
   const unanswered = new Map<unknown, ClusterMessage>()
+  const askedPaths = new WeakMap<ClusterMessage, string>()
   const [emit, send] = [child.emit.bind(child), child.send.bind(child)]
   child.emit = (...args: unknown[]): boolean => {
     const pass = (): boolean => Reflect.apply(emit, undefined, args) as boolean
@@ -54,8 +59,12 @@ export function trackPorts(child: ChildProcess, events: PortEvents): void {
     if (event !== 'internalMessage' || message?.cmd !== CLUSTER || message.act !== 'queryServer')
       return pass()
     unanswered.set(message.seq, message)
-    const path = pathOf(message)
-    if (path === undefined) return pass()
+    const asked = pathOf(message)
+    if (asked === undefined) return pass()
+    // Release folders that link to one directory share its sockets.
+    const path = socketPathOf(asked)
+    message.address = path
+    askedPaths.set(message, asked)
     // Node would never remove a worker that has exited meanwhile.
     listenAtSocket(path, () => child.connected && pass())
     return true
@@ -67,7 +76,7 @@ export function trackPorts(child: ChildProcess, events: PortEvents): void {
       const request = unanswered.get(ack) ?? {}
       unanswered.delete(ack)
       const name = nameOf(request)
-      if (!errno) enter(key, child, request, events)
+      if (!errno) enter(key, child, request, events, askedPaths.get(request))
       else if (name !== undefined) events.onListenError(name, codeOf(errno))
     }
     return Reflect.apply(send, undefined, args) as boolean
@@ -86,9 +95,17 @@ export function portOf(key: unknown): Port | undefined {
 
 /** Returns the ports at which clients can reach that worker. */
 export function portsOf(child: ChildProcess): Port[] {
-  return [...ports.values()].filter(
-    ({ workers, path }) => workers.has(child) && (path === undefined || isSocketReachable(path)),
-  )
+  return [...ports.values()].filter((port) => port.workers.has(child) && isReachable(port, child))
+}
+
+function isReachable({ path, askedPaths }: Port, child: ChildProcess): boolean {
+  if (path === undefined) return true
+  return isSocketReachable(path) && socketPathOf(askedPaths.get(child) ?? path) === path
+}
+
+function socketPathOf(asked: string): string {
+  const real = realPlaceOf(asked)
+  return Buffer.byteLength(real) <= SOCKET_PATH_BYTES_MAX ? real : asked
 }
 
 function enter(
@@ -96,14 +113,18 @@ function enter(
   child: ChildProcess,
   request: ClusterMessage,
   events: PortEvents,
+  askedPath: string | undefined,
 ): void {
-  const port = ports.get(key) ?? {
+  if (!ports.has(key)) warnOfOtherHost(child, request, events)
+  const port: Port = ports.get(key) ?? {
     workers: new Set(),
+    askedPaths: new WeakMap(),
     name: nameOf(request),
     path: pathOf(request),
     request,
   }
   port.workers.add(child)
+  if (askedPath !== undefined) port.askedPaths.set(child, askedPath)
   ports.set(key, port)
   if (port.path !== undefined && !isSocketReachable(port.path))
     events.onListenError(port.name!, 'its file is gone')
@@ -112,6 +133,18 @@ function enter(
   if (port.path !== undefined && (differs('readableAll') || differs('writableAll')))
     events.onWarning(
       `asks for another readableAll or writableAll of ${port.name}, which only the next start of the service will use`,
+    )
+}
+
+/** A port's name has no host, so no other check notices that clients lose the former address. */
+function warnOfOtherHost(child: ChildProcess, request: ClusterMessage, events: PortEvents): void {
+  const name = nameOf(request)
+  const same = [...ports.values()].filter((port) => name !== undefined && port.name === name)
+  if (same[0] === undefined || same.some(({ workers }) => workers.has(child))) return
+  const [host, former] = [request.address, same[0].request.address]
+  if (host !== former)
+    events.onWarning(
+      `listens on ${name} of ${String(host)}, whereas other processes have ${String(former)}`,
     )
 }
 

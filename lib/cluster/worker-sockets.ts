@@ -4,7 +4,8 @@
  */
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
-import { resolve } from 'node:path'
+import { basename, resolve } from 'node:path'
+import { realPlaceOf } from './release-links.js'
 
 type Deletion = (path: unknown, ...rest: unknown[]) => unknown
 
@@ -13,14 +14,19 @@ const paths = new Set<string>()
 /** Makes the deletion of this path through `node:fs` succeed without an effect. */
 export function protectSocket(path: string): void {
   if (paths.size === 0) guardDeletions()
-  paths.add(resolve(path))
+  paths.add(resolve(path)).add(realPlaceOf(resolve(path)))
+}
+
+function isProtected(path: string): boolean {
+  const isCandidate = [...paths].some((each) => basename(each) === basename(path))
+  return isCandidate && (paths.has(resolve(path)) || paths.has(realPlaceOf(resolve(path))))
 }
 
 function guardDeletions(): void {
   const skip = (owner: object, name: string, succeed: (rest: unknown[]) => unknown): void => {
     const original = Reflect.get(owner, name) as Deletion
     const guarded: Deletion = (path, ...rest) =>
-      typeof path === 'string' && paths.has(resolve(path)) ? succeed(rest) : original(path, ...rest)
+      typeof path === 'string' && isProtected(path) ? succeed(rest) : original(path, ...rest)
     Reflect.set(owner, name, guarded)
   }
   for (const name of ['unlink', 'rm']) {

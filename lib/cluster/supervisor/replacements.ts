@@ -68,6 +68,7 @@ export class Replacements {
         const next = this.#next(start)
         if (typeof next !== 'string') await this.#replace(next, wait)
       }
+      await this.#awaitHandover(wait)
       pool.onReloaded()
       await this.#noteClosedPorts(expected, open, signal)
     } finally {
@@ -138,6 +139,25 @@ export class Replacements {
       : `worker ${worker.number} has stopped serving: ${outage}`
   }
 
+  /**
+   * A singleton starts only when its old process has stopped, which is after the probation. With
+   * `--hang-timeout`, each process must still run once it has had the time to get its locks.
+   */
+  async #awaitHandover(wait: Wait): Promise<void> {
+    const { machine, settings } = this.#context
+    const busy = this.#pool.workers.filter(({ report }) => report.takesJobs === true)
+    if (settings.hangMs === Infinity || busy.length === 0) return
+    const end = machine.now() + HANDOVER_MS
+    await this.#pool.until(() => (machine.now() < end ? 'locks to pass on' : undefined), wait)
+    const beats = new Map(busy.map((worker) => [worker, worker.watchdog.heartbeat]))
+    const isSilent = (worker: SupervisedWorker): boolean =>
+      worker.child?.isConnected === true && worker.watchdog.heartbeat === beats.get(worker)
+    await this.#pool.until(() => {
+      const silent = busy.find(isSilent)
+      return silent && `the event loop of worker ${silent.number} to answer`
+    }, wait)
+  }
+
   #recordPorts(): void {
     const ports = this.#pool.workers.flatMap(({ expectedPorts }) => expectedPorts.all)
     this.#formerPorts = [...new Set(ports)]
@@ -175,7 +195,8 @@ export class Replacements {
     if (lost.length > 0)
       return `it has closed ${lost.join(' and ')}. If that is on purpose, call ready() afterwards`
     const former = this.#pool.workers.find(({ number }) => number === worker.number)!.expectedPorts
-    return openPorts.length < former.all.length ? expectedPorts.failed : undefined
+    const isUseless = worker.child?.portCount === 0 && worker.report.takesJobs !== true
+    return isUseless || openPorts.length < former.all.length ? expectedPorts.failed : undefined
   }
 
   /**

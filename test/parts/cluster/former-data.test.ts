@@ -1,6 +1,7 @@
 /** How the data of a new process is compared with that of the process before it. */
 import { existsSync, writeFileSync } from 'node:fs'
 import test from 'ava'
+import { FakeProcess } from '../../fake-process.js'
 import { FormerData } from '../../../lib/cluster/former-data.js'
 import type { OpenedData } from '../../../lib/cluster/report.js'
 import { realPathOf } from '../../../lib/cluster/release-links.js'
@@ -53,19 +54,28 @@ test('an added worker needs the data that all first workers share', (t) => {
   t.deepEqual(former.guardOf(former.track(3)).places, ['all'])
 })
 
-test('a process may found an ensemble only beside its data, or where that was lost', (t) => {
-  const dir = realPathOf(temporaryDirectory(t))
-  const objections: string[] = []
-  const check = (path: string, unused: string[], data: OpenedData[] = []) =>
-    checkFounding(path, { places: ['a:1'], unused }, {
-      data,
-      objects: objections.push.bind(objections),
-    } as never)
-  for (const path of [dir, `${dir}/new`])
-    t.throws(() => check(path, []), { code: 'FOREIGN_CLUSTER', message: /had a:1\. Check/ })
-  check(dir, [dir])
-  check(dir, [], [at('a:1')])
-  writeFileSync(`${dir}/1.db`, '')
-  check(dir, [])
-  t.deepEqual([objections.length, existsSync(`${dir}/new`)], [2, false])
-})
+test.serial(
+  'a process may found an ensemble only beside its data, or where that was lost',
+  async (t) => {
+    const clock = new FakeProcess(t)
+    const dir = realPathOf(temporaryDirectory(t))
+    const objections: string[] = []
+    const check = (path: string, unused: string[], data: OpenedData[] = []) =>
+      checkFounding(path, { places: ['a:1'], unused }, {
+        data,
+        objects: objections.push.bind(objections),
+      } as never)
+    for (const path of [dir, `${dir}/new`])
+      await clock.msOf(
+        t.throwsAsync(check(path, []), { code: 'FOREIGN_CLUSTER', message: /had a:1\. Check/ }),
+      )
+    await check(dir, [dir])
+    const opened: OpenedData[] = []
+    const meanwhile = check(dir, [], opened)
+    opened.push(at('a:1'))
+    t.true((await clock.msOf(meanwhile)) < 1000)
+    writeFileSync(`${dir}/1.db`, '')
+    await check(dir, [])
+    t.deepEqual([objections.length, existsSync(`${dir}/new`)], [2, false])
+  },
+)

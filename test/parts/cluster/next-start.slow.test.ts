@@ -1,7 +1,7 @@
 /**
  * With real processes: a reload that succeeds leaves a service that works, also after a restart.
  */
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import test from 'ava'
 import { Child, eventually, freePorts } from '../../support.js'
 import { COMMAND } from '../cli/support.js'
@@ -58,6 +58,34 @@ test.serial('a new directory is not created, and an ignored one is named', async
   writeFileSync(`${current}/.env`, `VIVARIUM_DIR=${data}`)
   t.is((await run('reload')).code, 1)
   t.deepEqual([`${root}/typo`, `${current}/own`].filter(existsSync), [])
+})
+
+test.serial('a release may add a directory while it opens its data', async (t) => {
+  const { root, data, release, start, run } = await site(t)
+  release('a')
+  await start('--dir', data)
+  const both = `const [, shared] = await Promise.all([open('${root}/cache'), open()])`
+  release('b', service('b').replace('const shared = await open()', both))
+  t.is((await run('reload')).code, 0)
+  t.true(existsSync(`${root}/cache`))
+})
+
+test.serial('releases share a socket through a link, and another host is named', async (t) => {
+  const { root, current, data, release, start, run } = await site(t)
+  mkdirSync(`${root}/run`)
+  const port = await freePorts(1)
+  const deploy = (version: string, host: string) => {
+    const listen = `createServer().listen(process.cwd() + '/run/s'); createServer().listen(${port}, '${host}')`
+    release(version, service(version, listen))
+    symlinkSync(`${root}/run`, `${current}/run`)
+  }
+  deploy('a', '127.0.0.2')
+  await start('--dir', data)
+  deploy('b', '127.0.0.1')
+  const { code, stderr } = await run('reload')
+  t.is(code, 0)
+  t.notRegex(stderr, /socket/)
+  t.regex(stderr, /of 127\.0\.0\.1, whereas other processes have 127\.0\.0\.2/)
 })
 
 test.serial('`workers` and `reload` see a program that is still starting', async (t) => {

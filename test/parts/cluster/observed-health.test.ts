@@ -116,6 +116,20 @@ test.serial('a reload accepts no failed listen, random port or repeated closing'
   }
 })
 
+test.serial('a reload fails for a taken port, even if the former process had none', async (t) => {
+  const taken = (child: ScriptedProcess) =>
+    child.say().events.onListenError('port 80', 'EADDRINUSE')
+  const workers = await started(t, taken, { overlap: true, readyTimeout: 20_000 })
+  await workers.msOf(t.throwsAsync(workers.supervisor.restart(), { message: /EADDRINUSE/ }))
+})
+
+test.serial('with a hang timeout, a reload fails if a singleton hangs at its start', async (t) => {
+  const program = (child: ScriptedProcess) => child.say({ takesJobs: true }).beat()
+  const workers = await started(t, program, { overlap: true }, { hangMs: 5000 })
+  await workers.msOf(t.throwsAsync(workers.supervisor.restart(), { message: /was blocked/ }))
+  t.deepEqual(workers.stopped, [1, 2])
+})
+
 test.serial('a process may replace a port, but is sick if it could open none', async (t) => {
   const workers = await started(t, (child) => child.say())
   const child = workers.child()

@@ -19,10 +19,10 @@ export interface Supervision {
   /** Tells what a shutdown no longer waits for, which may be nothing. */
   cutOff(work: RunningWork): void
   /**
-   * Called before a `join` that founds an ensemble if `dir` has no data. Throws if the process
+   * Called before a `join` that founds an ensemble if `dir` has no data. Rejects if the process
    * would lose the data of its service by that. Absent up to 0.7.0.
    */
-  checkFounding?(dir: string): void
+  checkFounding?(dir: string): Promise<void> | undefined
 }
 
 export function supervision(): Supervision | undefined {
