@@ -22,6 +22,11 @@ export function realPlaceOf(path: string): string {
   return join(realPathOf(dirname(path)), basename(path))
 }
 
+/** The second name of a shared socket (shared-sockets.ts). */
+export function hiddenLinkOf(path: string): string {
+  return join(dirname(path), `.${basename(path)}.vivarium`)
+}
+
 /**
  * Returns the working directory by the name under which it was given. A shell has that name in
  * `PWD`. Under systemd, it is only in the paths of the command line.

@@ -7,13 +7,13 @@
  */
 import { existsSync, lstatSync } from 'node:fs'
 import type { Stats } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
 import { ignore, ignoring } from '../app/api/ignored-errors.js'
 import { warnOnce } from '../app/api/warning.js'
 import { reasonOf } from '../core/base/kind.js'
 import { linkSync, rmSync } from '../shell/platform/files.js'
 import { clearInterval, setInterval } from '../shell/time/real-time.js'
 import { clearSocketPath } from '../shell/transport/socket-file.js'
+import { hiddenLinkOf } from './release-links.js'
 
 const CHECK_MS = 100
 
@@ -29,7 +29,7 @@ class HeldSocket {
 
   constructor(path: string, own: Stats) {
     this.#path = path
-    this.#link = join(dirname(path), `.${basename(path)}.vivarium`)
+    this.#link = hiddenLinkOf(path)
     this.#own = own
     try {
       rmSync(this.#link, { force: true })

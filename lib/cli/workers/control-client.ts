@@ -2,7 +2,12 @@
  * `vivarium reload` and `vivarium scale`: send a request to `vivarium start`, and show its answers.
  */
 import { dirname } from 'node:path'
-import { isInside, namedWorkingDirectory, realPathOf } from '../../cluster/release-links.js'
+import {
+  isInside,
+  namedWorkingDirectory,
+  realPathOf,
+  realPlaceOf,
+} from '../../cluster/release-links.js'
 import type { Flags } from '../command.js'
 import { EXIT, Failure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
@@ -47,7 +52,9 @@ function askAll(request: ChangeRequest, flags: Flags, output: Output): Promise<E
 
 /** A primary that was started without the link's name stays with its first release. */
 function otherReleaseWarnings(program: string): string[] {
-  const link = namedWorkingDirectory()
+  let link = namedWorkingDirectory()
+  // The command may run in a subfolder of the release.
+  while (link !== dirname(link) && realPlaceOf(link) === realPathOf(link)) link = dirname(link)
   const release = realPathOf(link)
   if (link === release || isInside(release, program) || !isInside(dirname(release), program))
     return []

@@ -4,6 +4,7 @@ import type { Context } from './machine.js'
 import type { Pool } from './pool.js'
 import { FREQUENT_MS, FREQUENT_RESTARTS } from './restart-history.js'
 import type { SupervisedWorker } from './supervised-worker.js'
+import { HUNG_MS } from './watchdog.js'
 
 /** One line of `vivarium workers --json`. What is unknown is `null`. */
 export interface WorkerHealth {
@@ -51,7 +52,9 @@ export function healthOf(
 function problemOf(worker: SupervisedWorker, now: number, readyMs: number): string | undefined {
   const { state, wasReady, report } = worker
   const { blockedMs } = worker.watchdog
-  if (worker.isHung) return `its event loop has been blocked for ${Math.floor(blockedMs / 1000)} s`
+  // A process that is still loading may block for longer, but then its port gives no answer.
+  if (worker.isHung || (worker.openPorts.length > 0 && blockedMs >= HUNG_MS))
+    return `its event loop has been blocked for ${Math.floor(blockedMs / 1000)} s`
   if (worker.isRetired) return undefined
   if (worker.history.isFrequent(now))
     return `it was restarted at least ${FREQUENT_RESTARTS} times in the last ${FREQUENT_MS / 60_000} minutes`

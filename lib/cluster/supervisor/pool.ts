@@ -139,7 +139,8 @@ export class Pool {
     if (worker.child?.isConnected === false) return 'it has closed its channel to the primary'
     const lost = this.lostPortsOf(worker)
     if (lost.length > 0) return `it no longer listens on ${lost.join(' and ')}`
-    return worker.child?.portCount === 0 ? worker.expectedPorts.failed : undefined
+    const needsPort = worker.child?.portCount === 0 && worker.report.listensBeforeReady !== 0
+    return needsPort ? worker.expectedPorts.failed : undefined
   }
 
   /** Like the worker's own status, but a process is ready only as long as it serves. */

@@ -195,7 +195,8 @@ export class Replacements {
     if (lost.length > 0)
       return `it has closed ${lost.join(' and ')}. If that is on purpose, call ready() afterwards`
     const former = this.#pool.workers.find(({ number }) => number === worker.number)!.expectedPorts
-    const isUseless = worker.child?.portCount === 0 && worker.report.takesJobs !== true
+    const { takesJobs, serves } = worker.report
+    const isUseless = worker.child?.portCount === 0 && takesJobs !== true && serves !== true
     return isUseless || openPorts.length < former.all.length ? expectedPorts.failed : undefined
   }
 

@@ -88,6 +88,21 @@ test.serial('releases share a socket through a link, and another host is named',
   t.regex(stderr, /of 127\.0\.0\.1, whereas other processes have 127\.0\.0\.2/)
 })
 
+test.serial('a worker can remove the directory of a socket of its own', async (t) => {
+  const { root, data, release, start } = await site(t)
+  const own = `import('node:fs').then((fs) => {
+    const dir = fs.mkdtempSync('${root}/own-')
+    const other = createServer().listen(dir + '/s', () => other.close(() => {
+      fs.rmSync(dir + '/s', { force: true })
+      fs.rmdirSync(dir)
+      console.log('it is removed')
+    }))
+  })`
+  release('a', service('a', own))
+  await (await start('--dir', data)).said('it is removed')
+  t.false(readdirSync(root).some((name) => name.startsWith('own-')))
+})
+
 test.serial('`workers` and `reload` see a program that is still starting', async (t) => {
   const { current, data, env, port, release, run, releaseJob } = await site(t)
   const slow = `while (process.env.NODE_APP_INSTANCE === '1' && !existsSync(process.env.RELEASE_JOB)) await delay(20)`

@@ -123,6 +123,16 @@ test.serial('a reload fails for a taken port, even if the former process had non
   await workers.msOf(t.throwsAsync(workers.supervisor.restart(), { message: /EADDRINUSE/ }))
 })
 
+test.serial('a program that calls ready() may do without a taken port', async (t) => {
+  for (const listensBeforeReady of [0, 1]) {
+    const workers = await started(t, (child) =>
+      child.say({ serves: true, listensBeforeReady }).events.onListenError('port 80', 'EADDRINUSE'),
+    )
+    await workers.msOf(workers.supervisor.restart())
+    t.is(problems(workers)[0] === null, listensBeforeReady === 0)
+  }
+})
+
 test.serial('with a hang timeout, a reload fails if a singleton hangs at its start', async (t) => {
   const program = (child: ScriptedProcess) => child.say({ takesJobs: true }).beat()
   const workers = await started(t, program, { overlap: true }, { hangMs: 5000 })

@@ -68,6 +68,7 @@ export class ScriptedSession extends EventEmitter {
   }
   readonly scope = {
     prefix: '',
+    state: {},
     pending: 0,
     wasBlocked: false,
     toTreePath: (path: string): string => this.scope.prefix + path,

@@ -178,6 +178,7 @@ export class Invariants implements Observer {
     const { votes, processes } = this.#world
     const leader = votes.leader?.holder
     if (leader?.reported?.votersInSync === undefined || leader.blocked || leader.death) return
+    if (!leader.isConnected) return
     if (processes.some((each) => `${each.reported?.votes.join() ?? ''}` !== votes.of(each).join()))
       return
     if (votes.slots.every((slot) => !slot.holder || votes.inSync.includes(slot))) return

@@ -34,6 +34,10 @@ test.serial('the invariants hold under reloads, scalings, faults and stops', asy
   t.is(met.size, 11, `the seeds have met only ${[...met].join(', ')}`)
 })
 
+test.serial('a process that hangs on its port before it is ready is sick', async (t) => {
+  t.is((await simulate(1060)).violation, undefined)
+})
+
 test.serial('a pause of the whole machine is blamed on no worker', async (t) => {
   const { world, said } = await started({}, { hangMs: 1000 })
   for (let round = 0; round < 20; round += 1) {
