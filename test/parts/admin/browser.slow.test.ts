@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import test from 'ava'
+import type { ExecutionContext } from 'ava'
 import { admin } from '../../../lib/admin/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { world } from '../testing/support.js'
@@ -11,23 +12,56 @@ import { isInstalled, Page } from './chromium.js'
 
 const inChromium = isInstalled ? test : test.skip
 
+async function openConsole(t: ExecutionContext, zk: Parameters<typeof admin>[0], view: string) {
+  const handler = admin(zk, { write: true })
+  const server = createServer(handler).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
+  const page = await Page.open(`${origin}#${view}`)
+  t.teardown(async () => {
+    await page.close()
+    handler.close()
+    server.close()
+    server.closeAllConnections()
+  })
+  return { page, origin }
+}
+
+inChromium(
+  'in Chromium the console shows members, recipes, and sessions page by page',
+  async (t) => {
+    const zk = await (await world(t, { size: 1 })).join(1)
+    await new Queue(zk, '/mails').put('a')
+    for (let number = 0; number <= 100; number += 1)
+      await (await zk.replica.openSession()).create(`/owned-${number}`, '', { ephemeral: true })
+    const { page } = await openConsole(t, zk, 'ensemble')
+    const shows = (text: string) =>
+      page.until(`/${text}/i.test(document.querySelector('main').textContent)`)
+    await shows('lead')
+    await page.until('location.hash = "#recipes"')
+    await shows('mails')
+    await page.until('location.hash = "#sessions?owners=1&member=1"')
+    await page.until(
+      `document.querySelector('[data-key="Next page"]')?.click() ?? location.hash.includes('after')`,
+    )
+    await shows('First page')
+    t.regex(String(await page.until('location.hash')), /owners=1&member=1&after=/)
+    t.is(await page.until('document.querySelectorAll("main tbody tr").length'), 1)
+    t.deepEqual(page.problems, [])
+  },
+)
+
 inChromium(
   'in Chromium the console escapes HTML in names and data, checks JSON, and retries a dead letter',
   async (t) => {
     const zk = await (await world(t, { size: 1 })).join(1)
     const name = '<img src=x onerror=hit()><script>hit()<'
     await zk.create(`/${name}`, '<script>hit()</script>')
-    const handler = admin(zk, { write: true })
-    const server = createServer(handler).listen(0, '127.0.0.1')
-    await once(server, 'listening')
-    const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
-    const page = await Page.open(`${origin}#znodes?path=${encodeURIComponent(`/${name}`)}`)
-    t.teardown(async () => {
-      await page.close()
-      handler.close()
-      server.close()
-      server.closeAllConnections()
-    })
+    const { page, origin } = await openConsole(
+      t,
+      zk,
+      `znodes?path=${encodeURIComponent(`/${name}`)}`,
+    )
 
     t.is(await page.until('document.querySelector("pre")?.textContent'), '<script>hit()</script>')
     t.is(await page.until('document.title'), `/${name} – Vivarium`)

@@ -2,7 +2,7 @@
 import test from 'ava'
 import { lentPathOf, openVotingSlot } from '../../../lib/shell/directory/lent-slots.js'
 import { SharedSlots } from '../../../lib/shell/directory/slots.js'
-import { SlotLock } from '../../../lib/shell/storage/slot-lock.js'
+import { isLocked, SlotLock } from '../../../lib/shell/storage/slot-lock.js'
 import { temporaryDirectory } from '../../support.js'
 
 test('a slot whose return ends during an attempt to open it is tried again', async (t) => {
@@ -16,6 +16,7 @@ test('a slot whose return ends during an attempt to open it is tried again', asy
     return attempts > 2 ? 'opened' : undefined
   })
   t.is(opened, 'opened')
+  t.false(isLocked(slots.wantedPath), 'another slot would be handed back for nobody')
 })
 
 test('without a lent slot, the voting slots are tried once', async (t) => {

@@ -3,6 +3,7 @@ import test from 'ava'
 import { CONTAINER, IMPLICIT_PARENT } from '../../../lib/core/protocol/retention.js'
 import { refusingLimitOf } from '../../../lib/core/protocol/state-refusal.js'
 import { ZNODE_BYTES } from '../../../lib/core/tree/size.js'
+import { ProposedSize } from '../../../lib/core/tree/state-size.js'
 import type { TxnBody } from '../../../lib/core/tree/txn.js'
 import { Leader, create, multi, remove, setData } from './leader.js'
 
@@ -34,6 +35,17 @@ test('a burst of writes fills the state exactly to its limit, and a deletion fre
   leader.commit()
   t.is(leader.tree.bytes, limitBytes)
   t.is(leader.tree.dataBytes, 4)
+})
+
+test('the limit sees the data of a write once, before and after its commit', (t) => {
+  const tree = { bytes: 1000, dataBytes: 100 }
+  const seen: unknown[] = []
+  const proposed = new ProposedSize(tree, (size) => (seen.push(size), Infinity))
+  proposed.add(1, { bytes: 700, dataBytes: 50 })
+  Object.assign(tree, { bytes: 1700, dataBytes: 150 })
+  proposed.prune(1)
+  proposed.missingBytesFor({ bytes: 0, dataBytes: 0 })
+  t.deepEqual(seen, [tree, tree])
 })
 
 test('above the limit, sessions open and close, and writes work that do not grow the state', (t) => {

@@ -110,7 +110,8 @@ test('with `resume` a consumer may throw because it has lost its item', async (t
   })
   await world.until(() => runs === 1)
   await zk.deleteRecursive('/jobs/locks')
-  await t.notThrowsAsync(Promise.race([consuming, world.until(() => runs === 2)]))
+  await Promise.race([consuming, world.until(() => runs === 2)])
+  t.is(runs, 2)
 })
 
 test('with `resume` an aborted take rejects with its reason, also if its session has expired', async (t) => {
