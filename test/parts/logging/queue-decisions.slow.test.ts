@@ -170,7 +170,9 @@ test.serial('a worker logs the crashes of its jobs and the errors that stop it',
   await world.advance(200)
   await stop()
   for (const text of ['first', 'second']) await queue.put(text)
-  await t.throwsAsync(queue.consume(fail, { concurrency: 2 }), { message: 'first' })
+  // No job starts after the first has failed.
+  const failLater = (data: Buffer) => zk.sync().then(() => fail(data))
+  await t.throwsAsync(queue.consume(failLater, { concurrency: 2 }), { message: 'first' })
   await zk.setQuota('/q', { hardCount: 1 })
   await t.throwsAsync(queue.consume(fail))
   for (const text of [
