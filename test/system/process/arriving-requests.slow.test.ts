@@ -15,6 +15,7 @@ import type { AddressInfo, Server, Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
+import { finishWork } from '../../../lib/app/shutdown/phases.js'
 import { Requests } from '../../../lib/app/shutdown/requests.js'
 import { Authority, HAS_OPENSSL } from '../../parts/tls/authority.js'
 
@@ -34,8 +35,13 @@ async function connectTo(t: ExecutionContext, server: Server): Promise<Socket> {
 }
 
 async function shutDown(requests: Requests): Promise<void> {
-  await requests.close(() => undefined)
-  await requests.destroy()
+  await finishWork({
+    servers: () => [requests],
+    jobs: () => [],
+    timeoutMs: 60_000,
+    drained: Promise.resolve(),
+    onError: () => undefined,
+  })
 }
 
 for (const [name, isReused, before, pauseMs, after, answers] of [
