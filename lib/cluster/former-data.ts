@@ -34,7 +34,12 @@ export class FormerData {
   guardOf({ former }: TrackedProcess): DataGuard {
     const inUse = [...this.#running].flatMap(({ opened }) => opened.map(({ place }) => place))
     const places = former.map(({ place }) => place)
-    return { places, unused: places.filter((place) => !inUse.includes(place)) }
+    const isClient = former.every(({ variables }) => variables !== undefined)
+    return {
+      places,
+      unused: places.filter((place) => !inUse.includes(place)),
+      clientVariables: isClient ? former.flatMap(({ variables = [] }) => variables) : undefined,
+    }
   }
 
   /** Returns a warning if the process has just moved to other data. */

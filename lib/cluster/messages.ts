@@ -26,6 +26,8 @@ export interface DataGuard {
   readonly places: readonly string[]
   /** Those that no running process has open. */
   readonly unused: readonly string[]
+  /** Set if the former process was only a client: the variables that had its connect strings. */
+  readonly clientVariables?: readonly string[] | undefined
 }
 
 export type Order =
@@ -47,6 +49,8 @@ export interface Heartbeat {
   readonly running?: RunningWork | undefined
   /** What the shutdown has given up so far. */
   readonly cutOff?: RunningWork | undefined
+  /** True if the default shutdown ends, and the hooks of signal-exit follow. */
+  readonly runsExitHooks?: boolean | undefined
 }
 
 export type Message = { readonly cmd?: unknown } & (

@@ -1,5 +1,6 @@
 /** Keeps a new process of a running service from starting on empty data. */
 import { existsSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
 import { hasDatabase } from '../shell/directory/directory-link.js'
 import { setTimeout } from '../shell/time/real-time.js'
@@ -24,11 +25,22 @@ export async function checkFounding(
 ): Promise<void> {
   const path = realPathOf(dir)
   if (guard.unused.includes(path) || (existsSync(path) && hasDatabase(path))) return
+  if (isClientsAddition(path, guard)) return
   for (let waitedMs = 0; waitedMs < WAIT_MS; waitedMs += CHECK_MS) {
     if (reporter.data.length >= guard.places.length) return
-    await new Promise((resolve) => setTimeout(resolve, CHECK_MS))
+    await new Promise((wake) => setTimeout(wake, CHECK_MS))
   }
   const objection = `it would start with empty data in ${path}, whereas the former process had ${guard.places.join(' and ')}. Check the directory and the variables that the program gives to open. To add a directory, open the former data first`
   reporter.objects(objection)
   throw new ZooKeeperError('FOREIGN_CLUSTER', `this worker is stopped, because ${objection}`)
+}
+
+/**
+ * A client may add a directory before it connects. But a program also falls back to a directory if
+ * it has lost the variable with its connect string, and `open` then takes its default one.
+ */
+function isClientsAddition(path: string, { clientVariables }: DataGuard): boolean {
+  const { env } = process
+  const isDefault = path === realPathOf(resolve(env['VIVARIUM_DIR'] || 'data'))
+  return !isDefault && clientVariables?.every((name) => env[name]?.trim()) === true
 }

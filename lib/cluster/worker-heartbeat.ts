@@ -13,6 +13,7 @@ const NAMES_MAX = 20
 const NAME_UNITS_MAX = 300
 
 export class WorkerHeartbeat {
+  runsExitHooks = false
   /** Set when the shutdown begins. */
   #running: (() => RunningWork) | undefined
   #cutOffRequests = 0
@@ -60,6 +61,7 @@ export class WorkerHeartbeat {
         },
         cutOff: { requests: this.#cutOffRequests, jobs: shortened([...this.#cutOffJobs]) },
       }),
+      ...(this.runsExitHooks && { runsExitHooks: true }),
     }
     const message: Message = { cmd: COMMAND, act: 'heartbeat', heartbeat }
     // The empty callback swallows the error of a channel that closes right now.

@@ -5,6 +5,7 @@ import type { OpenReplica } from '../app/join/replica-handle.js'
 import type { Session } from '../app/session/session.js'
 import { warnOnce } from '../app/api/warning.js'
 import { reasonOf } from '../core/base/kind.js'
+import { SERVICE_VARIABLE } from './messages.js'
 import { messageOf, NO_REPLICA, reportOf } from './report.js'
 import type { OpenedData } from './report.js'
 import { setImmediate } from '../shell/time/real-time.js'
@@ -69,7 +70,7 @@ export class WorkerReporter {
 
   connected({ session, data }: ClientMessage): void {
     this.#clients.push(session)
-    if (data !== undefined) this.#opened(data)
+    if (data !== undefined) this.#opened({ ...data, variables: variablesWith(data.place) })
     this.report()
   }
 
@@ -153,6 +154,12 @@ export class WorkerReporter {
     // callback, Node would emit an `error` event on the application's `process`.
     process.send?.(message, undefined, undefined, () => undefined)
   }
+}
+
+function variablesWith(text: string): string[] {
+  return Object.keys(process.env).filter(
+    (name) => name !== SERVICE_VARIABLE && process.env[name]?.includes(text),
+  )
 }
 
 /** A session of an older version of this package may lack these properties. */

@@ -187,6 +187,7 @@ export class WorkerShutdown {
     // The program may have taken a lock meanwhile.
     const isIdle = await settlesWithin(restMs(), Promise.all(drained.map((jobs) => jobs.idle())))
     // No heartbeat can follow the disconnect.
+    this.#heartbeat.runsExitHooks = signalExitCount() > 0
     this.#heartbeat.onExit()
     await settlesWithin(restMs(), this.#disconnect())
     if (!isIdle) {

@@ -1,5 +1,5 @@
 /**
- * Parses an env file. It keeps all text that the dotenv package or Node's parser keeps. Neither
+ * Parses an env file. It keeps the text that the dotenv package or Node's parser keeps. Neither
  * would do: both skip lines in silence, Node drops what follows a quote, and dotenv turns the `\r`
  * of a quoted Windows path into a carriage return.
  */
@@ -10,6 +10,7 @@ const QUOTES = '"\'`'
 const END_OF_VALUE = /[^\S\n]*[#\n]/y
 /** A later line that sets a variable or is a comment. Base64 may end in `=`. */
 const OTHER_LINE = /\n[^\S\n]*(#|(export )?[\w.-]+ *=(?!=*$))/m
+const IGNORED_TEXT = 'has text after the closing quote of its value, which is ignored'
 
 export interface ParsedEnv {
   readonly variables: Map<string, string>
@@ -66,10 +67,7 @@ function quotedAt(source: string, start: number): Value | undefined {
     if (END_OF_VALUE.test(source)) end = at
     if (source[at - 1] === '\\') continue
     if (end === undefined && source.lastIndexOf('\n', at) > start && !hasOtherLines(start, at))
-      return {
-        ...valueUpTo(at),
-        warning: 'has text after the closing quote of its value, which is ignored',
-      }
+      return { ...valueUpTo(at), warning: IGNORED_TEXT }
     break
   }
   return end === undefined ? undefined : valueUpTo(end)
@@ -89,6 +87,9 @@ function restOf(rest: string, end: number): Value {
   const text = (comment === -1 ? rest : rest.slice(0, closing + 1 + comment)).trimEnd()
   if (closing !== -1 && text.endsWith(quote))
     return { text: withLineBreaks(text.slice(1, -1), quote), end }
+  // As in a shell script, or a line that was copied from a list.
+  if (closing !== -1 && /^\s*[;,]$/.test(text.slice(closing + 1)))
+    return { text: withLineBreaks(text.slice(1, closing), quote), end, warning: IGNORED_TEXT }
   const warning =
     closing === -1
       ? 'has no closing quote, so its value begins with the quote and ends with the line'

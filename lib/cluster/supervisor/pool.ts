@@ -139,8 +139,7 @@ export class Pool {
     if (worker.child?.isConnected === false) return 'it has closed its channel to the primary'
     const lost = this.lostPortsOf(worker)
     if (lost.length > 0) return `it no longer listens on ${lost.join(' and ')}`
-    const needsPort = worker.child?.portCount === 0 && worker.report.listensBeforeReady !== 0
-    return needsPort ? worker.expectedPorts.failed : undefined
+    return worker.hasNoWork ? worker.expectedPorts.failed : undefined
   }
 
   /** Like the worker's own status, but a process is ready only as long as it serves. */

@@ -140,15 +140,18 @@ export class Replacements {
   }
 
   /**
-   * A singleton starts only when its old process has stopped, which is after the probation. With
-   * `--hang-timeout`, each process must still run once it has had the time to get its locks.
+   * A singleton may start only when the last old process has stopped, so the probation begins again
+   * then. With `--hang-timeout`, each process must still run at its end.
    */
   async #awaitHandover(wait: Wait): Promise<void> {
     const { machine, settings } = this.#context
     const busy = this.#pool.workers.filter(({ report }) => report.takesJobs === true)
-    if (settings.hangMs === Infinity || busy.length === 0) return
-    const end = machine.now() + HANDOVER_MS
+    if (busy.length === 0) return
+    const killsHung = settings.hangMs !== Infinity
+    const end =
+      machine.now() + Math.max(settings.program.uptimeMsMin ?? 0, killsHung ? HANDOVER_MS : 0)
     await this.#pool.until(() => (machine.now() < end ? 'locks to pass on' : undefined), wait)
+    if (!killsHung) return
     const beats = new Map(busy.map((worker) => [worker, worker.watchdog.heartbeat]))
     const isSilent = (worker: SupervisedWorker): boolean =>
       worker.child?.isConnected === true && worker.watchdog.heartbeat === beats.get(worker)
@@ -195,9 +198,8 @@ export class Replacements {
     if (lost.length > 0)
       return `it has closed ${lost.join(' and ')}. If that is on purpose, call ready() afterwards`
     const former = this.#pool.workers.find(({ number }) => number === worker.number)!.expectedPorts
-    const { takesJobs, serves } = worker.report
-    const isUseless = worker.child?.portCount === 0 && takesJobs !== true && serves !== true
-    return isUseless || openPorts.length < former.all.length ? expectedPorts.failed : undefined
+    const needsPort = worker.hasNoWork || openPorts.length < former.all.length
+    return needsPort ? expectedPorts.failed : undefined
   }
 
   /**
@@ -299,6 +301,7 @@ export class Replacements {
     this.#successor = successor
     const awaited = (): string | undefined => {
       if (successor.isRetired) return undefined
+      successor.keepUpWith(worker)
       if (!successor.hasPassedProbation || this.#outageOf(successor) !== undefined)
         return this.#awaitedOf(successor)
       const port = this.#awaitedPortOf(successor, worker)

@@ -170,6 +170,12 @@ export class SupervisedWorker {
     return this.#isListening || this.#report.serves === true
   }
 
+  /** True if the process has no port, takes no jobs, and has not called `ready`. */
+  get hasNoWork(): boolean {
+    const { takesJobs, serves } = this.#report
+    return this.child?.portCount === 0 && takesJobs !== true && serves !== true
+  }
+
   /** True if the program has said that it is ready, in our way or in pm2's. */
   get hasAnnounced(): boolean {
     return this.#hasSentReady || this.#report.serves === true
@@ -241,12 +247,25 @@ export class SupervisedWorker {
    * Starts a process that is to replace the running one of `other`, and so must serve as it does.
    */
   startBeside(other: SupervisedWorker): void {
-    // After a crash, the old process may still lack some of the worker's ports.
-    const { lackingCount } = other.expectedPorts
-    const portCount = other.#portCount + lackingCount
-    const fixedCount = other.openPorts.length + lackingCount
-    this.#predecessor = { serves: other.serves, portCount, fixedCount }
+    this.#predecessor = other.#offer
     this.start()
+  }
+
+  /** The process of `other` may have been warming up when this one started beside it. */
+  keepUpWith(other: SupervisedWorker): void {
+    if (this.#predecessor?.serves !== false || !other.serves) return
+    this.#predecessor = other.#offer
+    this.#changed()
+  }
+
+  get #offer(): Offer {
+    // After a crash, the process may still lack some of the worker's ports.
+    const { lackingCount } = this.expectedPorts
+    return {
+      serves: this.serves,
+      portCount: this.#portCount + lackingCount,
+      fixedCount: this.openPorts.length + lackingCount,
+    }
   }
 
   /** Ends the overlap. From now on, this worker is restarted like any other. */
@@ -293,6 +312,7 @@ export class SupervisedWorker {
     if (this.watchdog.hasWarned)
       this.#context.notify('note', `worker ${this.number}: process ${this.child?.pid} runs again`)
     this.watchdog.onHeartbeat(heartbeat)
+    if (heartbeat.runsExitHooks === true) this.termination?.onExitHooks()
     if (this.wasReady) this.firstResidentBytes ??= heartbeat.residentBytes
   }
 

@@ -18,6 +18,7 @@ export class Termination {
   /** Without a channel, the process cannot say what it cuts off. */
   readonly #wasConnected: boolean
   #drainEnd = -Infinity
+  #hasExitHooks = false
   #cancel: Cancel | undefined
 
   constructor(number: number, child: WorkerProcess, watchdog: Watchdog, context: Context) {
@@ -60,6 +61,15 @@ export class Termination {
   /** Ends the time for the jobs after `drainMs`, unless it ends sooner anyway. */
   limitDrain(drainMs: number): void {
     if (this.#context.machine.now() + drainMs < this.#drainEnd) this.#endDrainAfter(drainMs)
+  }
+
+  /** The default shutdown has held the signal back from these hooks, so their time begins now. */
+  onExitHooks(): void {
+    if (this.#hasExitHooks) return
+    this.#hasExitHooks = true
+    if (this.#context.machine.now() < this.#drainEnd) return
+    this.#cancel?.()
+    this.#killAfterTimeout()
   }
 
   /** Tells the operator what the exit has cut off. */

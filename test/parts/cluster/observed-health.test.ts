@@ -123,14 +123,46 @@ test.serial('a reload fails for a taken port, even if the former process had non
   await workers.msOf(t.throwsAsync(workers.supervisor.restart(), { message: /EADDRINUSE/ }))
 })
 
-test.serial('a program that calls ready() may do without a taken port', async (t) => {
-  for (const listensBeforeReady of [0, 1]) {
+test.serial('a program that takes jobs or calls ready() may do without a taken port', async (t) => {
+  for (const report of [{ serves: true, listensBeforeReady: 1 }, { takesJobs: true }]) {
     const workers = await started(t, (child) =>
-      child.say({ serves: true, listensBeforeReady }).events.onListenError('port 80', 'EADDRINUSE'),
+      child.say(report).events.onListenError('port 80', 'EADDRINUSE'),
     )
     await workers.msOf(workers.supervisor.restart())
-    t.is(problems(workers)[0] === null, listensBeforeReady === 0)
+    t.deepEqual(problems(workers), [null])
   }
+})
+
+test.serial('a new process must serve if the old one begins to during the overlap', async (t) => {
+  const options = { overlap: true, minUptime: 3000, readyTimeout: 20_000 }
+  const workers = await started(t, (child) => child.say(), options)
+  const reloaded = t.throwsAsync(workers.supervisor.restart(), { message: /does not listen/ })
+  await workers.advance(2000)
+  workers.child(1).listen('port 80')
+  await workers.msOf(reloaded)
+  t.deepEqual(workers.stopped, [2])
+})
+
+test.serial('a singleton has a probation after the last old process has stopped', async (t) => {
+  const program = (child: ScriptedProcess) => child.say({ takesJobs: true })
+  const workers = await started(t, program, { overlap: true, minUptime: 3000 })
+  const reloaded = t.throwsAsync(workers.supervisor.restart(), { message: /has died/ })
+  await workers.msUntil(() => workers.stopped.length, 60_000)
+  await workers.advance(2900)
+  workers.child(2).exit(1)
+  await workers.msOf(reloaded)
+})
+
+test.serial('the hooks of signal-exit get the whole stop timeout, once', async (t) => {
+  const workers = await started(t, web, { stopTimeout: 10_000 })
+  const child = Object.assign(workers.child(), { obeys: false })
+  const closed = workers.supervisor.close()
+  await workers.msUntil(() => child.received.includes('SIGTERM'), 60_000)
+  for (const ms of [7000, 1000]) {
+    await workers.advance(ms)
+    child.beat({ runsExitHooks: true })
+  }
+  t.is(await workers.msOf(closed), 9000)
 })
 
 test.serial('with a hang timeout, a reload fails if a singleton hangs at its start', async (t) => {
