@@ -1,5 +1,4 @@
 /** `npm run mutation`: measures which random one-line bugs the tests catch. */
-import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -11,7 +10,7 @@ const USAGE = `npm run mutation -- [options] [beginnings of the paths of tests; 
 
   --seed N      chooses the sample (1)
   --count N     the size of the sample (100)
-  --in PATH     only mutants of this file or folder
+  --in PATH,…   only mutants of these files or folders (lib/)
   --only N,N    only the mutants with these numbers
   --seconds N   processor time after which a mutant counts as a survivor (20)
   --unreached   lists the mutants that no test reaches, and tries none`
@@ -22,7 +21,7 @@ const { values, positionals } = parseArgs({
   options: {
     seed: { type: 'string', default: '1' },
     count: { type: 'string', default: '100' },
-    in: { type: 'string', default: '' },
+    in: { type: 'string', default: 'lib/' },
     only: { type: 'string' },
     seconds: { type: 'string', default: '20' },
     unreached: { type: 'boolean' },
@@ -34,18 +33,16 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () =>
 
 installTools(join(root, '.build/mutation'))
 const dir = join(root, 'dist/mutation')
-const { mutants, testFiles } = await (await import('./instrument.js')).prepareCopy(dir)
-const chosen = mutants.filter(
-  ({ id, file }) =>
-    file.startsWith(values.in) && (values.only?.split(',').includes(String(id)) ?? true),
-)
+const { draw, prepareCopy } = await import('./instrument.js')
+const { mutants, testFiles } = await prepareCopy(dir, values.in.split(','))
+const chosen = mutants.filter(({ id }) => values.only?.split(',').includes(String(id)) ?? true)
 if (chosen.length === 0) stop('no mutant matches --in and --only')
 const files = (positionals.length > 0 ? positionals : ['test/']).flatMap((path) => {
   const found = testFiles.filter((file) => file.startsWith(path))
   return found.length > 0 ? found : stop(`the path of no test file begins with ${path}`)
 })
 const tests = (await mapConcurrently(new Set(files), (file) => measureTests(dir, file))).flat()
-console.log(`${chosen.length} possible mutants, ${tests.length} tests`)
+console.log(`${chosen.length} mutants, ${tests.length} tests`)
 if (values.unreached) listUnreached()
 else await trySample()
 
@@ -55,12 +52,7 @@ function listUnreached() {
 }
 
 async function trySample() {
-  const lotOf = ({ id }) =>
-    createHash('sha1').update(`${values.seed} ${id}`).digest().readUInt32BE()
-  const sample = chosen
-    .map((mutant) => ({ ...mutant, lot: lotOf(mutant) }))
-    .sort((one, other) => one.lot - other.lot)
-    .slice(0, Number(values.count))
+  const sample = draw(chosen, values.seed, Number(values.count))
   const trial = { dir, mutants, tests, budgetMs: 1000 * values.seconds }
   const failures = await mapConcurrently(sample, async (mutant) => {
     const { failure, tried, reaching } = await tryMutant(mutant, trial)
