@@ -3,7 +3,7 @@
  * lists them. The header comment of each program has its arguments.
  */
 import { spawnSync } from 'node:child_process'
-import { BUILD, root } from './shared.js'
+import { root } from './shared.js'
 
 /** Each run has a description, and its programs below `dist/test`. */
 const RUNS = {
@@ -100,7 +100,7 @@ function run(args) {
 
 const [name, ...args] = process.argv.slice(2)
 if (Object.hasOwn(RUNS, name)) {
-  run(BUILD)
+  run(['.build/transpile.js'])
   // The fuzzer measures the heap.
   for (const program of RUNS[name].slice(1)) run(['--expose-gc', `dist/test/${program}`, ...args])
 } else {

@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [thorough, install, planted, seeds, long]
+        stage: [long, install, runs]
     runs-on: ubuntu-latest
     timeout-minutes: 300
     steps:
