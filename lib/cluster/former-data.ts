@@ -34,11 +34,11 @@ export class FormerData {
   guardOf({ former }: TrackedProcess): DataGuard {
     const inUse = [...this.#running].flatMap(({ opened }) => opened.map(({ place }) => place))
     const places = former.map(({ place }) => place)
-    const isClient = former.every(({ variables }) => variables !== undefined)
+    const isClient = former.length > 0 && former.every(({ variables }) => variables !== undefined)
     return {
       places,
       unused: places.filter((place) => !inUse.includes(place)),
-      clientVariables: isClient ? former.flatMap(({ variables = [] }) => variables) : undefined,
+      ...(isClient && { clientVariables: former.flatMap(({ variables = [] }) => variables) }),
     }
   }
 
