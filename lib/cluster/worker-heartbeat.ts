@@ -13,7 +13,7 @@ const NAMES_MAX = 20
 const NAME_UNITS_MAX = 300
 
 export class WorkerHeartbeat {
-  runsExitHooks = false
+  #runsExitHooks = false
   /** Set when the shutdown begins. */
   #running: (() => RunningWork) | undefined
   #cutOffRequests = 0
@@ -32,6 +32,11 @@ export class WorkerHeartbeat {
   /** From now on, each heartbeat tells what is running. */
   beginShutdown(running: () => RunningWork): void {
     this.#running = running
+    this.send()
+  }
+
+  beginExitHooks(): void {
+    this.#runsExitHooks = true
     this.send()
   }
 
@@ -61,7 +66,7 @@ export class WorkerHeartbeat {
         },
         cutOff: { requests: this.#cutOffRequests, jobs: shortened([...this.#cutOffJobs]) },
       }),
-      ...(this.runsExitHooks && { runsExitHooks: true }),
+      ...(this.#runsExitHooks && { runsExitHooks: true }),
     }
     const message: Message = { cmd: COMMAND, act: 'heartbeat', heartbeat }
     // The empty callback swallows the error of a channel that closes right now.

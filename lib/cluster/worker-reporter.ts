@@ -156,10 +156,12 @@ export class WorkerReporter {
   }
 }
 
+/** A program may also compose its connect string of several variables. */
 function variablesWith(text: string): string[] {
-  return Object.keys(process.env).filter(
-    (name) => name !== SERVICE_VARIABLE && process.env[name]?.includes(text),
-  )
+  return Object.entries(process.env).flatMap(([name, value = '']) => {
+    const isRelated = value.trim() !== '' && (value.includes(text) || text.includes(value.trim()))
+    return isRelated && name !== SERVICE_VARIABLE ? name : []
+  })
 }
 
 /** A session of an older version of this package may lack these properties. */

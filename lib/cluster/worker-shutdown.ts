@@ -186,31 +186,30 @@ export class WorkerShutdown {
     if (this.#decideOwner() === 'program') return
     // The program may have taken a lock meanwhile.
     const isIdle = await settlesWithin(restMs(), Promise.all(drained.map((jobs) => jobs.idle())))
+    // A hook of signal-exit may take the shutdown over, and then needs its jobs and its session.
+    const hasHooks = signalExitCount() > 0
     // No heartbeat can follow the disconnect.
-    this.#heartbeat.runsExitHooks = signalExitCount() > 0
-    this.#heartbeat.onExit()
+    if (hasHooks) this.#heartbeat.beginExitHooks()
+    else this.#heartbeat.onExit()
     await settlesWithin(restMs(), this.#disconnect())
-    if (!isIdle) {
+    if (!isIdle && !hasHooks) {
       warn(
         `this worker ends with unfinished jobs, ${this.#drainMs} ms after SIGTERM. A longer stopTimeout of startWorkers gives them more time`,
       )
     }
     // This is a graceful shutdown, so a queue must not add it to the crash count of the running
     // jobs.
-    for (const { jobs } of sessions) jobs.all.close()
+    if (!hasHooks) for (const { jobs } of sessions) jobs.all.close()
     // A sync settles after all earlier requests of its session.
     const connected = this.#reporter.sessions.filter(({ state }) => state === 'connected')
     const syncs = connected.map((session) => session.sync())
-    // A hook of signal-exit may take the shutdown over, and then needs its session.
-    const closings = this.#reporter.clients.map((client) =>
-      signalExitCount() > 0 ? client.sync() : client.close(),
-    )
+    const closings = this.#reporter.clients.map((each) => (hasHooks ? each.sync() : each.close()))
     await settlesWithin(SETTLE_MS_MAX, Promise.allSettled([...syncs, ...closings]))
     await this.#saveToArchives()
     await warningsDelivered()
     process.off('SIGTERM', this.onTerminate)
     // Node would exit before it calls a listener.
-    if (signalExitCount() > 0) setTimeout(() => undefined, SETTLE_MS_MAX)
+    if (hasHooks) setTimeout(() => undefined, SETTLE_MS_MAX)
     process.kill(process.pid, 'SIGTERM')
   }
 

@@ -88,7 +88,7 @@ function restOf(rest: string, end: number): Value {
   if (closing !== -1 && text.endsWith(quote))
     return { text: withLineBreaks(text.slice(1, -1), quote), end }
   // As in a shell script, or a line that was copied from a list.
-  if (closing !== -1 && /^\s*[;,]$/.test(text.slice(closing + 1)))
+  if (closing !== -1 && /^\s*[;,](#.*)?$/.test(text.slice(closing + 1)))
     return { text: withLineBreaks(text.slice(1, closing), quote), end, warning: IGNORED_TEXT }
   const warning =
     closing === -1

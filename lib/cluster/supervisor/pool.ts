@@ -139,7 +139,8 @@ export class Pool {
     if (worker.child?.isConnected === false) return 'it has closed its channel to the primary'
     const lost = this.lostPortsOf(worker)
     if (lost.length > 0) return `it no longer listens on ${lost.join(' and ')}`
-    return worker.hasNoWork ? worker.expectedPorts.failed : undefined
+    const { failed } = worker.expectedPorts
+    return worker.hasNoWork ? failed && `${failed}. If it needs no port, call ready()` : undefined
   }
 
   /** Like the worker's own status, but a process is ready only as long as it serves. */

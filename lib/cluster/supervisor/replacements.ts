@@ -150,7 +150,11 @@ export class Replacements {
     const killsHung = settings.hangMs !== Infinity
     const end =
       machine.now() + Math.max(settings.program.uptimeMsMin ?? 0, killsHung ? HANDOVER_MS : 0)
-    await this.#pool.until(() => (machine.now() < end ? 'locks to pass on' : undefined), wait)
+    await this.#pool.until(() => {
+      if (machine.now() < end) return 'locks to pass on'
+      const unproven = busy.find((worker) => !worker.isRetired && !this.#isProven(worker))
+      return unproven && this.#awaitedOf(unproven)
+    }, wait)
     if (!killsHung) return
     const beats = new Map(busy.map((worker) => [worker, worker.watchdog.heartbeat]))
     const isSilent = (worker: SupervisedWorker): boolean =>

@@ -31,6 +31,8 @@ const STEADY_MS = 500
 
 interface Offer {
   readonly serves: boolean
+  /** True if the process did not serve yet when the overlap began. */
+  readonly isWarmingUp: boolean
   readonly portCount: number
   /** Without those whose number the system has chosen. */
   readonly fixedCount: number
@@ -170,10 +172,9 @@ export class SupervisedWorker {
     return this.#isListening || this.#report.serves === true
   }
 
-  /** True if the process has no port, takes no jobs, and has not called `ready`. */
+  /** True if the process has no port, takes no jobs, and has not announced its readiness. */
   get hasNoWork(): boolean {
-    const { takesJobs, serves } = this.#report
-    return this.child?.portCount === 0 && takesJobs !== true && serves !== true
+    return this.child?.portCount === 0 && this.#report.takesJobs !== true && !this.hasAnnounced
   }
 
   /** True if the program has said that it is ready, in our way or in pm2's. */
@@ -253,8 +254,12 @@ export class SupervisedWorker {
 
   /** The process of `other` may have been warming up when this one started beside it. */
   keepUpWith(other: SupervisedWorker): void {
-    if (this.#predecessor?.serves !== false || !other.serves) return
-    this.#predecessor = other.#offer
+    const [before, offer] = [this.#predecessor, other.#offer]
+    if (before?.isWarmingUp !== true || !offer.serves) return
+    if (before.serves && before.portCount === offer.portCount) return
+    this.#predecessor = { ...offer, isWarmingUp: true }
+    // The probation counts from the time when this process serves too.
+    if (!this.#servesEnough) this.#firstReadyAt = undefined
     this.#changed()
   }
 
@@ -263,6 +268,7 @@ export class SupervisedWorker {
     const { lackingCount } = this.expectedPorts
     return {
       serves: this.serves,
+      isWarmingUp: !this.serves,
       portCount: this.#portCount + lackingCount,
       fixedCount: this.openPorts.length + lackingCount,
     }

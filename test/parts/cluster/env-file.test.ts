@@ -23,7 +23,7 @@ test('a value keeps its text, and each doubtful line is named by its number', (t
     ['A="The Shop" <shop@example.com> # why', ['"The Shop" <shop@example.com>'], [1]],
     ['A="{"color":"#fff"}"', ['{"color":"#fff"}'], []],
     ['A="a # b" c', ['"a # b" c'], [1]],
-    ['A="x"; # why\nB=\'y\',\nC="a";b', ['x', 'y', '"a";b'], [1, 2, 3]],
+    ['A="x"; # why\nB=\'y\',#\nC="a";b', ['x', 'y', '"a";b'], [1, 2, 3]],
     ['A="open\nB=1\nC="x"', ['"open', '1', 'x'], [1]],
     ['A="say \\"hi\\" # now"', ['say \\"hi\\" # now'], []],
     ['A="C:\\repo\\"\nB="a\\nb"', ['C:\\repo\\', 'a\nb'], []],

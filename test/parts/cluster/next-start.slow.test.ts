@@ -39,13 +39,13 @@ test.serial('a reload refuses empty data, and warns only of a move to other data
   t.deepEqual(readdirSync(data).sort(), ['.gitignore', 'start1.ctl'])
   t.notRegex((await reloadWith(`VIVARIUM_CONNECT=localhost:${one}`)).stderr, /moves|FAILED/)
   t.is(await request(port, '/count'), '2')
-  const fallback = `open(process.env.ZK ? { connect: process.env.ZK } : { dir: '${root}/local' })`
+  const fallback = `open(process.env.ZK ? { connect: 'localhost:' + process.env.ZK } : { dir: '${root}/local' })`
   const withCache = `await open('${root}/cache')\nconst shared = await ${fallback}`
   release('c', service('c').replace('open()', fallback))
-  t.is((await reloadWith(`ZK=localhost:${one}`)).code, 0)
+  t.is((await reloadWith(`ZK=${one}`)).code, 0)
   t.regex((await reloadWith('')).stderr, /would start with empty data/)
   release('d', service('d').replace('const shared = await open()', withCache))
-  t.is((await reloadWith(`ZK=localhost:${one}`)).code, 0)
+  t.is((await reloadWith(`ZK=${one}`)).code, 0)
   t.deepEqual(
     ['cache', 'local'].map((name) => existsSync(`${root}/${name}`)),
     [true, false],

@@ -143,6 +143,30 @@ test.serial('a new process must serve if the old one begins to during the overla
   t.deepEqual(workers.stopped, [2])
 })
 
+test.serial('it then needs all ports of the old one, and a whole probation', async (t) => {
+  const options = { overlap: true, minUptime: 3000 }
+  const workers = await started(t, (child) => child.say(), options)
+  const reloaded = workers.supervisor.restart()
+  await workers.advance(2000)
+  for (const pid of [1, 2]) workers.child(pid).listen('port 81')
+  await workers.advance(200)
+  workers.child(1).listen('port 80')
+  await workers.advance(5000)
+  workers.child(2).listen('port 80')
+  t.is(await workers.msOf(reloaded), 3000)
+})
+
+test.serial('a reload fails if a port closes while it watches the singletons', async (t) => {
+  const program = (child: ScriptedProcess) => child.say({ takesJobs: true }).listen('port 80')
+  const options = { overlap: true, minUptime: 3000, readyTimeout: 20_000 }
+  const workers = await started(t, program, options)
+  const reloaded = t.throwsAsync(workers.supervisor.restart(), { message: /closed port 80/ })
+  await workers.msUntil(() => workers.stopped.length, 60_000)
+  await workers.advance(1000)
+  workers.child(2).ports = []
+  await workers.msOf(reloaded)
+})
+
 test.serial('a singleton has a probation after the last old process has stopped', async (t) => {
   const program = (child: ScriptedProcess) => child.say({ takesJobs: true })
   const workers = await started(t, program, { overlap: true, minUptime: 3000 })
@@ -176,7 +200,9 @@ test.serial('a process may replace a port, but is sick if it could open none', a
   const workers = await started(t, (child) => child.say())
   const child = workers.child()
   child.events.onListenError('port 80', 'EADDRINUSE')
-  t.deepEqual(problems(workers), ['it could not listen on port 80 (EADDRINUSE)'])
+  t.deepEqual(problems(workers), [
+    'it could not listen on port 80 (EADDRINUSE). If it needs no port, call ready()',
+  ])
   child.listen('port 81').ports = []
   child.listen('port 82')
   t.deepEqual(problems(workers), [null])
