@@ -2,27 +2,27 @@
 import { FAULT_KINDS } from '../faults/kinds.js'
 import { MARK_NAMES } from './table.js'
 
-/** This many seeds reach nearly all marks. */
+/** This many seeds reach every kind of fault, and all marks but the rare ones. */
 export const SEEDS = 60
 
-/** Rarer marks, each with the number of seeds that must reach it. */
-export const RARER: ReadonlyMap<string, number> = new Map<string, number>([
-  ['start-single-member', 500],
-  ['epoch-kept', 500],
-  ['old-leader-proposes', 300],
-  ['snap-cut-before-nodes', 2000],
-  ['snap-cut-before-newleader', 3000],
-  ['snapshot-void', 5000],
-  ['trunc', 2000],
-  ['register-closes', 1500],
-  ['request-after-close-proposed', 2000],
-  ['ephemeral-after-close-proposed', 4000],
-  ['expiry-with-own-write', 5000],
-  ['left-synchronization-some-acks', 500],
-  ['left-synchronization-own-disk', 1000],
-  ['attach-proposed-twice', 1500],
-  ['moved-by-snapshot', 500],
-])
+/** Marks that random seeds need not reach. Each has a scenario in rare-marks.slow.test.ts. */
+export const RARE = [
+  'start-single-member',
+  'epoch-kept',
+  'old-leader-proposes',
+  'snap-cut-before-nodes',
+  'snap-cut-before-newleader',
+  'snapshot-void',
+  'trunc',
+  'register-closes',
+  'request-after-close-proposed',
+  'ephemeral-after-close-proposed',
+  'expiry-with-own-write',
+  'left-synchronization-some-acks',
+  'left-synchronization-own-disk',
+  'attach-proposed-twice',
+  'moved-by-snapshot',
+] as const
 
 /**
  * @param marks  How often each mark was seen.
@@ -33,9 +33,10 @@ export function unseen(
   counts: ReadonlyMap<string, number>,
   seeds: number,
 ): string[] {
-  const isDue = (name: string): boolean => seeds >= (RARER.get(name) ?? SEEDS)
+  if (seeds < SEEDS) return []
+  const rare = new Set<string>(RARE)
   return [
-    ...MARK_NAMES.filter((name) => !marks.has(name) && isDue(name)),
-    ...FAULT_KINDS.filter((kind) => !counts.has(kind) && isDue(kind)),
+    ...MARK_NAMES.filter((name) => !marks.has(name) && !rare.has(name)),
+    ...FAULT_KINDS.filter((kind) => !counts.has(kind)),
   ]
 }
