@@ -50,7 +50,13 @@ export function replicaPages(
   }
 }
 
+/** The answer of `/status`. */
+export interface StatusReport extends Omit<Status, 'error'> {
+  readonly archive: ArchiveReport | undefined
+  readonly error: string | undefined
+}
+
 function statusAnswer({ error, ...status }: Status, archive: ArchiveReport | undefined): Answer {
-  const shown = { ...status, archive, error: error?.message }
+  const shown: StatusReport = { ...status, archive, error: error?.message }
   return { status: 200, type: JSON_TYPE, body: `${JSON.stringify(shown, undefined, 2)}\n` }
 }

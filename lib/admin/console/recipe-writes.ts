@@ -24,6 +24,18 @@ import { limitKeyOf, limiterAt } from './key-report.js'
 import { Query } from './query.js'
 import { WAIT_MS, withWriteTimeout } from './znode-writes.js'
 
+export interface BulkReport {
+  readonly path: string
+  readonly count: number
+}
+
+export interface ChangeReport {
+  readonly path: string
+  readonly isChanged: boolean
+}
+
+export type RunReport = { readonly path: string } & Awaited<ReturnType<typeof requestRun>>
+
 class Progress {
   done?: number
   total?: number
@@ -71,7 +83,7 @@ export async function writeQueue(session: Session, request: IncomingMessage): Pr
   const forget = perPath(session, Progress).set(path, progress)
   const changing =
     action === 'clear' ? queue.withResults().clear(state, options) : queue.retryAll(options)
-  return json({ path, count: await changing.finally(forget) })
+  return json({ path, count: await changing.finally(forget) } satisfies BulkReport)
 }
 
 /**
@@ -91,18 +103,18 @@ export async function writeItem(
   const { stat } = session.getDataSync(path)
   if (method === 'DELETE' && queueOfCompleted(path) !== undefined) {
     await withWriteTimeout((signal) => session.delete(path, stat.version, { signal }))
-    return json({ path, isChanged: true })
+    return json({ path, isChanged: true } satisfies ChangeReport)
   }
   const item = parseItemName(nameOf(path))
   const queue = parentOf(parentOf(path))
   if (item === undefined || itemPath(queue, item) !== path)
     throw badArguments(`${JSON.stringify(path)} is not the path of a queue's item`)
-  if (stat.mzxid > until) return json({ path, isChanged: false })
+  if (stat.mzxid > until) return json({ path, isChanged: false } satisfies ChangeReport)
   const change = method === 'POST' ? endDelay : cancel
   return json({
     path,
     isChanged: await withWriteTimeout((signal) => change({ session, queue, signal }, item)),
-  })
+  } satisfies ChangeReport)
 }
 
 export async function resetLimit(session: Session, { url = '' }: IncomingMessage): Promise<Answer> {
@@ -121,8 +133,10 @@ export async function writeSchedule(
   { method, url = '' }: IncomingMessage,
 ): Promise<Answer> {
   const path = new Query(url, ['path']).required('path')
-  if (method === 'POST')
-    return json({ path, ...(await requestRun(session, path, { timeout: WAIT_MS })) })
+  if (method === 'POST') {
+    const result = await requestRun(session, path, { timeout: WAIT_MS })
+    return json({ path, ...result } satisfies RunReport)
+  }
   await withWriteTimeout((signal) => removeSchedule(session, path, signal))
   return json({ path })
 }
@@ -134,5 +148,5 @@ export async function unschedule(session: Session, { url = '' }: IncomingMessage
   return json({
     path,
     isChanged: await withWriteTimeout((signal) => queue.unschedule(id, { signal })),
-  })
+  } satisfies ChangeReport)
 }

@@ -4,13 +4,25 @@
  */
 import { read, write } from './api.js'
 import { ask } from './dialogs.js'
-import { element, replace } from './elements.js'
+import { element, part, replace } from './elements.js'
 import { payload } from './recipe-cards.js'
 import { count, plural } from './words.js'
 
+/**
+ * @import { Deletion, Item, Queue, Row, ScheduleRow, StoredSchedule }
+ *   from '../console/page-types.js'
+ */
+/** @import { ErrorGroup } from '../console/error-groups.js' */
+/** @import { Child } from './elements.js' */
+/** @import { Refresh } from './main.js' */
+
+/** @typedef {Pick<ErrorGroup, 'count'> & Partial<ErrorGroup>} Chosen */
+
 const RESULT_MS = 10_000
 const PROGRESS_MS = 500
+/** @type {Record<string, string>} */
 const ITEM_CONFLICTS = { NO_NODE: 'The item has changed its state meanwhile.' }
+/** @type {Record<string, string>} */
 const LETTER_CONFLICTS = {
   NODE_EXISTS: 'Another item with this id is in the queue. The dead letter stays.',
   NO_NODE: 'It was retried or deleted meanwhile.',
@@ -22,11 +34,16 @@ const RUN_REFUSALS = {
     'The process of this schedule has version 0.3.0 or older, and starts no run by hand.',
 }
 
+/** @type {ReturnType<typeof setTimeout> | undefined} */
 let resultTimer
 
 /**
- * @param key Distinguishes the button from others with the same text, so that it keeps the focus
- *   when the view is rendered again.
+ * @param {string} text
+ * @param {string | undefined} key Distinguishes the button from others with the same text, so that
+ *   it keeps the focus when the view is rendered again.
+ * @param {() => Promise<unknown>} act
+ * @param {Refresh} refresh
+ * @param {string | false} [kind]
  */
 export function actionButton(text, key, act, refresh, kind) {
   const onclick = async () => {
@@ -40,17 +57,26 @@ export function actionButton(text, key, act, refresh, kind) {
   return element('button', { class: kind, 'data-key': `${text} ${key}`, onclick }, text)
 }
 
+/** @param {Row} row */
 export function nameOf({ name, path }) {
   return element('bdi', { class: 'name' }, name || path)
 }
 
+/**
+ * @param {number} number
+ * @param {string} state
+ */
 export function itemsText(number, state) {
   return plural(number, { dead: 'dead letter', schedules: 'schedule' }[state] ?? `${state} item`)
 }
 
+/**
+ * @param {Pick<Queue, 'path' | 'isPaused'>} queue
+ * @param {Refresh} refresh
+ */
 export function pauseButton({ path, isPaused }, refresh) {
   const act = async () => {
-    await write('POST', { path, action: isPaused ? 'resume' : 'pause' }, undefined, 'api/queue')
+    await write('POST', 'api/queue', { path, action: isPaused ? 'resume' : 'pause' })
     showResult(isPaused ? 'The queue is resumed.' : 'The queue is paused. Running jobs finish.')
   }
   return actionButton(isPaused ? 'Resume' : 'Pause', path, act, refresh, isPaused && 'main')
@@ -59,8 +85,10 @@ export function pauseButton({ path, isPaused }, refresh) {
 /**
  * Asks for confirmation of a bulk action, and runs it.
  *
- * @param action `retryAll` or `clear`.
- * @param chosen The number of items, and their error group if the action is limited to one.
+ * @param {Queue} queue
+ * @param {'retryAll' | 'clear'} action
+ * @param {Chosen} chosen The number of items, and their error group if the action is limited to
+ *   one.
  */
 export async function askForAll(queue, action, { count: counted, group, error }) {
   const { path, state, zxid: until, isPaused } = queue
@@ -72,8 +100,8 @@ export async function askForAll(queue, action, { count: counted, group, error })
   const [verb, done] = isRetry ? ['Retry', 'Retried'] : ['Delete', 'Deleted']
   const bar = element('progress', { hidden: true, 'aria-label': 'Progress' })
   const showProgress = async () => {
-    const progress = await read('api/progress', { path }).catch(() => ({}))
-    if (progress.total > 0) bar.value = progress.done / progress.total
+    const progress = await read('api/progress', { path }).catch(() => undefined)
+    if (progress?.total) bar.value = (progress.done ?? 0) / progress.total
   }
   const act = async () => {
     bar.hidden = false
@@ -81,9 +109,9 @@ export async function askForAll(queue, action, { count: counted, group, error })
     try {
       const result = await write(
         'POST',
+        'api/queue',
         { path, action, state, group, until, shown: deletion && 1 },
         deletion?.digests,
-        'api/queue',
       )
       const why = isRetry ? 'gone, or the id is in the queue' : 'gone, or in another state'
       const rest = result.count < number && ` Left out: ${count(number - result.count)} (${why}).`
@@ -126,6 +154,8 @@ export async function askForAll(queue, action, { count: counted, group, error })
 /**
  * Polls the progress of the queue's bulk action. Resolves with true once the action has finished,
  * and with false if the server reports no action or stops responding.
+ *
+ * @param {string} path
  */
 async function waitForEnd(path) {
   for (let hasRun = false; ; hasRun = true) {
@@ -136,12 +166,17 @@ async function waitForEnd(path) {
   }
 }
 
+/** @param {string | undefined} error */
 function sampleError(error) {
   if (error === undefined) return []
   return [', with an error like this:', element('p', { class: 'payload problem' }, error)]
 }
 
-/** Shows each error in full, because two errors may differ only at their ends. */
+/**
+ * Shows each error in full, because two errors may differ only at their ends.
+ *
+ * @param {Deletion} deletion
+ */
 function deletionErrors({ count: number, errors }) {
   if (errors.length === 0) return []
   const list = element('ul', { class: 'lines doomed', tabindex: '0', 'aria-label': 'Errors' })
@@ -152,6 +187,7 @@ function deletionErrors({ count: number, errors }) {
   return [[', with ', element('b', {}, these), `${others}:`], list]
 }
 
+/** @param {Deletion['errors'][number]} line */
 function errorLine({ count: number, error, distinct, example }) {
   const note = `${count(distinct)} errors that differ only at *, such as: `
   return element(
@@ -167,14 +203,19 @@ function errorLine({ count: number, error, distinct, example }) {
   )
 }
 
-/** Retries a dead letter, or ends the delay of an item. */
+/**
+ * Retries a dead letter, or ends the delay of an item.
+ *
+ * @param {Item} item
+ */
 export function runItem(item) {
   return changeItem('POST', item, 'The item is due now.')
 }
 
 /**
- * @param until The zxid of the report that listed the item. An item that has failed again since
- *   then is not deleted.
+ * @param {Item} item
+ * @param {number} until The zxid of the report that listed the item. An item that has failed again
+ *   since then is not deleted.
  */
 export function askToRemove(item, until) {
   const act = () => changeItem('DELETE', item, 'The item is deleted.', until)
@@ -187,6 +228,10 @@ export function askToRemove(item, until) {
   )
 }
 
+/**
+ * @param {Item} item
+ * @param {number} until
+ */
 export function askToCancel(item, until) {
   const act = () => changeItem('DELETE', item, 'The job is cancelled.', until)
   return ask(
@@ -201,20 +246,27 @@ export function askToCancel(item, until) {
   )
 }
 
+/**
+ * @param {'POST' | 'DELETE'} method
+ * @param {Item} item
+ * @param {string} result
+ * @param {number} [until]
+ */
 async function changeItem(method, { path, state }, result, until) {
-  const [route, conflicts] =
-    state === 'dead' ? ['api/dead-letter', LETTER_CONFLICTS] : ['api/item', ITEM_CONFLICTS]
+  const route = state === 'dead' ? 'api/dead-letter' : 'api/item'
+  const conflicts = state === 'dead' ? LETTER_CONFLICTS : ITEM_CONFLICTS
   const running = state === 'running' ? 1 : undefined
   const parameters = state === 'dead' ? { path } : { path, until, running }
-  const { isChanged = true } = await write(method, parameters, undefined, route).catch((error) => {
+  const { isChanged = true } = await write(method, route, parameters).catch((error) => {
     throw new Error(conflicts[error.code] ?? error.message)
   })
   showResult(isChanged ? result : `Nothing was done. ${ITEM_CONFLICTS.NO_NODE}`)
 }
 
+/** @param {ScheduleRow} schedule */
 export function askToRun(schedule) {
   const act = async () => {
-    const { outcome } = await write('POST', { path: schedule.path }, undefined, 'api/schedule')
+    const { outcome } = await write('POST', 'api/schedule', { path: schedule.path })
     if (outcome !== 'started') throw new Error(RUN_REFUSALS[outcome])
     showResult('The run has begun.')
   }
@@ -225,9 +277,10 @@ export function askToRun(schedule) {
   )
 }
 
+/** @param {ScheduleRow} schedule */
 export function askToRemoveSchedule(schedule) {
   const act = async () => {
-    await write('DELETE', { path: schedule.path }, undefined, 'api/schedule')
+    await write('DELETE', 'api/schedule', { path: schedule.path })
     showResult('The schedule is removed.')
   }
   return ask(
@@ -241,14 +294,13 @@ export function askToRemoveSchedule(schedule) {
   )
 }
 
+/**
+ * @param {string} path
+ * @param {StoredSchedule} schedule
+ */
 export function askToUnschedule(path, schedule) {
   const act = async () => {
-    const { isChanged } = await write(
-      'DELETE',
-      { path, id: schedule.id },
-      undefined,
-      'api/stored-schedule',
-    )
+    const { isChanged } = await write('DELETE', 'api/stored-schedule', { path, id: schedule.id })
     showResult(isChanged ? 'The schedule is removed.' : 'The schedule was removed meanwhile.')
   }
   return ask(
@@ -259,9 +311,13 @@ export function askToUnschedule(path, schedule) {
   )
 }
 
-/** Shows the result of an action for `RESULT_MS`. Without arguments, clears it. */
+/**
+ * Shows the result of an action for `RESULT_MS`. Without arguments, clears it.
+ *
+ * @param {...Child} text
+ */
 function showResult(...text) {
-  const result = document.getElementById('result')
+  const result = part('#result')
   replace(result, text)
   clearTimeout(resultTimer)
   resultTimer = setTimeout(() => replace(result), RESULT_MS)

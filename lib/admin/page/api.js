@@ -3,6 +3,10 @@
  * mount path.
  */
 
+/** @import { Reads, Writes } from '../console/page-types.js' */
+
+/** @typedef {Record<string, string | number | undefined>} Query */
+
 const TOKEN = 'vivarium-token'
 /**
  * The base URL of this page. It omits any `user:password@`, because `fetch` refuses URLs with
@@ -17,6 +21,11 @@ const NO_ANSWER = new Set([502, 503, 504])
  * The error of a failed request. `status` is the HTTP status, or 0 if the server has not answered.
  */
 export class Refusal extends Error {
+  /**
+   * @param {number} status
+   * @param {string} code
+   * @param {string} message
+   */
   constructor(status, code, message) {
     super(message)
     this.status = status
@@ -24,7 +33,11 @@ export class Refusal extends Error {
   }
 }
 
-/** Stores the token for later requests, until this browser tab is closed. */
+/**
+ * Stores the token for later requests, until this browser tab is closed.
+ *
+ * @param {string} token
+ */
 export function useToken(token) {
   sessionStorage.setItem(TOKEN, token.trim())
 }
@@ -33,35 +46,57 @@ export function hasToken() {
   return sessionStorage.getItem(TOKEN) !== null
 }
 
-/** @throws {Refusal} if the request fails. */
+/**
+ * @template {keyof Reads} Path
+ * @param {Path} path
+ * @param {Query} parameters
+ * @returns {Promise<Reads[Path]>}
+ * @throws {Refusal} if the request fails.
+ */
 export async function read(path, parameters = {}) {
   const response = await ask(path, parameters)
   return response.json()
 }
 
-/** Returns the complete data of a znode. @throws {Refusal} if the request fails. */
+/**
+ * Returns the complete data of a znode.
+ *
+ * @param {string} path
+ * @throws {Refusal} if the request fails.
+ */
 export async function readData(path) {
   const response = await ask('api/data', { path })
   return new Uint8Array(await response.arrayBuffer())
 }
 
 /**
- * @param data Text or bytes.
+ * @template {keyof Writes} Path
+ * @param {'POST' | 'PUT' | 'DELETE'} method
+ * @param {Path} path
+ * @param {Query} parameters
+ * @param {string | Blob} [data] Text or bytes.
+ * @returns {Promise<Writes[Path]>}
  * @throws {Refusal} if the request fails.
  */
-export async function write(method, parameters, data, path = 'api/znode') {
+export async function write(method, path, parameters, data) {
   const headers = { 'x-vivarium-write': '1', 'content-type': 'application/octet-stream' }
-  const response = await ask(path, parameters, { method, headers, body: data })
+  const response = await ask(path, parameters, { method, headers, body: data ?? null })
   return response.json()
 }
 
+/**
+ * @param {string} path
+ * @param {Query} parameters
+ * @param {Omit<RequestInit, 'headers'> & { headers?: Record<string, string> }} request
+ */
 async function ask(path, parameters, { headers = {}, ...request } = {}) {
   // An empty filter is left out, but a write may name something whose id is empty.
   const given = Object.entries(parameters).filter(
     ([, value]) => value !== undefined && (value !== '' || request.method !== undefined),
   )
-  const query = new URLSearchParams(given).toString()
+  const query = new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString()
   const url = `${BASE}${path}${query === '' ? '' : '?'}${query}`
+  /** @param {Record<string, string>} authHeaders */
   const send = (authHeaders) =>
     fetch(url, { ...request, headers: { ...headers, ...authHeaders } }).catch(() => {
       throw noAnswer('UNREACHABLE', 'This server does not answer.', request)
@@ -84,15 +119,25 @@ function tokenToSend() {
   throw new Refusal(401, 'BAD_TOKEN', 'A browser cannot send this token in a header.')
 }
 
+/** @param {Response} response */
 function wantsPassword({ headers }) {
   return /^(?:Basic|Digest)\b/i.test(headers.get('www-authenticate') ?? '')
 }
 
+/**
+ * @param {string} code
+ * @param {string} text
+ * @param {RequestInit} request
+ */
 function noAnswer(code, text, { method }) {
   const outcome = method === undefined ? '' : ' The change may still take effect.'
   return new Refusal(0, code, text + outcome)
 }
 
+/**
+ * @param {Response} response
+ * @param {RequestInit} request
+ */
 async function refusalOf(response, request) {
   const { status, statusText, headers } = response
   const text = await response.text()
@@ -113,6 +158,7 @@ async function refusalOf(response, request) {
   return new Refusal(status, 'REFUSED', isPage ? `The answer was ${answer}.` : text.trim())
 }
 
+/** @param {string} text */
 function objectIn(text) {
   try {
     return JSON.parse(text) ?? {}

@@ -4,6 +4,20 @@ import { element, replace } from './elements.js'
 import { faultOf } from './json-text.js'
 import { plural } from './words.js'
 
+/** @import { Znode } from '../console/page-types.js' */
+/** @import { Child } from './elements.js' */
+
+/**
+ * @typedef {object} Question
+ * @property {Child} title
+ * @property {string} button
+ * @property {boolean} [isDangerous]
+ * @property {boolean} [staysOpen]
+ * @property {Record<string, string>} [conflicts] The text to show for each error code.
+ * @property {() => Promise<unknown>} act Called when the user agrees. If it rejects, the dialog
+ *   shows the error and stays open.
+ */
+
 const CONFLICTS = {
   BAD_VERSION: 'The znode has changed meanwhile. Cancel to see it; your input is not saved.',
   NODE_EXISTS: 'There is a znode of this name already.',
@@ -13,9 +27,10 @@ const CONFLICTS = {
 }
 
 /**
- * @param act Called when the user agrees. If it rejects, the dialog shows the error and stays open.
- * @returns Resolves when the dialog closes: with true if `act` has succeeded, with false if the
- *   user has cancelled.
+ * @param {Question} question
+ * @param {...Child} content
+ * @returns {Promise<boolean>} Resolves when the dialog closes: with true if `act` has succeeded,
+ *   with false if the user has cancelled.
  */
 export function ask(
   { title, button, isDangerous = false, staysOpen = false, conflicts = CONFLICTS, act },
@@ -33,7 +48,8 @@ export function ask(
   const form = element('form', {}, heading, content, problem, buttons)
   const dialog = element('dialog', { 'aria-labelledby': heading.id }, form)
   let isDone = false
-  form.addEventListener('submit', async (event) => {
+  /** @param {Event} event */
+  const submit = async (event) => {
     event.preventDefault()
     agree.disabled = true
     // A write that was sent cannot be cancelled.
@@ -48,7 +64,8 @@ export function ask(
     }
     agree.disabled = false
     if (!staysOpen) cancel.textContent = 'Cancel'
-  })
+  }
+  form.addEventListener('submit', (event) => void submit(event))
   document.body.append(dialog)
   dialog.showModal()
   return new Promise((resolve) => {
@@ -59,6 +76,7 @@ export function ask(
   })
 }
 
+/** @param {boolean} isWrong */
 export function askForToken(isWrong) {
   const input = element('input', {
     type: 'password',
@@ -75,7 +93,11 @@ export function askForToken(isWrong) {
   )
 }
 
-/** @returns The path of the new znode; `undefined` if the user has cancelled. */
+/**
+ * @param {string} parent
+ * @returns {Promise<string | undefined>} The path of the new znode; `undefined` if the user has
+ *   cancelled.
+ */
 export async function askToCreate(parent) {
   const prefix = parent === '/' ? '/' : `${parent}/`
   const name = element('input', { required: true, autocomplete: 'off', spellcheck: 'false' })
@@ -83,13 +105,14 @@ export async function askToCreate(parent) {
   let path
   const act = async () => {
     path = prefix + name.value
-    await write('POST', { path }, await data())
+    await write('POST', 'api/znode', { path }, await data())
   }
   const nameField = element('label', {}, `Name below ${parent}`, name)
   const isDone = await ask({ title: 'New znode', button: 'Create', act }, nameField, fields)
   return isDone ? path : undefined
 }
 
+/** @param {Znode} znode */
 export async function askToSet({ path, stat }) {
   const bytes = await readData(path)
   const { fields, data } = dataFields(textOf(bytes))
@@ -108,7 +131,7 @@ export async function askToSet({ path, stat }) {
     if (fault !== undefined && !anyway.checked) {
       throw new Error(`Not saved: the znode has valid JSON, and this is not. ${fault}`)
     }
-    await write('PUT', { path, version: stat.version }, next)
+    await write('PUT', 'api/znode', { path, version: stat.version }, next)
   }
   return ask(
     { title: 'Change the data', button: 'Save', act },
@@ -119,8 +142,9 @@ export async function askToSet({ path, stat }) {
   )
 }
 
+/** @param {Znode} znode */
 export function askToDelete({ path, stat }) {
-  const act = () => write('DELETE', { path, version: stat.version })
+  const act = () => write('DELETE', 'api/znode', { path, version: stat.version })
   const notes = [
     stat.numChildren > 0 &&
       `It has ${plural(stat.numChildren, 'child', 'children')}: delete those first.`,
@@ -136,8 +160,8 @@ export function askToDelete({ path, stat }) {
 }
 
 /**
- * @param text The initial text. `undefined` if the data cannot be edited as text: only a file can
- *   replace it.
+ * @param {string | undefined} text The initial text. `undefined` if the data cannot be edited as
+ *   text: only a file can replace it.
  */
 function dataFields(text) {
   const area = element('textarea', { rows: '10', spellcheck: 'false' })
@@ -147,7 +171,7 @@ function dataFields(text) {
   const typed = text === undefined ? undefined : element('label', {}, 'Data', area)
   const label = text === undefined ? 'The data is not plain text. Upload a file' : 'Or a file'
   const data = async () => {
-    const [chosen] = file.files
+    const [chosen] = file.files ?? []
     if (chosen !== undefined) return chosen
     if (text === undefined) throw new Error('Choose a file.')
     // A textarea turns CRLF into LF, so the original line ends are restored here.
@@ -159,6 +183,8 @@ function dataFields(text) {
 /**
  * Decodes UTF-8. Returns `undefined` for binary data, and for text with mixed line ends or a lone
  * CR, because editing in a textarea would change those line ends.
+ *
+ * @param {Uint8Array} bytes
  */
 function textOf(bytes) {
   try {

@@ -3,6 +3,9 @@
 /**
  * Returns the parser's error message if the text is not JSON; otherwise `undefined`. A byte order
  * mark is ignored.
+ *
+ * @param {string} text
+ * @returns {string | undefined}
  */
 export function faultOf(text) {
   try {
@@ -16,6 +19,8 @@ export function faultOf(text) {
 /**
  * Indents JSON for display. Returns `undefined` unless the text is a JSON object or array. Only
  * white space changes, so numbers beyond 2⁵³ and duplicate keys appear as they are stored.
+ *
+ * @param {string} text
  */
 export function indent(text) {
   if (!/^\s*[[{]/.test(text)) return undefined

@@ -8,20 +8,29 @@ import { ask } from './dialogs.js'
 import { element, replace } from './elements.js'
 import { plural, when } from './words.js'
 
+/** @import { Reads, Row } from '../console/page-types.js' */
+/** @import { Child } from './elements.js' */
+
 const VALUE_LENGTH_MAX = 32_000
 
-/** @param kind `store` or `limit`. */
+/**
+ * @param {'store' | 'limit'} kind
+ * @param {Row} row
+ * @param {boolean} canWrite
+ */
 export function askForKey(kind, row, canWrite) {
   const input = element('input', { required: true, autocomplete: 'off', spellcheck: 'false' })
   const output = element('div', { class: 'stack', role: 'status' })
+  /** @param {string} key */
   const lookUp = async (key) => {
     replace(output)
     const parameters = { path: row.path, key }
-    const found = await read(`api/${kind}`, parameters)
+    if (kind === 'store') return replace(output, entry(await read('api/store', parameters)))
+    const found = await read('api/limit', parameters)
     const onclick = async () => (await askToReset(parameters, found)) && lookUp(key)
     const reset =
       canWrite && element('button', { type: 'button', class: 'danger', onclick }, 'Reset this key')
-    replace(output, kind === 'store' ? entry(found) : consumption(found, reset))
+    replace(output, consumption(found, reset))
   }
   return ask(
     {
@@ -36,6 +45,7 @@ export function askForKey(kind, row, canWrite) {
   )
 }
 
+/** @param {Reads['api/store']} found */
 function entry({ isFound, value, base64, expiresAt }) {
   if (!isFound) return element('p', {}, 'The store has no such key.')
   const text = base64 ?? JSON.stringify(value, undefined, 2)
@@ -53,14 +63,23 @@ function entry({ isFound, value, base64, expiresAt }) {
   ]
 }
 
+/**
+ * @param {Reads['api/limit']} found
+ * @param {Child} reset
+ */
 function consumption({ points, expiresAt }, reset) {
-  if (points === 0) return element('p', {}, 'The key has its whole limit.')
+  if (points === 0 || expiresAt === undefined)
+    return element('p', {}, 'The key has its whole limit.')
   const text = `The key has used ${plural(points, 'point')}. It has its whole limit again `
   return [element('p', {}, text, when(expiresAt), '.'), element('p', {}, reset)]
 }
 
+/**
+ * @param {{ path: string, key: string }} parameters
+ * @param {Reads['api/limit']} found
+ */
 function askToReset(parameters, { points }) {
-  const act = () => write('DELETE', parameters, undefined, 'api/limit')
+  const act = () => write('DELETE', 'api/limit', parameters)
   return ask(
     {
       title: `Give ${plural(points, 'point')} back to this key?`,

@@ -5,7 +5,7 @@
  */
 import { hasToken, read } from './api.js'
 import { askForToken } from './dialogs.js'
-import { element, isSelected, plainText, replace } from './elements.js'
+import { element, isSelected, part, partsOf, plainText, replace } from './elements.js'
 import { members } from './members.js'
 import { overview } from './overview.js'
 import { queue } from './queue.js'
@@ -15,6 +15,24 @@ import { sessions } from './sessions.js'
 import { setServerTime } from './words.js'
 import { znodes } from './znode.js'
 
+/** @import { Status } from '../console/page-types.js' */
+/** @import { Refusal } from './api.js' */
+/** @import { Child } from './elements.js' */
+
+/** @typedef {Record<string, string | undefined>} Fragment The parameters in the URL fragment. */
+/** @typedef {(next: Fragment) => void} Change */
+/** @typedef {() => Promise<void>} Refresh */
+/**
+ * @typedef {{
+ *   title: string
+ *   isOnce?: boolean
+ *   controls?(parameters: Fragment, change: Change): Child
+ *   load(parameters: Fragment, status: Status): Promise<object>
+ *   show(data: object, refresh: Refresh): Child
+ * }} View
+ */
+
+/** @type {Record<string, View>} */
 const VIEWS = { overview, queue, ensemble: members, znodes, recipes, sessions, search }
 const ROLES = {
   leading: 'leader',
@@ -35,10 +53,13 @@ const [state, notice, main, controls, content] = [
   'main',
   'controls',
   'content',
-].map((id) => document.getElementById(id))
+].map((id) => part(`#${id}`))
 
+/** @type {View} */
 let view = overview
+/** @type {Fragment} */
 let parameters = {}
+/** @type {ReturnType<typeof setTimeout> | undefined} */
 let timer
 /** Counts the calls of `refresh`. Only the answers to the latest call are shown. */
 let refreshCount = 0
@@ -50,7 +71,7 @@ function open() {
   view = Object.hasOwn(VIEWS, name) ? VIEWS[name] : overview
   parameters = Object.fromEntries(new URLSearchParams(query))
   document.title = `${plainText(parameters.path ?? parameters.id ?? view.title)} – Vivarium`
-  for (const link of document.querySelectorAll('header nav a')) {
+  for (const link of part('header nav').querySelectorAll('a')) {
     const isCurrent = VIEWS[link.hash.slice(1)] === (view === queue ? overview : view)
     if (isCurrent) link.setAttribute('aria-current', 'page')
     else link.removeAttribute('aria-current')
@@ -65,15 +86,18 @@ function open() {
 /**
  * Called when the user changes an input. Updates the URL and reloads the data, but does not
  * recreate the inputs.
+ *
+ * @param {Fragment} next
  */
 function change(next) {
   parameters = next
-  const given = Object.entries(next).filter(([, value]) => value !== undefined && value !== '')
+  const given = Object.entries(next).flatMap(([key, value]) => (value ? [[key, value]] : []))
   const name = Object.keys(VIEWS).find((key) => VIEWS[key] === view)
   history.replaceState(null, '', `#${name}?${new URLSearchParams(given)}`)
   void refresh()
 }
 
+/** @returns {Promise<void>} */
 async function refresh() {
   clearTimeout(timer)
   refreshCount += 1
@@ -101,6 +125,7 @@ async function refresh() {
   timer = setTimeout(() => void (document.hidden ? undefined : refresh()), pause)
 }
 
+/** @param {object} data */
 function showData(data) {
   content.inert = false
   content.classList.remove('old')
@@ -112,6 +137,7 @@ function showData(data) {
   replace(content, view.show(data, refresh))
 }
 
+/** @param {Status} status */
 function showState({ id, role, established, error, at }) {
   setServerTime(at)
   const [kind, text] =
@@ -123,6 +149,7 @@ function showState({ id, role, established, error, at }) {
   replace(state, `member ${id} `, element('span', { class: `badge ${kind}` }, text))
 }
 
+/** @param {Status} status */
 function noticeOf({ established, waitingFor, error }) {
   if (error !== undefined)
     return ['bad', 'This replica has stopped for good: replace its process.', error]
@@ -131,6 +158,7 @@ function noticeOf({ established, waitingFor, error }) {
   return ['warn', 'There is no leader. Nothing is written, and what you see may be old.', why]
 }
 
+/** @param {(string | undefined)[] | undefined} parts */
 function showNotice(parts) {
   const text = parts?.join('\n') ?? ''
   if (notice.dataset.text === text) return
@@ -148,13 +176,18 @@ function showNotice(parts) {
   )
 }
 
-/** If the server cannot be reached, the last content stays, dimmed. */
+/**
+ * If the server cannot be reached, the last content stays, dimmed.
+ *
+ * @param {Refusal} refusal
+ */
 function showProblem({ status, code, message }) {
   if (status === 0) {
     content.classList.add('old')
     replace(state, element('span', { class: 'badge bad' }, 'not reachable'))
     return showNotice(['bad', message, 'This page tries again by itself.'])
   }
+  /** @type {Record<string, string>} */
   const words = {
     SESSION_EXPIRED: 'One moment: this console opens its next session.',
     NO_NODE: 'There is no such znode. It may have been deleted.',
@@ -196,7 +229,8 @@ async function logIn() {
  * consoles.
  */
 document.addEventListener('keydown', (event) => {
-  const { target, key } = event
+  const { key } = event
+  const target = /** @type {HTMLElement} */ (event.target)
   if (event.ctrlKey || event.metaKey || event.altKey) return
   if (key === '/' && !target.closest('input, textarea, select, dialog')) {
     const filter = controls.querySelector('input')
@@ -207,7 +241,7 @@ document.addEventListener('keydown', (event) => {
   const step = { ArrowDown: 1, ArrowUp: -1 }[key]
   const list = target.closest('[data-arrows]')
   if (step === undefined || list === null) return
-  const links = [...list.querySelectorAll('a')]
+  const links = partsOf(list, 'a')
   event.preventDefault()
   links[links.indexOf(target) + step]?.focus()
 })
@@ -217,7 +251,7 @@ document.addEventListener('visibilitychange', () => {
 })
 
 // The hash selects the view, so the skip link must not change it.
-document.querySelector('.skip').addEventListener('click', (event) => {
+part('.skip').addEventListener('click', (event) => {
   event.preventDefault()
   main.focus()
 })
@@ -226,9 +260,9 @@ addEventListener('hashchange', () => {
   open()
   // After paging through a queue's items, scroll to the top of the list instead of the top of the
   // page.
-  const list = parameters.offset && content.querySelector('.panel:has(.items)')
+  const list = parameters.offset ? partsOf(content, '.panel:has(.items)').at(0) : undefined
   scrollTo(0, list?.offsetTop ?? 0)
-  const first = controls.querySelector('[data-first]') ?? main
+  const first = partsOf(controls, '[data-first]').at(0) ?? main
   first.focus({ preventScroll: true })
 })
 

@@ -6,6 +6,9 @@ import { element, empty, processText, table } from './elements.js'
 import { measured, sparkline } from './plot.js'
 import { count, duration, rate, size } from './words.js'
 
+/** @import { Member, Sample, Status } from '../console/page-types.js' */
+/** @import { Fragment } from './main.js' */
+
 /** The page keeps as many samples for its plots as the server does (history.ts). */
 const SAMPLES_MAX = 150
 /** The time axis of a plot spans at least this many samples. */
@@ -13,6 +16,7 @@ const SPAN_MIN = 30
 /** A zxid is `epoch × 2³² + counter`. */
 const COUNTERS = 2 ** 32
 
+/** @type {Sample[]} */
 const samples = []
 const span = () => Math.max(SPAN_MIN, samples.length)
 let intervalMs = 0
@@ -20,24 +24,29 @@ let intervalMs = 0
 export const members = {
   title: 'Ensemble',
 
-  async load(_, status) {
-    const after = samples.at(-1)?.at
-    const [history, report] = await Promise.all([
-      read('api/history', { after }),
-      read('api/members'),
-    ])
-    intervalMs = history.intervalMs
-    // Overlapping requests may return the same samples, so only newer samples are added.
-    samples.push(...history.samples.filter(({ at }) => at > (samples.at(-1)?.at ?? 0)))
-    samples.splice(0, samples.length - SAMPLES_MAX)
-    return { status, ...report, latest: samples.at(-1)?.at }
-  },
+  load,
 
+  /** @param {Awaited<ReturnType<typeof load>>} report */
   show({ status, members: all, isFromLeader }) {
     return [tiles(status), memberTable(status, all), !isFromLeader && hint(status)]
   },
 }
 
+/**
+ * @param {Fragment} _
+ * @param {Status} status
+ */
+async function load(_, status) {
+  const after = samples.at(-1)?.at
+  const [history, report] = await Promise.all([read('api/history', { after }), read('api/members')])
+  intervalMs = history.intervalMs
+  // Overlapping requests may return the same samples, so only newer samples are added.
+  samples.push(...history.samples.filter(({ at }) => at > (samples.at(-1)?.at ?? 0)))
+  samples.splice(0, samples.length - SAMPLES_MAX)
+  return { status, ...report, latest: samples.at(-1)?.at }
+}
+
+/** @param {Status} status */
 function tiles(status) {
   const writes = samples.map(({ writesPerSecond }) => writesPerSecond)
   const { leader, epoch, znodes, ephemerals, sessions, bytes } = status
@@ -58,6 +67,7 @@ function tiles(status) {
   )
 }
 
+/** @param {number[]} writes */
 function chart(writes) {
   if (writes.length === 0) return element('p', { class: 'quiet' }, 'The plot begins in a moment.')
   const max = Math.max(...writes)
@@ -75,6 +85,11 @@ function chart(writes) {
   )
 }
 
+/**
+ * @param {string} name
+ * @param {string} figure
+ * @param {string} note
+ */
 function tile(name, figure, note) {
   return element(
     'div',
@@ -85,9 +100,14 @@ function tile(name, figure, note) {
   )
 }
 
+/**
+ * @param {Status} status
+ * @param {readonly Member[]} peers
+ */
 function memberTable(status, peers) {
   const heads = ['Member', 'Role', 'Process', 'State', 'Epoch', 'Txns behind', 'Writes a second']
   const rows = peers.map((peer) => {
+    /** @param {keyof Sample['members'][string]} name */
     const of = (name) => samples.map(({ members: all }) => all[peer.id]?.[name])
     const epoch = peer.acked === undefined ? undefined : Math.floor(peer.acked / COUNTERS)
     const isOwn = peer.id === status.id
@@ -107,11 +127,16 @@ function memberTable(status, peers) {
   return element('section', { class: 'panel' }, table('Members', heads, rows))
 }
 
+/**
+ * @param {Member} member
+ * @param {Status} status
+ */
 function role({ id, voter }, { leader }) {
   if (id === leader) return element('span', { class: 'badge good' }, 'leader')
   return element('span', { class: 'badge' }, voter ? 'follower' : 'observer')
 }
 
+/** @param {Member} member */
 function stateOf({ connected, adopter, state, isSilent }) {
   if (isSilent) return element('span', { class: 'badge bad' }, 'does not answer')
   if (adopter !== undefined) return `hosted by member ${adopter}`
@@ -120,6 +145,7 @@ function stateOf({ connected, adopter, state, isSilent }) {
   return state === 'upToDate' ? 'up to date' : 'connected'
 }
 
+/** @param {Status} status */
 function hint({ leader }) {
   if (leader === undefined) return undefined
   const text = `Only the leader knows all members and their lag: see a console on the machine of member ${leader}.`

@@ -17,11 +17,25 @@ import { countsOf, EXTRAS, queueBadges, recordCounts, STATES } from './queue.js'
 import { lastRunOf } from './recipe-cards.js'
 import { count, duration, plural, size, when } from './words.js'
 
+/**
+ * @import { Member, Overview, QueueRow, Row, ScheduleRow, Status, StoreRow }
+ *   from '../console/page-types.js'
+ */
+/** @import { Problem } from '../console/overview-report.js' */
+/** @import { Child } from './elements.js' */
+/** @import { Change, Fragment, Refresh } from './main.js' */
+
+/** @typedef {Awaited<ReturnType<typeof load>>} Report */
+/** @typedef {QueueRow & ScheduleRow & StoreRow} AnyRow A problem implies its kind of row. */
+/** @typedef {[kind: 'bad' | 'warn', word: string, ...sentence: Child[]]} Line */
+
 const NEARLY_FULL = 0.8
 
 /**
  * For each problem that `/api/overview` reports: a function that returns the kind and the text of a
  * badge, then the parts of a sentence.
+ *
+ * @type {Record<Problem, (row: AnyRow) => Line>}
  */
 const PROBLEMS = {
   dead: (row) => [
@@ -79,8 +93,13 @@ const PROBLEMS = {
 export const overview = {
   title: 'Overview',
 
+  /**
+   * @param {Fragment} parameters
+   * @param {Change} change
+   */
   controls({ filter = '' }, change) {
     const label = 'Filter by name'
+    /** @param {{ target: HTMLInputElement }} event */
     const oninput = ({ target }) => change({ filter: target.value })
     return element('input', {
       type: 'search',
@@ -92,28 +111,15 @@ export const overview = {
     })
   },
 
-  async load({ filter }, { archive, bytes, bytesLimit, established, pathConflict }) {
-    const [report, { members, isFromLeader }] = await Promise.all([
-      read('api/overview', { filter }),
-      read('api/members'),
-    ])
-    for (const row of report.queues.rows) recordCounts(row)
-    const isAway = ({ voter, connected, adopter, isSilent }) =>
-      isSilent || (isFromLeader && voter && !connected && adopter === undefined)
-    const used = bytes >= NEARLY_FULL * bytesLimit && percent(bytes / bytesLimit)
-    return {
-      ...report,
-      archive,
-      filter,
-      established,
-      pathConflict,
-      used,
-      away: members.filter(isAway).map(({ id }) => id),
-    }
-  },
+  load,
 
+  /**
+   * @param {Report} report
+   * @param {Refresh} refresh
+   */
   show(report, refresh) {
     const { queues, schedules, stores, limits, canWrite, filter } = report
+    /** @type {(kind: 'store' | 'limit') => (row: Overview['limits']['rows'][number]) => Child[]} */
     const keyCells = (kind) => (row) => [
       recipeLink(row),
       size(row.bytes),
@@ -153,12 +159,42 @@ export const overview = {
   },
 }
 
+/**
+ * @param {Fragment} parameters
+ * @param {Status} status
+ */
+async function load({ filter }, { archive, bytes, bytesLimit, established, pathConflict }) {
+  const [report, { members, isFromLeader }] = await Promise.all([
+    read('api/overview', { filter }),
+    read('api/members'),
+  ])
+  for (const row of report.queues.rows) recordCounts(row)
+  /** @param {Member} member */
+  const isAway = ({ voter, connected, adopter, isSilent }) =>
+    isSilent || (isFromLeader && voter && !connected && adopter === undefined)
+  const used = bytes >= NEARLY_FULL * bytesLimit && percent(bytes / bytesLimit)
+  return {
+    ...report,
+    archive,
+    filter,
+    established,
+    pathConflict,
+    used,
+    away: members.filter(isAway).map(({ id }) => id),
+  }
+}
+
+/** @param {Report} report */
 function lastBackup({ archive, filter }) {
   if (archive?.savedAt === undefined || filter) return undefined
   const text = ['The last backup in the archive is from ', when(archive.savedAt), '.']
   return element('p', { class: 'quiet' }, text)
 }
 
+/**
+ * @param {Status['archive']} archive
+ * @returns {(Line | false)[]}
+ */
 function archiveProblems(archive) {
   if (archive === undefined) return []
   const { lastBackup: name, failure, kept } = archive
@@ -169,34 +205,50 @@ function archiveProblems(archive) {
       'no backup',
       'The archive has no known backup of this ensemble.',
     ],
-    ...kept.map((each) => [
-      'warn',
-      'archive',
-      `The archive keeps ${each}, which may have writes that this ensemble lacks.`,
-    ]),
+    ...kept.map(keptBackup),
   ]
 }
 
+/**
+ * @param {string} name
+ * @returns {Line}
+ */
+function keptBackup(name) {
+  const text = `The archive keeps ${name}, which may have writes that this ensemble lacks.`
+  return ['warn', 'archive', text]
+}
+
+/** @param {Report} report */
 function attention(report) {
   const { archive, queues, schedules, stores, established, used, away, filter } = report
+  /** @param {string} text */
   const ensemble = (text) => element('a', { href: address('ensemble') }, text)
-  const all = [
+  /** @type {(id: number) => Line} */
+  const absence = (id) => ['warn', 'member', ensemble(`Member ${id}`), ' does not answer.']
+  /** @type {(Line | false)[]} */
+  const found = [
     !established && ['bad', 'no leader', ensemble('The ensemble'), ' has no leader.'],
-    report.pathConflict && ['bad', 'two directories', `${report.pathConflict}.`],
-    used && ['bad', 'nearly full', ensemble('The state'), ` has used ${used} of its limit.`],
+    !!report.pathConflict && ['bad', 'two directories', `${report.pathConflict}.`],
+    used !== false && [
+      'bad',
+      'nearly full',
+      ensemble('The state'),
+      ` has used ${used} of its limit.`,
+    ],
     ...archiveProblems(archive),
-    ...away.map((id) => ['warn', 'member', ensemble(`Member ${id}`), ' does not answer.']),
-    ...[queues, schedules, stores].flatMap(({ rows }) =>
-      rows.flatMap((row) => row.problems.map((problem) => PROBLEMS[problem](row))),
+    ...away.map(absence),
+    ...[...queues.rows, ...schedules.rows, ...stores.rows].flatMap((row) =>
+      row.problems.map((problem) => PROBLEMS[problem](/** @type {AnyRow} */ (row))),
     ),
-  ].filter(Boolean)
+  ]
+  const all = found.filter((line) => line !== false)
   if (all.length === 0)
     return (
       !filter &&
       element('p', { class: 'panel' }, badge('good', 'fine'), ' Nothing needs attention.')
     )
   const lines = all
-    .toSorted(([left], [right]) => (right === 'bad') - (left === 'bad'))
+    .toSorted(([left], [right]) => Number(right === 'bad') - Number(left === 'bad'))
     .map(([kind, word, ...text]) =>
       element('li', {}, element('p', {}, badge(kind, word), ' ', text)),
     )
@@ -208,6 +260,12 @@ function attention(report) {
   )
 }
 
+/**
+ * @template {Row} Each
+ * @param {{ total: number, rows: readonly Each[] }} section
+ * @param {string[]} heads
+ * @param {(row: Each) => Child[]} cellsOf
+ */
 function panel({ total, rows }, heads, cellsOf) {
   if (total === 0) return undefined
   // Rows are sorted by path, so that a row does not move when its problems change, and a click hits
@@ -224,6 +282,10 @@ function panel({ total, rows }, heads, cellsOf) {
   )
 }
 
+/**
+ * @param {QueueRow} row
+ * @param {Record<string, string>} columns
+ */
 function queueCells(row, columns) {
   const { oldestAgeMs } = row
   const counts = countsOf(row)
@@ -236,6 +298,7 @@ function queueCells(row, columns) {
   ]
 }
 
+/** @param {ScheduleRow} row */
 function scheduleCells(row) {
   const { expression, timeZone, nextRun } = row
   return [
@@ -246,6 +309,11 @@ function scheduleCells(row) {
   ]
 }
 
+/**
+ * @param {Row} row
+ * @param {string} [state]
+ * @param {string} [text]
+ */
 function queueLink(row, state, text) {
   const href = address('queue', { path: row.path, state })
   return element(
@@ -255,11 +323,13 @@ function queueLink(row, state, text) {
   )
 }
 
+/** @param {Row} row */
 function recipeLink(row) {
   const href = address('recipes', { path: row.path })
   return element('a', { href, 'data-key': href }, nameOf(row))
 }
 
+/** @param {number} share */
 function percent(share) {
   return `${Math.min(Math.round(100 * share), 100)} %`
 }

@@ -7,7 +7,16 @@ import { badge, element, processText, znodeLink } from './elements.js'
 import { payload } from './recipe-cards.js'
 import { plural, when } from './words.js'
 
-/** For each state: the label and the field of the timestamp that an item's summary shows. */
+/** @import { Item } from '../console/page-types.js' */
+/** @import { Child } from './elements.js' */
+/** @import { Refresh } from './main.js' */
+/** @import { Report } from './queue.js' */
+
+/**
+ * For each state: the label and the field of the timestamp that an item's summary shows.
+ *
+ * @type {Record<Item['state'], [label: string, field: keyof Item & `${string}At`]>}
+ */
 const TIMES = {
   waiting: ['put ', 'createdAt'],
   running: ['started ', 'startedAt'],
@@ -16,9 +25,20 @@ const TIMES = {
   completed: ['completed ', 'completedAt'],
 }
 
-/** The paths of the expanded items, so that they stay expanded when the list is rendered again. */
+/** @type {Partial<Record<Item['state'], string>>} */
+const RUN_LABELS = { dead: 'Retry', delayed: 'Run now' }
+
+/**
+ * The paths of the expanded items, so that they stay expanded when the list is rendered again.
+ *
+ * @type {Set<string>}
+ */
 const expanded = new Set()
 
+/**
+ * @param {Report} report
+ * @param {Refresh} refresh
+ */
 export function itemList({ items, canWrite, id, zxid }, refresh) {
   const lines = items.map((item) =>
     element('li', {}, details(item, id !== undefined), canWrite && buttons(item, zxid, refresh)),
@@ -26,11 +46,16 @@ export function itemList({ items, canWrite, id, zxid }, refresh) {
   return element('ul', { class: 'lines items' }, lines)
 }
 
+/**
+ * @param {Item} item
+ * @param {boolean} withState
+ */
 function details(item, withState) {
   const { path, state, id, key, attempts, error, stack, priority, createdAt } = item
   const [word, time] = TIMES[state]
   const failures = state === 'completed' ? attempts - 1 : attempts
   const process = processText(item)
+  /** @param {{ target: HTMLDetailsElement }} event */
   const ontoggle = ({ target }) => (target.open ? expanded.add(path) : expanded.delete(path))
   const head = element(
     'p',
@@ -61,14 +86,19 @@ function details(item, withState) {
     stack && element('pre', {}, stack),
     quiet(
       `priority ${priority} · `,
-      createdAt && ['put ', when(createdAt), ' · '],
+      createdAt !== undefined && ['put ', when(createdAt), ' · '],
       znodeLink(path, 'znode'),
     ),
   )
 }
 
+/**
+ * @param {Item} item
+ * @param {number} zxid
+ * @param {Refresh} refresh
+ */
 function buttons(item, zxid, refresh) {
-  const run = { dead: 'Retry', delayed: 'Run now' }[item.state]
+  const run = RUN_LABELS[item.state]
   return element(
     'div',
     { class: 'buttons' },
@@ -82,6 +112,8 @@ function buttons(item, zxid, refresh) {
 /**
  * Renders an id or a key. JSON quotes make an empty text, outer white space and control characters
  * visible.
+ *
+ * @param {string} text
  */
 export function idOrKey(text) {
   return element(
@@ -91,6 +123,7 @@ export function idOrKey(text) {
   )
 }
 
+/** @param {...Child} text */
 export function quiet(...text) {
   return element('span', { class: 'quiet' }, text)
 }

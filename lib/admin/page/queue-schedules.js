@@ -5,7 +5,15 @@ import { idOrKey, quiet } from './queue-items.js'
 import { OVERDUE_MS, payload } from './recipe-cards.js'
 import { exactDuration, isPast, plural, when } from './words.js'
 
-export function scheduleList({ path, storedSchedules, canWrite }, refresh) {
+/** @import { Queue, StoredSchedule } from '../console/page-types.js' */
+/** @import { Refresh } from './main.js' */
+
+/**
+ * @param {Queue} queue
+ * @param {Refresh} refresh
+ */
+export function scheduleList({ path, storedSchedules = [], canWrite }, refresh) {
+  /** @param {StoredSchedule} one */
   const remove = (one) =>
     actionButton('Remove', one.id, () => askToUnschedule(path, one), refresh, 'danger')
   const lines = storedSchedules.map((one) =>
@@ -14,6 +22,7 @@ export function scheduleList({ path, storedSchedules, canWrite }, refresh) {
   return element('ul', { class: 'lines items' }, lines)
 }
 
+/** @param {StoredSchedule} schedule */
 function head({ id, key, when: times, timeZone, nextAt, lastAt, skipped }) {
   return element(
     'p',
@@ -22,7 +31,7 @@ function head({ id, key, when: times, timeZone, nextAt, lastAt, skipped }) {
     element(
       'span',
       {},
-      times.every
+      typeof times === 'object'
         ? `every ${exactDuration(times.every)}`
         : [element('span', { class: 'path' }, times), ` (${timeZone})`],
     ),

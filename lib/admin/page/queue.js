@@ -10,6 +10,13 @@ import { itemList } from './queue-items.js'
 import { scheduleList } from './queue-schedules.js'
 import { count, duration, when } from './words.js'
 
+/** @import { Queue, QueueRow } from '../console/page-types.js' */
+/** @import { Chosen } from './actions.js' */
+/** @import { Child } from './elements.js' */
+/** @import { Fragment, Refresh } from './main.js' */
+
+/** @typedef {Awaited<ReturnType<typeof load>>} Report */
+
 export const STATES = { waiting: 'Waiting', running: 'Running', delayed: 'Delayed', dead: 'Dead' }
 /** These tabs and columns appear only if a queue has such data. */
 export const EXTRAS = { completed: 'Completed', schedules: 'Schedules' }
@@ -21,13 +28,20 @@ const STEPS_MAX = 150
 /**
  * The item counts that this page has seen, by queue path, for the plots. The server keeps no such
  * history, because counting is expensive.
+ *
+ * @type {Map<string, Record<string, number>[]>}
  */
 const histories = new Map()
 
+/**
+ * @param {Queue | QueueRow} queue
+ * @returns {Record<string, number>}
+ */
 export function countsOf({ counts, completed = 0, schedules = 0 }) {
   return { ...counts, completed, schedules }
 }
 
+/** @param {Queue | QueueRow} report */
 export function recordCounts(report) {
   const { path } = report
   const now = Date.now()
@@ -35,7 +49,8 @@ export function recordCounts(report) {
   histories.set(path, [...recent, { at: now, ...countsOf(report) }])
 }
 
-export function queueBadges({ isPaused, lacksWorker, overdue }) {
+/** @param {Queue | QueueRow} queue */
+export function queueBadges({ isPaused, lacksWorker, overdue = 0 }) {
   return [
     isPaused && badge('warn', 'paused'),
     lacksWorker && badge('bad', 'no worker'),
@@ -46,6 +61,7 @@ export function queueBadges({ isPaused, lacksWorker, overdue }) {
 export const queue = {
   title: 'Queue',
 
+  /** @param {Fragment} parameters */
   controls(parameters) {
     const { path, id = '' } = parameters
     const label = 'The id to find'
@@ -56,6 +72,7 @@ export const queue = {
       'aria-label': label,
       spellcheck: 'false',
     })
+    /** @param {Event} event */
     const onsubmit = (event) => {
       event.preventDefault()
       const state = parameters.state === 'schedules' ? parameters.state : undefined
@@ -72,18 +89,14 @@ export const queue = {
     ]
   },
 
-  async load(parameters) {
-    const { path, state, group, id, offset } = parameters
-    const report = await read('api/queue', { path, state, group, id, offset, limit: PAGE_SIZE })
-    // The server chooses the initial tab. It is remembered here, so that a refresh cannot put
-    // another tab's buttons under the pointer.
-    parameters.state = report.state
-    recordCounts(report)
-    return { ...report, group, id, at: Date.now() }
-  },
+  load,
 
+  /**
+   * @param {Report} report
+   * @param {Refresh} refresh
+   */
   show(report, refresh) {
-    const { canWrite, oldestAgeMs, groups, id } = report
+    const { canWrite, oldestAgeMs, groups = [], id } = report
     const age =
       oldestAgeMs !== undefined && `The oldest item became due ${duration(oldestAgeMs)} ago.`
     return [
@@ -108,7 +121,7 @@ export const queue = {
           .filter(([state]) => state in STATES || state in report || state === report.state)
           .map(([state, title]) => tab(report, state, title)),
       ),
-      groups?.length > 0 && errors(report, refresh),
+      groups.length > 0 && errors(report, refresh),
       element(
         'section',
         { class: 'panel' },
@@ -118,11 +131,27 @@ export const queue = {
   },
 }
 
+/** @param {Fragment} parameters */
+async function load(parameters) {
+  const { path, state, group, id, offset } = parameters
+  const report = await read('api/queue', { path, state, group, id, offset, limit: PAGE_SIZE })
+  // The server chooses the initial tab. It is remembered here, so that a refresh cannot put
+  // another tab's buttons under the pointer.
+  parameters.state = report.state
+  recordCounts(report)
+  return { ...report, group, id, at: Date.now() }
+}
+
+/**
+ * @param {Report} report
+ * @param {string} state
+ * @param {string} title
+ */
 function tab(report, state, title) {
   const { path, state: current, id } = report
   const counts = countsOf(report)
-  const samples = histories.get(path)
-  const end = samples.at(-1).at
+  const samples = histories.get(path) ?? []
+  const end = samples[samples.length - 1].at
   const length = Math.floor((end - samples[0].at) / STEP_MS) + 2
   const values = Array.from({ length }, (_, step) => {
     const time = end - (length - 1 - step) * STEP_MS
@@ -147,8 +176,12 @@ function tab(report, state, title) {
   )
 }
 
+/**
+ * @param {Report} report
+ * @param {Refresh} refresh
+ */
 function errors(report, refresh) {
-  const { path, groups, counts, deaths } = report
+  const { path, groups = [], counts, deaths } = report
   const lines = groups.map((one) => {
     const { group, error, firstAt, lastAt } = one
     const pattern = one.count > 1 ? (one.pattern ?? error) : error
@@ -180,12 +213,13 @@ function errors(report, refresh) {
     'section',
     { class: 'panel errors' },
     element('div', { class: 'row' }, element('h2', {}, 'By error'), all),
-    deadLetterPlot(deaths),
+    deaths && deadLetterPlot(deaths),
     element('ul', { class: 'lines' }, lines),
     others > 0 && element('p', { class: 'quiet' }, `and ${count(others)} with rarer errors`),
   )
 }
 
+/** @param {NonNullable<Queue['deaths']>} deaths */
 function deadLetterPlot({ stepMs, counts }) {
   const texts = [
     `${duration(counts.length * stepMs)} ago`,
@@ -204,8 +238,15 @@ function deadLetterPlot({ stepMs, counts }) {
   )
 }
 
+/**
+ * @param {Report} report
+ * @param {Chosen} chosen
+ * @param {'all' | 'these'} word
+ * @param {Refresh} refresh
+ */
 function bulkButtons(report, chosen, word, refresh) {
   if (!report.canWrite || ['running', 'schedules'].includes(report.state)) return undefined
+  /** @type {(verb: string, action: 'retryAll' | 'clear', kind: string | false) => Child} */
   const button = (verb, action, kind) =>
     actionButton(
       `${verb} ${word}`,
@@ -222,6 +263,10 @@ function bulkButtons(report, chosen, word, refresh) {
   )
 }
 
+/**
+ * @param {Report} report
+ * @param {Refresh} refresh
+ */
 function found(report, refresh) {
   if (report.state === 'schedules')
     return report.total > 0
@@ -232,6 +277,10 @@ function found(report, refresh) {
     : empty('No item has exactly this id. A finished item is kept only with keepCompleted.')
 }
 
+/**
+ * @param {Report} report
+ * @param {Refresh} refresh
+ */
 function page(report, refresh) {
   const { state, group, total, offset } = report
   if (total === 0 && state === 'schedules') return empty('The queue has no schedule.')
@@ -257,7 +306,12 @@ function page(report, refresh) {
   ]
 }
 
+/**
+ * @param {Report} report
+ * @param {'top' | 'bottom'} place
+ */
 function pageLinks({ path, state, group, total, offset }, place) {
+  /** @type {(text: string, to: number) => Child} */
   const link = (text, to) =>
     element(
       'a',

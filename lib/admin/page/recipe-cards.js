@@ -5,7 +5,16 @@
 import { address, badge, element, processText, sessionLink, znodeLink } from './elements.js'
 import { clockTime, count, duration, isPast, plural, since, size, when } from './words.js'
 
-/** The title of each kind, and the headings of its holders and its waiters. */
+/** @import { Contender, Recipe, Schedule } from '../console/page-types.js' */
+/** @import { OwnerReport } from '../console/processes.js' */
+/** @import { Payload } from '../console/recipe-details.js' */
+/** @import { Child } from './elements.js' */
+
+/**
+ * The title of each kind, and the headings of its holders and its waiters.
+ *
+ * @type {Record<Recipe['kind'], [title: string, holders?: string, waiters?: string]>}
+ */
 export const KINDS = {
   lock: ['Lock', 'Held by', 'Waiting'],
   readWriteLock: ['Read-write lock', 'Held by', 'Waiting'],
@@ -26,9 +35,12 @@ export const KINDS = {
 /** A run is marked as overdue if it has not started this long after its scheduled time. */
 export const OVERDUE_MS = 10_000
 
-/** @param view `isAll` is true on the page of this one recipe. */
+/**
+ * @param {Recipe} recipe
+ * @param {{ isAll: boolean }} view `isAll` is true on the page of this one recipe.
+ */
 export function card(recipe, view) {
-  const { path, schedule, shards, rate, keys, dead, holding } = recipe
+  const { path, schedule, shards, rate, keys, dead = 0, holding } = recipe
   const [name, first, others] = wordsOf(recipe)
   const target = view.isAll ? undefined : path
   return element(
@@ -40,10 +52,10 @@ export function card(recipe, view) {
       element('span', { class: 'badge' }, name),
       element('h2', {}, znodeLink(path)),
       schedule && holding === 0 && badge('bad', 'no process runs it'),
-      dead && badge('bad', plural(dead, 'dead letter')),
+      dead > 0 && badge('bad', plural(dead, 'dead letter')),
     ),
     schedule && scheduleDetails(schedule, view),
-    recipe.counts && queueDetails(recipe),
+    recipe.counts && queueDetails(recipe, recipe.counts),
     rate && rateDetails(rate),
     recipe.topic && topicDetails(recipe.topic),
     keys && keyDetails(keys),
@@ -54,21 +66,33 @@ export function card(recipe, view) {
   )
 }
 
-/** True if an operator should look at the recipe before the others. */
-export function isTroubled({ dead, schedule, shards, holding }) {
-  return dead > 0 || schedule?.failures > 0 || schedule?.processes === 0 || shards?.count > holding
+/**
+ * True if an operator should look at the recipe before the others.
+ *
+ * @param {Recipe} recipe
+ */
+export function isTroubled({ dead = 0, schedule, shards, holding }) {
+  const isFailing = schedule !== undefined && (schedule.failures > 0 || schedule.processes === 0)
+  return dead > 0 || isFailing || (shards?.count ?? 0) > holding
 }
 
+/** @param {Recipe} recipe */
 function wordsOf({ kind, path, holders: all }) {
   if (kind === 'election' && /\/singletons\/[^/]+$/.test(path))
     return ['Singleton', 'Runs in', 'Standing by']
   // The server reports any ephemerals with data as a group. They are shown as a group only if their
   // data looks like JSON.
-  if (kind === 'group' && !all.every(({ data }) => /^([[{"]|null$)/.test(data)))
+  if (kind === 'group' && !all.every(({ data = '' }) => /^([[{"]|null$)/.test(data)))
     return ['Ephemerals', 'Children']
   return KINDS[kind]
 }
 
+/**
+ * @param {Recipe} recipe
+ * @param {string} title
+ * @param {boolean} isWhole
+ * @param {string | undefined} target
+ */
 function holders({ kind, permits, holding, holders: shown }, title, isWhole, target) {
   const taken = permits === undefined ? count(holding) : `${count(holding)} of ${count(permits)}`
   const items = shown.map((one) => element('li', {}, holder(one, kind)))
@@ -81,6 +105,11 @@ function holders({ kind, permits, holding, holders: shown }, title, isWhole, tar
   )
 }
 
+/**
+ * @param {Recipe} recipe
+ * @param {string} title
+ * @param {string | undefined} target
+ */
 function waiters({ waiting, waiters: shown }, title, target) {
   const items = shown.map((one) => element('li', {}, waiter(one)))
   return element(
@@ -92,6 +121,10 @@ function waiters({ waiting, waiters: shown }, title, target) {
   )
 }
 
+/**
+ * @param {Contender} contender
+ * @param {Recipe['kind']} kind
+ */
 function holder(contender, kind) {
   const { znode, since: at, token } = contender
   const link = element(
@@ -111,11 +144,16 @@ function holder(contender, kind) {
   ]
 }
 
+/** @param {Contender} contender */
 function waiter(contender) {
   const time = element('span', { class: 'quiet' }, since(contender.since))
   return element('p', { class: 'who' }, who(contender, time))
 }
 
+/**
+ * @param {OwnerReport & Pick<Contender, 'role' | 'session'>} owner
+ * @param {Child} [time]
+ */
 function who({ role, member, session, isRemote, pid, host }, time) {
   const process = processText({ pid, host }) ?? `member ${member}`
   const name = isRemote ? `client of ${process}` : process
@@ -133,6 +171,10 @@ function who({ role, member, session, isRemote, pid, host }, time) {
   ]
 }
 
+/**
+ * @param {Payload} payload
+ * @param {string} [label]
+ */
 export function payload({ data, bytes }, label) {
   if (!bytes) return undefined
   if (data === undefined) return element('p', { class: 'payload' }, `${size(bytes)}, not text`)
@@ -145,7 +187,10 @@ export function payload({ data, bytes }, label) {
   )
 }
 
-/** @param time Renders a timestamp. */
+/**
+ * @param {Schedule} schedule
+ * @param {(at: number) => Child} time Renders a timestamp.
+ */
 export function lastRunOf({ lastRun, ended, running, failures }, time) {
   const now = running && element('p', {}, badge('', 'running'), ' for ', since(running.startedAt))
   // A process of 0.3.0 records only the time.
@@ -162,11 +207,16 @@ export function lastRunOf({ lastRun, ended, running, failures }, time) {
   ]
 }
 
+/**
+ * @param {Schedule} schedule
+ * @param {{ isAll: boolean }} view
+ */
 function scheduleDetails(schedule, { isAll }) {
   const { expression, timeZone, nextRun, ended } = schedule
   const stack = isAll && ended?.stack && element('pre', {}, ended.stack)
+  /** @param {number} at */
   const time = (at) => [clockTime(at, timeZone), ' ', element('span', { class: 'quiet' }, when(at))]
-  const overdue = isPast(nextRun, OVERDUE_MS) && [' ', badge('warn', 'overdue')]
+  const overdue = isPast(nextRun ?? Infinity, OVERDUE_MS) && [' ', badge('warn', 'overdue')]
   return detailList([
     ['Times', [element('span', { class: 'path' }, expression), ` (${timeZone})`]],
     ['Last run', [lastRunOf(schedule, time), stack]],
@@ -174,7 +224,11 @@ function scheduleDetails(schedule, { isAll }) {
   ])
 }
 
-function queueDetails({ counts, oldestAgeMs, completed, schedules }) {
+/**
+ * @param {Recipe} recipe
+ * @param {NonNullable<Recipe['counts']>} counts
+ */
+function queueDetails({ oldestAgeMs, completed, schedules }, counts) {
   return detailList([
     ['Waiting', count(counts.waiting)],
     ['Running', count(counts.running)],
@@ -186,6 +240,7 @@ function queueDetails({ counts, oldestAgeMs, completed, schedules }) {
   ])
 }
 
+/** @param {NonNullable<Recipe['rate']>} rate */
 function rateDetails({ taken, end }) {
   return detailList([
     ['Permits taken', count(taken)],
@@ -193,6 +248,7 @@ function rateDetails({ taken, end }) {
   ])
 }
 
+/** @param {NonNullable<Recipe['topic']>} topic */
 function topicDetails(topic) {
   return detailList([
     ['In use', since(topic.since)],
@@ -201,6 +257,7 @@ function topicDetails(topic) {
   ])
 }
 
+/** @param {NonNullable<Recipe['keys']>} keys */
 function keyDetails({ count: keys, isExact, znodes, bytes }) {
   return detailList([
     [
@@ -211,11 +268,16 @@ function keyDetails({ count: keys, isExact, znodes, bytes }) {
   ])
 }
 
+/** @param {Child[][]} entries */
 function detailList(entries) {
   const rows = entries.map(([name, value]) => [element('dt', {}, name), element('dd', {}, value)])
   return element('dl', { class: 'whole' }, rows)
 }
 
+/**
+ * @param {NonNullable<Recipe['shards']>} shards
+ * @param {number} holding
+ */
 function shardOwners({ count: all, owners }, holding) {
   const items = owners.map((owner) => {
     const { shards } = owner
@@ -227,13 +289,18 @@ function shardOwners({ count: all, owners }, holding) {
     'section',
     { class: 'holders whole' },
     heading('Owned', all === undefined ? count(holding) : `${count(holding)} of ${count(all)}`),
-    all > holding && badge('warn', `${count(all - holding)} without an owner`),
+    all !== undefined && all > holding && badge('warn', `${count(all - holding)} without an owner`),
     element('ul', {}, items),
   )
 }
 
-/** Formats ascending numbers as in "0–3, 7". */
+/**
+ * Formats ascending numbers as in "0–3, 7".
+ *
+ * @param {readonly number[]} numbers
+ */
 function ranges(numbers) {
+  /** @type {{ from: number, to: number }[]} */
   const runs = []
   for (const number of numbers) {
     const last = runs.at(-1)
@@ -246,6 +313,9 @@ function ranges(numbers) {
 /**
  * Shows "and N more" below a truncated list. With `path`, the text links to the page of that
  * recipe.
+ *
+ * @param {number} more
+ * @param {string | undefined} path
  */
 function rest(more, path) {
   if (more <= 0) return undefined
@@ -255,10 +325,15 @@ function rest(more, path) {
     : element('a', { href: address('recipes', { path }), 'data-key': `more ${path}` }, text)
 }
 
+/**
+ * @param {string} text
+ * @param {string} number
+ */
 function heading(text, number) {
   return element('h3', {}, text, ' ', element('b', {}, number))
 }
 
+/** @param {string} path */
 function nameOf(path) {
   return path.slice(path.lastIndexOf('/') + 1)
 }

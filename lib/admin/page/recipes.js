@@ -4,9 +4,15 @@ import { address, element, empty, znodeLink } from './elements.js'
 import { card, isTroubled, KINDS } from './recipe-cards.js'
 import { count } from './words.js'
 
+/** @import { Change, Fragment } from './main.js' */
+
 export const recipes = {
   title: 'Recipes',
 
+  /**
+   * @param {Fragment} parameters
+   * @param {Change} change
+   */
   controls({ path, filter = '', kind = '', contended }, change) {
     if (path !== undefined) {
       return [
@@ -41,15 +47,9 @@ export const recipes = {
     return [input, select, element('label', { class: 'check' }, box, 'only if somebody waits')]
   },
 
-  async load({ path, filter, kind, contended }) {
-    const report = await read('api/recipes', { path, filter, kind, contended, all: 1 })
-    return {
-      ...report,
-      isAll: path !== undefined,
-      isFiltered: Boolean(filter || kind || contended),
-    }
-  },
+  load,
 
+  /** @param {Awaited<ReturnType<typeof load>>} report */
   show({ total, recipes: shown, isAll, isFiltered }) {
     if (shown.length === 0 && isAll) return empty('Nobody holds it or waits for it now.')
     if (shown.length === 0 && isFiltered) return empty('No recipe matches the filter.')
@@ -59,7 +59,7 @@ export const recipes = {
       )
     }
     const cards = shown
-      .toSorted((left, right) => isTroubled(right) - isTroubled(left))
+      .toSorted((left, right) => Number(isTroubled(right)) - Number(isTroubled(left)))
       .map((recipe) => card(recipe, { isAll }))
     const note =
       total > shown.length && `The ${count(shown.length)} most wanted of ${count(total)}.`
@@ -68,4 +68,14 @@ export const recipes = {
       element('div', { class: isAll ? 'cards single' : 'cards' }, cards),
     ]
   },
+}
+
+/** @param {Fragment} parameters */
+async function load({ path, filter, kind, contended }) {
+  const report = await read('api/recipes', { path, filter, kind, contended, all: 1 })
+  return {
+    ...report,
+    isAll: path !== undefined,
+    isFiltered: Boolean(filter || kind || contended),
+  }
 }

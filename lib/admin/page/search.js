@@ -3,6 +3,11 @@ import { read } from './api.js'
 import { element, empty, znodeLink } from './elements.js'
 import { count, plural } from './words.js'
 
+/** @import { Reads } from '../console/page-types.js' */
+/** @import { Change, Fragment } from './main.js' */
+
+/** @typedef {(Reads['api/search'] & { text: string }) | { text?: undefined }} Report */
+
 /** The maximum length of the URL-encoded search text. Servers and proxies refuse longer URLs. */
 const ENCODED_LENGTH_MAX = 7000
 
@@ -10,6 +15,10 @@ export const search = {
   title: 'Search',
   isOnce: true,
 
+  /**
+   * @param {Fragment} parameters
+   * @param {Change} change
+   */
   controls({ text = '' }, change) {
     const input = element('input', {
       type: 'search',
@@ -19,6 +28,7 @@ export const search = {
       spellcheck: 'false',
       'data-first': true,
     })
+    /** @param {Event} event */
     const onsubmit = (event) => {
       event.preventDefault()
       change({ text: input.value.trim() })
@@ -27,11 +37,12 @@ export const search = {
     return element('form', { class: 'search', role: 'search', onsubmit }, input, button)
   },
 
-  load: async ({ text }) =>
-    text ? { text, ...(await read('api/search', { text: sendable(text) })) } : {},
+  load,
 
-  show({ text, total, matches }) {
-    if (text === undefined) return empty('Searches all znodes. Letter case does not count.')
+  /** @param {Report} report */
+  show(report) {
+    if (report.text === undefined) return empty('Searches all znodes. Letter case does not count.')
+    const { text, total, matches } = report
     if (total === 0) return empty(`No znode that this console may read has “${text}”.`)
     const cut = total > matches.length ? `; the first ${count(matches.length)} are shown` : ''
     return element(
@@ -43,14 +54,28 @@ export const search = {
   },
 }
 
-/** Returns as much of a long text as fits into a request. */
-function sendable(text) {
-  let units = 0
-  const fits = (character) =>
-    (units += new URLSearchParams({ '': character }).toString().length - 1) <= ENCODED_LENGTH_MAX
-  return [...text].filter(fits).join('')
+/**
+ * @param {Fragment} parameters
+ * @returns {Promise<Report>}
+ */
+async function load({ text }) {
+  return text ? { text, ...(await read('api/search', { text: sendable(text) })) } : {}
 }
 
+/**
+ * Returns as much of a long text as fits into a request.
+ *
+ * @param {string} text
+ */
+function sendable(text) {
+  let units = 0
+  /** @param {string} character */
+  const fits = (character) =>
+    (units += new URLSearchParams({ '': character }).toString().length - 1) <= ENCODED_LENGTH_MAX
+  return Array.from(text).filter(fits).join('')
+}
+
+/** @param {Reads['api/search']['matches'][number]} match */
 function match({ path, excerpt }) {
   const [before, found, after] = excerpt ?? []
   return element(

@@ -3,9 +3,17 @@ import { read } from './api.js'
 import { address, element, empty, processText, sessionLink, table, znodeLink } from './elements.js'
 import { count, duration, plural } from './words.js'
 
+/** @import { Session } from '../console/page-types.js' */
+/** @import { Child } from './elements.js' */
+/** @import { Change, Fragment } from './main.js' */
+
 export const sessions = {
   title: 'Sessions',
 
+  /**
+   * @param {Fragment} parameters
+   * @param {Change} change
+   */
   controls({ id, owners, member = '' }, change) {
     if (id !== undefined) {
       return [
@@ -30,16 +38,15 @@ export const sessions = {
     return [input, element('label', { class: 'check' }, box, 'only with ephemerals')]
   },
 
-  async load({ id, owners, member, after }) {
-    const report = await read('api/sessions', id === undefined ? { owners, member, after } : { id })
-    return { ...report, id, owners, member, after }
-  },
+  load,
 
+  /** @param {Awaited<ReturnType<typeof load>>} report */
   show(report) {
     const { total, sessions: shown, next, id, owners, member, after } = report
     if (id !== undefined) return single(shown[0], id)
     if (shown.length === 0)
       return empty(total === 0 ? 'There are no sessions.' : 'No session matches the filter.')
+    /** @type {(text: string, to: number | undefined) => Child} */
     const page = (text, to) => {
       const href = address('sessions', { owners, member, after: to })
       return element('a', { class: 'button', 'data-key': text, href }, text)
@@ -59,6 +66,13 @@ export const sessions = {
   },
 }
 
+/** @param {Fragment} parameters */
+async function load({ id, owners, member, after }) {
+  const report = await read('api/sessions', id === undefined ? { owners, member, after } : { id })
+  return { ...report, id, owners, member, after }
+}
+
+/** @param {Session} session */
 function row({ id, member, pid, host, isRemote, timeoutMs, ephemerals, paths }) {
   const more = ephemerals - paths.length
   const owned = [
@@ -74,10 +88,18 @@ function row({ id, member, pid, host, isRemote, timeoutMs, ephemerals, paths }) 
   ]
 }
 
+/**
+ * @param {number} member
+ * @param {boolean} isRemote
+ */
 function whose(member, isRemote) {
   return isRemote ? `client of member ${member}` : `member ${member}`
 }
 
+/**
+ * @param {Session | undefined} session
+ * @param {string} id
+ */
 function single(session, id) {
   if (session === undefined)
     return empty(`Session ${id} has ended, or this replica has not heard of it.`)

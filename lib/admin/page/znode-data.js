@@ -4,6 +4,8 @@ import { element, replace } from './elements.js'
 import { indent } from './json-text.js'
 import { size } from './words.js'
 
+/** @import { Znode } from '../console/page-types.js' */
+
 const ROW = 16
 const NARROW = matchMedia('(max-width: 600px)')
 /** Data with control characters other than white space is shown as bytes by default. */
@@ -13,12 +15,14 @@ const CONTROLS = /[^\P{Cc}\s]/u
  * The format that the user chose last (Text, JSON or Bytes). It also applies to the znodes that are
  * shown next.
  */
-let chosen
+let chosen = ''
 
+/** @param {Znode} znode */
 export function dataPanel({ path, data }) {
   const forms = formsOf(data)
   const names = Object.keys(forms)
   const output = element('pre', { tabindex: '0', 'aria-label': 'Data' })
+  /** @param {string} name */
   const show = (name) => {
     output.classList.toggle('bytes', name === 'Bytes')
     replace(output, forms[name]())
@@ -62,7 +66,11 @@ export function dataPanel({ path, data }) {
   ]
 }
 
-/** Downloads the complete data of the znode as a file. */
+/**
+ * Downloads the complete data of the znode as a file.
+ *
+ * @param {string} path
+ */
 async function save(path) {
   const href = URL.createObjectURL(new Blob([await readData(path)]))
   element('a', { href, download: path.slice(path.lastIndexOf('/') + 1) }).click()
@@ -71,8 +79,11 @@ async function save(path) {
 
 /**
  * Returns a render function for each format that fits the data. The first format is the default.
+ *
+ * @param {Znode['data']} data
+ * @returns {Record<string, () => string>}
  */
-function formsOf({ text, base64, bytes }) {
+function formsOf({ text, base64 = '', bytes }) {
   if (bytes === 0) return { Text: () => '' }
   const Bytes = () =>
     hexadecimal(text === undefined ? decode(base64) : new TextEncoder().encode(text))
@@ -83,10 +94,12 @@ function formsOf({ text, base64, bytes }) {
   return indented === undefined ? { Text, Bytes } : { JSON: () => indented, Text, Bytes }
 }
 
+/** @param {string} base64 */
 function decode(base64) {
   return Uint8Array.from(atob(base64), (unit) => unit.charCodeAt(0))
 }
 
+/** @param {Uint8Array} bytes */
 function hexadecimal(bytes) {
   const row = NARROW.matches ? ROW / 2 : ROW
   const lines = []

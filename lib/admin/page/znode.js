@@ -8,11 +8,21 @@ import { address, element, empty, sessionLink, table, znodeLink } from './elemen
 import { count, duration, plural, since, size, when } from './words.js'
 import { dataPanel } from './znode-data.js'
 
+/** @import { Znode } from '../console/page-types.js' */
+/** @import { Child } from './elements.js' */
+/** @import { Change, Fragment, Refresh } from './main.js' */
+
+/** @typedef {Awaited<ReturnType<typeof load>>} Report */
+
 const PERMISSIONS = ['read', 'write', 'create', 'delete', 'admin']
 
 export const znodes = {
   title: 'Znodes',
 
+  /**
+   * @param {Fragment} parameters
+   * @param {Change} change
+   */
   controls({ path = '/', filter = '' }, change) {
     const input = element('input', {
       type: 'search',
@@ -25,11 +35,12 @@ export const znodes = {
     return [breadcrumb(path), input]
   },
 
-  async load({ path = '/', filter, after }) {
-    const report = await read('api/znode', { path, filter, after })
-    return { ...report, filter, after }
-  },
+  load,
 
+  /**
+   * @param {Report} report
+   * @param {Refresh} refresh
+   */
   show(report, refresh) {
     return element(
       'div',
@@ -47,6 +58,13 @@ export const znodes = {
   },
 }
 
+/** @param {Fragment} parameters */
+async function load({ path = '/', filter, after }) {
+  const report = await read('api/znode', { path, filter, after })
+  return { ...report, filter, after }
+}
+
+/** @param {string} path */
 function breadcrumb(path) {
   const names = path === '/' ? [] : path.slice(1).split('/')
   const links = names.map((name, index) => [
@@ -61,6 +79,7 @@ function breadcrumb(path) {
   )
 }
 
+/** @param {Report} report */
 function children({ path, stat, children: shown, matching, next, filter, after }) {
   const of = filter ? `${count(matching)} of ${count(stat.numChildren)}` : count(stat.numChildren)
   const heading = element(
@@ -80,6 +99,7 @@ function children({ path, stat, children: shown, matching, next, filter, after }
       element('span', {}, about(child)),
     ),
   )
+  /** @type {(text: string, to: string | undefined) => Child} */
   const page = (text, to) =>
     element(
       'a',
@@ -95,6 +115,7 @@ function children({ path, stat, children: shown, matching, next, filter, after }
   return [heading, element('ul', { class: 'list', 'data-arrows': '' }, items), pages]
 }
 
+/** @param {Znode['children'][number]} child */
 function about({ bytes, children: below, session }) {
   const parts = [
     below > 0 ? plural(below, 'child', 'children') : undefined,
@@ -104,7 +125,12 @@ function about({ bytes, children: below, session }) {
   return parts.filter((part) => part !== undefined).join(' · ')
 }
 
+/**
+ * @param {Znode} report
+ * @param {Refresh} refresh
+ */
 function actions(report, refresh) {
+  /** @type {(text: string, act: () => unknown, kind?: string) => Child} */
   const button = (text, act, kind) =>
     element('button', { class: kind, 'data-key': text, onclick: act }, text)
   const { path } = report
@@ -128,6 +154,7 @@ function actions(report, refresh) {
   )
 }
 
+/** @param {Znode} znode */
 function statList({ stat, ttl, isContainer }) {
   const entries = [
     ['Created', ago(stat.ctime)],
@@ -144,7 +171,13 @@ function statList({ stat, ttl, isContainer }) {
   return element('dl', {}, rows)
 }
 
-/** Returns the rows that say when the znode is deleted. */
+/**
+ * Returns the rows that say when the znode is deleted.
+ *
+ * @param {Znode['stat']} stat
+ * @param {Znode['ttl']} ttl
+ * @param {Znode['isContainer']} isContainer
+ */
 function lifeOf({ ephemeralOwner, mtime, numChildren }, ttl, isContainer) {
   if (ephemeralOwner !== 0) return [['Ends', ['with session ', sessionLink(ephemeralOwner)]]]
   if (isContainer) return [['Ends', 'when its last child is gone (container)']]
@@ -157,11 +190,16 @@ function lifeOf({ ephemeralOwner, mtime, numChildren }, ttl, isContainer) {
   ]
 }
 
-/** Shows how long ago a ctime or mtime was. The initial znodes of an ensemble have the time 0. */
+/**
+ * Shows how long ago a ctime or mtime was. The initial znodes of an ensemble have the time 0.
+ *
+ * @param {number} at
+ */
 function ago(at) {
   return at === 0 ? 'with the ensemble' : [since(at), ' ago']
 }
 
+/** @param {Znode['acl']} acl */
 function aclList(acl) {
   if (acl === undefined) return empty('The ACL can be read only while there is a leader.')
   const rows = acl.map(({ perms, scheme, id }) => {
