@@ -6,7 +6,8 @@ import type { AddressInfo } from 'node:net'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { admin } from '../../../lib/admin/index.js'
-import { Queue } from '../../../lib/recipes/index.js'
+import { open } from '../../../lib/index.js'
+import { Lock, Queue } from '../../../lib/recipes/index.js'
 import { world } from '../testing/support.js'
 import { isInstalled, Page } from './chromium.js'
 
@@ -169,5 +170,48 @@ inChromium(
       elsewhere.filter((url) => !url.startsWith('data:')),
       [],
     )
+  },
+)
+
+inChromium(
+  'in Chromium the console shows one session and one recipe, looks up keys, and acts on the overview',
+  async (t) => {
+    const zk = await (await world(t, { size: 1 })).join(1)
+    const shared = await open({ session: zk })
+    const limit = shared.limit('logins', { limit: 5, interval: 3_600_000 })
+    await limit.consume('joe')
+    await shared.store('users').set('joe', 'a stored value')
+    await shared.queue('mails').put(1)
+    shared.schedule('yearly', '0 0 1 1 *', () => undefined)
+    await new Lock(zk, '/door').acquire()
+    const { page } = await openConsole(t, zk, `sessions?id=${zk.id}`)
+    const shows = (text: string) => page.until(`document.body.textContent.includes('${text}')`)
+    const click = (selector: string) =>
+      page.until(`(document.querySelector('${selector}').click(), true)`)
+    const lookUp = async (key: string): Promise<void> => {
+      await click(`[data-key="Look up a key ${key}"]`)
+      await page.until('document.querySelector("dialog input").value = "joe"')
+      await click('dialog .main')
+    }
+    await shows('It belongs to member 1')
+    await page.until('location.hash = "#recipes?path=/door"')
+    await shows('Held by 1')
+
+    await page.until('location.hash = "#overview"')
+    await click('[data-key="Pause /queues/mails"]')
+    await shows('The queue is paused')
+    await click('[data-key="Run now /schedules/yearly"]')
+    await click('dialog .main')
+    await shows('The run has begun')
+    await lookUp('store /stores/users')
+    await shows('a stored value')
+    await click('dialog [type=button]')
+    await page.until('document.querySelector("dialog") === null')
+    await lookUp('limit /limits/logins')
+    await shows('The key has used 1 point')
+    await click('dialog .danger')
+    await click('dialog + dialog .danger')
+    await shows('The key has its whole limit')
+    t.deepEqual(page.problems, [])
   },
 )
