@@ -1,6 +1,8 @@
-/** The default limit on the state, as of 0.7.0. A lower one would break programs. */
+/** The limits on the state and on messages, as of 0.7.0. Lower ones would break programs. */
 import test from 'ava'
 import { fittingBytes } from '../../../lib/shell/host/memory-limit.js'
+import { rewriteBytesMax } from '../../../lib/shell/jute/large-messages.js'
+import { fitsBesideOwnReplica } from '../../../lib/shell/thread/warm-replica.js'
 
 const MIB = 2 ** 20
 
@@ -28,4 +30,25 @@ test('the memory, the heap, the processes and the kind of state give fixed limit
       limitMib,
     )
   }
+})
+
+test('a second replica fits while three trees without their data fit into the heap', (t) => {
+  for (const [bytes, dataBytes, size, leastHeapBytes] of [
+    [1000, 0, 0, 3000],
+    [1000, 400, 0, 1800],
+    [70_000, 5000, 100, 60_000],
+  ] as const)
+    t.deepEqual(
+      [leastHeapBytes - 1, leastHeapBytes].map((heapBytes) =>
+        fitsBesideOwnReplica({ bytes, dataBytes, size }, heapBytes),
+      ),
+      [false, true],
+    )
+})
+
+test('a rewrite may exceed the limit on a frame by 128 KiB, up to 4 MiB', (t) => {
+  t.deepEqual(
+    [64, 4_063_231, 4_063_233, 4_194_305].map(rewriteBytesMax),
+    [131_136, 4_194_303, 4_194_304, 4_194_305],
+  )
 })
