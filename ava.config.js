@@ -7,7 +7,9 @@ if (process.env.NODE_EXTRA_CA_CERTS)
 delete process.env.NODE_EXTRA_CA_CERTS
 
 const rankOf = (file) =>
-  /(recipes|open|replica|lines).together|golden|sim.sim\.|releases.(archives|recipes)/.test(file)
+  /(recipes|open|replica|cli).together|golden|contracts.(cost|size)|releases.(archives|recipes)/.test(
+    file,
+  )
     ? 0
     : 1
 

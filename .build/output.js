@@ -41,12 +41,6 @@ export function updateBundles() {
   writeFileSync(BUNDLED, '')
 }
 
-/** Enough for tests that import only the modules, and start no process. */
-export async function updateThreadBundle() {
-  if (!existsSync(join(from, `${THREAD}.bundle.cjs`)))
-    await (await import('./programs.js')).writeBundle(THREAD)
-}
-
 function sourcesBelow(folder) {
   return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
     if (entry.name.startsWith('.') || entry.name === 'node_modules') return []

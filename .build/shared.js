@@ -11,13 +11,21 @@ export const SOURCES = ['lib', 'test', 'examples', 'benchmarks']
 /** Says from which sources `dist` was made. Delete it to make the next build a complete one. */
 export const SOURCE_STAMPS = join(root, 'dist/.sources.json')
 
+/** Returns the level that the name of a test file shows: `short`, `slow` or `long`. */
+export function levelOf(file) {
+  return /\.(slow|long)\.test\.ts$/.exec(file)?.[1] ?? 'short'
+}
+
 /**
- * These folders start no process, and `--pure` runs only them. The files of each share one process,
- * because its start takes longer than their tests. So they have no hooks, no samples and no
- * top-level `await`, and their titles are unique in the folder.
+ * The short files of an area, such as `test/parts/recipes/`, share one process, because its start
+ * takes longer than most of their tests. Returns `undefined` for a file with a process of its own.
  */
-export const PURE =
-  /^test\/(parts\/(api|base|copy|link|logging|open|protocol|recipes|replica|session|tree|view|wire|zab)|simulation\/(golden|model|supervisor|sim\/checkers))\//
+export function areaOf(file) {
+  return levelOf(file) === 'short' ? /^([^/]+\/){1,3}/.exec(file)[0] : undefined
+}
+
+/** A shared process begins with this file, which must be loaded before any of `lib`. */
+export const FIRST_IMPORT = 'test/fake-process.ts'
 
 /** Arguments for Node that start the tools. On Windows, their commands would need a shell. */
 export const NPM = process.env.npm_execpath

@@ -1,32 +1,28 @@
 /**
- * Builds and runs tests: `node .build/test.js [--pure | --rest | --samples] [PATH …] [flags of
- * AVA]`. A path is a source file or a folder.
+ * Builds and runs tests: `node .build/test.js [--rest] [--long] [PATH …] [flags of AVA]`.
  *
- * The short set leaves out the files `*.slow.test.ts`, and those with samples. Paths, `--match` and
- * VIVARIUM_THOROUGH=1 include them, and `--rest` runs only them. `--samples` adds the samples.
+ * It runs the short set, or else the files `*.slow.test.ts` or `*.long.test.ts` that the flags
+ * choose. A path is a source file or a folder. Paths and `--match` select from all levels.
  */
 import { spawnSync } from 'node:child_process'
-import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
+import { readdirSync, writeFileSync } from 'node:fs'
 import { posix, relative, resolve } from 'node:path'
-import { updateBundles, updateModules, updateThreadBundle } from './output.js'
-import { AVA, PURE, root, slashed } from './shared.js'
+import { updateBundles, updateModules } from './output.js'
+import { AVA, FIRST_IMPORT, areaOf, levelOf, root, slashed } from './shared.js'
 
 const FLAG_WITH_VALUE = /^(--(match|timeout|concurrency|config)|-[mTc])$/
-/** Hooks, samples, fake timers and changes of the process would affect the tests of other files. */
-const NEEDS_PROCESS =
-  /\.(before|after)(Each)?[(.]|\bsample\b|fake-process|defineProperty\(process|\bmock\.|\bprocess\.(env|on|remove|chdir)|cluster\.fork/
-const SAMPLE = /\/sample\.js'|\.sample\(/
+const LEVELS = new Map([
+  ['--rest', 'slow'],
+  ['--long', 'long'],
+])
 
-const isRest = process.argv.includes('--rest')
-const given = process.argv.slice(2).filter((word) => !/^--(pure|rest|samples)$/.test(word))
+const words = process.argv.slice(2)
+const levels = words.flatMap((word) => LEVELS.get(word) ?? [])
+const given = words.filter((word) => !LEVELS.has(word))
 const isFlag = (word, at) => word.startsWith('-') || FLAG_WITH_VALUE.test(given[at - 1])
 const flags = given.filter(isFlag)
 const paths = given.filter((word, at) => !isFlag(word, at))
-const isWhole =
-  process.env.VIVARIUM_THOROUGH === '1' ||
-  isRest ||
-  paths.length > 0 ||
-  flags.some((flag) => /^(-m$|--match)/.test(flag))
+const hasMatch = flags.some((flag) => /^(-m$|--match)/.test(flag))
 
 const ALL = readdirSync('test', { recursive: true })
   .map((name) => `test/${slashed(name)}`)
@@ -46,52 +42,29 @@ function testsAt(typed) {
   return process.exit(2)
 }
 
-/** Returns the folder whose process the file shares, or `undefined` if it needs its own. */
-function folderOf(file) {
-  if (PURE.test(file)) return PURE.exec(file)[0]
-  if (file.endsWith('.slow.test.ts') || NEEDS_PROCESS.test(readFileSync(file, 'utf8'))) return
-  return `${posix.dirname(file)}/`
-}
-
-/** Returns a file that imports these files of the folder. */
-function together(folder, files) {
-  const imports = files.map((file) => `import './${built(file).slice(`dist/${folder}`.length)}'\n`)
-  writeFileSync(`dist/${folder}together.js`, imports.join(''))
-  return `dist/${folder}together.js`
+/** Returns a file that imports these files of the area. */
+function together(area, files) {
+  const importOf = (file) => `import './${posix.relative(`dist/${area}`, built(file))}'\n`
+  writeFileSync(`dist/${area}together.js`, [FIRST_IMPORT, ...files].map(importOf).join(''))
+  return `dist/${area}together.js`
 }
 
 function isSelected(file) {
-  if (file.endsWith('.slow.test.ts')) return isWhole
-  const text = readFileSync(file, 'utf8')
-  if (SAMPLE.test(text)) return isWhole || process.argv.includes('--samples')
-  return !isRest || text.includes('IS_SHORT')
+  return levels.length > 0 ? levels.includes(levelOf(file)) : hasMatch || levelOf(file) === 'short'
 }
 
-function defaultTests() {
-  const isPureRun = process.argv.includes('--pure')
-  const folders = new Map()
-  for (const file of ALL.filter((each) => isSelected(each) && (!isPureRun || PURE.test(each)))) {
-    const folder = folderOf(file)
-    folders.set(folder, [...(folders.get(folder) ?? []), file])
-  }
-  return [...folders].flatMap(([folder, files]) =>
-    folder === undefined || files.length === 1 ? files.map(built) : together(folder, files),
+function testsOfLevels() {
+  const areas = new Map()
+  for (const file of ALL.filter(isSelected))
+    areas.set(areaOf(file), [...(areas.get(areaOf(file)) ?? []), file])
+  return [...areas].flatMap(([area, files]) =>
+    area === undefined || files.length === 1 ? files.map(built) : together(area, files),
   )
 }
 
-function needsBundles(file) {
-  const isPure = PURE.test(file.slice('dist/'.length)) && !file.endsWith('.slow.test.js')
-  return !isPure || readFileSync(file, 'utf8').includes('dist/module')
-}
-
 updateModules()
-const chosen = paths.length > 0 ? paths.flatMap(testsAt) : defaultTests()
-if (paths.length === 0 || chosen.some(needsBundles)) updateBundles()
-else await updateThreadBundle()
+const chosen = paths.length > 0 ? paths.flatMap(testsAt) : testsOfLevels()
+updateBundles()
 const args = [AVA, ...chosen, ...flags]
-const env = {
-  ...process.env,
-  VIVARIUM_SHORT: isWhole ? '' : '1',
-  VIVARIUM_TEST_SOURCE_MAPS: paths.length > 0 ? '1' : '',
-}
+const env = { ...process.env, VIVARIUM_TEST_SOURCE_MAPS: paths.length > 0 ? '1' : '' }
 process.exitCode = spawnSync(process.execPath, args, { env, stdio: 'inherit' }).status ?? 1

@@ -13,7 +13,7 @@ function below(folder) {
 }
 
 function buildAndTest() {
-  const args = ['.build/test.js', '--pure', ...process.argv.slice(2)]
+  const args = ['.build/test.js', ...process.argv.slice(2)]
   return once(spawn(process.execPath, args, { cwd: root, stdio: 'inherit' }), 'exit')
 }
 

@@ -1,18 +1,21 @@
 /**
  * Gives a serial test its own `process` and virtual time, for code that handles signals, exits, or
  * uses lib/shell/time/real-time.ts. That module keeps the timers that it finds when it is loaded,
- * so a test file must import this file before any of lib/.
+ * so a test file must import this file before any of lib/. A shared process begins with it too.
  */
 import assert from 'node:assert'
 import diagnostics from 'node:diagnostics_channel'
 import { EventEmitter } from 'node:events'
 import { syncBuiltinESMExports } from 'node:module'
-import { performance } from 'node:perf_hooks'
 import timers from 'node:timers'
+// The order of these two matters.
+import { restoreTimers, running } from './switched-timers.js'
+import { setTimeout } from '../lib/shell/time/real-time.js'
 import { Scheduler } from '../lib/testing/scheduler.js'
 import type { Scope } from './support.js'
 
-let current: FakeProcess | undefined
+assert.equal(setTimeout, timers.setTimeout, 'import fake-process.js before any file of lib/')
+restoreTimers()
 
 /** Replaces a property until the test ends. */
 export function replace(scope: Scope, owner: object, name: PropertyKey, value: unknown): void {
@@ -76,9 +79,8 @@ export class FakeProcess {
     for (const name of ['shutdown', 'supervision', 'lastSaves', 'openSessions'])
       replace(scope, globalThis, Symbol.for(`vivarium.${name}`), undefined)
     this.#scheduler.passUntil(6_000_000)
-    // oxlint-disable-next-line no-this-alias -- the timers below belong to the running test
-    current = this
-    scope.teardown(() => void (current = undefined))
+    running.fake = this
+    scope.teardown(() => void (running.fake = undefined))
   }
 
   get now(): number {
@@ -128,29 +130,10 @@ export class FakeProcess {
   }
 }
 
-const realNow = performance.now.bind(performance)
-const switched = {
-  setTimeout: (run: () => void, ms: number) =>
-    current?.setTimer(run, ms, false) ?? setTimeout(run, ms),
-  setInterval: (run: () => void, ms: number) =>
-    current?.setTimer(run, ms, true) ?? setInterval(run, ms),
-  clearTimeout: (timer: NodeJS.Timeout) => current?.timers.delete(timer) || clearTimeout(timer),
-}
-Object.assign(timers, switched)
-performance.now = () => current?.now ?? realNow()
-const loaded = await import('../lib/shell/time/real-time.js')
-Object.assign(timers, { setTimeout, setInterval, clearTimeout })
-performance.now = realNow
-assert.equal(
-  loaded.setTimeout,
-  switched.setTimeout,
-  'import fake-process.js before any file of lib/',
-)
-
 // The subscriptions of a fake process end with it.
 const { subscribe, unsubscribe } = diagnostics
 diagnostics.subscribe = (name, listener) => {
   subscribe(name, listener)
-  current?.scope.teardown(() => void unsubscribe(name, listener))
+  running.fake?.scope.teardown(() => void unsubscribe(name, listener))
 }
 syncBuiltinESMExports()

@@ -3,15 +3,13 @@ import { existsSync } from 'node:fs'
 import test from 'ava'
 import type { SkipFn } from 'ava'
 import { HAS_PROC, IS_WINDOWS } from '../lib/shell/platform/system.js'
-import { sample } from './sample.js'
 
-/** If all samples of a file are skipped, the short set runs its other tests. */
-type Declare = SkipFn & { readonly serial: SkipFn; readonly sample: SkipFn }
+type Declare = SkipFn & { readonly serial: SkipFn }
 
 export function where(canRun: boolean): Declare {
   const { skip, serial } = test
-  if (canRun) return Object.assign(test.bind(test), { serial, sample })
-  return Object.assign(skip.bind(test), { serial: skip, sample: skip })
+  if (canRun) return Object.assign(test.bind(test), { serial })
+  return Object.assign(skip.bind(test), { serial: skip })
 }
 
 /**

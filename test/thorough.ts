@@ -1,15 +1,5 @@
-/** The thorough run has more seeds and rounds than CI, and the few tests that take long. */
-export const IS_THOROUGH: boolean = process.env['VIVARIUM_THOROUGH'] === '1'
-
 /**
- * True in the short set of `npm test` and `npm run quick`, but not if the command line names files
- * or titles (.build/test.js).
+ * Raises amounts: the numbers of seeds and rounds, and sizes. It never decides whether a test or a
+ * case runs, which only the name of a file does.
  */
-export const IS_SHORT: boolean = process.env['VIVARIUM_SHORT'] === '1'
-
-/** Returns these further cases of a test in the thorough run, and none in other runs. */
-export function ifThorough<const Cases extends readonly unknown[]>(
-  ...cases: Cases
-): readonly Cases[number][] {
-  return IS_THOROUGH ? cases : []
-}
+export const IS_THOROUGH: boolean = process.env['VIVARIUM_THOROUGH'] === '1'

@@ -1,5 +1,5 @@
 /** Tries one mutant against the tests that reach it, the most promising ones first. */
-import { PURE } from '../shared.js'
+import { FIRST_IMPORT, areaOf } from '../shared.js'
 import { runTests } from './ava.js'
 import { reaches } from './coverage.js'
 
@@ -13,8 +13,9 @@ export async function tryMutant(mutant, { dir, mutants, tests, budgetMs }) {
   const reaching = left.length
   for (const share of ROUNDS) {
     for (const batch of takeBatches(left, share * budgetMs)) {
+      const files = [...new Set(batch.map(({ file }) => file))]
       const run = {
-        files: [...new Set(batch.map(({ file }) => file))],
+        files: files.length > 1 ? [FIRST_IMPORT, ...files] : files,
         titles: batch.map(({ title }) => title),
         timeoutMs: batch.reduce((sum, { ms }) => sum + 3 * ms, 30_000),
       }
@@ -36,7 +37,7 @@ function rank(mutant, mutants, tests) {
     for (const test of reaching) scores.set(test, scores.get(test) + weight)
   }
   const valueOf = (test) =>
-    (scores.get(test) + 1e-9) / (test.costMs + (PURE.test(test.file) ? 50 : PROCESS_MS))
+    (scores.get(test) + 1e-9) / (test.costMs + (areaOf(test.file) === undefined ? PROCESS_MS : 50))
   return candidates.sort((one, other) => valueOf(other) - valueOf(one))
 }
 
@@ -45,7 +46,7 @@ function takeBatches(left, budgetMs) {
   const batches = new Map()
   for (let spentMs = 0; spentMs < budgetMs && left.length > 0;) {
     const test = left.shift()
-    const key = PURE.exec(test.file)?.[0] ?? test.file
+    const key = areaOf(test.file) ?? test.file
     spentMs += test.costMs + (batches.has(key) ? 0 : PROCESS_MS)
     batches.set(key, [...(batches.get(key) ?? []), test])
   }

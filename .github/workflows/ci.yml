@@ -8,6 +8,17 @@ on:
 permissions:
   contents: read
 
+env:
+  PORTABLE_SLOW_TESTS: >-
+    test/contracts/context.slow.test.ts
+    test/parts/adapters/socket.io.slow.test.ts
+    test/parts/cli/directory.slow.test.ts
+    test/parts/gateway/reconfig.slow.test.ts
+    test/system/disk/recover.slow.test.ts
+    test/system/examples/readme.slow.test.ts
+    test/system/install/package.slow.test.ts
+    test/system/process/second-join.slow.test.ts
+
 jobs:
   linux:
     strategy:
@@ -40,7 +51,8 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 24
-      - run: npm ci --ignore-scripts && npm test -- --samples
+      - run: npm ci --ignore-scripts && npm test
+      - run: npm run quick -- $PORTABLE_SLOW_TESTS
 
   windows:
     runs-on: windows-latest
@@ -53,7 +65,7 @@ jobs:
         with:
           node-version: 24
       - run: npm ci --ignore-scripts
-      - run: npm test -- --samples
+      - run: npm test && npm run quick -- $PORTABLE_SLOW_TESTS
         shell: bash
       - run: npm run quick -- test/system/windows
         env:

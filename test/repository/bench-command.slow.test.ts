@@ -3,12 +3,11 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import test from 'ava'
 import { rootPath } from '../support.js'
-import { thorough } from '../sample.js'
 
 const bench = (...args: string[]) =>
   promisify(execFile)(process.execPath, [rootPath('dist/benchmarks/index.js'), ...args])
 
-thorough('a benchmark with sizes runs with the given one', async (t) => {
+test.serial('a benchmark with sizes runs with the given one', async (t) => {
   t.timeout(300_000)
   t.regex((await bench('large-store', '123')).stdout, /^123 /m)
 })

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import type { OutgoingHttpHeaders, RequestListener } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join as path } from 'node:path'
-import test from 'ava'
+import ava from 'ava'
 import { admin } from '../../../lib/admin/index.js'
 import type { AdminOptions } from '../../../lib/admin/index.js'
 import { serve } from '../../../lib/gateway/index.js'
@@ -16,15 +16,18 @@ import { warningsLike } from '../../support.js'
 import { ask } from './support.js'
 import type { Answer } from './support.js'
 
+/** Serial, because these tests need real time, and those of other files simulate it. */
+const test = ava.serial
+
 const PROMTOOL = '/usr/bin/promtool'
 const dir = mkdtempSync(path(tmpdir(), 'vivarium-admin-'))
 let zk: Session
 
-test.before(async () => {
+ava.before(async () => {
   zk = await join({ dir })
 })
 
-test.after.always(async () => {
+ava.after.always(async () => {
   await zk?.close()
   rmSync(dir, { recursive: true, force: true })
 })
@@ -77,21 +80,18 @@ test('a process is ready only while its application has a living session', async
   t.is(await ready(), 200)
 })
 
-test.serial(
-  'a process that resumes is ready again after an expiry, and not ready while it drains',
-  async (t) => {
-    const world = await ensemble({ size: 1 })
-    t.teardown(() => world.close())
-    const zk = await world.join(1, { resume: true })
-    const handler = admin(zk)
-    t.teardown(() => handler.close())
-    await world.expire(zk)
-    await using _held = await new Lock(zk, '/lock').acquire()
-    t.is((await ask(handler, '/readyz')).status, 200)
-    void zk.drain({ timeout: 600_000 })
-    t.regex((await ask(handler, '/readyz')).body, /shutting down/)
-  },
-)
+test('a process that resumes is ready again after an expiry, and not ready while it drains', async (t) => {
+  const world = await ensemble({ size: 1 })
+  t.teardown(() => world.close())
+  const zk = await world.join(1, { resume: true })
+  const handler = admin(zk)
+  t.teardown(() => handler.close())
+  await world.expire(zk)
+  await using _held = await new Lock(zk, '/lock').acquire()
+  t.is((await ask(handler, '/readyz')).status, 200)
+  void zk.drain({ timeout: 600_000 })
+  t.regex((await ask(handler, '/readyz')).body, /shutting down/)
+})
 
 test('a process with an open gateway is ready without a session', async (t) => {
   const world = await ensemble({ size: 1 })

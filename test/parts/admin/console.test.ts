@@ -5,7 +5,7 @@ import type { RequestListener } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join as path } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import test from 'ava'
+import ava from 'ava'
 import { admin } from '../../../lib/admin/index.js'
 import type { AdminOptions } from '../../../lib/admin/index.js'
 import type { SessionsReport } from '../../../lib/admin/console/session-report.js'
@@ -17,15 +17,18 @@ import { rootPath, warningsLike } from '../../support.js'
 import { ask, askForAll } from './support.js'
 import type { Answer, Asked } from './support.js'
 
+/** Serial, because these tests need real time, and those of other files simulate it. */
+const test = ava.serial
+
 const WRITE = { 'x-vivarium-write': '1' }
 const dir = mkdtempSync(path(tmpdir(), 'vivarium-console-'))
 let zk: Session
 
-test.before(async () => {
+ava.before(async () => {
   zk = await join({ dir })
 })
 
-test.after.always(async () => {
+ava.after.always(async () => {
   await zk?.close()
   rmSync(dir, { recursive: true, force: true })
 })
@@ -345,7 +348,8 @@ test('the page shows JSON data with its original indentation', async (t) => {
 
 test('a defect in a route of the console gets status 500, and its message goes only into a warning', async (t) => {
   const status = (): never => {
-    throw new Error('a defect')
+    // Each text is warned of only once in a process.
+    throw new Error('a defect of the console')
   }
   const replica = { status: () => zk.replica.status() } as Session['replica']
   // The handler's timers run in this context, and must not meet the defect.

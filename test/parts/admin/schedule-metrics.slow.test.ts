@@ -4,7 +4,6 @@ import { admin } from '../../../lib/admin/index.js'
 import { scheduleLines } from '../../../lib/admin/schedule-metrics.js'
 import type { Shared } from '../../../lib/index.js'
 import { inBoth, services } from '../open/support.js'
-import { ifThorough } from '../../thorough.js'
 import { ask } from './support.js'
 
 const EVERY_MINUTE = '* * * * *'
@@ -41,7 +40,6 @@ inBoth(test, 'failed and interrupted runs stay counted after a success', async (
 for (const [missed, kind] of [
   ['once', 'replicas'],
   ['skip', 'clients'],
-  ...ifThorough(['once', 'clients'], ['skip', 'replicas']),
 ] as const) {
   test(`each time during a long drain runs or counts as missed (${missed}, ${kind})`, async (t) => {
     const { world, one, two } = await services(t, kind)

@@ -34,7 +34,7 @@ test('an end is orderly only if a majority has saved, and nothing has run since'
     t.false(new Listing(names).hasEndedInOrder, names.join())
 })
 
-test('a claim of the first format is read, and a later one is refused', async (t) => {
+test.serial('a claim of the first format is read, and a later one is refused', async (t) => {
   const files = new Transfers(new DirectoryArchive(temporaryDirectory(t)), never, { path: '' })
   t.true(
     await files.create('00000001.claim', '{"format":1,"service":"s","clusterId":"c","epoch":5}'),

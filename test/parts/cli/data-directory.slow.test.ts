@@ -7,7 +7,6 @@ import { COMMANDS } from '../../../lib/cli/command-table.js'
 import { targetHint } from '../../../lib/cli/target-hint.js'
 import { open } from '../../../lib/index.js'
 import { Child, temporaryDirectory } from '../../support.js'
-import { ifThorough } from '../../thorough.js'
 import { COMMAND, serving, vivarium } from './support.js'
 
 const NEED_DATA = [['backup', 'file'], ['inspect'], ['revive'], ['recover', '--id=1', '--lost=2,3']]
@@ -58,11 +57,7 @@ withoutNetwork('without a server, the error shows a command that works', async (
       env,
       encoding: 'utf8',
     })
-  for (const line of [
-    'status',
-    ...ifThorough('top --interval 1', 'ls -R /'),
-    'store "my carts" get ann',
-  ]) {
+  for (const line of ['status', 'top --interval 1', 'ls -R /', 'store "my carts" get ann']) {
     const { status, stderr } = shell(`vivarium ${line}`)
     t.is(status, 3)
     t.like(shell(/run: (.*)/.exec(stderr)?.[1] ?? 'false'), { status: 0 }, stderr)

@@ -120,7 +120,7 @@ test('a long repetition of any piece is read or refused in linear time', (t) => 
   const modules = Array.from({ length: 20_000 }, (_, id) => `${MODULE} required user_${id}=a;`)
   t.is(Object.keys(parseLoginFile(`Server {${modules.join('')}};`, 'Server')).length, 20_000)
   const bytes = IS_THOROUGH ? 4 * 2 ** 20 : 600_000
-  for (const piece of IS_THOROUGH ? [...PIECES, '/* \n'] : ['\\', ' ', '/* \n', 'a']) {
+  for (const piece of [...PIECES, '/* \n']) {
     const long = piece.repeat(bytes / piece.length)
     refusalOf(t, parseConfig, `${ZOO_CFG}tickTime=${long}x`)
     for (const start of ['', '"']) refusalOf(t, parseLogin, `Server { ${start}${long} x`)

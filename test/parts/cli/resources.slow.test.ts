@@ -8,7 +8,6 @@ import { escaped } from '../../../lib/core/base/brief.js'
 import { acl, join, open } from '../../../lib/index.js'
 import type { Shared } from '../../../lib/index.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
-import { ifThorough } from '../../thorough.js'
 import type { Result } from './command-process.js'
 import { COMMAND, jsonOf, serve, vivarium } from './support.js'
 
@@ -76,8 +75,7 @@ async function asking(
   }
 }
 
-// Each command with --dir starts a replica. A test of `clear` below covers that.
-for (const flag of [...ifThorough('--dir'), '--connect']) {
+for (const flag of ['--dir', '--connect']) {
   test.serial(
     `dead letters are grouped, and retried or cleared by error or id (${flag})`,
     async (t) => {

@@ -7,7 +7,7 @@ import { top } from '../../../lib/cli/commands/top.js'
 import { join } from '../../../lib/index.js'
 import { temporaryDirectory } from '../../support.js'
 
-test('`top` does not leak an abort listener on each refresh', async (t) => {
+test.serial('`top` does not leak an abort listener on each refresh', async (t) => {
   const dir = temporaryDirectory(t)
   const zk = await join({ dir })
   t.teardown(() => zk.close())

@@ -1,6 +1,6 @@
 // The zxid from which a watch resumes at another server. Scripted servers force timings that are
 // rare with real ones.
-import test from 'ava'
+import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Socket } from 'node:net'
 import type { ConnectOptions } from '../jute/one-connection.js'
@@ -12,6 +12,9 @@ import { writeNotification } from '../../../lib/shell/jute/replies.js'
 import type { RequestFrame } from '../../../lib/shell/jute/requests.js'
 import { encodeReply } from '../jute/encode.js'
 import { scriptedServer, welcome } from '../gateway/scripted-server.js'
+
+/** Serial, because other tests would block the event loop for longer than these sessions last. */
+const test = ava.serial
 
 type Script = (socket: Socket, request: RequestFrame) => void
 

@@ -6,7 +6,6 @@ import { writeFileSync } from 'node:fs'
 import test from 'ava'
 import { Child, eventually, pause } from '../../support.js'
 import { COMMAND } from '../cli/support.js'
-import { ifThorough } from '../../thorough.js'
 import { HANG_MS, service, site } from './site.js'
 import { request } from './support.js'
 
@@ -17,10 +16,8 @@ const OWN_DRAIN = `process.on('SIGTERM', async () => {
   })`
 const SHUTDOWNS = [
   ['a drain of its own', OWN_DRAIN],
-  ...ifThorough(
-    ['the default shutdown', ''],
-    ['gracefulShutdown', 'gracefulShutdown(shared, { server, timeout: 1000 })'],
-  ),
+  ['the default shutdown', ''],
+  ['gracefulShutdown', 'gracefulShutdown(shared, { server, timeout: 1000 })'],
 ] as const
 const withShutdown = (code: string): string => service('a').replace(/gracefulShutdown\(.*/, code)
 
@@ -72,10 +69,7 @@ test.serial(
   },
 )
 
-for (const call of [
-  'shared.zk.close().then(() => process.exit())',
-  ...ifThorough('process.exit()'),
-]) {
+for (const call of ['shared.zk.close().then(() => process.exit())', 'process.exit()']) {
   test.serial(`a reload names the job that ${call} ends, but no idle consumer`, async (t) => {
     const { data, port, release, start, run } = await site(t)
     const idle = "shared.schedule('yearly', '0 0 29 2 *', () => {})"

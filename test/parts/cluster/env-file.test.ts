@@ -1,6 +1,7 @@
 /** The file of `vivarium start --dotenv`. */
 import { writeFileSync } from 'node:fs'
 import test from 'ava'
+import { replace } from '../../fake-process.js'
 import { EnvFile } from '../../../lib/cli/workers/env-file.js'
 import { parseEnv } from '../../../lib/cli/workers/env-syntax.js'
 import { temporaryDirectory } from '../../support.js'
@@ -44,9 +45,9 @@ test('a value keeps its text, and each doubtful line is named by its number', (t
   }
 })
 
-test('the environment overrides the file, with a warning that shows no value', (t) => {
+test.serial('the environment overrides the file, with a warning that shows no value', (t) => {
   const dir = temporaryDirectory(t)
-  Object.assign(process.env, { SAME: '1', OTHER: '1' })
+  replace(t, process, 'env', { ...process.env, SAME: '1', OTHER: '1' })
   writeFileSync(`${dir}/.env`, 'SAME=1\nOTHER=secret\nNEW_1=2')
   const file = new EnvFile(dir, '.env')
   t.deepEqual(file.read(), { NEW_1: '2' })

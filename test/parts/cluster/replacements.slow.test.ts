@@ -11,7 +11,6 @@ import type { ExecutionContext } from 'ava'
 import { startWorkers } from '../../../lib/cluster/index.js'
 import type { WorkersOptions } from '../../../lib/cluster/index.js'
 import { eventually, freePorts, pause, temporaryDirectory, warningsLike } from '../../support.js'
-import { thorough } from '../../sample.js'
 import { isRunning } from './support.js'
 
 /** A limit only for tests that hang. */
@@ -99,7 +98,7 @@ test('an abort, a later restart and `close` each stop a successor that hangs', a
   t.deepEqual([old!, ...hung].filter(isRunning), [])
 })
 
-thorough('calls of `scale` take effect in order, also during a restart', async (t) => {
+test.serial('calls of `scale` take effect in order, also during a restart', async (t) => {
   for (const overlap of [false, true]) {
     const { workers, pids } = await start(t, { workers: 3, overlap, minUptime: 0 })
     const [before, seen] = [pids(), new Set(pids())]
@@ -132,7 +131,7 @@ test('`scale` refuses a bad number, and removes new workers that cannot start', 
   await t.throwsAsync(workers.scale(2), { code: 'WORKER_FAILED' })
 })
 
-thorough('`maxRestartDelay` limits the backoff', async (t) => {
+test.serial('`maxRestartDelay` limits the backoff', async (t) => {
   const { workers, write, pids } = await start(t, { maxRestartDelay: 0 })
   write('process.exit(1)')
   process.kill(pids()[0]!, 'SIGKILL')

@@ -10,7 +10,6 @@ import type { ExecutionContext } from 'ava'
 import { startWorkers } from '../../../lib/cluster/index.js'
 import { COMMAND } from '../../../lib/cluster/messages.js'
 import { eventually, freePorts, pause, rootPath, temporaryDirectory } from '../../support.js'
-import { thorough } from '../../sample.js'
 import { request, writeProgram } from './support.js'
 
 /** A limit only for tests that hang. */
@@ -93,11 +92,7 @@ for (const [name, codeOf] of Object.entries(SHUTDOWNS)) {
     t.is(await state(), 'connected, draining')
   })
 
-  // Both shutdowns have the same phases, so CI runs each of these tests with one of them.
-  const first: typeof thorough = name === 'gracefulShutdown' ? thorough : test.serial
-  const second: typeof thorough = name === 'gracefulShutdown' ? test.serial : thorough
-
-  first(`in ${name}, the leader takes jobs until the others have no requests`, async (t) => {
+  test.serial(`in ${name}, the leader takes jobs until the others have no requests`, async (t) => {
     t.timeout(HANG_MS)
     const [dir, port] = [temporaryDirectory(t), await freePorts(1)]
     // The other worker holds a lock, and so cannot exit, until the leader has stopped taking work.
@@ -125,7 +120,7 @@ for (const [name, codeOf] of Object.entries(SHUTDOWNS)) {
     await eventually('the other worker has exited', () => other.isDead())
   })
 
-  second(`in ${name}, the leader answers the requests of the others’ jobs`, async (t) => {
+  test.serial(`in ${name}, the leader answers the requests of the others’ jobs`, async (t) => {
     t.timeout(HANG_MS)
     const [dir, port] = [temporaryDirectory(t), await freePorts(1)]
     const rest = `${PRELUDE}

@@ -13,7 +13,6 @@ import type { Workers, WorkersOptions, WorkerState } from '../../../lib/cluster/
 import type { Report } from '../../../lib/cluster/report.js'
 import { codeOf, eventually, freePorts, pause, temporaryDirectory } from '../../support.js'
 import { onUnix } from '../../systems.js'
-import { thorough } from '../../sample.js'
 
 /** A limit only for tests that hang. The machine may be busy with other tests. */
 const HANG_MS = 240_000
@@ -115,21 +114,24 @@ onUnix.serial('a worker that cannot be started for a while is tried again', asyn
   await eventually('node:cluster has forgotten them', isForgotten, HANG_MS)
 })
 
-thorough('a restart does not replace a worker that is needed for an in-sync quorum', async (t) => {
-  const { workers } = await start(t, 3)
-  const ended = endings(workers)
-  // The third worker is stopped. Its last report says that it is in sync.
-  say(workers, 1, { votes: [1], leads: true, votersInSync: [1, 2] })
-  say(workers, 2, { votes: [2] })
-  say(workers, 3, { votes: [3] })
-  const restarted = workers.restart()
-  await eventually('one is replaced', () => ended.length > 0, HANG_MS)
-  await hasState(workers, 3, 'ready')
-  say(workers, 3, { votes: [3] })
-  say(workers, 1, { votes: [1], leads: true, votersInSync: [1, 2, 3] })
-  await restarted
-  t.deepEqual(ended, [3, 2, 1])
-})
+test.serial(
+  'a restart does not replace a worker that is needed for an in-sync quorum',
+  async (t) => {
+    const { workers } = await start(t, 3)
+    const ended = endings(workers)
+    // The third worker is stopped. Its last report says that it is in sync.
+    say(workers, 1, { votes: [1], leads: true, votersInSync: [1, 2] })
+    say(workers, 2, { votes: [2] })
+    say(workers, 3, { votes: [3] })
+    const restarted = workers.restart()
+    await eventually('one is replaced', () => ended.length > 0, HANG_MS)
+    await hasState(workers, 3, 'ready')
+    say(workers, 3, { votes: [3] })
+    say(workers, 1, { votes: [1], leads: true, votersInSync: [1, 2, 3] })
+    await restarted
+    t.deepEqual(ended, [3, 2, 1])
+  },
+)
 
 test('a new process that does not serve ends the restart, and the next restart replaces it', async (t) => {
   const { workers, write } = await start(t, 2, SAYS_IN_SYNC, { readyTimeout: 15_000 })
@@ -179,7 +181,7 @@ test('workers that are out of sync for long are replaced at once, but one at a t
   t.is(most, 1)
 })
 
-thorough(
+test.serial(
   'a restart with a broken program affects one process, and one with the repaired program replaces it',
   async (t) => {
     const { workers, write } = await start(t, 3)

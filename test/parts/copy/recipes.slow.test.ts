@@ -2,14 +2,11 @@
 import test from 'ava'
 import { Cache, Config, GroupMembership } from '../../../lib/recipes/index.js'
 import { ClientMachine } from '../../simulation/clients/client-machine.js'
-import { IS_THOROUGH } from '../../thorough.js'
 import { connectFrom, simulated, TIMEOUT_MS } from '../client/simulated.js'
 import { USES } from './recipe-uses.js'
 import { WORK_USES } from './work-uses.js'
 
 for (const [name, use] of Object.entries({ ...USES, ...WORK_USES })) {
-  // The properties of the recipes cover these on clients too.
-  if (!IS_THOROUGH && /ConfigSet|DoubleBarrier|Rendezvous|Ephemeral|shards/.test(name)) continue
   test(`${name}, and leaves no watch`, async (t) => {
     const { world, gateways, machine, client: one, other } = await simulated(t, { chroot: '/app' })
     const two = await connectFrom(

@@ -9,14 +9,12 @@ import { Authority, HAS_OPENSSL } from '../tls/authority.js'
 import { RawClient } from './raw-client.js'
 import { served, until } from './support.js'
 
-const test = (HAS_OPENSSL ? anyTest : anyTest.skip) as TestFn
+/** Serial, because `openssl` blocks the event loop that the other tests share. */
+const test = (HAS_OPENSSL ? anyTest.serial : anyTest.skip) as TestFn
 
 const authority = HAS_OPENSSL ? new Authority() : (undefined as unknown as Authority)
 anyTest.after.always(() => authority?.remove())
 
-/**
- * The certificates are issued once, because the tests run at the same time and read the same files.
- */
 const server = HAS_OPENSSL ? authority.issue('server', 'IP:127.0.0.1') : { cert: '', key: '' }
 
 const pem = (path: string): string => authority.text(path)

@@ -7,7 +7,6 @@ import { makeZxid } from '../../../lib/core/protocol/zxid.js'
 import { join } from '../../../lib/index.js'
 import { connect } from '../../../lib/shell/storage/sqlite.js'
 import { eventually } from '../../support.js'
-import { ifThorough } from '../../thorough.js'
 import {
   append,
   copyFiles,
@@ -87,7 +86,7 @@ test.serial(
   },
 )
 
-for (const restarts of [...ifThorough(false), true]) {
+for (const restarts of [false, true]) {
   const when = restarts ? 'right before a restart' : 'without further writes'
   test.serial(`the space of znodes that are deleted ${when} comes back`, async (t) => {
     const dir = temporaryDirectory(t)

@@ -6,7 +6,6 @@ import { isCoveredBy, removeSpareDatabases } from '../../../lib/app/tools/spare-
 import { temporaryDirectory } from '../../support.js'
 import { SECRET, addressIn } from '../../system/listed.js'
 import { Remote } from '../../system/remote.js'
-import { ifThorough } from '../../thorough.js'
 
 const filesOf = (dir: string, id: number): string[] =>
   readdirSync(dir).filter((name) => name.startsWith(`${id}.db`))
@@ -20,7 +19,7 @@ test('a database with a vote, a newer txn or another cluster is not spare', (t) 
   t.false(isCoveredBy({ ...summary, hasVote: true }, 'a', 7))
 })
 
-for (const form of ['shared', ...ifThorough('listed')]) {
+for (const form of ['shared', 'listed']) {
   test.serial(
     `a killed observer's database is deleted only beside a running voter: ${form}`,
     async (t) => {

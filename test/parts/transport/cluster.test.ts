@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import { freePort, temporaryDirectory } from './support.js'
 
-test('a worker of node:cluster listens itself, not through the primary', async (t) => {
+test.serial('a worker of node:cluster listens itself, not through the primary', async (t) => {
   const directory = temporaryDirectory()
   const exec = join(import.meta.dirname, 'cluster-worker.js')
   const addresses: readonly [string, string][] = [

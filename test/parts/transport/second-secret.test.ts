@@ -47,18 +47,22 @@ test('each address of a peer gets each secret', async (t) => {
 })
 
 for (const kind of HAS_OPENSSL ? ['TCP', 'TLS'] : ['TCP']) {
-  test(`probes over ${kind} work in both directions, and only the first is refused`, async (t) => {
-    const authority = kind === 'TLS' ? new Authority() : undefined
-    t.teardown(() => authority?.remove())
-    const tls = authority && checkTls({ ...authority.issue('a', 'IP:127.0.0.1'), ca: authority.ca })
-    const [both, old] = [await start(t, 1, ['new', 'old'], tls), await start(t, 2, ['old'], tls)]
-    for (let round = 0; round < 3; round += 1) {
-      t.like(await both.transport.probe(old.address), { descriptor: { id: 2 } })
-      t.like(await old.transport.probe(both.address), { descriptor: { id: 1 } })
-    }
-    const refusals = [old, both].map(
-      ({ host }) => host.refusals.filter((each) => each === 'BAD_PROOF').length,
-    )
-    t.deepEqual(refusals, [1, 0])
-  })
+  test.serial(
+    `probes over ${kind} work in both directions, and only the first is refused`,
+    async (t) => {
+      const authority = kind === 'TLS' ? new Authority() : undefined
+      t.teardown(() => authority?.remove())
+      const tls =
+        authority && checkTls({ ...authority.issue('a', 'IP:127.0.0.1'), ca: authority.ca })
+      const [both, old] = [await start(t, 1, ['new', 'old'], tls), await start(t, 2, ['old'], tls)]
+      for (let round = 0; round < 3; round += 1) {
+        t.like(await both.transport.probe(old.address), { descriptor: { id: 2 } })
+        t.like(await old.transport.probe(both.address), { descriptor: { id: 1 } })
+      }
+      const refusals = [old, both].map(
+        ({ host }) => host.refusals.filter((each) => each === 'BAD_PROOF').length,
+      )
+      t.deepEqual(refusals, [1, 0])
+    },
+  )
 }

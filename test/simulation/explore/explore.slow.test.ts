@@ -1,6 +1,5 @@
 /** Explores a few small spaces completely, and checks that a bug would be found there. */
 import test from 'ava'
-import { thorough } from '../../sample.js'
 import { Random } from '../../../lib/core/base/random.js'
 import { NO_LIMITS, explore } from './explore.js'
 import { openLibrary } from './library.js'
@@ -13,8 +12,7 @@ const QUICK = ['ack-newleader-early', 'voteless-counts', 'adopted-epochs-ignored
 const library = await openLibrary()
 
 for (const space of SPACES) {
-  const run: typeof thorough = space.isSlow === true ? thorough : test.serial
-  run(`no reachable state violates an invariant: ${space.about}`, (t) => {
+  test.serial(`no reachable state violates an invariant: ${space.about}`, (t) => {
     const limits = space.depth === undefined ? NO_LIMITS : { ...NO_LIMITS, depth: 14 }
     const { outcome, path, states } = explore(space, library, space.small, limits)
     t.is(outcome.violation?.message, undefined, path.join('\n'))

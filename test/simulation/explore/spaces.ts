@@ -19,8 +19,6 @@ export interface Space {
   readonly budgets: readonly Partial<Budget>[]
   /** A budget for a run of a few seconds. */
   readonly small: Partial<Budget>
-  /** True if even the small budget takes so long that only the thorough run has this space. */
-  readonly isSlow?: true
   /** True if liveness is checked from every state, not only from the final ones. */
   readonly checksEveryState?: true
   /** The maximum depth, for spaces that are too large to explore completely. */
@@ -246,7 +244,6 @@ export const SPACES: readonly Space[] = [
   {
     name: 'wiped-voter',
     about: 'a wiped voter gets its vote back, beside a leader that may be stale',
-    isSlow: true,
     budgets: [
       { elections: 1, breaks: 1, asks: 1 },
       { elections: 1, crashes: 1, asks: 1 },
@@ -315,7 +312,6 @@ export const SPACES: readonly Space[] = [
   {
     name: 'resubmission',
     about: 'requests of a replica that is caught up by SNAP (whole replicas)',
-    isSlow: true,
     budgets: [
       { elections: 1, crashes: 1 },
       { elections: 1, breaks: 1, asks: 1 },

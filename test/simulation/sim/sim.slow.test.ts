@@ -3,11 +3,9 @@
  * `npm run long -- sim` runs as many as you like.
  */
 import test from 'ava'
-import { thorough } from '../../sample.js'
 import { IS_THOROUGH } from '../../thorough.js'
 import { keptCases, optionsOf } from './case.js'
 import { ThreadPool } from './thread-pool.js'
-import { SEEDS as SEEDS_FOR_MARKS } from './marks/unseen.js'
 import type { Task } from './report.js'
 import { Totals } from './totals.js'
 
@@ -15,7 +13,7 @@ import { Totals } from './totals.js'
 const AT_ONCE = IS_THOROUGH ? 20 : 1
 /** One in this many seeds is run twice. Both runs must be equal. */
 const TWICE_EVERY = 60
-const SEEDS = IS_THOROUGH ? SEEDS_FOR_MARKS : AT_ONCE
+const SEEDS = IS_THOROUGH ? 60 : 1
 
 const pool = new ThreadPool()
 const totals = new Totals()
@@ -43,11 +41,6 @@ for (let first = 1; first <= SEEDS; first += AT_ONCE) {
     },
   )
 }
-
-thorough('the seeds reach every rare state that is expected of this many runs', (t) => {
-  t.is(totals.seeds, SEEDS)
-  t.deepEqual(totals.unseen, [], 'test/simulation/sim/marks/table.ts says what each means')
-})
 
 test.serial('the seeds decide more than 200 writes each on average', (t) => {
   t.true((totals.counts.get('writes') ?? 0) > 200 * SEEDS)

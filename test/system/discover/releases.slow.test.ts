@@ -4,7 +4,6 @@ import { TODAY } from '../releases/builds.js'
 import type { Build } from '../releases/builds.js'
 import { LAST, test } from '../releases/test.js'
 import { Service, votersAre } from './service.js'
-import { ifThorough } from '../../thorough.js'
 
 async function joinOf({ library }: Build): Promise<typeof join> {
   return ((await import(`${library}app/join/join.js`)) as { join: typeof join }).join
@@ -18,7 +17,8 @@ test('rollouts from the last release and back keep the ensemble, with new disks 
   const rounds = [
     [TODAY, true],
     [LAST, false],
-    ...ifThorough([TODAY, false], [LAST, true]),
+    [TODAY, false],
+    [LAST, true],
   ] as const
   let disks = 0
   for (const [round, [build, keepsDisks]] of rounds.entries()) {

@@ -14,7 +14,6 @@ import {
 import { join as path } from 'node:path'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { thorough } from '../../sample.js'
 import { backup, restore } from '../../../lib/admin/index.js'
 import { join } from '../../../lib/index.js'
 import type { JoinOptions, Session } from '../../../lib/index.js'
@@ -245,7 +244,7 @@ test('an observer that meets a voter of another cluster keeps the last copy', as
   assertKept(t, await open(t, { dir }))
 })
 
-thorough(
+test.serial(
   'a shared directory that has lost its first files is not taken for that of a listed member',
   async (t) => {
     const dir = await shared(t, 2)
@@ -259,7 +258,7 @@ thorough(
   },
 )
 
-thorough(
+test.serial(
   'a wrong size is corrected by its advice, with or without the file that records the size',
   async (t) => {
     const dir = await shared(t)
@@ -273,7 +272,7 @@ thorough(
   },
 )
 
-thorough(
+test.serial(
   'a majority is started instead of recovered, and after a recovery the other members are added again',
   async (t) => {
     const ground = listed(t)

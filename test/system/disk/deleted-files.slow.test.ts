@@ -25,7 +25,6 @@ import type { JoinOptions } from '../../../lib/app/join/join-options.js'
 import { restore } from '../../../lib/app/tools/backup.js'
 import { holderOf } from '../../../lib/shell/directory/slot-holder.js'
 import { eventually, freePorts, pause, rootPath, temporaryDirectory } from '../../support.js'
-import { IS_THOROUGH, ifThorough } from '../../thorough.js'
 import { onLinux, onUnix as test } from '../../systems.js'
 import { listed } from '../listed.js'
 import { Remote } from '../remote.js'
@@ -46,8 +45,6 @@ interface Deployment {
   readonly processes: (root: string) => JoinOptions[] | Promise<JoinOptions[]>
   /** The first process is killed before the deletions, so that another one hosts its slot. */
   readonly isAdopted?: boolean
-  /** Only the thorough run deletes its files. */
-  readonly isThorough?: boolean
 }
 
 function sharing(count: number, size: number) {
@@ -57,11 +54,10 @@ function sharing(count: number, size: number) {
 
 const DEPLOYMENTS: Record<string, Deployment> = {
   'one voter and an observer': { processes: sharing(2, 1) },
-  'an adopted voter': { processes: sharing(2, 1), isAdopted: true, isThorough: true },
-  'three voters in one directory': { processes: sharing(3, 3), isThorough: true },
+  'an adopted voter': { processes: sharing(2, 1), isAdopted: true },
+  'three voters in one directory': { processes: sharing(3, 3) },
   'three listed members': {
     processes: (root) => [1, 2, 3].map((id) => listed(root, id)),
-    isThorough: true,
   },
   'a listed member with a second process and its socket in the directory': {
     processes: (root) => {
@@ -69,7 +65,6 @@ const DEPLOYMENTS: Record<string, Deployment> = {
       const options = { dir: pathOf(root, 'data'), id: 1, listen, peers: { 1: listen } }
       return [options, options]
     },
-    isThorough: true,
   },
   'an instance with two processes': {
     processes: async (root) => {
@@ -150,8 +145,7 @@ async function rescuedBy(t: ExecutionContext, remote: Remote) {
   return children
 }
 
-for (const [title, { processes, isAdopted, isThorough }] of Object.entries(DEPLOYMENTS)) {
-  if (isThorough === true && !IS_THOROUGH) continue
+for (const [title, { processes, isAdopted }] of Object.entries(DEPLOYMENTS)) {
   test(`every deleted file comes back, alone and together, and no write is lost: ${title}`, async (t) => {
     t.timeout(300_000)
     const all = await processes(temporaryDirectory(t))
@@ -195,7 +189,7 @@ for (const [title, { processes, isAdopted, isThorough }] of Object.entries(DEPLO
   })
 }
 
-for (const size of [1, ...ifThorough(3)]) {
+for (const size of [1, 3]) {
   serial(
     `if another ensemble takes the directory, all processes give up their locks and write a backup: size ${size}`,
     async (t) => {
@@ -232,7 +226,7 @@ for (const size of [1, ...ifThorough(3)]) {
   )
 }
 
-for (const deleted of ['.', ...ifThorough('1.db')]) {
+for (const deleted of ['.', '1.db']) {
   serial(
     `an observer founds no empty ensemble if the voter dies at the deletion of ${deleted}`,
     async (t) => {
@@ -266,7 +260,11 @@ test('a database that is replaced by an old copy is put back, and the copy is ke
   t.is(await (await Remote.join(t, { dir })).call('data', '/order'), 'paid')
 })
 
-for (const [ending, size] of [...ifThorough(['close', 1]), ['close', 3], ['exit', 1]] as const) {
+for (const [ending, size] of [
+  ['close', 1],
+  ['close', 3],
+  ['exit', 1],
+] as const) {
   serial(
     `a test that deletes its directory before ${ending} is quiet, and leaves nothing behind: size ${size}`,
     async (t) => {
@@ -306,7 +304,7 @@ async function deleteSlowly(dir: string) {
   return true
 }
 
-for (const hasArchive of [...ifThorough(false), true]) {
+for (const hasArchive of [false, true]) {
   serial(`no file appears during a slow deletion: archive ${hasArchive}`, async (t) => {
     t.timeout(300_000)
     const dir = pathOf(temporaryDirectory(t), 'data')
@@ -439,7 +437,8 @@ test('a replica that cannot put its files back writes a backup into the temporar
 
 for (const title of [
   'a listed member with a second process and its socket in the directory',
-  ...ifThorough('one voter and an observer', 'an instance with two processes'),
+  'one voter and an observer',
+  'an instance with two processes',
 ]) {
   serial(`a moved directory does not count as deleted: ${title}`, async (t) => {
     const root = temporaryDirectory(t)

@@ -10,7 +10,6 @@ import { connect } from '../../../lib/shell/storage/sqlite.js'
 import { listed } from '../listed.js'
 import { Remote, agreed, ensemble, sorted } from '../remote.js'
 import { eventually, pause, temporaryDirectory } from '../../support.js'
-import { ifThorough } from '../../thorough.js'
 
 /** The tests run serially, because each starts several processes. */
 const test = ava.serial
@@ -35,15 +34,13 @@ type Harm = readonly [what: string, harm: (path: string) => void, isKeptAside: b
 
 const HARMS: readonly Harm[] = [
   ['a log row with a wrong checksum', rotLogRow, true],
-  ...ifThorough<Harm[]>(
-    [
-      'a flipped bit in the middle of its WAL',
-      (path) => flipBit(`${path}-wal`, walMiddle(path)),
-      true,
-    ],
-    ['a database cut in half', (path) => truncateSync(path, statSync(path).size >> 1), true],
-    ['a missing WAL', (path) => rmSync(`${path}-wal`), true],
-  ),
+  [
+    'a flipped bit in the middle of its WAL',
+    (path) => flipBit(`${path}-wal`, walMiddle(path)),
+    true,
+  ],
+  ['a database cut in half', (path) => truncateSync(path, statSync(path).size >> 1), true],
+  ['a missing WAL', (path) => rmSync(`${path}-wal`), true],
   ['a missing database', (path) => rmSync(path), false],
 ]
 

@@ -4,7 +4,6 @@ import { join } from 'vivarium'
 import { listed } from '../listed.js'
 import { agreed, ensemble, Remote, sorted } from '../remote.js'
 import { eventually, temporaryDirectory } from '../../support.js'
-import { thorough } from '../../sample.js'
 
 /** The tests run serially, because each starts several processes. */
 const test = ava.serial
@@ -37,7 +36,7 @@ test('a follower that was down while the log was trimmed catches up by a snapsho
   t.is(await back.close(), 0)
 })
 
-thorough('a follower that was down for a moment catches up from the log', async (t) => {
+test('a follower that was down for a moment catches up from the log', async (t) => {
   const dir = temporaryDirectory(t)
   const remotes = await ensemble(t, dir)
   const [leader, down, other] = await sorted(remotes)
@@ -93,30 +92,27 @@ test('undecided writes of a deposed leader are truncated when it returns', async
   })
 })
 
-thorough(
-  'after a stopped leader continues under a new leader, no resolved write is lost',
-  async (t) => {
-    const dir = temporaryDirectory(t)
-    const internals = { timing: { silenceMs: 1000 } }
-    const remotes = await ensemble(t, dir, { internals, timeout: 60_000 })
-    const [leader, first, second] = await sorted(remotes)
-    await leader.call('create', '/a', '')
-    await leader.call('issue', '/a', 0, 200)
-    leader.stop()
-    await eventually('another leads', async () => {
-      const { leader: now } = await first!.call('status')
-      return now !== undefined && now !== leader.id
-    })
-    await first!.call('create', '/b', '')
-    leader.continue()
-    await eventually('everything that it had asked for is answered', async () => {
-      return (await leader.call('settled')).resolved === 200
-    })
-    await agreed(remotes)
-    t.is((await second!.call('children', '/a')).length, 200)
-    t.deepEqual((await leader.call('settled')).rejected, 0)
-  },
-)
+test('after a stopped leader continues under a new leader, no resolved write is lost', async (t) => {
+  const dir = temporaryDirectory(t)
+  const internals = { timing: { silenceMs: 1000 } }
+  const remotes = await ensemble(t, dir, { internals, timeout: 60_000 })
+  const [leader, first, second] = await sorted(remotes)
+  await leader.call('create', '/a', '')
+  await leader.call('issue', '/a', 0, 200)
+  leader.stop()
+  await eventually('another leads', async () => {
+    const { leader: now } = await first!.call('status')
+    return now !== undefined && now !== leader.id
+  })
+  await first!.call('create', '/b', '')
+  leader.continue()
+  await eventually('everything that it had asked for is answered', async () => {
+    return (await leader.call('settled')).resolved === 200
+  })
+  await agreed(remotes)
+  t.is((await second!.call('children', '/a')).length, 200)
+  t.deepEqual((await leader.call('settled')).rejected, 0)
+})
 
 test('a join with readOnly resolves with the whole decided log applied, however long it is', async (t) => {
   const dir = temporaryDirectory(t)

@@ -9,7 +9,6 @@ import type { JoinOptions } from '../../../lib/app/join/join-options.js'
 import { listed } from '../listed.js'
 import { Remote } from '../remote.js'
 import { eventually, temporaryDirectory } from '../../support.js'
-import { ifThorough } from '../../thorough.js'
 
 /** The tests run serially, because each starts several processes. */
 const test = ava.serial
@@ -44,7 +43,7 @@ test('a voter that has lost its disk and an observer with the data both warn, an
 
 for (const [role, id, optionsOf] of [
   ['an observer', 9, memberOf],
-  ...ifThorough(['a voter', 2, listed]),
+  ['a voter', 2, listed],
 ] as const) {
   test(`a second process with the id of ${role} is named on both sides, and waits without wrong advice`, async (t) => {
     const dir = temporaryDirectory(t)

@@ -8,7 +8,6 @@ import { join, open } from 'vivarium'
 import type { Running, Shared } from 'vivarium'
 import * as recipes from 'vivarium/recipes'
 import { eventually, temporaryDirectory } from '../../support.js'
-import { thorough } from '../../sample.js'
 
 const LIMIT_BYTES = 65_536
 const LONG_ERROR = new Error('long '.repeat(400))
@@ -122,7 +121,7 @@ for (const kind of ['replica', 'client']) {
 
 // These two keep the event loop busy for many seconds. Beside them, each step of another test would
 // wait for a long tick.
-thorough(
+test.serial(
   'a full queue drains although all its jobs fail, with more consumers than the reserve has capacity for',
   async (t) => {
     const options = { maxStateBytes: 2 ** 21, timeout: 60_000, onError: nothing }

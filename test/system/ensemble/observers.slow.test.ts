@@ -3,7 +3,6 @@ import test from 'ava'
 import { listed } from '../listed.js'
 import { Remote, RemoteError, agreed, ensemble } from '../remote.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
-import { thorough } from '../../sample.js'
 
 test.serial(
   'a process beyond the size observes: it reads, writes and watches like any other',
@@ -63,7 +62,7 @@ test.serial(
   },
 )
 
-thorough('an unlisted observer can join and leave listed members at any time', async (t) => {
+test.serial('an unlisted observer can join and leave listed members at any time', async (t) => {
   const dir = temporaryDirectory(t)
   const voters = await Promise.all([1, 2, 3].map((id) => Remote.join(t, listed(dir, id))))
   const { peers } = listed(dir, 1)

@@ -17,7 +17,6 @@ import type { JoinOptions } from '../../../lib/app/join/join-options.js'
 import { listed } from '../listed.js'
 import { Remote, RemoteError, ensemble } from '../remote.js'
 import { eventually, temporaryDirectory } from '../../support.js'
-import { thorough } from '../../sample.js'
 
 /** The tests run serially, because each starts several processes. */
 const test = ava.serial
@@ -93,7 +92,7 @@ test('wrong options are refused by name before anything is changed', async (t) =
   t.is(await remote.release(), 0)
 })
 
-thorough('a slot stays taken after its owner has read and closed its database file', async (t) => {
+test('a slot stays taken after its owner has read and closed its database file', async (t) => {
   const dir = temporaryDirectory(t)
   const owner = await Remote.join(t, { dir })
   await owner.call('create', '/kept', 'kept')
@@ -136,25 +135,22 @@ test('data of another id or of other voters is refused and not changed', async (
   t.regex(fewer, /^FOREIGN_REPLICA: /)
 })
 
-thorough(
-  'a file that is not a database, or belongs to another program, is refused and not changed',
-  async (t) => {
-    const dir = temporaryDirectory(t)
-    const path = join(dir, '1.db')
-    const text = 'this is somebody’s diary\n'.repeat(100)
-    writeFileSync(path, text)
-    t.regex(await refusalOf(t, { dir }), /^DAMAGED: .*1\.db/)
-    t.is(readFileSync(path, 'utf8'), text)
+test('a file that is not a database, or belongs to another program, is refused and not changed', async (t) => {
+  const dir = temporaryDirectory(t)
+  const path = join(dir, '1.db')
+  const text = 'this is somebody’s diary\n'.repeat(100)
+  writeFileSync(path, text)
+  t.regex(await refusalOf(t, { dir }), /^DAMAGED: .*1\.db/)
+  t.is(readFileSync(path, 'utf8'), text)
 
-    const other = temporaryDirectory(t)
-    const database = connect(join(other, '1.db'))
-    database.exec('CREATE TABLE t (a); INSERT INTO t VALUES (1)')
-    database.close()
-    const bytes = readFileSync(join(other, '1.db'))
-    t.regex(await refusalOf(t, { dir: other }), /^DAMAGED: .*not a database of vivarium/)
-    t.true(readFileSync(join(other, '1.db')).equals(bytes))
-  },
-)
+  const other = temporaryDirectory(t)
+  const database = connect(join(other, '1.db'))
+  database.exec('CREATE TABLE t (a); INSERT INTO t VALUES (1)')
+  database.close()
+  const bytes = readFileSync(join(other, '1.db'))
+  t.regex(await refusalOf(t, { dir: other }), /^DAMAGED: .*not a database of vivarium/)
+  t.true(readFileSync(join(other, '1.db')).equals(bytes))
+})
 
 test('an ensemble file with a newer format or damage is refused by name', async (t) => {
   const dir = await filled(t)

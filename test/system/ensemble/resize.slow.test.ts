@@ -9,7 +9,6 @@ import { digestIdentity } from '../../../lib/app/api/auth.js'
 import { COMMAND, vivarium } from '../../parts/cli/support.js'
 import { Remote, agreed } from '../remote.js'
 import { codeOf, eventually, temporaryDirectory } from '../../support.js'
-import { thorough } from '../../sample.js'
 
 /** One after the other, so that they take slots 1, 2, 3 and so on. */
 async function joinProcesses(t: ExecutionContext, dir: string, count: number): Promise<Remote[]> {
@@ -153,7 +152,7 @@ async function withFreeMiddleSlot(t: ExecutionContext) {
   return zk
 }
 
-thorough('the size shrinks although the process of a remaining voter is dead', async (t) => {
+test.serial('the size shrinks although the process of a remaining voter is dead', async (t) => {
   const zk = await withFreeMiddleSlot(t)
   t.like(await zk.replica.reconfigure({ size: 1 }), [{ id: 1, address: '' }])
   await zk.delete('/kept')

@@ -24,7 +24,6 @@ import { Remote, agreed } from '../remote.js'
 import type { RemoteOptions } from '../remote.js'
 import { temporaryDirectory } from '../../support.js'
 import { IS_LINUX, onLinux, onUnix } from '../../systems.js'
-import { ifThorough } from '../../thorough.js'
 
 /** The tests run serially, because each starts several processes. */
 const test = ava.serial
@@ -133,7 +132,7 @@ testWithMounts('processes with and without /proc find each other', async (t) => 
   const base = temporaryDirectory(t)
   const env = { TMPDIR: made(base, 'tmp') }
   const hidden = { ...container(HIDE_PROC), env }
-  for (const dir of [...ifThorough(made(base, 'short')), made(base, 'l'.repeat(150))]) {
+  for (const dir of [made(base, 'short'), made(base, 'l'.repeat(150))]) {
     const remotes = await Promise.all(
       [hidden, {}, hidden].map((options) => Remote.join(t, { dir, size: 3 }, options)),
     )

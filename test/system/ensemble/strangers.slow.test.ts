@@ -15,7 +15,6 @@ import { listed } from '../listed.js'
 import { Remote, RemoteError, agreed, ensemble, sorted } from '../remote.js'
 import type { RemoteOptions } from '../remote.js'
 import { eventually, temporaryDirectory } from '../../support.js'
-import { IS_THOROUGH } from '../../thorough.js'
 
 /** The tests run serially, because each starts several processes. */
 const test = ava.serial
@@ -135,7 +134,7 @@ const MISFITS: readonly [string, (options: JoinOptions) => JoinOptions, RegExp][
   ],
 ]
 
-for (const [what, change, reason] of IS_THOROUGH ? MISFITS : MISFITS.slice(1)) {
+for (const [what, change, reason] of MISFITS) {
   test(`a member with ${what} is not let in, and both sides can say why`, async (t) => {
     const dir = temporaryDirectory(t)
     const two = await Promise.all(

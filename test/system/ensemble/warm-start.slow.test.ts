@@ -8,7 +8,6 @@ import type { ExecutionContext } from 'ava'
 import { connect } from '../../../lib/shell/storage/sqlite.js'
 import { Remote } from '../remote.js'
 import { eventually, temporaryDirectory } from '../../support.js'
-import { ifThorough } from '../../thorough.js'
 
 const SMALL_LOG = { bounds: { logBytesBeforeSnapshot: 20_000, logBytesRetained: 2000 } }
 const COLD = /cannot start from this tree/
@@ -23,7 +22,7 @@ async function begin(t: ExecutionContext) {
   return { dir, joinOne, voter, successor: await joinOne() }
 }
 
-for (const way of ['kill', ...ifThorough('drain', 'exit')] as const) {
+for (const way of ['kill', 'drain', 'exit'] as const) {
   test(`${way}: the successor loads nothing, keeps its id, and leaves two usable databases`, async (t) => {
     const { joinOne, voter, successor } = await begin(t)
     await (way === 'kill' ? voter.kill() : voter.call(way))

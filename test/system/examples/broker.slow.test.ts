@@ -1,11 +1,10 @@
 // The example of a message broker, with real processes. It exits with 0 only if its claims hold.
 import test from 'ava'
-import { thorough } from '../../sample.js'
 import { join } from 'node:path'
 import { Log } from '../../../examples/broker/log.js'
 import { Child, rootPath, temporaryDirectory } from '../../support.js'
 
-thorough(
+test.serial(
   'partitions move, a paused controller is fenced off, and no message is lost',
   async (t) => {
     t.timeout(300_000)

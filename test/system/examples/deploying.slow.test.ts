@@ -15,7 +15,6 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { request } from '../../parts/cluster/support.js'
 import { Child, eventually, freePorts, rootPath, temporaryDirectory } from '../../support.js'
-import { ifThorough } from '../../thorough.js'
 
 const MINUTES = 60_000
 const PAGE = readFileSync(rootPath('docs/guide/deploying.md'), 'utf8')
@@ -73,7 +72,7 @@ function composeHealth(port: number): number | null {
   return spawnSync(process.execPath, ['-e', script.replace('9464', String(port))]).status
 }
 
-for (const signal of ['SIGINT', ...ifThorough('SIGTERM')] as const) {
+for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   test.serial(`the service drains on ${signal}, although a request never ends`, async (t) => {
     t.timeout(4 * MINUTES)
     const port = await freePorts(2)

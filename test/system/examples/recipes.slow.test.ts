@@ -7,7 +7,6 @@ import { fileURLToPath } from 'node:url'
 import { IS_WINDOWS } from '../../../lib/shell/platform/system.js'
 import { PROGRAMS, patternOf, project } from './manual.js'
 import { Program } from './program.js'
-import { IS_THOROUGH } from '../../thorough.js'
 
 const STORIES = {
   cron: /worker \d runs it with token/,
@@ -53,10 +52,8 @@ installShutdown(new Promise(() => {}), { cleanup: () => new Promise((resolve) =>
 setInterval(() => {}, 1000)
 `
 
-const SHUT_DOWN_PAGES = IS_THOROUGH ? /^docs\/guide\// : /^docs\/guide\/(queues|leader-election)/
-
 for (const { title, code, prints } of PROGRAMS) {
-  if (IS_WINDOWS || !SHUT_DOWN_PAGES.test(title)) continue
+  if (IS_WINDOWS || !title.startsWith('docs/guide/')) continue
   test.serial(`the program of ${title} exits with 0 under gracefulShutdown`, async (t) => {
     t.timeout(180_000)
     const dir = project(t)

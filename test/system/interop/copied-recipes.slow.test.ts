@@ -10,7 +10,6 @@ import { WORK_USES } from '../../parts/copy/work-uses.js'
 import { SHARING_USES } from '../../parts/copy/sharing-uses.js'
 import { LOCK_USES } from '../../parts/recipes/locks/client-uses.js'
 import { targets } from './targets.js'
-import { IS_THOROUGH } from '../../thorough.js'
 
 async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await setTimeout(5, undefined, { ref: false })
@@ -18,11 +17,11 @@ async function until(condition: () => boolean): Promise<void> {
 
 for (const target of targets(test)) {
   const run = target.missing === undefined ? test.serial : test.serial.skip
-  // The simulation runs all of these at a gateway too.
-  const isWhole = IS_THOROUGH || target.name === 'ZooKeeper'
   for (const [index, [name, use]] of Object.entries({
     ...USES,
-    ...(isWhole ? { ...SHARING_USES, ...WORK_USES, ...LOCK_USES } : {}),
+    ...SHARING_USES,
+    ...WORK_USES,
+    ...LOCK_USES,
   }).entries()) {
     run(`${target.name}: ${name}`, async (t) => {
       const { port } = await target.server()

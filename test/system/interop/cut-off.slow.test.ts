@@ -9,7 +9,6 @@ import { Child, pause, rootPath } from '../../support.js'
 import { releasedBuilds } from '../releases/builds.js'
 import { QUORUM_COMMAND, zooKeeperMissing } from './apache-zookeeper.js'
 import { startDivisible } from './divisible.js'
-import { thorough } from '../../sample.js'
 
 const TIMEOUT_MS = 6000
 const NEXT_HOLDER = fileURLToPath(new URL('next-holder.js', import.meta.url))
@@ -50,5 +49,5 @@ withRelease('at a gateway of 0.1.0, `held` is false in time too', (t) =>
   cutOff(t, ours(fileURLToPath(`${release?.library}cli/index.js`))),
 )
 
-const withApache: typeof thorough = zooKeeperMissing() === undefined ? thorough : test.serial.skip
+const withApache = zooKeeperMissing() === undefined ? test.serial : test.serial.skip
 withApache('at Apache ZooKeeper, `held` is false in time too', (t) => cutOff(t, QUORUM_COMMAND))

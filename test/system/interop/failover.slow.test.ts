@@ -8,14 +8,14 @@ import { failover, serverOf } from './failover.js'
 import type { Round } from './failover.js'
 import { VivariumEnsemble } from './vivarium.js'
 import { ZkCli } from './zk-cli.js'
-import { IS_THOROUGH, ifThorough } from '../../thorough.js'
+import { IS_THOROUGH } from '../../thorough.js'
 
 const MISSING =
   zooKeeperMissing() ?? (zkCliPath() === undefined ? 'no zkCli.sh: install zookeeper' : undefined)
 
 const ROUNDS = IS_THOROUGH ? 3 : 2
 
-for (const kind of ['node', ...ifThorough('ours')] as const) {
+for (const kind of ['node', 'ours'] as const) {
   const name = kind === 'node' ? 'node-zookeeper-client' : 'our client'
   test.serial(
     `${name} keeps session, ephemerals and watches when the process it is connected to is killed`,

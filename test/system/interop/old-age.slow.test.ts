@@ -23,7 +23,6 @@ import type { Ages } from '../../parts/recipes/old-age.js'
 import { releasedBuilds } from '../releases/builds.js'
 import { startZooKeeper, zooKeeperMissing } from './apache-zookeeper.js'
 import type { ApacheServer } from './apache-zookeeper.js'
-import { ifThorough } from '../../thorough.js'
 
 const missing = zooKeeperMissing()
 const run = missing === undefined ? test.serial : test.serial.skip
@@ -101,7 +100,7 @@ async function open(t: ExecutionContext, connectTo = connect): Promise<Client> {
   return client
 }
 
-for (const root of ['/before-switch', '/before-end', ...ifThorough('/at-end')]) {
+for (const root of ['/before-switch', '/before-end', '/at-end']) {
   for (const [name, use] of Object.entries(USES))
     run(`${root}: ${name}`, async (t) => use(t, [await open(t), await open(t)], root))
 

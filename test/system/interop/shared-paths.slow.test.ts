@@ -9,7 +9,6 @@ import { startZooKeeper } from './apache-zookeeper.js'
 import { curator, kazoo, othersMissing, ours } from './contenders.js'
 import type { Contender, Kind } from './contenders.js'
 import { IS_THOROUGH } from '../../thorough.js'
-import { thorough } from '../../sample.js'
 
 const ROUNDS = IS_THOROUGH ? 12 : 6
 const SHARED: readonly (readonly Kind[])[] = [['lock'], ['lead'], ['write', 'write', 'read']]
@@ -66,7 +65,6 @@ async function share(
 }
 
 const run = othersMissing() === undefined ? test.serial : test.serial.skip
-const runThorough: typeof thorough = IS_THOROUGH ? run : thorough
 
 run(
   'at a gateway, a replica, a client, Curator and kazoo never hold a lock together',
@@ -83,11 +81,8 @@ run(
   },
 )
 
-runThorough(
-  'at Apache ZooKeeper, a client, Curator and kazoo never hold a lock together',
-  async (t) => {
-    const server = await startZooKeeper()
-    t.teardown(() => server.stop())
-    await share(t, `127.0.0.1:${server.port}`, {})
-  },
-)
+run('at Apache ZooKeeper, a client, Curator and kazoo never hold a lock together', async (t) => {
+  const server = await startZooKeeper()
+  t.teardown(() => server.stop())
+  await share(t, `127.0.0.1:${server.port}`, {})
+})

@@ -11,14 +11,11 @@ import { temporaryDirectory } from '../../support.js'
 import { startVivarium } from './vivarium.js'
 import { comparable, runZkCli } from './zk-cli.js'
 import type { CliOutput } from './zk-cli.js'
-import { IS_THOROUGH } from '../../thorough.js'
-import { thorough } from '../../sample.js'
 
 const MISSING =
   zooKeeperMissing() ?? (zkCliPath() === undefined ? 'no zkCli.sh: install zookeeper' : undefined)
 const SKIPPED = MISSING === undefined ? '' : `: skipped, ${MISSING}`
 const run = MISSING === undefined ? test.serial : test.serial.skip
-const runThorough: typeof thorough = IS_THOROUGH ? run : thorough
 
 const OWNER = 'digest:alice:AIueg8ag5ALfqeEyKdLnva1Wvi0=:cdrwa'
 
@@ -124,7 +121,7 @@ run(`zkCli.sh prints at vivarium what it prints at ZooKeeper${SKIPPED}`, async (
   t.deepEqual(unordered(ours.lines), unordered(theirs.lines))
 })
 
-runThorough(`zkCli.sh gets the same watch events as at ZooKeeper${SKIPPED}`, async (t) => {
+run(`zkCli.sh gets the same watch events as at ZooKeeper${SKIPPED}`, async (t) => {
   const [ours, theirs] = await both(t, WATCHES)
   t.true(theirs.events.length > 10, 'it was told something')
   t.deepEqual(ours.events, theirs.events)
@@ -152,7 +149,7 @@ run(`zkCli.sh logs in with a password of a JAAS file as at ZooKeeper${SKIPPED}`,
   t.deepEqual(ours.events, theirs.events)
 })
 
-runThorough(
+run(
   `zkCli.sh sees the persistent znodes of an earlier session, but not its ephemerals${SKIPPED}`,
   async (t) => {
     const server = await startVivarium()

@@ -3,7 +3,7 @@ import test from 'ava'
 import { FORMS, handovers } from './handover-run.js'
 import { IS_THOROUGH } from '../../thorough.js'
 
-for (const form of IS_THOROUGH ? FORMS : FORMS.slice(0, 1)) {
+for (const form of FORMS) {
   test.serial(
     `${form}: kills during a handover lose no write, and a lock has one holder`,
     async (t) => {

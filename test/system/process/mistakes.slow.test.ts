@@ -4,11 +4,10 @@ import { join } from 'node:path'
 import test from 'ava'
 import { COMMAND } from '../../parts/cli/support.js'
 import { Child, programPath, temporaryDirectory } from '../../support.js'
-import { ifThorough } from '../../thorough.js'
 
 const PROGRAM = programPath('system/process/mistakes-program.js')
 
-for (const way of ['open', 'onChange', ...ifThorough('join')]) {
+for (const way of ['open', 'onChange', 'join']) {
   test.serial(
     `a worker that ignores the failure of its replica ends with 1 (${way})`,
     async (t) => {
@@ -28,7 +27,8 @@ for (const way of [
   'close',
   'closeReplica',
   'exitCode',
-  ...ifThorough('drain', 'again'),
+  'drain',
+  'again',
 ]) {
   test.serial(`a worker that handles the failure keeps its exit code (${way})`, async (t) => {
     const { code, stderr } = await Child.start(t, PROGRAM, [temporaryDirectory(t), way]).end()

@@ -3,7 +3,6 @@
 import { fileURLToPath } from 'node:url'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { thorough } from '../../sample.js'
 import { startWorkers } from 'vivarium/cluster'
 import { open } from 'vivarium'
 import { serve } from 'vivarium/gateway'
@@ -48,7 +47,7 @@ for (const [kind, variablesOf] of Object.entries(deployments)) {
   })
 }
 
-thorough(
+test.serial(
   'in a directory, a job that blocks for 20 s keeps its session and runs once',
   async (t) => {
     const { dir, shared } = await replicaIn(t)

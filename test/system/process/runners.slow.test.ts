@@ -11,8 +11,6 @@ import type { ExecutionContext } from 'ava'
 import { install, isInRegistry } from '../../npm.js'
 import { shownFile, testFor, titles } from '../../parts/testing/guide.js'
 import { Child, rootPath, temporaryDirectory } from '../../support.js'
-import { IS_THOROUGH } from '../../thorough.js'
-import { thorough } from '../../sample.js'
 
 /** The newest versions that still run on Node 20. */
 const VITEST = 'vitest@4.1.12'
@@ -99,9 +97,7 @@ async function check(
   t.deepEqual([numPassedTests, numTotalTests], [titles().length + 1, titles().length + 1])
 }
 
-const withVitest: typeof thorough = IS_THOROUGH ? testWith(VITEST) : thorough
-
-withVitest('Vitest runs the example of the documentation, without flags', async (t) => {
+testWith(VITEST)('Vitest runs the example of the documentation, without flags', async (t) => {
   t.timeout(6 * MINUTES)
   const dir = await project(t, VITEST)
   const imports = "import { afterEach, test } from 'vitest'"

@@ -8,7 +8,6 @@ import type { ExecutionContext } from 'ava'
 import { listed } from '../listed.js'
 import { Remote, RemoteError, agreed, ensemble, sorted } from '../remote.js'
 import { eventually, pause, temporaryDirectory } from '../../support.js'
-import { thorough } from '../../sample.js'
 
 /** The tests run serially, because each starts several processes. */
 const test = ava.serial
@@ -77,27 +76,21 @@ test('until the quorum returns, a session is suspended, serves reads from memory
   t.deepEqual((await statesOf(leader)).slice(0, 3), ['connected', 'suspended', 'connected'])
 })
 
-thorough(
-  'without a leader a join with readOnly answers from the disk, and its session is committed later',
-  async (t) => {
-    const dir = temporaryDirectory(t)
-    const remotes = await threeListed(t, dir)
-    await remotes[0]!.call('create', '/a', 'kept')
-    await agreed(remotes)
-    await Promise.all(remotes.map((remote) => remote.close()))
-    const alone = Remote.start(t)
-    await alone.join({ ...listed(dir, 1), readOnly: true })
-    t.is((await alone.call('states'))[0]?.state, 'suspended')
-    t.is((await alone.call('status')).leader, undefined)
-    // Nothing on the disk says that the end of its log was committed.
-    await Remote.join(t, listed(dir, 2))
-    await eventually(
-      'it is connected',
-      async () => (await alone.call('state')).state === 'connected',
-    )
-    t.is(await alone.call('data', '/a'), 'kept')
-  },
-)
+test('without a leader a join with readOnly answers from the disk, and its session is committed later', async (t) => {
+  const dir = temporaryDirectory(t)
+  const remotes = await threeListed(t, dir)
+  await remotes[0]!.call('create', '/a', 'kept')
+  await agreed(remotes)
+  await Promise.all(remotes.map((remote) => remote.close()))
+  const alone = Remote.start(t)
+  await alone.join({ ...listed(dir, 1), readOnly: true })
+  t.is((await alone.call('states'))[0]?.state, 'suspended')
+  t.is((await alone.call('status')).leader, undefined)
+  // Nothing on the disk says that the end of its log was committed.
+  await Remote.join(t, listed(dir, 2))
+  await eventually('it is connected', async () => (await alone.call('state')).state === 'connected')
+  t.is(await alone.call('data', '/a'), 'kept')
+})
 
 function canMount(): boolean {
   const dir = mkdtempSync(join(tmpdir(), 'vivarium-'))

@@ -19,7 +19,6 @@ import {
   withoutSlowWarnings,
 } from '../../support.js'
 import { project } from '../examples/manual.js'
-import { thorough } from '../../sample.js'
 
 const START = `
 import { createServer } from 'node:http'
@@ -136,7 +135,7 @@ test.serial('a request that an idle connection brings during a job is finished',
   t.deepEqual([await stopping, withoutSlowWarnings(child.stderr)], [[0, 'idle'], ''])
 })
 
-thorough('a response keeps its own headers, but cannot keep its connection', async (t) => {
+test.serial('a response keeps its own headers, but cannot keep its connection', async (t) => {
   const { child, port } = await start(
     t,
     `const pairs = [['Set-Cookie', 'a'], ['Set-Cookie', 'b'], ['connection', 'keep-alive']]

@@ -8,7 +8,7 @@ import { connect } from '../../../lib/client/index.js'
 import type * as Library from '../../../lib/index.js'
 import * as recipes from '../../../lib/recipes/index.js'
 import { eventually, temporaryDirectory } from '../../support.js'
-import { IS_THOROUGH, ifThorough } from '../../thorough.js'
+import { IS_THOROUGH } from '../../thorough.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { HANG_MS } from './member.js'
@@ -25,9 +25,10 @@ import {
   test,
 } from './test.js'
 
-const SINCE_0_3_0: readonly Build[] = [V0_3_0, ...ifThorough(V0_4_0, V0_5_0, V0_6_0), LAST]
+const SINCE_0_3_0: readonly Build[] = [V0_3_0, V0_4_0, V0_5_0, V0_6_0, LAST]
 const PAIRS: readonly (readonly [leader: Build, observer: Build])[] = [
-  ...ifThorough([V0_3_0, TODAY], [V0_4_0, TODAY]),
+  [V0_3_0, TODAY],
+  [V0_4_0, TODAY],
   [TODAY, V0_3_0],
   [TODAY, V0_4_0],
   [LAST, TODAY],
@@ -49,7 +50,6 @@ async function start(
 }
 
 for (const builds of [[V0_2_0, TODAY], [TODAY, V0_2_0], ...PAIRS] as const) {
-  if (!IS_THOROUGH && [V0_3_0, V0_4_0].includes(builds[1])) continue
   test(`${builds[1].name} counts together with its leader ${builds[0].name}`, async (t) => {
     const base = temporaryDirectory(t)
     const users = []
@@ -96,7 +96,7 @@ for (const build of RELEASED) {
   })
 }
 
-for (const build of IS_THOROUGH ? BEFORE_0_3_0 : [V0_1_0, V0_2_0]) {
+for (const build of BEFORE_0_3_0) {
   test(`${build.name} serves ids and keys as a leader, and its consumers pass over such items`, async (t) => {
     const base = temporaryDirectory(t)
     const { Queue } = (await import(`${build.library}recipes/index.js`)) as typeof recipes
@@ -211,7 +211,6 @@ for (const builds of PAIRS) {
     t.deepEqual(runs.toSorted(), ['dead 1', 'delayed 1', 'failed 2', 'running 1', 'waiting 1'])
   })
 
-  if (!IS_THOROUGH && !builds.includes(LAST)) continue
   test(`a consumer of ${builds[1].name} shares failing items with its leader ${builds[0].name}`, async (t) => {
     const users = await startBoth(t)
     const numbers = [...Array(IS_THOROUGH ? 300 : 60).keys()]

@@ -8,7 +8,6 @@ import { once } from 'node:events'
 import type { ExecutionContext } from 'ava'
 import type { Consistency } from '../../parts/recipes/store-model/model.js'
 import { eventually, programPath, temporaryDirectory } from '../../support.js'
-import { ifThorough } from '../../thorough.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import type { Request, Task } from './store-reads-program.js'
@@ -123,8 +122,8 @@ const ONE_OLD = [LAST, TODAY, TODAY]
 const TWO_OLD = [TODAY, LAST, LAST]
 
 for (const [voters, mixes] of Object.entries({
-  'one voter': [ONE_OLD, ...ifThorough(ALL_NEW, TWO_OLD)],
-  'three voters': [ALL_NEW, ...ifThorough(ONE_OLD, TWO_OLD)],
+  'one voter': [ONE_OLD, ALL_NEW, TWO_OLD],
+  'three voters': [ALL_NEW, ONE_OLD, TWO_OLD],
 })) {
   for (const builds of mixes) {
     const names = builds.map(({ name }) => name).join(', ')

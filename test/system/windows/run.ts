@@ -77,7 +77,7 @@ try {
   const preload = join(scratch, 'preload.cjs')
   writeFileSync(preload, PRELOAD)
   Object.assign(env, { NODE_OPTIONS: `--require "Z:${preload}"` })
-  run('wine', resolve(node), '.build/test.js', '--samples', ...tests)
+  run('wine', resolve(node), '.build/test.js', ...tests)
 } finally {
   spawnSync('wineserver', ['-k'], { env })
   console.log(readFileSync(log, 'utf8'))

@@ -9,7 +9,6 @@ import { Random } from '../../../../lib/core/base/random.js'
 import { Child, rootPath, temporaryDirectory } from '../../../support.js'
 import { IS_THOROUGH } from '../../../thorough.js'
 import { simulated } from '../../client/simulated.js'
-import { thorough } from '../../../sample.js'
 import { LIBRARIES } from './libraries.js'
 import { textOf } from './script.js'
 import type { Library, Plan, Script } from './script.js'
@@ -110,7 +109,7 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
   )
 }
 
-thorough('each library gives the results of its own store in two real processes', async (t) => {
+test.serial('each library gives the results of its own store in two real processes', async (t) => {
   const dir = temporaryDirectory(t)
   const start = async (): Promise<string> => {
     const child = Child.start(t, rootPath('dist/test/parts/adapters/differential/worker.js'), [dir])

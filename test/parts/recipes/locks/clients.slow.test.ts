@@ -14,7 +14,6 @@ const CROWD = IS_THOROUGH ? 150 : 15
 const HAND_OVERS = 10
 
 for (const [name, use] of Object.entries(LOCK_USES)) {
-  if (name.includes('large') && !IS_THOROUGH) continue
   test(`${name}, and no watch is left`, async (t) => {
     const { world, gateways, machine, client: one, other } = await simulated(t, { chroot: '/app' })
     const two = await new ClientMachine(gateways, 'two').connect({}, '/app')

@@ -3,7 +3,6 @@ import test from 'ava'
 import type { Coordinator } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { indexOf } from '../../../../lib/recipes/queue/index/queue-index.js'
-import { ifThorough } from '../../../thorough.js'
 import { simulated } from '../../client/simulated.js'
 import { reasonOf } from '../support.js'
 import { withVoters } from './support.js'
@@ -12,7 +11,7 @@ const inBoth = withVoters(1)
 
 const RETRYING = { attempts: 10_000, retryDelay: 0 }
 
-for (const concurrency of [...ifThorough(1), 4]) {
+for (const concurrency of [1, 4]) {
   inBoth(
     `ids that are replaced all the time share ${concurrency} workers with all others`,
     async (t, { world, queue, worker }) => {

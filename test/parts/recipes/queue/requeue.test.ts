@@ -3,13 +3,11 @@ import test from 'ava'
 import { Queue, RateLimiter } from '../../../../lib/recipes/index.js'
 import type { RequeueOptions } from '../../../../lib/recipes/queue/dequeuing/queue-item.js'
 import { warningsLike } from '../../../support.js'
-import { IS_THOROUGH } from '../../../thorough.js'
 import { simulated } from '../../client/simulated.js'
 import { namesIn, scene } from '../support.js'
 
 for (const temporary of [false, true]) {
   for (const who of ['client', 'other'] as const) {
-    if (!IS_THOROUGH && temporary !== (who === 'client')) continue
     const name = `${who === 'client' ? 'a client' : 'a replica'}${temporary ? ', temporary' : ''}`
     test(`a delay of requeue lets other items pass, and outlives the session (${name})`, async (t) => {
       const found = await simulated(t)

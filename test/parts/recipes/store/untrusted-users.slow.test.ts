@@ -8,7 +8,7 @@ import { heapBudget } from '../../../../lib/recipes/common/budgets.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
 import { insideOf } from '../../../../lib/testing/ensemble.js'
 import { warningsLike } from '../../../support.js'
-import { IS_THOROUGH, ifThorough } from '../../../thorough.js'
+import { IS_THOROUGH } from '../../../thorough.js'
 import { simulated } from '../../client/simulated.js'
 import { codeOf, reasonOf, scene } from '../support.js'
 
@@ -375,7 +375,7 @@ test.serial('a key can be deleted from a cache that overflows the heap', async (
   t.false((await large.ready()).has('stranger-1'))
 })
 
-for (const appMib of [0.2, ...ifThorough(2.4, 4), 6]) {
+for (const appMib of [0.2, 2.4, 4, 6]) {
   test.serial(
     `beside an application of ${appMib} MiB, each flooded store leaves the next its assured size`,
     async (t) => {

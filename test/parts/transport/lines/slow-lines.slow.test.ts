@@ -7,7 +7,6 @@ import { op } from '../../../../lib/app/api/op.js'
 import type { Session } from '../../../../lib/app/session/session.js'
 import { Leading } from '../../../../lib/core/zab/leading.js'
 import { Story } from '../../replica/story.js'
-import { ifThorough } from '../../../thorough.js'
 import { SlowLines } from './slow-lines.js'
 
 const SLOW = 125_000
@@ -37,7 +36,7 @@ function writeOn(story: Story, session: Session, name: string): () => number[] {
 
 const VALUES: readonly (readonly [string, number, number])[] = [
   ['a value of 1 MiB over lines of 1 Mbit/s', SLOW, MIB],
-  ...ifThorough(['a multi of 4 MB over lines of 1 Mbit/s', SLOW, 4_000_000]),
+  ['a multi of 4 MB over lines of 1 Mbit/s', SLOW, 4_000_000],
   // On this line even a ping takes seconds, because it waits for the data in the kernel's buffer.
   ['a value of 200 kB over lines of 64 kbit/s', 8000, 200_000],
 ]

@@ -6,7 +6,6 @@ import type { ExecutionContext } from 'ava'
 import { Remote, agreed, ensemble } from '../remote.js'
 import { survival } from '../load/survival-run.js'
 import { eventually, pause, temporaryDirectory } from '../../support.js'
-import { serialSample, thorough } from '../../sample.js'
 
 /** Joins the processes one after the other, so that the first ones become the voters. */
 async function joinProcesses(
@@ -21,7 +20,7 @@ async function joinProcesses(
   return all.sort((a, b) => a.id - b.id)
 }
 
-thorough(
+test.serial(
   'the only voter dies again and again: the remaining process continues with all written data',
   async (t) => {
     const dir = temporaryDirectory(t)
@@ -42,7 +41,7 @@ thorough(
   },
 )
 
-serialSample(
+test.serial(
   'all three voters die at once: the others host them, and no resolved write is lost',
   async (t) => {
     const dir = temporaryDirectory(t)
@@ -158,7 +157,7 @@ test.serial('a process that hosts other votes ends cleanly and releases everythi
   t.is(await next.call('data', '/kept'), 'kept')
 })
 
-thorough(
+test.serial(
   'every process that hosts a voter is killed, then all of them at once, while the others write',
   async (t) => {
     const options = { workers: 6, size: 3, single: 1, whole: true }

@@ -11,7 +11,6 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type * as Recipes from '../../lib/recipes/index.js'
-import { serialSample } from '../sample.js'
 import { pause } from '../support.js'
 import { EXEMPT, REAL_ROWS, TENANTS, VIRTUAL_ROWS } from './context-rows.js'
 import type { Row } from './context-rows.js'
@@ -49,7 +48,7 @@ function callbacks(): string[] {
     .map(({ name }) => name.replace('StandardSchema.readonly', 'StandardSchema.validate'))
 }
 
-serialSample(
+test.serial(
   'each public callback has a row or an exemption, and each of those has a callback',
   (t) => {
     const lists = [...VIRTUAL_ROWS, ...REAL_ROWS].map(({ of }) => of).concat(Object.keys(EXEMPT))
@@ -102,17 +101,15 @@ async function check<S extends Scene>(t: ExecutionContext, row: Row<S>, scene: S
 function define<S extends Scene>(
   rows: readonly Row<S>[],
   sceneOf: (t: ExecutionContext, kind: Kind) => Promise<S>,
-  sampled?: Kind,
 ): void {
   for (const row of rows)
     for (const kind of row.only === undefined ? KINDS : [row.only])
-      (kind === sampled ? serialSample : test.serial)(
-        `the caller's context reaches ${row.of} (${kind})`,
-        async (t) => check(t, row, await tenant.run('opener', () => sceneOf(t, kind))),
+      test.serial(`the caller's context reaches ${row.of} (${kind})`, async (t) =>
+        check(t, row, await tenant.run('opener', () => sceneOf(t, kind))),
       )
 }
 
-define(VIRTUAL_ROWS, virtualScene, 'replica')
+define(VIRTUAL_ROWS, virtualScene)
 define(REAL_ROWS, realScene)
 
 for (const kind of KINDS) {

@@ -6,64 +6,60 @@ import type { JoinOptions, Session } from 'vivarium'
 import { SECRET, addressIn, listed } from '../listed.js'
 import { Remote, agreed } from '../remote.js'
 import { codeOf, eventually, freePorts, temporaryDirectory } from '../../support.js'
-import { sample } from '../../sample.js'
 
 function closeAll(remotes: readonly Remote[]): Promise<unknown> {
   return Promise.all(remotes.map((remote) => remote.close()))
 }
 
-sample(
-  'the ensemble of one directory becomes one of three members, and back, with its data',
-  async (t) => {
-    const root = temporaryDirectory(t)
-    const addressOf = (id: number): string => addressIn(root, id)
-    const own = (id: number): JoinOptions => ({
-      dir: joinPath(root, String(id)),
-      id,
-      listen: addressOf(id),
-      secret: SECRET,
-      peers: { 1: addressOf(1) },
-      observer: id > 1,
-    })
-    const sessions: Session[] = []
-    t.teardown(() => Promise.all(sessions.map((session) => session.close())))
-    const begin = async (options: JoinOptions): Promise<Session> => {
-      const session = await join(options)
-      sessions.push(session)
-      return session
-    }
-    const { dir } = own(1)
-    const alone = await begin({ dir })
-    await alone.create('/before', 'a')
-    t.is(await codeOf(alone.replica.reconfigure({ remove: [1] })), 'BAD_ARGUMENTS')
-    await alone.close()
+test('the ensemble of one directory becomes one of three members, and back, with its data', async (t) => {
+  const root = temporaryDirectory(t)
+  const addressOf = (id: number): string => addressIn(root, id)
+  const own = (id: number): JoinOptions => ({
+    dir: joinPath(root, String(id)),
+    id,
+    listen: addressOf(id),
+    secret: SECRET,
+    peers: { 1: addressOf(1) },
+    observer: id > 1,
+  })
+  const sessions: Session[] = []
+  t.teardown(() => Promise.all(sessions.map((session) => session.close())))
+  const begin = async (options: JoinOptions): Promise<Session> => {
+    const session = await join(options)
+    sessions.push(session)
+    return session
+  }
+  const { dir } = own(1)
+  const alone = await begin({ dir })
+  await alone.create('/before', 'a')
+  t.is(await codeOf(alone.replica.reconfigure({ remove: [1] })), 'BAD_ARGUMENTS')
+  await alone.close()
 
-    const first = await begin(own(1))
-    const second = await begin(own(2))
-    const third = await begin(own(3))
-    const grown = await second.replica.reconfigure({ add: { 2: addressOf(2), 3: addressOf(3) } })
-    t.deepEqual(
-      grown.map(({ id, address }) => [id, address]),
-      [1, 2, 3].map((id) => [id, addressOf(id)]),
-    )
-    await third.create('/between', 'b')
-    // A restarted member remembers that it is a voter, although its options do not say so.
-    await third.close()
-    const back = await begin(own(3))
-    await eventually('it votes', () => back.replica.status().role !== 'observing')
-    t.deepEqual(back.replica.status().voters, [1, 2, 3])
+  const first = await begin(own(1))
+  const second = await begin(own(2))
+  const third = await begin(own(3))
+  const grown = await second.replica.reconfigure({ add: { 2: addressOf(2), 3: addressOf(3) } })
+  t.deepEqual(
+    grown.map(({ id, address }) => [id, address]),
+    [1, 2, 3].map((id) => [id, addressOf(id)]),
+  )
+  await third.create('/between', 'b')
+  // A restarted member remembers that it is a voter, although its options do not say so.
+  await third.close()
+  const back = await begin(own(3))
+  await eventually('it votes', () => back.replica.status().role !== 'observing')
+  t.deepEqual(back.replica.status().voters, [1, 2, 3])
 
-    await first.replica.reconfigure({ remove: [2, 3] })
-    await eventually('both have stopped', () => {
-      return [second, back].every(({ state }) => state === 'failed')
-    })
-    t.like(second.replica.status().error, { code: 'MEMBER_REMOVED' })
-    await first.close()
-    const again = await begin({ dir })
-    t.is(again.getDataSync('/before', { encoding: 'utf8' }).data, 'a')
-    t.is(again.getDataSync('/between', { encoding: 'utf8' }).data, 'b')
-  },
-)
+  await first.replica.reconfigure({ remove: [2, 3] })
+  await eventually('both have stopped', () => {
+    return [second, back].every(({ state }) => state === 'failed')
+  })
+  t.like(second.replica.status().error, { code: 'MEMBER_REMOVED' })
+  await first.close()
+  const again = await begin({ dir })
+  t.is(again.getDataSync('/before', { encoding: 'utf8' }).data, 'a')
+  t.is(again.getDataSync('/between', { encoding: 'utf8' }).data, 'b')
+})
 
 test('a member that was away during a change can start with the new list, and a wrong list changes nothing', async (t) => {
   const root = temporaryDirectory(t)

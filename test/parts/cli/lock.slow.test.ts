@@ -60,21 +60,18 @@ function living(pids: readonly number[]): readonly string[] {
   return rows.filter((row) => pids.includes(Number.parseInt(row)) && !row.includes('Z'))
 }
 
-test.sample(
-  'the command waits for the recipe Lock, gets a greater token, and gives its exit code',
-  async (t) => {
-    const { dir, zk } = await service(t)
-    const first = await new Lock(zk, '/jobs/a').acquire()
-    const child = lock(t, ['--dir', dir], 'echo $VIVARIUM_LOCK_TOKEN; exit 7')
-    await eventually('it waits', () => child.stderr.includes('waits for the lock /jobs/a'))
-    t.deepEqual(child.lines, [])
-    await first.release()
-    const { code, stdout } = await child.end()
-    t.is(code, 7)
-    const next = await new Lock(zk, '/jobs/a').tryAcquire()
-    t.true(first.token < Number(stdout) && Number(stdout) < (next?.token ?? 0), stdout)
-  },
-)
+test('the command waits for the recipe Lock, gets a greater token, and gives its exit code', async (t) => {
+  const { dir, zk } = await service(t)
+  const first = await new Lock(zk, '/jobs/a').acquire()
+  const child = lock(t, ['--dir', dir], 'echo $VIVARIUM_LOCK_TOKEN; exit 7')
+  await eventually('it waits', () => child.stderr.includes('waits for the lock /jobs/a'))
+  t.deepEqual(child.lines, [])
+  await first.release()
+  const { code, stdout } = await child.end()
+  t.is(code, 7)
+  const next = await new Lock(zk, '/jobs/a').tryAcquire()
+  t.true(first.token < Number(stdout) && Number(stdout) < (next?.token ?? 0), stdout)
+})
 
 test('the command waits for the same znodes as the recipe Lock', async (t) => {
   const { zk, at } = await service(t)

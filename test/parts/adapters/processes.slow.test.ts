@@ -1,10 +1,8 @@
 /** Each adapter with its real library in two processes, of which one is killed at the end. */
 import { fileURLToPath } from 'node:url'
 import test from 'ava'
-import { thorough } from '../../sample.js'
 import { io } from 'socket.io-client'
 import { Child, eventually, temporaryDirectory } from '../../support.js'
-import { flood } from './flood-load.js'
 import { loadShop } from './shop-load.js'
 
 interface Worker {
@@ -101,7 +99,7 @@ test.serial('chat, logins, limits and keys outlast the death of the leader', asy
   t.is(survivor.child.stderr, stderr)
 })
 
-thorough(
+test.serial(
   'the shop loses no login and no message, and keeps its limit, while workers are killed',
   async (t) => {
     const plan = { dir: temporaryDirectory(t), kills: 3, pauseMs: 2000, shoppers: 2, chatters: 8 }
@@ -117,16 +115,3 @@ thorough(
       t.true(counts[name] > 0, name)
   },
 )
-
-for (const through of ['replica', 'client'] as const) {
-  thorough(`a service on a ${through} survives more keys than its heap can hold`, async (t) => {
-    const plan = {
-      dir: temporaryDirectory(t),
-      through,
-      keys: 120_000,
-      heapMib: 64,
-      log: () => undefined,
-    }
-    t.deepEqual((await flood(plan)).faults, [])
-  })
-}

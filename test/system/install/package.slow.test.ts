@@ -28,7 +28,6 @@ import { MISUSED, TYPED, WHOLE_API } from './programs.js'
 import { RELEASED_TYPES } from './released-types.js'
 import { SQLITE_PACKAGE } from './sqlite-package.js'
 import { withLinks } from '../../systems.js'
-import { IS_THOROUGH } from '../../thorough.js'
 import { IS_WINDOWS } from '../../../lib/shell/platform/system.js'
 
 const test = withLinks
@@ -126,17 +125,14 @@ test('the package has the examples that the manual says to copy', async (t) => {
   t.is(await said('s3.mjs'), 'function')
 })
 
-test.sample('an ES module imports it and joins', async (t) => {
+test('an ES module imports it and joins', async (t) => {
   t.is(await said('module.mjs'), 'joined')
 })
 
-test.sample(
-  'a CommonJS file requires it and joins, also where Node cannot require ES modules',
-  async (t) => {
-    t.is(await said('commonjs.cjs'), 'joined')
-    t.is(await said('--no-experimental-require-module', 'commonjs.cjs'), 'joined')
-  },
-)
+test('a CommonJS file requires it and joins, also where Node cannot require ES modules', async (t) => {
+  t.is(await said('commonjs.cjs'), 'joined')
+  t.is(await said('--no-experimental-require-module', 'commonjs.cjs'), 'joined')
+})
 
 test('each entry point finds the files that it reads or starts', async (t) => {
   t.is(await said('parts.mjs'), '200 true true')
@@ -173,8 +169,6 @@ test('each adapter loads by import and by require, or says that its peer is miss
 
 test('TypeScript finds its types with each setting for modules', async (t) => {
   for (const [files, ...options] of [...NEW_SETTINGS, ...SETTINGS]) {
-    // node16 is stricter, and the next test uses nodenext.
-    if (!IS_THOROUGH && options.includes('nodenext')) continue
     t.is(await compile(...COMPILER_OPTIONS, ...options, ...files), '', options.join(' '))
   }
 })
@@ -255,7 +249,7 @@ test('an addon without a binary is named, with a solution', async (t) => {
   const folder = `node_modules/${SQLITE_PACKAGE}`
   cpSync(rootPath(folder), join(dir, folder), {
     recursive: true,
-    filter: (path) => !/better-sqlite3(-13)?\/(build|deps|prebuilds)/.test(path),
+    filter: (path) => !/better-sqlite3(-13)?[\\/](build|deps|prebuilds)/.test(path),
   })
   for (const name of ['bindings', 'file-uri-to-path']) lend(name, dir)
   const advice = SQLITE_PACKAGE.endsWith('13')

@@ -21,7 +21,6 @@ import { recover } from '../../../lib/app/tools/recover.js'
 import { connect } from '../../../lib/shell/storage/sqlite.js'
 import { SqliteStorage } from '../../../lib/shell/storage/sqlite-storage.js'
 import { ensemble } from '../../../lib/testing/index.js'
-import { sample } from '../../sample.js'
 import { znodes } from '../storage/support.js'
 
 function directory(t: ExecutionContext): string {
@@ -91,46 +90,43 @@ test('a backup during writes contains the exact state at one zxid, with all writ
   t.is((await checkBackup(file)).znodes, znodes)
 })
 
-sample(
-  'a restored ensemble has every persistent znode unchanged, and no sessions or ephemerals',
-  async (t) => {
-    const dir = directory(t)
-    const zk = await open(t, { dir: path(dir, 'old') })
-    await zk.addAuth('digest', 'ann:secret')
-    await zk.create('/a', 'one', { acl: [...acl.creatorAll, ...acl.readOnly] })
-    await zk.create('/open', 'two')
-    await zk.setData('/open', 'three')
-    await zk.create('/open/gone', '', { ephemeral: true })
-    await zk.create('/open/n-', '', { sequential: true })
-    await zk.create('/container', '', { container: true })
-    await zk.create('/short', '', { ttl: 3_600_000 })
-    await zk.setQuota('/open', { hardCount: 3 })
-    await backup(zk, path(dir, 'file'))
-    const paths = ['/a', '/open', '/open/n-0000000001', '/container', '/short']
-    const before = paths.map((each) => zk.getDataSync(each))
-    const { lastZxid } = zk.replica.status()
+test('a restored ensemble has every persistent znode unchanged, and no sessions or ephemerals', async (t) => {
+  const dir = directory(t)
+  const zk = await open(t, { dir: path(dir, 'old') })
+  await zk.addAuth('digest', 'ann:secret')
+  await zk.create('/a', 'one', { acl: [...acl.creatorAll, ...acl.readOnly] })
+  await zk.create('/open', 'two')
+  await zk.setData('/open', 'three')
+  await zk.create('/open/gone', '', { ephemeral: true })
+  await zk.create('/open/n-', '', { sequential: true })
+  await zk.create('/container', '', { container: true })
+  await zk.create('/short', '', { ttl: 3_600_000 })
+  await zk.setQuota('/open', { hardCount: 3 })
+  await backup(zk, path(dir, 'file'))
+  const paths = ['/a', '/open', '/open/n-0000000001', '/container', '/short']
+  const before = paths.map((each) => zk.getDataSync(each))
+  const { lastZxid } = zk.replica.status()
 
-    await restore(path(dir, 'file'), path(dir, 'new'))
-    const copy = await open(t, { dir: path(dir, 'new') })
-    for (const [index, each] of paths.entries()) {
-      const { data, stat } = copy.getDataSync(each)
-      t.deepEqual(data, before[index]!.data)
-      const parentOfGone = each === '/open'
-      const { cversion, pzxid, numChildren, ...kept } = before[index]!.stat
-      t.like(stat, kept)
-      if (!parentOfGone) t.like(stat, { cversion, pzxid, numChildren })
-    }
-    t.is(copy.existsSync('/open/gone'), null)
-    t.is(copy.replica.status().sessions, 1)
-    t.is(await copy.create('/open/n-', '', { sequential: true }), '/open/n-0000000002')
-    // New fencing tokens are greater than all old ones.
-    t.true(copy.existsSync('/open/n-0000000002')!.czxid > lastZxid)
-    await t.throwsAsync(copy.create('/open/more'), { code: 'QUOTA_EXCEEDED' })
-    await t.throwsAsync(copy.setData('/a', 'no'), { code: 'NO_AUTH' })
-    await copy.addAuth('digest', 'ann:secret')
-    await copy.setData('/a', 'yes')
-  },
-)
+  await restore(path(dir, 'file'), path(dir, 'new'))
+  const copy = await open(t, { dir: path(dir, 'new') })
+  for (const [index, each] of paths.entries()) {
+    const { data, stat } = copy.getDataSync(each)
+    t.deepEqual(data, before[index]!.data)
+    const parentOfGone = each === '/open'
+    const { cversion, pzxid, numChildren, ...kept } = before[index]!.stat
+    t.like(stat, kept)
+    if (!parentOfGone) t.like(stat, { cversion, pzxid, numChildren })
+  }
+  t.is(copy.existsSync('/open/gone'), null)
+  t.is(copy.replica.status().sessions, 1)
+  t.is(await copy.create('/open/n-', '', { sequential: true }), '/open/n-0000000002')
+  // New fencing tokens are greater than all old ones.
+  t.true(copy.existsSync('/open/n-0000000002')!.czxid > lastZxid)
+  await t.throwsAsync(copy.create('/open/more'), { code: 'QUOTA_EXCEEDED' })
+  await t.throwsAsync(copy.setData('/a', 'no'), { code: 'NO_AUTH' })
+  await copy.addAuth('digest', 'ann:secret')
+  await copy.setData('/a', 'yes')
+})
 
 test('members of the old ensemble refuse a restored one', async (t) => {
   const dir = directory(t)

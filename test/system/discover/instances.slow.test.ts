@@ -6,7 +6,6 @@ import { join as pathOf } from 'node:path'
 import ava from 'ava'
 import { join } from '../../../lib/app/join/join.js'
 import { Authority, HAS_OPENSSL } from '../../parts/tls/authority.js'
-import { serialSample } from '../../sample.js'
 import { Child, codeOf, eventually, freePorts, programPath, warningsLike } from '../../support.js'
 import type { Scope } from '../../support.js'
 import { Remote } from '../remote.js'
@@ -24,27 +23,24 @@ function warned(scope: Scope, pattern: RegExp, count = 1): () => Promise<void> {
     eventually(`a warning like ${pattern}`, async () => (await warnings()).length >= count)
 }
 
-serialSample(
-  'when all voters drain at once, the instance that stays has the data and the only vote',
-  async (t) => {
-    const service = new Service(t)
-    const voters = await service.startAll('a b c')
-    await voters[0]!.create('/kept', 'data')
-    const last = await service.start('d')
-    t.is(last.replica.status().role, 'observing')
-    t.deepEqual(await Promise.all(voters.map((zk) => zk.drain({ timeout: 60_000 }))), [
-      true,
-      true,
-      true,
-    ])
-    await votersAre(last, [last])
-    await last.create('/later', '')
-    const next = await service.start('e')
-    await votersAre(last, [last, next])
-    t.truthy(await next.exists('/kept'))
-    t.is(await codeOf(last.replica.reconfigure({ remove: [1] })), 'RECONFIG_DISABLED')
-  },
-)
+test('when all voters drain at once, the instance that stays has the data and the only vote', async (t) => {
+  const service = new Service(t)
+  const voters = await service.startAll('a b c')
+  await voters[0]!.create('/kept', 'data')
+  const last = await service.start('d')
+  t.is(last.replica.status().role, 'observing')
+  t.deepEqual(await Promise.all(voters.map((zk) => zk.drain({ timeout: 60_000 }))), [
+    true,
+    true,
+    true,
+  ])
+  await votersAre(last, [last])
+  await last.create('/later', '')
+  const next = await service.start('e')
+  await votersAre(last, [last, next])
+  t.truthy(await next.exists('/kept'))
+  t.is(await codeOf(last.replica.reconfigure({ remove: [1] })), 'RECONFIG_DISABLED')
+})
 
 test('the ensemble comes back when all instances restart with their disks at new addresses', async (t) => {
   const service = new Service(t)

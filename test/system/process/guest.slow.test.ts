@@ -9,7 +9,6 @@ import { IS_THOROUGH } from '../../thorough.js'
 import { Remote, agreed, ensemble, sorted } from '../remote.js'
 import { Child, eventually, programPath, temporaryDirectory } from '../../support.js'
 import type { Ended, StartOptions } from '../../support.js'
-import { serialSample, thorough } from '../../sample.js'
 import { onUnix } from '../../systems.js'
 
 const ROUNDS = Number(process.env['VIVARIUM_EXIT_ROUNDS'] ?? (IS_THOROUGH ? 6 : 1))
@@ -31,7 +30,7 @@ function linesOf({ stdout }: Ended): string[] {
   return stdout.split('\n').slice(0, -1)
 }
 
-serialSample('a process that closed its replica ends by itself', async (t) => {
+test.serial('a process that closed its replica ends by itself', async (t) => {
   const ended = await start(t, 'close').end()
   t.deepEqual(linesOf(ended), ['true', 'resources: ', 'closed', 'closed'])
   t.is(ended.code, 0)
@@ -101,7 +100,7 @@ test.serial(
   },
 )
 
-onUnix.sample('a process that closes its replica on SIGTERM ends by itself, with 0', async (t) => {
+onUnix('a process that closes its replica on SIGTERM ends by itself, with 0', async (t) => {
   const child = start(t, 'stay-graceful')
   await child.said('open')
   child.process.kill('SIGTERM')
@@ -175,7 +174,7 @@ test.serial(
   },
 )
 
-thorough(
+test.serial(
   'the ephemerals of a closed replica are removed at once, those of a killed process soon',
   async (t) => {
     const dir = temporaryDirectory(t)

@@ -7,7 +7,6 @@ import { serve } from '../../../lib/gateway/index.js'
 import { digestIdentity } from '../../../lib/app/api/auth.js'
 import { temporaryDirectory } from '../../support.js'
 import { jsonOf, vivarium } from './support.js'
-import { sample } from '../../sample.js'
 
 test('reading a running ensemble does not change it', async (t) => {
   const dir = temporaryDirectory(t)
@@ -42,7 +41,7 @@ test('reading a running ensemble does not change it', async (t) => {
   )
 })
 
-sample('an exported subtree can be imported elsewhere, edited, and imported again', async (t) => {
+test('an exported subtree can be imported elsewhere, edited, and imported again', async (t) => {
   const dir = temporaryDirectory(t)
   const zk = await joinEnsemble({ dir })
   t.teardown(() => zk.close({ timeout: 0 }))

@@ -14,7 +14,6 @@ import { Lock, singleton } from '../../../lib/recipes/index.js'
 import { viewOf } from '../../../lib/app/view/gateway-sessions.js'
 import { isLocked } from '../../../lib/shell/storage/slot-lock.js'
 import { eventually, temporaryDirectory } from '../../support.js'
-import { serialSample } from '../../sample.js'
 
 /** One test counts the threads of the process. */
 const test = ava.serial
@@ -45,18 +44,15 @@ function runJob(zk: Session, name: string, running: Set<Session>): Promise<void>
   })
 }
 
-serialSample(
-  'simultaneous joins share one replica, and each has a session of its own',
-  async (t) => {
-    const dir = temporaryDirectory(t)
-    const all = await Promise.all([1, 2, 3].map(() => joined(t, { dir })))
-    t.is(new Set(all.map(({ replica }) => replica)).size, 1)
-    t.is(new Set(all.map(({ id }) => id)).size, 3)
-    t.deepEqual(slotsOf(dir), ['1.db'])
-    await new Lock(all[0]!, '/lock').acquire()
-    t.is(await new Lock(all[1]!, '/lock').tryAcquire(), undefined)
-  },
-)
+test('simultaneous joins share one replica, and each has a session of its own', async (t) => {
+  const dir = temporaryDirectory(t)
+  const all = await Promise.all([1, 2, 3].map(() => joined(t, { dir })))
+  t.is(new Set(all.map(({ replica }) => replica)).size, 1)
+  t.is(new Set(all.map(({ id }) => id)).size, 3)
+  t.deepEqual(slotsOf(dir), ['1.db'])
+  await new Lock(all[0]!, '/lock').acquire()
+  t.is(await new Lock(all[1]!, '/lock').tryAcquire(), undefined)
+})
 
 test('the replica outlives its first session, and ends with its last', async (t) => {
   const dir = temporaryDirectory(t)

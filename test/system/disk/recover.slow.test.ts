@@ -12,7 +12,6 @@ import { inspect, readState } from '../../../lib/app/tools/read-state.js'
 import { recover } from '../../../lib/app/tools/recover.js'
 import { Remote } from '../remote.js'
 import { codeOf, temporaryDirectory } from '../../support.js'
-import { sample, thorough } from '../../sample.js'
 import { SECRET, addressIn } from '../listed.js'
 
 interface Place {
@@ -48,28 +47,25 @@ async function grown(t: ExecutionContext, { dir, optionsOf }: Place): Promise<Se
   return members
 }
 
-sample(
-  'a majority is lost permanently, and the survivor begins a new ensemble with its data',
-  async (t) => {
-    const ground = place(t)
-    const members = await grown(t, ground)
-    const dir = joinPath(ground.dir, '2')
-    t.is(await codeOf(recover(dir, 2, [1, 3])), 'SLOT_TAKEN', 'it runs')
-    await Promise.all(members.map((member) => member.close()))
-    t.is(await codeOf(recover(dir, 2, [3])), 'BAD_ARGUMENTS', 'a majority is left')
-    t.is(await codeOf(recover(dir, 2, [2, 3])), 'BAD_ARGUMENTS')
-    t.is(await codeOf(recover(dir, 2, [1, 4])), 'BAD_ARGUMENTS')
-    const { znodes } = await recover(dir, 2, [1, 3])
-    t.is(znodes, 5)
-    const survivor = await join(ground.optionsOf(2, [2]))
-    t.teardown(() => survivor.close())
-    t.is(survivor.getDataSync('/kept', { encoding: 'utf8' }).data, 'it is')
-    t.deepEqual(survivor.replica.status().voters, [2])
-    t.is(survivor.getDataSync('/zookeeper/config').stat.dataLength, 0, 'the old list is forgotten')
-  },
-)
+test('a majority is lost permanently, and the survivor begins a new ensemble with its data', async (t) => {
+  const ground = place(t)
+  const members = await grown(t, ground)
+  const dir = joinPath(ground.dir, '2')
+  t.is(await codeOf(recover(dir, 2, [1, 3])), 'SLOT_TAKEN', 'it runs')
+  await Promise.all(members.map((member) => member.close()))
+  t.is(await codeOf(recover(dir, 2, [3])), 'BAD_ARGUMENTS', 'a majority is left')
+  t.is(await codeOf(recover(dir, 2, [2, 3])), 'BAD_ARGUMENTS')
+  t.is(await codeOf(recover(dir, 2, [1, 4])), 'BAD_ARGUMENTS')
+  const { znodes } = await recover(dir, 2, [1, 3])
+  t.is(znodes, 5)
+  const survivor = await join(ground.optionsOf(2, [2]))
+  t.teardown(() => survivor.close())
+  t.is(survivor.getDataSync('/kept', { encoding: 'utf8' }).data, 'it is')
+  t.deepEqual(survivor.replica.status().voters, [2])
+  t.is(survivor.getDataSync('/zookeeper/config').stat.dataLength, 0, 'the old list is forgotten')
+})
 
-thorough('an observer can be the survivor', async (t) => {
+test.serial('an observer can be the survivor', async (t) => {
   const ground = place(t)
   const members = await grown(t, ground)
   members.push(await join(ground.optionsOf(4, [1])))

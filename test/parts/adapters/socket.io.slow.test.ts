@@ -23,7 +23,6 @@ import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import { Gateways } from '../../simulation/clients/gateways.js'
 import { Child, eventually, rootPath, temporaryDirectory, warningsLike } from '../../support.js'
 import { connected, counts, digestOf, listen, next, record } from './socket-support.js'
-import { serialSample } from '../../sample.js'
 
 interface Served {
   readonly io: Server
@@ -116,7 +115,7 @@ test('bytes, strings and dates arrive from another server as from the own one', 
   t.like(other, { texts: value.texts, bytes: [Buffer.of(0, 255), Buffer.of(2, 3)] })
 })
 
-serialSample('a broadcast reaches only its room and namespace, once and in order', async (t) => {
+test('a broadcast reaches only its room and namespace, once and in order', async (t) => {
   const [a, b] = await start(t)
   const clients = [await b.client(), await b.client(), await b.client('/admin')]
   const heard = clients.map((client) => {
@@ -138,7 +137,7 @@ serialSample('a broadcast reaches only its room and namespace, once and in order
   t.deepEqual(heard, [[1, 5], [2, 5], [3]])
 })
 
-serialSample('requests are answered by all servers and their clients', async (t) => {
+test('requests are answered by all servers and their clients', async (t) => {
   const [a, b] = await start(t)
   const clients = [await a.client(), await b.client()]
   for (const client of clients)

@@ -20,7 +20,6 @@ import {
   temporaryDirectory,
 } from '../../support.js'
 import { isRunning, request, writeProgram } from './support.js'
-import { serialSample } from '../../sample.js'
 
 /** A limit only for tests that hang. The machine may be busy with other tests. */
 const HANG_MS = 240_000
@@ -140,7 +139,7 @@ withFullDisk(
   },
 )
 
-serialSample('a program may close its session without being restarted', async (t) => {
+test.serial('a program may close its session without being restarted', async (t) => {
   const workers = await start(t, `process.once('message', () => void zk.close()); ${IDLE}`, {
     size: 1,
   })

@@ -13,7 +13,6 @@ import { Tree } from '../../../lib/core/tree/tree.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
 import type { RawClient } from './raw-client.js'
 import { client, served } from './support.js'
-import { sample } from '../../sample.js'
 import { SECRET, addressIn } from '../../system/listed.js'
 
 interface Listed {
@@ -66,39 +65,36 @@ async function login(raw: RawClient): Promise<void> {
   await raw.ask({ kind: 'auth', type: 0, scheme: 'digest', auth: Buffer.from('super:admin') })
 }
 
-sample(
-  'the superuser adds and removes voters, and all clients can read and watch the list',
-  async (t) => {
-    const { members, addressOf, port } = await listed(t, 2)
-    const raw = await client(t, port)
-    const joining = [2, 3].map((id) => `server.${id}=${addressOf(id)}:participant;${2180 + id}`)
-    t.is((await reconfig(raw, { joining: joining.join() })).err, -102, 'nobody in particular')
-    const path = '/zookeeper/config'
-    const watcher = await client(t, port)
-    t.is((await watcher.ask({ kind: 'getData', path, watch: true })).err, 0)
-    await login(raw)
-    const both = await reconfig(raw, { joining: joining.join() })
-    t.is(both.err, 0)
-    const body = both.body as { data: Uint8Array; stat: { mzxid: number; version: number } }
-    const lines = Buffer.from(body.data).toString().split('\n')
-    t.deepEqual(lines, [
-      `server.1=${addressOf(1)}:participant`,
-      ...joining,
-      `version=${Number(body.stat.mzxid).toString(16)}`,
-    ])
-    t.is(body.stat.version, -1)
-    t.is(await watcher.line(), `NodeDataChanged ${path}`)
-    await eventually('member 3 knows it', () => members[2]?.replica.status().voters.length === 3)
-    t.deepEqual(members[2]?.replica.status().voters, [1, 2, 3])
-    // If a request contains the version that the client has seen, it must be the present one.
-    const mzxid = Number(body.stat.mzxid)
-    t.is((await reconfig(raw, { leaving: '3', version: mzxid - 1 })).err, -103)
-    t.is((await reconfig(raw, { leaving: '3', version: mzxid })).err, 0)
-    // This request replaces the whole list.
-    t.is((await reconfig(raw, { members: lines.slice(0, 1).join() })).err, 0)
-    t.deepEqual(members[0]?.replica.status().voters, [1])
-  },
-)
+test('the superuser adds and removes voters, and all clients can read and watch the list', async (t) => {
+  const { members, addressOf, port } = await listed(t, 2)
+  const raw = await client(t, port)
+  const joining = [2, 3].map((id) => `server.${id}=${addressOf(id)}:participant;${2180 + id}`)
+  t.is((await reconfig(raw, { joining: joining.join() })).err, -102, 'nobody in particular')
+  const path = '/zookeeper/config'
+  const watcher = await client(t, port)
+  t.is((await watcher.ask({ kind: 'getData', path, watch: true })).err, 0)
+  await login(raw)
+  const both = await reconfig(raw, { joining: joining.join() })
+  t.is(both.err, 0)
+  const body = both.body as { data: Uint8Array; stat: { mzxid: number; version: number } }
+  const lines = Buffer.from(body.data).toString().split('\n')
+  t.deepEqual(lines, [
+    `server.1=${addressOf(1)}:participant`,
+    ...joining,
+    `version=${Number(body.stat.mzxid).toString(16)}`,
+  ])
+  t.is(body.stat.version, -1)
+  t.is(await watcher.line(), `NodeDataChanged ${path}`)
+  await eventually('member 3 knows it', () => members[2]?.replica.status().voters.length === 3)
+  t.deepEqual(members[2]?.replica.status().voters, [1, 2, 3])
+  // If a request contains the version that the client has seen, it must be the present one.
+  const mzxid = Number(body.stat.mzxid)
+  t.is((await reconfig(raw, { leaving: '3', version: mzxid - 1 })).err, -103)
+  t.is((await reconfig(raw, { leaving: '3', version: mzxid })).err, 0)
+  // This request replaces the whole list.
+  t.is((await reconfig(raw, { members: lines.slice(0, 1).join() })).err, 0)
+  t.deepEqual(members[0]?.replica.status().voters, [1])
+})
 
 test('an invalid change of the voters is refused, in ZooKeeper’s order of checks', async (t) => {
   const { port, addressOf } = await listed(t, 0)

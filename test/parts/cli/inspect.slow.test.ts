@@ -18,7 +18,6 @@ import { joinWith } from '../../../lib/app/join/join.js'
 import type { Session } from '../../../lib/app/session/session.js'
 import { temporaryDirectory } from '../../support.js'
 import { jsonOf, serve, serving, startServer, vivarium } from './support.js'
-import { sample } from '../../sample.js'
 
 const NEEDLE = 'a needle in the log'
 
@@ -75,7 +74,7 @@ function problemsOf({ checks = [] }: DatabaseInspection): string[] {
   )
 }
 
-sample('`inspect` shows that a database was closed in good order and is not damaged', async (t) => {
+test('`inspect` shows that a database was closed in good order and is not damaged', async (t) => {
   const dir = await left(t)
   const { code, found } = await inspect(dir, '--deep')
   t.is(code, 0)

@@ -45,7 +45,7 @@ withCompiler('the programs of the README compile in strict TypeScript', async (t
   t.is(stdout, '')
 })
 
-withLinks.sample(
+withLinks(
   'the job of the README runs in one process, and in the other one when that is killed',
   async (t) => {
     t.timeout(120_000)
@@ -63,17 +63,14 @@ withLinks.sample(
   },
 )
 
-withLinks.sample(
-  'the other program of the README runs, ends by itself, and runs again',
-  async (t) => {
-    t.timeout(120_000)
-    const dir = application(t)
-    for (let round = 1; round <= 2; round += 1) {
-      const { code, stdout, stderr } = await Child.start(t, join(dir, '1.js'), [], {
-        cwd: dir,
-      }).end()
-      t.is(code, 0, stderr)
-      t.regex(stdout, /\/member-\d+ is one of \[[^]*fencing token \d+/)
-    }
-  },
-)
+withLinks('the other program of the README runs, ends by itself, and runs again', async (t) => {
+  t.timeout(120_000)
+  const dir = application(t)
+  for (let round = 1; round <= 2; round += 1) {
+    const { code, stdout, stderr } = await Child.start(t, join(dir, '1.js'), [], {
+      cwd: dir,
+    }).end()
+    t.is(code, 0, stderr)
+    t.regex(stdout, /\/member-\d+ is one of \[[^]*fencing token \d+/)
+  }
+})

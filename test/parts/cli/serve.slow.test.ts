@@ -20,7 +20,6 @@ import {
   vivarium,
 } from './support.js'
 import type { Server } from './support.js'
-import { serialSample } from '../../sample.js'
 import { HAS_SIGNALS } from '../../../lib/shell/platform/system.js'
 
 /** The tests are serial, because one measures the time of a start. */
@@ -62,7 +61,7 @@ test('without --json that line is text with the address', async (t) => {
   t.is((await vivarium(['ls', '--connect', address])).code, 0)
 })
 
-serialSample('with --admin-port, health and metrics are served on that port', async (t) => {
+test('with --admin-port, health and metrics are served on that port', async (t) => {
   const options = ['--dir', temporaryDirectory(t), '--client-port', '0', '--admin-port', '0']
   const child = Child.start(t, COMMAND, ['serve', ...options])
   await eventually('it says that it serves', () => child.lines.length > 0)
