@@ -5,37 +5,19 @@
 import { spawnSync } from 'node:child_process'
 import { root } from './shared.js'
 
-/** Each run has a description, and its programs below `dist/test`. */
+/** Each run has a description, and its program below `dist/test`. */
 const RUNS = {
   sim: ['the simulator: whole ensembles under seeded faults', 'simulation/sim/run.js'],
   platform: ['identical instances that scale, roll and fail', 'simulation/platform/run.js'],
-  'planted-platform': [
-    'plants bugs that this platform must catch',
-    'simulation/platform/planted.js',
-  ],
   'sim-failover': [
     'one bad machine must cost the others only a pause',
     'simulation/failover/run.js',
   ],
-  'planted-failover': ['undoes each repair that this needs', 'simulation/failover/planted.js'],
   supervisor: ['workers under reloads, crashes, hangs and stops', 'simulation/supervisor/run.js'],
-  'planted-supervisor': [
-    'plants a bug for each of its invariants',
-    'simulation/supervisor/planted.js',
-  ],
   explore: ['every interleaving of small state spaces', 'simulation/explore/run.js'],
   scripts: ['rewrites the traces of the golden scripts', 'simulation/golden/rewrite.js'],
-  mutants: ['plants bugs that the simulator must catch', 'simulation/sim/mutants/mutants.js'],
-  planted: [
-    'plants bugs that golden scripts and the explorer must catch',
-    'simulation/golden/planted.js',
-    'simulation/explore/planted.js',
-  ],
+  planted: ['plants bugs that the simulations and properties must catch', 'planted/run.js'],
   recipes: ['the safety property of each recipe, over many seeds', 'parts/recipes/property/run.js'],
-  'planted-recipes': [
-    'plants bugs that these properties must catch',
-    'parts/recipes/property/planted.js',
-  ],
   'apache-recipes': [
     'these properties on clients of three Apache servers, with cuts and kills',
     'system/interop/recipes/run.js',
@@ -102,7 +84,7 @@ const [name, ...args] = process.argv.slice(2)
 if (Object.hasOwn(RUNS, name)) {
   run(['.build/transpile.js'])
   // The fuzzer measures the heap.
-  for (const program of RUNS[name].slice(1)) run(['--expose-gc', `dist/test/${program}`, ...args])
+  run(['--expose-gc', `dist/test/${RUNS[name][1]}`, ...args])
 } else {
   if (name !== undefined) process.exitCode = 2
   console.log('npm run long -- NAME [arguments]\n')

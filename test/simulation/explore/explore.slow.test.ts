@@ -1,13 +1,9 @@
-/** Explores a few small spaces completely, and checks that a bug would be found there. */
+/** Explores a few small spaces completely. */
 import test from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
 import { NO_LIMITS, explore } from './explore.js'
 import { openLibrary } from './library.js'
-import { hunt } from './planted.js'
-import { PLANTED } from './planted-list.js'
 import { SPACES } from './spaces.js'
-
-const QUICK = ['ack-newleader-early', 'voteless-counts', 'adopted-epochs-ignored']
 
 const library = await openLibrary()
 
@@ -19,13 +15,5 @@ for (const space of SPACES) {
     t.is(outcome.isWhole, space.depth === undefined)
     // States that count as equal must behave equally. Otherwise the search would miss states.
     t.true(states.compare(new Random(1), 50) > 50)
-  })
-}
-
-for (const planted of PLANTED.filter(({ name }) => QUICK.includes(name))) {
-  test.serial(`a planted bug is found: ${planted.bug}`, async (t) => {
-    const { outcome, path } = await hunt(planted)
-    t.not(outcome.violation, undefined)
-    t.true(path.length > 0)
   })
 }

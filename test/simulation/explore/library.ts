@@ -1,6 +1,6 @@
 /**
  * Loads a temporary copy of the built core in which private fields are public, so that the whole
- * state of a member can be read. A bug may be planted in the copy.
+ * state of a member can be read.
  */
 import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,8 +13,6 @@ import type * as HistoryModule from '../../../lib/core/zab/history.js'
 import type * as JournalModule from '../../../lib/core/zab/journal.js'
 import type * as LeadingModule from '../../../lib/core/zab/leading.js'
 import type * as MemberModule from '../../../lib/core/zab/member.js'
-import { plant } from '../plant.js'
-import type { Change } from '../plant.js'
 
 type Modules = typeof FollowingModule &
   typeof HistoryModule &
@@ -34,12 +32,11 @@ export const LAID_OPEN = '_own_'
 
 const built = fileURLToPath(new URL('../../../lib/', import.meta.url))
 
-export async function openLibrary(changes: readonly Change[] = []): Promise<Library> {
+export async function openLibrary(): Promise<Library> {
   const folder = mkdtempSync(join(tmpdir(), 'vivarium-explore-'))
   try {
     writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
     cpSync(join(built, 'core'), join(folder, 'core'), { recursive: true })
-    for (const change of changes) plant(change, folder)
     layOpen(folder)
     const files = ['member', 'history', 'journal', 'leading', 'following'].map(
       (name) => `zab/${name}`,

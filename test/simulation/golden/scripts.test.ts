@@ -1,6 +1,5 @@
 /** Each script is a test: its expectations hold, and its trace equals the recorded one. */
 import test from 'ava'
-import { PLANTED } from './planted-list.js'
 import { readScript, runScript, scriptNames } from './script.js'
 
 for (const name of scriptNames()) {
@@ -35,8 +34,4 @@ test('a script fails on an invalid command', (t) => {
   t.is(runScript('formed 3\ncrash 4\n').complaints.length, 1)
   t.is(runScript('formed 3\nsettle down\n').complaints.length, 1)
   t.is(runScript('jump\n').complaints.length, 1)
-})
-
-test('each planted bug names a script that exists', (t) => {
-  for (const { script } of PLANTED) t.true(scriptNames().includes(`${script}.txt`), script)
 })

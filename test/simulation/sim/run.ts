@@ -11,9 +11,6 @@
  *   --shrink N [--keep STORY] [--budget MINUTES]
  *                            makes a red seed (or `--case`) as small as possible, and writes it down as a case
  *
- * `--lifeline` ends this process when its standard input ends, which means that its parent has
- * ended.
- *
  * The exit code is 1 if a guarantee was violated, if a seed did not replay exactly, or if a mark
  * that so many seeds must see was never seen.
  */
@@ -28,6 +25,8 @@ import { drawOptions } from './options.js'
 import type { SimOptions } from './options.js'
 import { isRed } from './report.js'
 import type { Task } from './report.js'
+import { nextWantedSeed } from './selection.js'
+import type { Need } from './selection.js'
 import { Shrinker } from './shrink.js'
 import { printAll, printEnd } from './print-trace.js'
 import { Totals } from './totals.js'
@@ -54,16 +53,8 @@ const { values } = parseArgs({
     brisk: { type: 'boolean', default: false },
     'until-red': { type: 'boolean', default: false },
     quiet: { type: 'boolean', default: false },
-    lifeline: { type: 'boolean', default: false },
   },
 })
-
-// The main thread is idle, so it notices the end at once.
-if (values.lifeline)
-  process.stdin
-    .resume()
-    .unref()
-    .once('close', () => process.exit(1))
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`)
 
@@ -127,34 +118,8 @@ async function runMinutes(minutes: number): Promise<void> {
 
 /** Finds the first wanted seed from `next` on, and returns that seed plus one. */
 function nextSeed(next: number): number {
-  let seed = next
-  while (!isWanted(drawOptions(seed))) seed += 1
-  return seed + 1
-}
-
-function isWanted(options: SimOptions): boolean {
-  const needs = values.needs.split(',').filter((kind) => kind !== '')
-  const loseMajority = options.losesMajority ? 0 : Infinity
-  const voterChanges = options.voterChanges > 0 ? 0 : Infinity
-  const faults: Readonly<Record<string, number>> = {
-    ...options.faults,
-    loseMajority,
-    voterChanges,
-    slots: options.canVotersChange ? Infinity : 0,
-    reader: options.syncEveryMs > 0 ? 0 : Infinity,
-    publishing: options.size === 1 && options.publishes ? 0 : Infinity,
-    alone: options.size === 1 ? 0 : Infinity,
-    keptEpochs: options.bounds.startsWithNewEpoch === 0 ? 0 : Infinity,
-  }
-  const mayBeAlone = needs.includes('publishing') || needs.includes('alone')
-  if (!needs.every((kind) => (faults[kind] ?? Infinity) !== Infinity)) return false
-  return !values.brisk || (isBrisk(options) && (options.size > 1 || mayBeAlone))
-}
-
-/** True for a short run of a small ensemble with several kinds of faults. */
-function isBrisk({ faults, faultMs, size, throughWire }: SimOptions): boolean {
-  const kinds = Object.values(faults).filter((meanMs) => meanMs !== Infinity).length
-  return kinds > 3 && faultMs <= 8000 && size <= 5 && !throughWire
+  const needs = values.needs.split(',').filter((need) => need !== '') as Need[]
+  return nextWantedSeed(next, { needs, isBrisk: values.brisk }) + 1
 }
 
 function taskOf(seed: number): Task {

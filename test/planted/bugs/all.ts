@@ -1,0 +1,30 @@
+/**
+ * The planted bugs by group. Outside the consensus core, one bug for each invariant or property is
+ * enough: it shows that the check can fail.
+ */
+import type { Bug } from '../bug.js'
+import { BROADCAST } from './broadcast.js'
+import { ELECTION } from './election.js'
+import { FAILOVER } from './failover.js'
+import { HANDOVER } from './handover.js'
+import { PLATFORM } from './platform.js'
+import { RECIPES } from './recipes.js'
+import { REPLICA } from './replica.js'
+import { SESSIONS } from './sessions.js'
+import { SUPERVISOR } from './supervisor.js'
+import { SYNCHRONIZATION } from './synchronization.js'
+import { VOTERS } from './voters.js'
+
+export const GROUPS: Readonly<Record<string, readonly Bug[]>> = {
+broadcast: BROADCAST,
+election: ELECTION,
+synchronization: SYNCHRONIZATION,
+voters: VOTERS,
+replica: REPLICA,
+handover: HANDOVER,
+sessions: SESSIONS,
+failover: FAILOVER,
+platform: PLATFORM,
+recipes: RECIPES,
+supervisor: SUPERVISOR,
+}
