@@ -48,9 +48,14 @@ export class BuildCopy {
     const program = join(this.#folder, 'dist/test/planted/hunt.js')
     // The simulated processes warn about their faults.
     const worker = new Worker(program, { workerData, execArgv: ['--no-warnings'] })
-    return new Promise<Finding[]>((resolve, reject) => {
-      worker.once('message', resolve).on('error', reject)
+    return new Promise((resolve, reject) => {
+      worker.once('message', (findings: Finding[]) => {
+        resolve(findings)
+        // A run that a violation has cut short may leave timers behind.
+        void worker.terminate()
+      })
+      worker.on('error', reject)
       worker.once('exit', () => reject(new Error('the checks have not finished')))
-    }).finally(() => worker.terminate())
+    })
   }
 }

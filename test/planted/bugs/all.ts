@@ -16,15 +16,15 @@ import { SYNCHRONIZATION } from './synchronization.js'
 import { VOTERS } from './voters.js'
 
 export const GROUPS: Readonly<Record<string, readonly Bug[]>> = {
-broadcast: BROADCAST,
-election: ELECTION,
-synchronization: SYNCHRONIZATION,
-voters: VOTERS,
-replica: REPLICA,
-handover: HANDOVER,
-sessions: SESSIONS,
-failover: FAILOVER,
-platform: PLATFORM,
-recipes: RECIPES,
-supervisor: SUPERVISOR,
+  broadcast: BROADCAST,
+  election: ELECTION,
+  synchronization: SYNCHRONIZATION,
+  voters: VOTERS,
+  replica: REPLICA,
+  handover: HANDOVER,
+  sessions: SESSIONS,
+  failover: FAILOVER,
+  platform: PLATFORM,
+  recipes: RECIPES,
+  supervisor: SUPERVISOR,
 }

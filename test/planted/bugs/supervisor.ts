@@ -2,94 +2,110 @@
 import type { Bug } from '../bug.js'
 
 export const SUPERVISOR: readonly Bug[] = [
-{
-name: "hung-process-accepted",
-description: "a reload accepts hung processes",
-edits: [["cluster/supervisor/replacements.js", "Infinity && worker.isHung", "Infinity && false"]],
-checks: [{ kind: "supervisor", invariant: "replaced", seed: 1 }],
-},
-{
-name: "successor-not-restarted",
-description: "a successor is never restarted",
-edits: [["cluster/supervisor/supervised-worker.js", "this.#predecessor = undefined;", ""]],
-checks: [{ kind: "supervisor", invariant: "count", seed: 1 }],
-},
-{
-name: "blocked-process-spared",
-description: "a blocked process is never killed",
-edits: [["cluster/supervisor/termination.js", "this.#child.kill();", ""]],
-checks: [{ kind: "supervisor", invariant: "progress", seed: 1 }],
-},
-{
-name: "close-waits-for-jobs",
-description: "a close waits for long jobs",
-edits: [["cluster/supervisor/pool.js", "this.limitDrains(0);", ""]],
-checks: [{ kind: "supervisor", invariant: "close", seed: 1 }],
-},
-{
-name: "takeover-ignores-voters",
-description: "a takeover ignores the voters",
-edits: [["cluster/supervisor/replacements.js", "this.#canSpare(worker, 0) ?", "true ?"]],
-checks: [{ kind: "supervisor", invariant: "majority", seed: 1 }],
-},
-{
-name: "no-probation",
-description: "a successor has no probation",
-edits: [["cluster/supervisor/replacements.js", "!successor.hasPassedProbation", "successor.state !== 'ready'"]],
-checks: [{ kind: "supervisor", invariant: "takeover", seed: 1 }],
-},
-{
-name: "port-means-ready",
-description: "a port counts as an announcement",
-edits: [["cluster/supervisor/supervised-worker.js", "return this.#hasSentReady ||", "return this.#isListening ||"]],
-checks: [{ kind: "supervisor", invariant: "readiness", seed: 1 }],
-},
-{
-name: "last-heartbeat-ignored",
-description: "the last heartbeat is ignored",
-edits: [["cluster/supervisor/termination.js", "(heartbeat?.cutOff)", "(undefined)"]],
-checks: [{ kind: "supervisor", invariant: "cut-off", seed: 1 }],
-},
-{
-name: "short-drain",
-description: "the drain ends too early",
-edits: [["cluster/supervisor/termination.js", "machine.after(drainMs,", "machine.after(drainMs / 2,"]],
-checks: [{ kind: "supervisor", invariant: "drain", seed: 1 }],
-},
-{
-name: "silence-means-hang",
-description: "silence between heartbeats counts",
-edits: [["cluster/supervisor/watchdog.js", "- HEARTBEAT_MS,", "+ HEARTBEAT_MS,"]],
-checks: [{ kind: "supervisor", invariant: "hang", seed: 1 }],
-},
-{
-name: "release-stays-sick",
-description: "a repaired release stays sick",
-edits: [["cluster/supervisor/pool.js", "history.onReloaded();", ";"]],
-checks: [{ kind: "supervisor", invariant: "health", seed: 1 }],
-},
-{
-name: "ports-kept-unasked",
-description: "ports stay open unasked",
-edits: [["cluster/supervisor/supervisor.js", "this.#context.settings.keepsPorts", "true"]],
-checks: [{ kind: "supervisor", invariant: "ports", seed: 1 }],
-},
-{
-name: "closed-port-unnoticed",
-description: "a closed port is not noticed",
-edits: [["cluster/supervisor/health.js", "pool.outageOf(worker)", "undefined"]],
-checks: [{ kind: "supervisor", invariant: "reachable", seed: 1 }],
-},
-{
-name: "no-time-to-load",
-description: "a first start has no time to load",
-edits: [["cluster/supervisor/supervised-worker.js", "< readyMs ? Infinity", "< 0 ? Infinity"]],
-checks: [{ kind: "supervisor", invariant: "restartable", seed: 1 }],
-},
-{
-name: "overlap-ignores-memory",
-description: "an overlap does not check the memory",
-edits: [["cluster/supervisor/replacements.js", "this.overlapWarning()", "undefined"]],
-checks: [{ kind: "supervisor", invariant: "memory", seed: 1 }],
-},
+  {
+    name: 'hung-process-accepted',
+    description: 'a reload accepts hung processes',
+    edits: [
+      ['cluster/supervisor/replacements.js', 'Infinity && worker.isHung', 'Infinity && false'],
+    ],
+    checks: [{ kind: 'supervisor', invariant: 'replaced', seed: 2 }],
+  },
+  {
+    name: 'successor-not-restarted',
+    description: 'a successor is never restarted',
+    edits: [['cluster/supervisor/supervised-worker.js', 'this.#predecessor = undefined;', '']],
+    checks: [{ kind: 'supervisor', invariant: 'count', seed: 1 }],
+  },
+  {
+    name: 'blocked-process-spared',
+    description: 'a blocked process is never killed',
+    edits: [['cluster/supervisor/termination.js', 'this.#child.kill();', '']],
+    checks: [{ kind: 'supervisor', invariant: 'progress', seed: 5 }],
+  },
+  {
+    name: 'close-waits-for-jobs',
+    description: 'a close waits for long jobs',
+    edits: [['cluster/supervisor/pool.js', 'this.limitDrains(0);', '']],
+    checks: [{ kind: 'supervisor', invariant: 'close', seed: 13 }],
+  },
+  {
+    name: 'takeover-ignores-voters',
+    description: 'a takeover ignores the voters',
+    edits: [['cluster/supervisor/replacements.js', 'this.#canSpare(worker, 0) ?', 'true ?']],
+    checks: [{ kind: 'supervisor', invariant: 'majority', seed: 76 }],
+  },
+  {
+    name: 'no-probation',
+    description: 'a successor has no probation',
+    edits: [
+      [
+        'cluster/supervisor/replacements.js',
+        '!successor.hasPassedProbation',
+        "successor.state !== 'ready'",
+      ],
+    ],
+    checks: [{ kind: 'supervisor', invariant: 'takeover', seed: 9 }],
+  },
+  {
+    name: 'port-means-ready',
+    description: 'a port counts as an announcement',
+    edits: [
+      [
+        'cluster/supervisor/supervised-worker.js',
+        'return this.#hasSentReady ||',
+        'return this.#isListening ||',
+      ],
+    ],
+    checks: [{ kind: 'supervisor', invariant: 'readiness', seed: 3 }],
+  },
+  {
+    name: 'last-heartbeat-ignored',
+    description: 'the last heartbeat is ignored',
+    edits: [['cluster/supervisor/termination.js', '(heartbeat?.cutOff)', '(undefined)']],
+    checks: [{ kind: 'supervisor', invariant: 'cut-off', seed: 1 }],
+  },
+  {
+    name: 'short-drain',
+    description: 'the drain ends too early',
+    edits: [
+      ['cluster/supervisor/termination.js', 'machine.after(drainMs,', 'machine.after(drainMs / 2,'],
+    ],
+    checks: [{ kind: 'supervisor', invariant: 'drain', seed: 1 }],
+  },
+  {
+    name: 'silence-means-hang',
+    description: 'silence between heartbeats counts',
+    edits: [['cluster/supervisor/watchdog.js', '- HEARTBEAT_MS,', '+ HEARTBEAT_MS,']],
+    checks: [{ kind: 'supervisor', invariant: 'hang', seed: 2 }],
+  },
+  {
+    name: 'release-stays-sick',
+    description: 'a repaired release stays sick',
+    edits: [['cluster/supervisor/pool.js', 'history.onReloaded();', ';']],
+    checks: [{ kind: 'supervisor', invariant: 'health', seed: 8 }],
+  },
+  {
+    name: 'ports-kept-unasked',
+    description: 'ports stay open unasked',
+    edits: [['cluster/supervisor/supervisor.js', 'this.#context.settings.keepsPorts', 'true']],
+    checks: [{ kind: 'supervisor', invariant: 'ports', seed: 51 }],
+  },
+  {
+    name: 'closed-port-unnoticed',
+    description: 'a closed port is not noticed',
+    edits: [['cluster/supervisor/health.js', 'pool.outageOf(worker)', 'undefined']],
+    checks: [{ kind: 'supervisor', invariant: 'reachable', seed: 5 }],
+  },
+  {
+    name: 'no-time-to-load',
+    description: 'a first start has no time to load',
+    edits: [['cluster/supervisor/supervised-worker.js', '< readyMs ? Infinity', '< 0 ? Infinity']],
+    checks: [{ kind: 'supervisor', invariant: 'restartable', seed: 132 }],
+  },
+  {
+    name: 'overlap-ignores-memory',
+    description: 'an overlap does not check the memory',
+    edits: [['cluster/supervisor/replacements.js', 'this.overlapWarning()', 'undefined']],
+    checks: [{ kind: 'supervisor', invariant: 'memory', seed: 11 }],
+  },
 ]
