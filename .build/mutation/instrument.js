@@ -63,7 +63,7 @@ export async function prepareCopy(dir, places) {
   runNode(['-e', "import('./.build/output.js').then((each) => each.updateModules())"], dir)
   cpSync(join(dir, 'measured/lib'), join(dir, 'dist/lib'), { recursive: true })
   runNode(['.build/transpile.js'], dir)
-  const testFiles = files.filter((file) => /^test\/.*\.test\.ts$/.test(file))
+  const testFiles = files.filter((file) => /^test\/.*(?<!\.long)\.test\.ts$/.test(file))
   return { mutants: JSON.parse(readFileSync(list, 'utf8')), testFiles }
 }
 

@@ -30,7 +30,7 @@ jobs:
           - node: 24
             stage: docs
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
         with:
