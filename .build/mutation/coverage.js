@@ -16,7 +16,7 @@ export async function measureTests(dir, file) {
   const hash = createHash('sha1').update(readFileSync(join(dir, file)))
   const path = join(dir, 'measured', hash.digest('hex'))
   if (!existsSync(path)) {
-    const env = { VIVARIUM_MUTANTS_REACHED: `${path}.part` }
+    const env = { VIVARIUM_TEST_MUTANTS_REACHED: `${path}.part` }
     writeFileSync(`${path}.part`, '')
     const failure = await runTests(dir, { files: [file], code: RECORD, env, timeoutMs: TIMEOUT_MS })
     if (failure !== undefined) console.log(`${file} fails without a mutant: ${failure}`)

@@ -4,9 +4,9 @@
  */
 import { appendFileSync, openSync } from 'node:fs'
 
-export const ACTIVE_MUTANT = Number(process.env.VIVARIUM_MUTANT ?? -1)
+export const ACTIVE_MUTANT = Number(process.env.VIVARIUM_TEST_MUTANT ?? -1)
 
-const path = process.env.VIVARIUM_MUTANTS_REACHED
+const path = process.env.VIVARIUM_TEST_MUTANTS_REACHED
 /** Each bundle has its own copy of this module. */
 const state =
   path && (globalThis[Symbol.for('mutants')] ??= { file: openSync(path, 'a'), seen: new Set() })

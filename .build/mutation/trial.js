@@ -19,7 +19,10 @@ export async function tryMutant(mutant, { dir, mutants, tests, budgetMs }) {
         titles: batch.map(({ title }) => title),
         timeoutMs: batch.reduce((sum, { ms }) => sum + 3 * ms, 30_000),
       }
-      const failure = await runTests(dir, { ...run, env: { VIVARIUM_MUTANT: String(mutant.id) } })
+      const failure = await runTests(dir, {
+        ...run,
+        env: { VIVARIUM_TEST_MUTANT: String(mutant.id) },
+      })
       // Tests can also fail because they run without the others of their files.
       if (failure !== undefined && (await runTests(dir, run)) === undefined) return { failure }
     }
