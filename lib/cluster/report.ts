@@ -9,7 +9,10 @@ export interface OpenedData {
   readonly place: string
   /** The ensemble's id, with a client's chroot; `undefined` if the server does not tell it. */
   readonly id: string | undefined
-  /** Only for a client: the names of the environment variables that share text with its connect string. */
+  /**
+   * Only for a client: the names of the environment variables that share text with its connect
+   * string.
+   */
   readonly variables?: readonly string[] | undefined
 }
 
