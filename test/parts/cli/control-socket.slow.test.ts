@@ -1,0 +1,292 @@
+// What `reload`, `scale` and `workers` print, with scripted workers behind a real control socket.
+import { EventEmitter } from 'node:events'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { ExecutionContext } from 'ava'
+import type { Flags } from '../../../lib/cli/command.js'
+import { failureOf } from '../../../lib/cli/failure.js'
+import { lock } from '../../../lib/cli/lock/lock.js'
+import { Output } from '../../../lib/cli/output.js'
+import { reload, scale } from '../../../lib/cli/workers/control-client.js'
+import { serveControl } from '../../../lib/cli/workers/control-server.js'
+import { listWorkers } from '../../../lib/cli/workers/list.js'
+import { Child, eventually, temporaryDirectory } from '../../support.js'
+import { onUnix } from '../../systems.js'
+import { COMMAND } from './support.js'
+
+const timeout = '45s'
+/** A program that counts as ready, as if it had connected as a client. */
+const READY = `setInterval(() => {}, 1000)
+  require('node:diagnostics_channel').channel('vivarium:client').publish({ session: { state: 'connected' } })`
+const HEALTHY = {
+  worker: 1,
+  pid: 10,
+  state: 'ready',
+  uptimeMs: 120_000,
+  restarts: 0,
+  memoryBytes: 2 ** 25,
+  memoryGrowthBytes: 2 ** 20,
+  eventLoopDelayMs: 1999,
+  release: '/r',
+  problem: null,
+  lastRestart: null,
+}
+
+class Recorder extends Output {
+  readonly lines: string[] = []
+
+  override result(value: unknown, text: () => string | Uint8Array): void {
+    this.lines.push(this.isJson ? JSON.stringify(value) : String(text()))
+  }
+
+  override note(text: string): void {
+    this.lines.push(`note: ${text}`)
+  }
+}
+
+/** Returns all that a command prints, and then its exit code or its failure. */
+async function printed(
+  run: (output: Output) => Promise<number>,
+  isJson = false,
+): Promise<string[]> {
+  const output = new Recorder(isJson)
+  const end = await run(output).then(String, (error: unknown) => {
+    const { exitCode, code, message } = failureOf(error)
+    return `${exitCode} ${code}: ${message}`
+  })
+  return [...output.lines, end]
+}
+
+interface Script {
+  readonly supervisor?: object
+  readonly restart?: (notify: (notice: object) => void) => void
+}
+
+/**
+ * Serves the socket of a program. Returns its log, which also has each change that was asked for.
+ */
+function primary(t: ExecutionContext, dir: string, name: string, script: Script = {}): string[] {
+  const [log, notices, stop] = [new Recorder(false), new EventEmitter(), new AbortController()]
+  const supervisor = {
+    isStarting: false,
+    health: () => [HEALTHY],
+    overlapWarning: () => undefined,
+    awaited: () => [],
+    onNotice: (listener: () => void) =>
+      notices.on('notice', listener) && (() => notices.off('notice', listener)),
+    withDrain: (ms: number | undefined, change: () => unknown) =>
+      log.lines.push(`drain ${ms}`) && change(),
+    ...script.supervisor,
+  }
+  const workers = Object.assign(new EventEmitter(), {
+    supervisor,
+    status: () => [1, 2].map((number) => ({ number, pid: number, state: 'ready' })),
+    restart: () => script.restart?.((notice) => notices.emit('notice', notice)),
+    scale: (count: number) => log.lines.push(`scale ${count}`),
+  })
+  const service = {
+    workers,
+    name,
+    exec: dir,
+    dir: () => dir,
+    startEnded: Promise.resolve(),
+    readyMs: 7,
+    warnings: () => ['a warning'],
+  }
+  const served = serveControl(service as never, log, stop.signal)
+  t.teardown(() => {
+    stop.abort()
+    return served
+  })
+  return log.lines
+}
+
+onUnix(
+  '`workers` prints sizes, durations and remarks, and fails if a worker is sick',
+  async (t) => {
+    const dir = temporaryDirectory(t)
+    const sick = {
+      ...HEALTHY,
+      worker: 2,
+      uptimeMs: 172_800_000,
+      restarts: 3,
+      memoryGrowthBytes: -(2 ** 21),
+      eventLoopDelayMs: 0,
+      problem: 'it hangs',
+      lastRestart: { agoMs: 119_999, cause: 'SIGKILL' },
+    }
+    const unknown = {
+      ...sick,
+      pid: null,
+      uptimeMs: null,
+      memoryBytes: null,
+      memoryGrowthBytes: null,
+      eventLoopDelayMs: null,
+      release: null,
+    }
+    let rows: object[] = [HEALTHY, sick, unknown]
+    primary(t, dir, 'app', {
+      supervisor: { health: () => rows, overlapWarning: () => 'memory is short' },
+    })
+    const note = 'note: at a reload of app, memory is short'
+    t.deepEqual(await printed((output) => listWorkers({ dir, timeout }, output)), [
+      `NAME  WORKER  PID  STATE  UPTIME  RESTARTS  MEMORY  GROWTH  LOOP DELAY  RELEASE
+app        1   10  ready  2m             0  32M     +1M     1999ms      /r
+app        2   10  ready  2d             3  32M     -2M     0ms         /r
+app        2  -    ready  -              3  -       -       -           -
+
+worker 2 of app is sick: it hangs
+worker 2 of app was last restarted 119s ago, after SIGKILL
+`,
+      note,
+      '1',
+    ])
+    rows = [HEALTHY]
+    t.deepEqual(await printed((output) => listWorkers({ dir, timeout }, output), true), [
+      JSON.stringify({ name: 'app', ...HEALTHY }),
+      note,
+      '0',
+    ])
+  },
+)
+
+onUnix('`reload` and `scale` reach the named program, and repeat what was cut off', async (t) => {
+  const dir = temporaryDirectory(t)
+  const notices = [
+    { kind: 'cutOff', text: 'a job was cut off' },
+    { kind: 'warning', text: 'slow' },
+  ]
+  const log = primary(t, dir, 'App', { restart: (notify) => notices.forEach(notify) })
+  const otherLog = primary(t, dir, 'other')
+  await printed((output) => listWorkers({ dir, timeout, name: 'other' }, output))
+  const flags = { dir, timeout, name: 'aPP' }
+  t.deepEqual(await printed((output) => reload({ ...flags, 'drain-timeout': '0' }, output), true), [
+    `note: deploying ${dir}`,
+    'note: a warning',
+    'note: a job was cut off',
+    'note: slow',
+    JSON.stringify({ workers: 2, program: dir, cutOff: ['a job was cut off'] }),
+    '0',
+  ])
+  t.deepEqual(await printed((output) => scale(flags, ['3'], output), true), [
+    'note: scaling to 3',
+    JSON.stringify({ workers: 3, program: dir }),
+    '0',
+  ])
+  t.deepEqual(await printed((output) => scale({ dir, timeout }, ['3'], output)), [
+    `1 FAILED: vivarium start runs 2 times with the directory ${dir}, and scale cannot choose one. Pass a --name that only one of them has: vivarium workers lists the names`,
+  ])
+  t.deepEqual(
+    [log, otherLog],
+    [
+      [
+        'drain 0',
+        `note: deployed ${dir} to 2 workers`,
+        'drain undefined',
+        'scale 3',
+        'note: scaled to 3 workers',
+      ],
+      [],
+    ],
+  )
+})
+
+onUnix(
+  'a reload that fails says why, and what to do about a new process that has failed',
+  async (t) => {
+    const advice =
+      'note: the reload has stopped, and the log of vivarium start has the new process’s output. Repair or roll back the files and reload again, because a worker that crashes is restarted from them'
+    for (const [code, notes] of [
+      ['WORKER_FAILED', [advice]],
+      ['TIMEOUT', []],
+    ] as const) {
+      const dir = temporaryDirectory(t)
+      const log = primary(t, dir, 'app', {
+        restart: () => {
+          throw Object.assign(new Error('why'), { code })
+        },
+      })
+      t.deepEqual((await printed((output) => reload({ dir, timeout }, output))).slice(2), [
+        ...notes,
+        `1 ${code}: why`,
+      ])
+      t.is(log.at(-1), 'note: the reload has failed: why')
+    }
+    for (const [isClosing, cause] of [
+      [true, ': see the log of vivarium start'],
+      [false, ' within 7 ms, and is left as it is. It waits for a, b'],
+    ] as const) {
+      const dir = temporaryDirectory(t)
+      primary(t, dir, 'app', {
+        supervisor: {
+          isStarting: true,
+          isClosing,
+          awaited: (ms: number) => (ms === 0 ? ['a', 'b'] : []),
+        },
+      })
+      t.deepEqual(await printed((output) => reload({ dir, timeout }, output)), [
+        'note: waits for app to start',
+        `1 FAILED: app has not started${cause}`,
+      ])
+    }
+    const empty = temporaryDirectory(t)
+    for (const dir of [empty, join(empty, 'missing')])
+      t.deepEqual(await printed((output) => reload({ dir, timeout: '1' }, output)), [
+        `3 CONNECTION_LOSS: vivarium start does not run with the directory ${dir}, or its workers have not started yet. --dir names another data directory`,
+      ])
+  },
+)
+
+onUnix('`start` warns if its data is in a release that it reaches through a link', async (t) => {
+  const root = temporaryDirectory(t)
+  const [release, link] = [join(root, 'release'), join(root, 'current')]
+  const data = join(release, 'data')
+  mkdirSync(data, { recursive: true })
+  symlinkSync(release, link)
+  writeFileSync(join(release, 'app.cjs'), READY)
+  for (const [cwd, dir, isWarned] of [
+    [link, data, true],
+    [link, root, false],
+    [release, data, false],
+  ] as const) {
+    const args = ['start', 'app.cjs', '--dir', dir, '--workers', '1', '--min-uptime', '0']
+    const child = Child.start(t, COMMAND, args, { cwd, env: { PWD: cwd } })
+    await eventually('the start', () => child.isEnded || child.stderr.includes('vivarium: started'))
+    await child.kill('SIGTERM')
+    const warning = `the data directory ${dir} is behind a symbolic link in ${link}. If deployments switch that link, a command in a later release will not find it: stop the service, move the directory out of the release, and pass it as --dir`
+    t.deepEqual(child.stderr.match(/(?<=^vivarium: )(started|the data).*/gm), [
+      `started ${join(release, 'app.cjs')} in 1 worker, with the directory ${dir}`,
+      ...(isWarned ? [warning] : []),
+    ])
+  }
+})
+
+onUnix('`lock` refuses wrong flags before it looks for a replica', async (t) => {
+  const dir = temporaryDirectory(t)
+  const rows: (readonly [Flags, string, string])[] = [
+    [{}, '', 'the name of the command is empty'],
+    [{ nonblock: true, wait: '1' }, 'true', '--nonblock does not go with --wait'],
+    [
+      { wait: 'x' },
+      'true',
+      '--wait x: expected a duration such as 500ms, 30s, 1.5m, 2h or 7d; a number without a unit means seconds',
+    ],
+    ...['256', '-1', '1.0'].map(
+      (text) =>
+        [
+          { 'conflict-exit-code': text },
+          'true',
+          `--conflict-exit-code ${text}: expected a number from 0 to 255`,
+        ] as const,
+    ),
+    [
+      { wait: '99d', 'conflict-exit-code': '255', 'session-timeout': '0' },
+      'true',
+      '--session-timeout 0: expected at least 1ms; a number without a unit means ms',
+    ],
+  ]
+  for (const [flags, word, message] of rows)
+    t.deepEqual(await printed((output) => lock({ dir, ...flags }, ['/a', word], output)), [
+      `2 USAGE: ${message}`,
+    ])
+})
