@@ -1,0 +1,89 @@
+// The counts and times that the adapters for rate limits report, hit by hit.
+import test from 'ava'
+import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
+import { createStore } from '../../../lib/adapters/fastify-rate-limit.js'
+import type { FastifyStore } from '../../../lib/adapters/fastify-rate-limit.js'
+import { ThrottlerStore } from '../../../lib/adapters/nestjs-throttler.js'
+import { world } from '../testing/support.js'
+
+const HOUR_MS = 3_600_000
+
+/**
+ * Counts a hit in a window of 10 hours that allows one. Returns the count and the hours that are
+ * left.
+ */
+function hit(store: FastifyStore): Promise<string> {
+  return new Promise((resolve, reject) => {
+    store.incr(
+      'k',
+      (error, count) =>
+        count ? resolve(`${count.current} ${Math.round(count.ttl / HOUR_MS)}`) : reject(error),
+      10 * HOUR_MS,
+      1,
+    )
+  })
+}
+
+test('a throttler blocks the first hit beyond its limit, also if the limit then rises', async (t) => {
+  const ensemble = await world(t, { size: 1 })
+  const store = new ThrottlerStore(await ensemble.join(1, { resume: true }), '/hits')
+  const rows = [
+    ['a', 1, 30_000, 1, 10, 0],
+    ['a', 1, 30_000, 2, 30, 30],
+    ['a', 5, 60_000, 6, 30, 30],
+    ['b', 1, 0, 1, 10, 0],
+    ['b', 1, 0, 2, 10, 10],
+  ] as const
+  for (const [name, limit, blockMs, totalHits, timeToExpire, timeToBlockExpire] of rows)
+    t.deepEqual(await store.increment('k', 9900, limit, blockMs && blockMs - 100, name), {
+      totalHits,
+      timeToExpire,
+      timeToBlockExpire,
+      isBlocked: timeToBlockExpire > 0,
+    })
+  await ensemble.advance(30_000)
+  t.like(await store.increment('k', 9900, 1, 1, 'a'), { totalHits: 1, isBlocked: false })
+})
+
+test('each option of a Fastify route decides what refused hits count, and routes count apart', async (t) => {
+  const ensemble = await world(t, { size: 1 })
+  const root = new (createStore(await ensemble.join(1, { resume: true }), '/hits'))({})
+  const rows: [object, string][] = [
+    [{}, '1 10,2 10,2 10,2 10,2 10'],
+    [{ ban: 1 }, '1 10,2 10,3 10,4 10,4 10'],
+    [{ max: () => 1 }, '1 10,2 10,3 10,4 10,5 10'],
+    [{ continueExceeding: true }, '1 10,2 10,3 10,4 10,5 10'],
+    [{ exponentialBackoff: true }, '1 10,2 10,3 20,4 40,5 80'],
+  ]
+  for (const [at, [settings, expected]] of rows.entries()) {
+    const store = root.child({
+      ...settings,
+      routeInfo: { method: 'GET', url: '/', constraints: { host: new RegExp(`h${at}`) } },
+    })
+    const counts = []
+    while (counts.length < 5) counts.push(await hit(store))
+    t.is(counts.join(), expected)
+  }
+  const limits = [1, 2, 1].map((timeWindow) => root.child({ routeInfo: {}, max: 1, timeWindow }))
+  t.deepEqual(await Promise.all([root, ...limits].map(hit)), ['1 10', '1 10', '1 10', '2 10'])
+})
+
+test('express-rate-limit gets every refused hit counted if it may take one back', async (t) => {
+  const ensemble = await world(t, { size: 1 })
+  const store = new RateLimitStore(await ensemble.join(1, { resume: true }), '/hits')
+  t.like(store, { localKeys: false, prefix: '/hits/' })
+  const rows = [
+    [{}, 2],
+    [{ limit: () => 1 }, 3],
+    [{ skipFailedRequests: true }, 3],
+    [{ skipSuccessfulRequests: true }, 3],
+  ] as const
+  for (const [settings, totalHits] of rows) {
+    store.init({ windowMs: 60_000, limit: 1, ...settings })
+    for (let count = 0; count < 2; count++) await store.increment('k')
+    t.like(await store.increment('k'), { totalHits })
+    await store.resetKey('k')
+    await store.decrement('k')
+    t.is(await store.get('k'), undefined)
+  }
+})
