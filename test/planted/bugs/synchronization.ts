@@ -64,7 +64,7 @@ export const SYNCHRONIZATION: readonly Bug[] = [
         '',
       ],
     ],
-    checks: [{ kind: 'simulator', seed: 1 }],
+    checks: [{ kind: 'script', name: 'a-log-is-truncated-to-the-newest-shared-epoch' }],
   },
   {
     name: 'decided-cut',
@@ -145,7 +145,7 @@ export const SYNCHRONIZATION: readonly Bug[] = [
     name: 'tree-kept-after-snap',
     description: 'a replica keeps its old tree after it receives a snapshot',
     edits: [['core/replica/loaded-replica.js', 'this.#replaceTree(tree);', '']],
-    checks: [{ kind: 'simulator', seed: 1 }],
+    checks: [{ kind: 'script', name: 'a-partly-received-snapshot-changes-nothing' }],
   },
   {
     name: 'any-snapshot-taken',
@@ -195,7 +195,7 @@ export const SYNCHRONIZATION: readonly Bug[] = [
         'tree.tail(tree.lastZxid)',
       ],
     ],
-    checks: [{ kind: 'simulator', seed: 1 }],
+    checks: [{ kind: 'script', name: 'a-fuzzy-snapshot-is-exact-after-log-replay' }],
   },
   {
     name: 'replay-from-the-end',
