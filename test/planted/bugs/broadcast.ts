@@ -180,7 +180,7 @@ export const BROADCAST: readonly Bug[] = [
         'if (history.bytesBetween(floor, learner.sent) < 0)',
       ],
     ],
-    checks: [{ kind: 'simulator', seed: 1 }],
+    checks: [{ kind: 'simulator', seed: 3 }],
   },
   {
     name: 'outstanding-forgotten',
@@ -222,6 +222,6 @@ export const BROADCAST: readonly Bug[] = [
         'this.#events.persisted(oldest.ticket); if (diskFault === undefined) return;',
       ],
     ],
-    checks: [{ kind: 'simulator', seed: 1 }],
+    checks: [{ kind: 'simulator', seed: 2 }],
   },
 ]

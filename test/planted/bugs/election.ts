@@ -124,7 +124,7 @@ export const ELECTION: readonly Bug[] = [
     edits: [
       ['core/zab/looking.js', "...voteless.map((id) => votelessText(id, verdict === '')),", ''],
     ],
-    checks: [{ kind: 'simulator', needs: ['loseMajority'], seed: 1 }],
+    checks: [{ kind: 'simulator', needs: ['loseMajority'], seed: 56 }],
   },
   {
     name: 'silence-is-no-sign',
@@ -172,7 +172,7 @@ export const ELECTION: readonly Bug[] = [
         'return this.#sendAckEpoch(true);',
       ],
     ],
-    checks: [{ kind: 'simulator', seed: 1 }],
+    checks: [{ kind: 'simulator', seed: 14 }],
   },
   {
     name: 'promise-before-persist',

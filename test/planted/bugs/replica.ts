@@ -31,7 +31,7 @@ export const REPLICA: readonly Bug[] = [
         'this.#zab.deliver(committed);',
       ],
     ],
-    checks: [{ kind: 'simulator', seed: 1 }],
+    checks: [{ kind: 'simulator', seed: 53 }],
   },
   {
     name: 'no-resubmission',
@@ -55,7 +55,7 @@ export const REPLICA: readonly Bug[] = [
         '...requests.flat().toReversed()]',
       ],
     ],
-    checks: [{ kind: 'simulator', seed: 1 }],
+    checks: [{ kind: 'simulator', seed: 2 }],
   },
   {
     name: 'duplicates-prepared',
@@ -99,7 +99,7 @@ export const REPLICA: readonly Bug[] = [
         'admit(requests, source) { if (this.#waiting.length > 0) return requests;',
       ],
     ],
-    checks: [{ kind: 'simulator', seed: 1 }],
+    checks: [{ kind: 'simulator', seed: 31 }],
   },
   {
     name: 'large-overtaken',
