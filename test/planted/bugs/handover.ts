@@ -12,19 +12,19 @@ export const HANDOVER: readonly Bug[] = [
         'base >= storedBase',
       ],
     ],
-    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 1 }],
+    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 356 }],
   },
   {
     name: 'warm-start-without-own-end',
     description: 'a warm start drops the entries that only the voter’s disk has',
     edits: [['core/replica/warm-start.js', '.concat(end.entries.slice(at + 1))', '']],
-    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 1 }],
+    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 3 }],
   },
   {
     name: 'shared-txn-applied-twice',
     description: 'a replica applies a txn that the shared tree already has',
     edits: [['core/replica/shared-tree.js', 'if (!isBehind) {', 'if (entry.zxid > 0) {']],
-    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 1 }],
+    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 3 }],
   },
   {
     name: 'snapshot-ahead-of-log',
@@ -37,7 +37,7 @@ export const HANDOVER: readonly Bug[] = [
         'running.tail.end < 0',
       ],
     ],
-    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 1 }],
+    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 433 }],
   },
   {
     name: 'leader-behind-tree',
@@ -49,7 +49,7 @@ export const HANDOVER: readonly Bug[] = [
         'role !== undefined',
       ],
     ],
-    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 1 }],
+    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 1069 }],
   },
   {
     name: 'view-snapshot-without-other-log',
@@ -61,7 +61,7 @@ export const HANDOVER: readonly Bug[] = [
         'return own;',
       ],
     ],
-    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 1 }],
+    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 433 }],
   },
   {
     name: 'adopted-keeps-sessions',

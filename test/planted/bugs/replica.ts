@@ -142,13 +142,13 @@ export const REPLICA: readonly Bug[] = [
         'question.zxid = this.#history.committed;',
       ],
     ],
-    checks: [{ kind: 'simulator', needs: ['reader'], seed: 1 }],
+    checks: [{ kind: 'simulator', needs: ['reader'], seed: 519 }],
   },
   {
     name: 'sync-not-repeated',
     description: 'a replica does not ask a new leader for its syncs again',
     edits: [['core/replica/pending-syncs.js', 'this.#isDue = this.#rounds.length > 0;', '']],
-    checks: [{ kind: 'simulator', seed: 1 }],
+    checks: [{ kind: 'simulator', seed: 70 }],
   },
   {
     name: 'published-late',
@@ -160,7 +160,7 @@ export const REPLICA: readonly Bug[] = [
         'const { late } = this; this.late = history.committed; return this.#publication.take(isAlone ? late : undefined);',
       ],
     ],
-    checks: [{ kind: 'simulator', needs: ['publishing'], seed: 1 }],
+    checks: [{ kind: 'simulator', needs: ['publishing'], seed: 69 }],
   },
   {
     name: 'published-for-ever',
@@ -172,7 +172,7 @@ export const REPLICA: readonly Bug[] = [
         'if (zxid === this.#published || zxid === undefined)',
       ],
     ],
-    checks: [{ kind: 'simulator', needs: ['publishing'], seed: 1 }],
+    checks: [{ kind: 'simulator', needs: ['publishing'], seed: 128 }],
   },
   {
     name: 'digests-not-compared',
