@@ -404,6 +404,8 @@ test('keys of stores and limits are counted and looked up, and a wrong path crea
     ['s', 'l'].map((name) => ({ total: 1, rows: [{ name, problems: [] }] })),
   )
   t.like(await api('overview?filter=L'), { stores: { total: 0 }, limits: { total: 1 } })
+  // The folder /limits is no part of a name.
+  t.like(await api('overview?filter=s'), { stores: { total: 1 }, limits: { total: 0 } })
   t.like((await api('recipes?all=1')).recipes, [
     { kind: 'rateLimiter', keys: { count: 1, isExact: true, bytes: limits.rows[0].bytes } },
     { kind: 'store', keys: { count: 2, isExact: true, bytes: stores.rows[0].bytes } },

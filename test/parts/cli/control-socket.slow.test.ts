@@ -150,6 +150,20 @@ worker 2 of app was last restarted 119s ago, after SIGKILL
   },
 )
 
+onUnix(
+  '`workers` lists the other programs before it fails for one without an answer',
+  async (t) => {
+    const dir = temporaryDirectory(t)
+    primary(t, dir, 'app')
+    primary(t, dir, 'broken', { supervisor: { health: undefined } })
+    await printed((output) => listWorkers({ dir, timeout, name: 'app' }, output))
+    t.deepEqual(await printed((output) => listWorkers({ dir, timeout }, output), true), [
+      JSON.stringify({ name: 'app', ...HEALTHY }),
+      '3 CONNECTION_LOSS: vivarium start has exited before the command had finished',
+    ])
+  },
+)
+
 onUnix('`reload` and `scale` reach the named program, and repeat what was cut off', async (t) => {
   const dir = temporaryDirectory(t)
   const notices = [

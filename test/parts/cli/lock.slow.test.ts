@@ -2,10 +2,12 @@
 // lock.
 import { execFileSync } from 'node:child_process'
 import { readdirSync, rmSync } from 'node:fs'
+import { setImmediate } from 'node:timers/promises'
 import type { ExecutionContext } from 'ava'
+import { GuardedCommand } from '../../../lib/cli/lock/guarded-command.js'
 import { LockContender } from '../../../lib/cli/lock/lock-contender.js'
 import type { ServerSession } from '../../../lib/cli/connection/server-session.js'
-import { LockLease, later, msUntil } from '../../../lib/cli/lock/lock-lease.js'
+import { LockLease, later, msUntil, now } from '../../../lib/cli/lock/lock-lease.js'
 import { serve } from '../../../lib/gateway/index.js'
 import type { Gateway } from '../../../lib/gateway/index.js'
 import { join } from '../../../lib/index.js'
@@ -245,6 +247,26 @@ for (const [fault, cause] of Object.entries(FAULTS)) {
     t.is((await child.end()).code, fault === 'vivarium is killed' ? null : 75)
   })
 }
+
+test.serial('a kill waits for a command whose start the guard has yet to report', async (t) => {
+  const file = `${temporaryDirectory(t)}/pid`
+  const words = ['sh', '-c', 'echo $$ > "$0"; exec sleep 90 >&- 2>&-', file]
+  // From here, the event loop runs its timers before it reads the guard's report.
+  await setImmediate()
+  const run = {
+    kind: 'run',
+    words,
+    env: process.env,
+    end: later(now(), 90_000),
+    graceMs: 0,
+  } as const
+  const command = new GuardedCommand(run, () => {})
+  const blockUntilStarted = 'until [ -s "$0" ]; do sleep 0.05; done; cat "$0"'
+  const pid = Number(execFileSync('sh', ['-c', blockUntilStarted, file], { timeout: 60_000 }))
+  command.kill('why')
+  t.deepEqual(await command.ended, { kind: 'killed', reason: 'why' })
+  t.deepEqual(living([pid]), [])
+})
 
 test('a heartbeat extends the lease only when three later ones are decided', (t) => {
   const start = { mono: 0, wall: 5000 }

@@ -4,6 +4,7 @@ import { createServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
+import { writeBackup } from '../../../lib/cli/commands/backup.js'
 import { inspect } from '../../../lib/cli/commands/inspect.js'
 import { status, statusOf } from '../../../lib/cli/commands/status.js'
 import { top } from '../../../lib/cli/commands/top.js'
@@ -209,6 +210,15 @@ test('`inspect` fails for a running replica, and describes a stopped one', async
     text.replaceAll(/ +/g, ' '),
     new RegExp(`^replica 1: .+\n ${lines.join('\n ')}\n\n( .+ ok\n)+$`),
   )
+})
+
+test('`backup` shows its progress only on a terminal, and erases it at the end', async (t) => {
+  const [dir, target] = [temporaryDirectory(t), temporaryDirectory(t)]
+  const zk = await join({ dir })
+  t.teardown(() => zk.close())
+  const run = () => writeBackup({ dir, timeout }, [`${target}/backup`], new Output(false))
+  t.regex((await written(true, run))[1], /^(\r0\.0 MiB written)+\r {15}\r$/)
+  t.is((await written(false, run))[1], '')
 })
 
 test('a JSON value on standard input is UTF-8 or UTF-16, of at most 16 MiB', async (t) => {

@@ -358,6 +358,17 @@ test('credentials hold across moves and sessions, and a refused one names its ca
   await t.throwsAsync(connecting, { code: 'AUTH_FAILED', message: /unknown/ })
 })
 
+test('a credential that is added while the session expires holds in the next one', async (t) => {
+  const scene = await simulated(t, { size: 1, resume: true })
+  const { machine, client, other } = scene
+  await other.create('/bob', '', { acl: acl.digest('bob', 'word') })
+  machine.isolate()
+  const adding = outcome(client.addAuth('digest', 'bob:word'))
+  await expire(scene)
+  t.is(await adding, 'OK')
+  t.is(await outcome(client.getData('/bob')), 'OK')
+})
+
 test('a request that is too large is refused without a loss of the connection', async (t) => {
   const { client } = await simulated(t)
   const large = Buffer.alloc(2 ** 20)

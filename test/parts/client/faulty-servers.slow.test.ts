@@ -147,7 +147,10 @@ test('a read whose answer is too large rejects, and the session goes on', async 
   )
   const [large, next] = [client.multiRead([op.getData('/')]), client.exists('/')]
   let isOver = false
-  const outcome = t.throwsAsync(large, { code: 'BAD_ARGUMENTS', message: /too large/ })
+  const outcome = t.throwsAsync(large, {
+    code: 'BAD_ARGUMENTS',
+    message: 'the answer to multiRead / is too large',
+  })
   void next.then(() => (isOver = true))
   await scene.world.until(() => isOver, { timeout: TIMEOUT_MS })
   await outcome

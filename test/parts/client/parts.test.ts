@@ -244,6 +244,7 @@ test('a write whose answer was lost gets its number from its siblings, and reads
     czxids: Record<number, number>,
     next: number,
     operations: object[],
+    isGateway = false,
   ): Promise<string[]> => {
     const children = Object.keys(czxids).map((number) => `n${number.padStart(10, '0')}`)
     const stat = { ...STAT, numChildren: children.length, cversion: 2 * next - children.length }
@@ -252,6 +253,7 @@ test('a write whose answer was lost gets its number from its siblings, and reads
         ? found({ czxid: czxids[Number(path.slice(-10))] })
         : { body: { kind, children, stat } },
     )
+    link.server.isGateway = isGateway
     const [results] = await findResults(
       link as never,
       [{ operations, stamp: { mzxid: 50, mtime: 0 } }] as never,
@@ -277,6 +279,11 @@ test('a write whose answer was lost gets its number from its siblings, and reads
     '/q/n0000000004',
     '/q/n0000000005',
   ])
+  // A gateway's stat lacks the high bits. Only a name shortly before the next number gives them.
+  const wrap = 2 ** 31
+  t.deepEqual(await pathsOf({ [wrap + 3]: 49 }, 5, one, true), [`/q/n${wrap + 4}`])
+  for (const unrelated of [wrap + 5, wrap + 6, wrap + 4 - 2 ** 26])
+    t.deepEqual(await pathsOf({ 3: 49, [unrelated]: 9 }, 5, one, true), ['/q/n0000000004'])
 })
 
 test('a setData whose answer was lost gets the version that it has written, or the nearest guess', async (t) => {

@@ -1,11 +1,13 @@
 /** How the data of a new process is compared with that of the process before it. */
 import { existsSync, writeFileSync } from 'node:fs'
 import test from 'ava'
-import { FakeProcess } from '../../fake-process.js'
+import { FakeProcess, replace } from '../../fake-process.js'
+import { SUPERVISION } from '../../../lib/app/session/lifecycle/supervision.js'
 import { FormerData } from '../../../lib/cluster/former-data.js'
 import type { OpenedData } from '../../../lib/cluster/report.js'
 import { realPathOf } from '../../../lib/cluster/release-links.js'
 import { checkFounding } from '../../../lib/cluster/worker-data.js'
+import { join } from '../../../lib/index.js'
 import { temporaryDirectory } from '../../support.js'
 
 const at = (place: string, id?: string): OpenedData => ({ place, id })
@@ -79,3 +81,20 @@ test.serial(
     t.deepEqual([objections.length, existsSync(`${dir}/new`)], [2, false])
   },
 )
+
+test.serial('a join is checked only if no other member can give it data', async (t) => {
+  replace(t, globalThis, SUPERVISION, { checkFounding: () => Promise.reject(new Error('checked')) })
+  const [listen, other] = ['tcp://127.0.0.1:1', 'tcp://127.0.0.1:2']
+  for (const [options, message] of [
+    [{ size: 3 }, 'checked'],
+    [{ id: 1, listen, peers: { 1: listen } }, 'checked'],
+    [{ id: 1, listen, peers: { 1: listen, 2: other } }, 'not checked'],
+    [{ id: 1, listen, peers: { 2: other }, observer: true }, 'not checked'],
+  ] as const) {
+    // The abort ends a join after the check, and before it starts a replica.
+    const stop = new AbortController()
+    const joining = join({ dir: temporaryDirectory(t), signal: stop.signal, ...options })
+    stop.abort(new Error('not checked'))
+    await t.throwsAsync(joining, { message })
+  }
+})

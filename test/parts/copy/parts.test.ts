@@ -151,6 +151,15 @@ test('a synchronous read of a copy says why it has no answer', async (t) => {
     )
 })
 
+test('a read agrees with the copy only if it has found the same znode, or none in both', (t) => {
+  const tree = new CopiedTree(new Areas())
+  tree.znodes.set('/a', { stat: STAT } as never)
+  const znodes = [{}, { mzxid: 2 }, { pzxid: 2 }].map((more) => ({ stat: { ...STAT, ...more } }))
+  const agreeing = (path: string) =>
+    ['missing', 'hidden', ...znodes].filter((found) => tree.shows(path, found as never))
+  t.deepEqual([agreeing('/a'), agreeing('/b')], [['hidden', znodes[0]], ['missing']])
+})
+
 test('the stat of a parent counts exactly the changes of its names, and is read again if it did not', (t) => {
   const rows: [object, string[], string[], object, boolean][] = [
     // The stat as read, the children created before and after that, the stat as shown, and whether

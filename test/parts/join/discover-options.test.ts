@@ -1,3 +1,6 @@
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
+import { networkInterfaces } from 'node:os'
 import test from 'ava'
 import { listAddresses } from '../../../lib/app/join/address-list.js'
 import { checkDiscover } from '../../../lib/app/join/discover-options.js'
@@ -84,6 +87,20 @@ test('an instance takes no loopback address beside others, and guesses no family
   t.is(await ownHostBy(listed, own), '10.0.0.1')
   t.is(await ownHostBy(undefined, own), undefined)
   t.is(await ownHostBy(undefined, own.slice(0, 2)), '10.0.0.1')
+})
+
+test('an instance takes the source of its route to a listed address, in both families', async (t) => {
+  const own = Object.values(networkInterfaces()).flatMap((each) => each ?? [])
+  for (const [host, type] of [
+    ['127.0.0.1', 'udp4'],
+    ['::1', 'udp6'],
+  ] as const) {
+    if (!own.some(({ address }) => address === host)) continue
+    const peer = createSocket(type).bind(0, host)
+    t.teardown(() => void peer.close())
+    await once(peer, 'listening')
+    t.is(await ownHostBy([{ host, port: peer.address().port }], []), host)
+  }
 })
 
 test('an instance advertises no spelling of the wildcard at which it listens', async (t) => {

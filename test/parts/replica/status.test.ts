@@ -5,6 +5,7 @@
 import test from 'ava'
 import type { RequestBody } from '../../../lib/core/protocol/request.js'
 import type { PeerStatus, ReplicaStatus } from '../../../lib/core/replica/view-message.js'
+import { Leading } from '../../../lib/core/zab/leading.js'
 import { Cluster } from './cluster.js'
 import type { Node } from './cluster.js'
 
@@ -153,6 +154,12 @@ test('without a quorum, the status of a replica only says that the others are no
     ],
   )
   t.regex(waitingFor ?? '', /1.*3/)
+})
+
+test('a leader that has resigned gives its reason while it waits for the election', (t) => {
+  const { zab } = three().leader.replica!.loaded!
+  if (zab.role instanceof Leading) zab.role.handOver('its disk is slow')
+  t.is(zab.role.waitingFor(), 'the end of the election (it led and resigned: its disk is slow)')
 })
 
 test('a replica whose state differs tells its Views so, and that it has no leader while it loads', (t) => {

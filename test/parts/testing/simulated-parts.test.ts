@@ -8,6 +8,7 @@ import {
   checkUntilOptions,
 } from '../../../lib/testing/ensemble-options.js'
 import { NetworkFaults } from '../../../lib/testing/network-faults.js'
+import { Network } from '../../../lib/testing/network.js'
 import { Scheduler } from '../../../lib/testing/scheduler.js'
 import { WriteQueue } from '../../../lib/testing/write-queue.js'
 
@@ -61,6 +62,22 @@ test('a direction works again only when the last of its overlapping faults has e
   faults.slow(1, 2, 2)
   faults.clear()
   t.deepEqual([faults.blocked(), faults.factor(1, 2)], [[], 1])
+})
+
+test('after a slowdown is healed, the messages in transit arrive with normal latency', async (t) => {
+  const scheduler = new Scheduler()
+  const options = { latencyMs: 10, throughWire: false, canVotersChange: false }
+  const network = new Network(scheduler, new Random(1), options)
+  const arrived: number[] = []
+  const [one, two] = [1, 2].map((id) => {
+    return { id, member() {}, linkUp() {}, message: () => arrived.push(id) } as never
+  })
+  network.slow(1, 2, 1000)
+  network.link(one!, two!)
+  network.send(one!, 1, { kind: 'ack', zxid: 1, voter: true })
+  network.heal()
+  await scheduler.runUntil(15)
+  t.deepEqual(arrived, [2])
 })
 
 test('events run by their times up to the end, and time never goes back', async (t) => {

@@ -1,5 +1,5 @@
 // When a process of an instance may end.
-import { writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
@@ -32,6 +32,17 @@ test('the last process waits for its hand-over, also if an earlier one has left 
   finish()
   await leaving
   t.true(departure.isFree)
+})
+
+test('a hand-over is recorded as done only if the replica has not closed meanwhile', async (t) => {
+  for (const isClosed of [false, true]) {
+    const dir = temporaryDirectory(t)
+    const departure = departureOf(t, dir, MAIN_ID, { instance: { leave: async () => {} } })
+    const leaving = departure.leave()
+    if (isClosed) departure.close()
+    await leaving
+    t.is(existsSync(join(dir, 'left')), !isClosed)
+  }
 })
 
 test('a worker waits for the hand-over of the main slot only if a leader has served it', (t) => {

@@ -240,7 +240,8 @@ test('an empty database does not hide the damage of the one with the data', asyn
   const database = connect(path(old, '1.db'))
   database.exec('UPDATE log SET crc = crc + 1')
   database.close()
-  await t.throwsAsync(backup(old, file), { code: 'DAMAGED', message: /1\.db/ })
+  const message = /1\.db cannot be read: the log entry \S+ has a wrong checksum/
+  await t.throwsAsync(backup(old, file), { code: 'DAMAGED', message })
   t.deepEqual(readFileSync(file), bytes)
 })
 
