@@ -29,17 +29,22 @@ process.removeAllListeners('warning')
 process.on('warning', ({ message }) => warnings.push(message))
 
 async function open(t: ExecutionContext, options: JoinOptions): Promise<Session> {
-  const zk = await join(options)
+  // After a failure, a join that still waits would keep the process running.
+  const end = new AbortController()
+  t.teardown(() => end.abort())
+  const zk = await join({ ...options, signal: end.signal })
   t.teardown(() => zk.close({ timeout: 0 }))
   return zk
 }
 
 /** Returns the warning of a `join` that cannot succeed. */
 async function warningOf(options: JoinOptions): Promise<string> {
+  // On a slow machine, an earlier join of the directory has warned too.
+  const earlier = warnings.length
   const end = new AbortController()
   const joined = join({ ...options, signal: end.signal }).catch(() => undefined)
   const find = (): string | undefined =>
-    warnings.find((each) => each.includes(`${options.dir} waits`))
+    warnings.slice(earlier).find((each) => each.includes(`${options.dir} waits`))
   await eventually('join warns', () => find() !== undefined)
   end.abort()
   await joined

@@ -57,7 +57,10 @@ async function runMember(options: JoinOptions): Promise<void> {
   let orders = 0
   process.on('message', () => (orders += 1))
   zk.on('state', (state) => states.push(state))
-  zk.replica.on('retry', ({ attempt }) => attempts.push(attempt))
+  zk.replica.on('retry', ({ attempt }) => {
+    attempts.push(attempt)
+    tell()
+  })
   const tell = (): void => {
     process.send?.({
       sessions: [id, zk.id],
@@ -96,7 +99,7 @@ async function runAll(full: string, outside: string, scenario: Scenario): Promis
   })
   await haveWritten(members)
   const other = path(full, 'other.log')
-  await fill(other)
+  await fill(other, () => members.some(({ told }) => told?.attempts.length))
   rmSync(other)
   await haveWritten(members)
   for (const member of members) member.order()
@@ -148,12 +151,12 @@ async function haveWritten(members: readonly Member[]): Promise<void> {
   await eventually('all write', isDone, HANG_MS)
 }
 
-/** Keeps the disk full, even if other processes free space. */
-async function fill(file: string): Promise<void> {
+/** Keeps the disk full, even if other processes free space. A slow machine needs longer. */
+async function fill(file: string, hasWriteFailed: () => boolean): Promise<void> {
   const descriptor = openSync(file, 'a')
-  const end = performance.now() + FULL_MS
+  const start = performance.now()
   const page = Buffer.alloc(4096)
-  while (performance.now() < end) {
+  while (performance.now() - start < (hasWriteFailed() ? FULL_MS : HANG_MS)) {
     try {
       writeSync(descriptor, page)
     } catch {
