@@ -75,7 +75,6 @@ const FEWER_OTHERS = new Map<Scenario, number>([
     znodes.copies,
     znodes.groups,
     keys.expiringKeys,
-    keys.expiredKeys,
     keys.fullCache,
     keys.logins,
     keys.hits,
