@@ -10,13 +10,15 @@ export interface TrackedProcess {
   /** What the process before it had opened at its start. Empty for the first processes. */
   readonly former: readonly OpenedData[]
   opened: readonly OpenedData[]
+  /** The warning, once the process has moved to other data. */
+  move?: string | undefined
 }
 
 export class FormerData {
   /** Oldest first. */
   readonly #running = new Set<TrackedProcess>()
-  /** For each worker, the data of its last process. */
-  readonly #last = new Map<number, readonly OpenedData[]>()
+  /** For each worker, its last process. */
+  readonly #last = new Map<number, TrackedProcess>()
   /** For each of the first workers, how much data it needed to start. It may open more later. */
   #counts: ReadonlyMap<number, number> | undefined
 
@@ -34,7 +36,7 @@ export class FormerData {
   guardOf({ former }: TrackedProcess): DataGuard {
     const inUse = [...this.#running].flatMap(({ opened }) => opened.map(({ place }) => place))
     const places = former.map(({ place }) => place)
-    const isClient = former.length > 0 && former.every(({ variables }) => variables !== undefined)
+    const isClient = former.length > 0 && former.every(isServer)
     return {
       places,
       unused: places.filter((place) => !inUse.includes(place)),
@@ -48,27 +50,30 @@ export class FormerData {
     if (opened.length === before.length) return undefined
     tracked.opened = opened
     this.#running.add(tracked)
-    if (before.length >= former.length || opened.length < former.length) return undefined
-    const [missing] = without(former, opened)
-    const [other] = without(opened, former)
-    if (missing === undefined || other === undefined) return undefined
-    const data = missing.id && other.id ? 'other data' : 'another address'
-    return `moves to ${data}: its new process has opened ${other.place}, and the former one had ${missing.place}`
+    if (before.length >= former.length || tracked.move !== undefined) return undefined
+    // A release may change its server, and no longer open a directory.
+    tracked.move =
+      moveOf(former, opened) ?? moveOf(former.filter(isServer), opened.filter(isServer))
+    return tracked.move
   }
 
   onExit(tracked: TrackedProcess): void {
     // A new process that is given up leaves the data of its worker as it was.
     const isOldest = this.#oldestOf(tracked.number) === tracked
     if (isOldest && tracked.opened.length >= tracked.former.length)
-      this.#last.set(tracked.number, tracked.opened)
+      this.#last.set(tracked.number, tracked)
     this.#running.delete(tracked)
   }
 
   /** A worker that a scaling adds needs the data that all first workers share. */
   #dataOf(number: number): readonly OpenedData[] {
     const count = this.#counts?.get(number)
-    if (count !== undefined)
-      return (this.#oldestOf(number)?.opened ?? this.#last.get(number) ?? []).slice(0, count)
+    if (count !== undefined) {
+      const { former = [], opened = [] } = this.#oldestOf(number) ?? this.#last.get(number) ?? {}
+      // A release may have put other data before the former data.
+      const lastFormer = opened.findLastIndex((data) => without([data], former).length === 0)
+      return opened.slice(0, Math.max(count, lastFormer + 1))
+    }
     const [first = [], ...others] = Array.from(this.#counts?.keys() ?? [], (each) =>
       this.#dataOf(each),
     )
@@ -79,6 +84,20 @@ export class FormerData {
   #oldestOf(number: number): TrackedProcess | undefined {
     return [...this.#running].find((each) => each.number === number)
   }
+}
+
+function isServer({ variables }: OpenedData): boolean {
+  return variables !== undefined
+}
+
+/** Describes a move, once the new process has opened as much data as the former one. */
+function moveOf(former: readonly OpenedData[], opened: readonly OpenedData[]): string | undefined {
+  const [missing] = without(former, opened)
+  const [other] = without(opened, former)
+  if (opened.length < former.length || missing === undefined || other === undefined)
+    return undefined
+  const data = missing.id && other.id ? 'other data' : 'another address'
+  return `moves to ${data}: its new process has opened ${other.place}, and the former one had ${missing.place}`
 }
 
 function without(all: readonly OpenedData[], others: readonly OpenedData[]): OpenedData[] {

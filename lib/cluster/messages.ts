@@ -49,7 +49,7 @@ export interface Heartbeat {
   readonly running?: RunningWork | undefined
   /** What the shutdown has given up so far. */
   readonly cutOff?: RunningWork | undefined
-  /** True if the default shutdown ends, and the hooks of signal-exit follow. */
+  /** True if hooks of signal-exit will follow the default shutdown. */
   readonly runsExitHooks?: boolean | undefined
 }
 

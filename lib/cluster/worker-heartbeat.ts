@@ -35,7 +35,7 @@ export class WorkerHeartbeat {
     this.send()
   }
 
-  beginExitHooks(): void {
+  announceExitHooks(): void {
     this.#runsExitHooks = true
     this.send()
   }

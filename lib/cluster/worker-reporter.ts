@@ -158,8 +158,11 @@ export class WorkerReporter {
 
 /** A program may also compose its connect string of several variables. */
 function variablesWith(text: string): string[] {
+  // Only whole hosts, ports and path segments count, because a value such as `1` is in many texts.
+  const parts = (each: string): string => `,${each.trim().replaceAll(/[:/]/g, ',')},`
   return Object.entries(process.env).flatMap(([name, value = '']) => {
-    const isRelated = value.trim() !== '' && (value.includes(text) || text.includes(value.trim()))
+    const isPart = value.trim() !== '' && parts(text).includes(parts(value))
+    const isRelated = isPart || value.includes(text)
     return isRelated && name !== SERVICE_VARIABLE ? name : []
   })
 }

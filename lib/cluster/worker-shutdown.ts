@@ -189,8 +189,7 @@ export class WorkerShutdown {
     // A hook of signal-exit may take the shutdown over, and then needs its jobs and its session.
     const hasHooks = signalExitCount() > 0
     // No heartbeat can follow the disconnect.
-    if (hasHooks) this.#heartbeat.beginExitHooks()
-    else this.#heartbeat.onExit()
+    if (!hasHooks) this.#heartbeat.onExit()
     await settlesWithin(restMs(), this.#disconnect())
     if (!isIdle && !hasHooks) {
       warn(
@@ -205,7 +204,8 @@ export class WorkerShutdown {
     const syncs = connected.map((session) => session.sync())
     const closings = this.#reporter.clients.map((each) => (hasHooks ? each.sync() : each.close()))
     await settlesWithin(SETTLE_MS_MAX, Promise.allSettled([...syncs, ...closings]))
-    await this.#saveToArchives()
+    // The last save closes the replica.
+    if (!hasHooks) await this.#saveToArchives()
     await warningsDelivered()
     process.off('SIGTERM', this.onTerminate)
     // Node would exit before it calls a listener.
@@ -219,7 +219,8 @@ export class WorkerShutdown {
    */
   async #disconnect(): Promise<void> {
     if (!this.#worker.isConnected()) return
-    this.#heartbeat.send()
+    if (signalExitCount() > 0) this.#heartbeat.announceExitHooks()
+    else this.#heartbeat.send()
     await new Promise<void>((resolve) => this.#worker.once('disconnect', resolve).disconnect())
   }
 

@@ -152,7 +152,9 @@ export class Replacements {
       machine.now() + Math.max(settings.program.uptimeMsMin ?? 0, killsHung ? HANDOVER_MS : 0)
     await this.#pool.until(() => {
       if (machine.now() < end) return 'locks to pass on'
-      const unproven = busy.find((worker) => !worker.isRetired && !this.#isProven(worker))
+      const unproven = this.#pool.workers.find(
+        (worker) => !worker.isRetired && !this.#isProven(worker),
+      )
       return unproven && this.#awaitedOf(unproven)
     }, wait)
     if (!killsHung) return

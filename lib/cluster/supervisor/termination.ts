@@ -63,13 +63,9 @@ export class Termination {
     if (this.#context.machine.now() + drainMs < this.#drainEnd) this.#endDrainAfter(drainMs)
   }
 
-  /** The default shutdown has held the signal back from these hooks, so their time begins now. */
+  /** The default shutdown holds the signal back from these hooks, so the timeout doubles. */
   onExitHooks(): void {
-    if (this.#hasExitHooks) return
     this.#hasExitHooks = true
-    if (this.#context.machine.now() < this.#drainEnd) return
-    this.#cancel?.()
-    this.#killAfterTimeout()
   }
 
   /** Tells the operator what the exit has cut off. */
@@ -96,12 +92,13 @@ export class Termination {
     })
   }
 
-  #killAfterTimeout(): void {
+  #killAfterTimeout(timeouts = 1): void {
     const { stopMs } = this.#context.settings.program
     this.#cancel = this.#context.machine.after(stopMs, () => {
+      if (this.#hasExitHooks && timeouts === 1) return this.#killAfterTimeout(2)
       this.#context.notify(
         'warning',
-        `worker ${this.#number} is killed: process ${this.#child.pid} has not ended within ${stopMs} ms after SIGTERM. The option stopTimeout of startWorkers (--stop-timeout) must be longer than the program's shutdown, including the timeout of drain()`,
+        `worker ${this.#number} is killed: process ${this.#child.pid} has not ended within ${timeouts * stopMs} ms after SIGTERM. The option stopTimeout of startWorkers (--stop-timeout) must be longer than the program's shutdown, including the timeout of drain()`,
       )
       this.#child.kill()
     })

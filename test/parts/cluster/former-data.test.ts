@@ -51,6 +51,16 @@ test('only a process that has taken over changes the data of its worker', (t) =>
   t.deepEqual(former.guardOf(former.track(1)), { places: ['b'], unused: [] })
 })
 
+test('the former data stays needed after a release has put other data before it', (t) => {
+  const { former, first } = pinned([at('server', 'x')])
+  const next = former.track(1)
+  former.onOpened(next, [at('/cache', 'y'), at('server', 'x'), at('/later', 'z')])
+  former.onExit(first[0]!)
+  t.deepEqual(former.guardOf(former.track(1)).places, ['/cache', 'server'])
+  former.onExit(next)
+  t.deepEqual(former.guardOf(former.track(1)).places, ['/cache', 'server'])
+})
+
 test('an added worker needs the data that all first workers share', (t) => {
   const { former } = pinned([at('all', 'x'), at('one', 'y')], [at('all', 'x'), at('two', 'z')])
   t.deepEqual(former.guardOf(former.track(3)).places, ['all'])

@@ -42,10 +42,11 @@ test.serial('a reload refuses empty data, and warns only of a move to other data
   const fallback = `open(process.env.ZK ? { connect: 'localhost:' + process.env.ZK } : { dir: '${root}/local' })`
   const withCache = `await open('${root}/cache')\nconst shared = await ${fallback}`
   release('c', service('c').replace('open()', fallback))
-  t.is((await reloadWith(`ZK=${one}`)).code, 0)
+  t.is((await reloadWith(`ZK=${one}\nUNRELATED=${String(one)[0]}`)).code, 0)
   t.regex((await reloadWith('')).stderr, /would start with empty data/)
   release('d', service('d').replace('const shared = await open()', withCache))
   t.is((await reloadWith(`ZK=${one}`)).code, 0)
+  t.regex((await reloadWith('')).stderr, /would start with empty data/)
   t.deepEqual(
     ['cache', 'local'].map((name) => existsSync(`${root}/${name}`)),
     [true, false],
@@ -169,4 +170,24 @@ test.serial('a job that has loaded signal-exit gets its time, and its hook runs'
   t.notRegex((await reloaded).stderr, /cut off/)
   await primary.said('the hook runs')
   t.deepEqual(primary.lines, ['the job begins', 'the job is done', 'the hook runs'])
+})
+
+test.serial('a hook of signal-exit can write, also with an archive', async (t) => {
+  const { root, data, release, start, run } = await site(t)
+  const hook = `;(await import('signal-exit')).onExit(() => {
+    shared.store('last').set('word', 1).then(() => shared.close()).then(() => {
+      console.log('the hook has written')
+      process.exit()
+    })
+    return true
+  })`
+  release('a', service('a').replace(/gracefulShutdown\(.*/, hook))
+  mkdirSync(`${root}/archive`)
+  writeFileSync(
+    `${root}/env`,
+    `VIVARIUM_ARCHIVE=${root}/archive\nVIVARIUM_SECRET=${'s'.repeat(32)}`,
+  )
+  const primary = await start('--dir', data, '--dotenv', `${root}/env`)
+  t.is((await run('reload')).code, 0)
+  await primary.said('the hook has written')
 })

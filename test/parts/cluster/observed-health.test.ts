@@ -167,6 +167,18 @@ test.serial('a reload fails if a port closes while it watches the singletons', a
   await workers.msOf(reloaded)
 })
 
+test.serial('it also fails if that port is of a worker without jobs', async (t) => {
+  const program = (child: ScriptedProcess) =>
+    child.pid % 2 === 1 ? child.say().listen('port 80') : child.say({ takesJobs: true })
+  const options = { workers: 2, overlap: true, minUptime: 3000, readyTimeout: 20_000 }
+  const workers = await started(t, program, options)
+  const reloaded = t.throwsAsync(workers.supervisor.restart(), { message: /closed port 80/ })
+  await workers.msUntil(() => workers.stopped.length === 2, 60_000)
+  await workers.advance(1000)
+  workers.child(3).ports = []
+  await workers.msOf(reloaded)
+})
+
 test.serial('a singleton has a probation after the last old process has stopped', async (t) => {
   const program = (child: ScriptedProcess) => child.say({ takesJobs: true })
   const workers = await started(t, program, { overlap: true, minUptime: 3000 })
@@ -177,7 +189,7 @@ test.serial('a singleton has a probation after the last old process has stopped'
   await workers.msOf(reloaded)
 })
 
-test.serial('the hooks of signal-exit get the whole stop timeout, once', async (t) => {
+test.serial('the hooks of signal-exit double the stop timeout', async (t) => {
   const workers = await started(t, web, { stopTimeout: 10_000 })
   const child = Object.assign(workers.child(), { obeys: false })
   const closed = workers.supervisor.close()
@@ -186,7 +198,7 @@ test.serial('the hooks of signal-exit get the whole stop timeout, once', async (
     await workers.advance(ms)
     child.beat({ runsExitHooks: true })
   }
-  t.is(await workers.msOf(closed), 9000)
+  t.is(await workers.msOf(closed), 12_000)
 })
 
 test.serial('with a hang timeout, a reload fails if a singleton hangs at its start', async (t) => {
