@@ -12,8 +12,8 @@ const polyfilled = () => ({
 
 test('join accepts the signal of a polyfill', async (t) => {
   const zk = await join({ dir: temporaryDirectory(t), ...polyfilled() })
-  t.is(zk.state, 'connected')
-  await zk.close()
+  t.teardown(() => zk.close())
+  t.is(await zk.create('/a'), '/a')
 })
 
 inBoth(test, 'recipes accept the signal of a polyfill', async (t, { one }) => {
