@@ -204,7 +204,7 @@ export class WorkerShutdown {
     const syncs = connected.map((session) => session.sync())
     const closings = this.#reporter.clients.map((each) => (hasHooks ? each.sync() : each.close()))
     await settlesWithin(SETTLE_MS_MAX, Promise.allSettled([...syncs, ...closings]))
-    // The last save closes the replica.
+    // The last save closes the replica, which the hooks may still need.
     if (!hasHooks) await this.#saveToArchives()
     await warningsDelivered()
     process.off('SIGTERM', this.onTerminate)
