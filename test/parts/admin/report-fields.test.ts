@@ -284,11 +284,14 @@ test('holders and waiters follow the rule of each recipe, the most contended fir
 })
 
 test('a queue lacks a worker after 10 s in which its first item stays, unless it is paused', async (t) => {
-  const { ensemble, zk, api } = await scene(t)
+  const { zk, api } = await scene(t)
   const queue = new Queue(zk, '/queues/q')
   for (const id of ['a', 'b', 'c']) await queue.put(id, { id })
+  // Virtual time runs on whenever a report yields, so the test sets the clock that reports read.
+  let now = zk.clock.wall()
+  Object.assign(zk.clock, { wall: () => now })
   const problemsAfter = async (ms: number): Promise<unknown> => {
-    await ensemble.advance(ms)
+    now += ms
     return (await api('overview')).queues.rows[0].problems
   }
   t.deepEqual([await problemsAfter(9000), await problemsAfter(1000)], [[], ['noWorker']])
@@ -318,9 +321,8 @@ test('a queue lacks a worker after 10 s in which its first item stays, unless it
       path,
       isChanged,
     })
-  // On a slow machine a report takes several turns, during which virtual time passes too.
   t.deepEqual(
-    [await problemsAfter(0), await problemsAfter(2000), await problemsAfter(8000)],
+    [await problemsAfter(0), await problemsAfter(9999), await problemsAfter(1)],
     [[], [], ['noWorker']],
   )
   t.deepEqual(await api('POST queue?path=/queues/q&action=pause'), { path: '/queues/q' })
