@@ -10,7 +10,7 @@ const polyfilled = () => ({
   signal: Object.assign(new EventTarget(), { aborted: false }) as AbortSignal,
 })
 
-test('join accepts the signal of a polyfill', async (t) => {
+test.serial('join accepts the signal of a polyfill', async (t) => {
   const zk = await join({ dir: temporaryDirectory(t), ...polyfilled() })
   t.teardown(() => zk.close())
   t.is(await zk.create('/a'), '/a')
