@@ -8,9 +8,12 @@ import type { DataGuard } from './messages.js'
 import { realPathOf } from './release-links.js'
 import type { WorkerReporter } from './worker-reporter.js'
 
-/** The program may be opening its former data at the same time. */
+/** The program may be about to open its former data. */
 const WAIT_MS = 3000
 const CHECK_MS = 20
+
+/** The directories that this process has begun to open without founding a new ensemble. */
+const begun = new Set<string>()
 
 /**
  * A process may add a new ensemble once it has opened as much data as the former one.
@@ -24,11 +27,18 @@ export async function checkFounding(
   reporter: WorkerReporter,
 ): Promise<void> {
   const path = realPathOf(dir)
-  if (guard.unused.includes(path) || (existsSync(path) && hasDatabase(path))) return
+  if (guard.unused.includes(path) || (existsSync(path) && hasDatabase(path))) {
+    begun.add(path)
+    return
+  }
   if (isClientsAddition(path, guard)) return
-  for (let waitedMs = 0; waitedMs < WAIT_MS; waitedMs += CHECK_MS) {
+  const isOpening = (former: string): boolean =>
+    begun.has(former) && !reporter.data.some(({ place }) => place === former)
+  for (let waitedMs = 0; waitedMs < WAIT_MS;) {
     if (reporter.data.length >= guard.places.length) return
     await new Promise((wake) => setTimeout(wake, CHECK_MS))
+    // A large state or a busy machine can take any time. The primary limits the whole start.
+    if (!guard.places.some(isOpening)) waitedMs += CHECK_MS
   }
   const objection = `it would start with empty data in ${path}, whereas the former process had ${guard.places.join(' and ')}. Check the directory and the variables that the program gives to open. To add a directory, open the former data first`
   reporter.objects(objection)

@@ -92,6 +92,26 @@ test.serial(
   },
 )
 
+test.serial('a new directory waits for as long as the former data is being opened', async (t) => {
+  const clock = new FakeProcess(t)
+  const dir = realPathOf(temporaryDirectory(t))
+  writeFileSync(`${dir}/1.db`, '')
+  for (const places of [[dir], [dir, '/lost']]) {
+    const data: OpenedData[] = []
+    const check = (path: string) =>
+      checkFounding(path, { places, unused: [] }, { data, objects() {} } as never)
+    const added = check(`${dir}/new`).then(
+      () => 'added',
+      ({ code }) => code,
+    )
+    await check(dir)
+    await clock.advance(60_000)
+    data.push(at(dir))
+    await clock.msOf(added)
+    t.is(await added, places.length === 1 ? 'added' : 'FOREIGN_CLUSTER')
+  }
+})
+
 test.serial('a join is checked only if no other member can give it data', async (t) => {
   replace(t, globalThis, SUPERVISION, { checkFounding: () => Promise.reject(new Error('checked')) })
   const [listen, other] = ['tcp://127.0.0.1:1', 'tcp://127.0.0.1:2']
