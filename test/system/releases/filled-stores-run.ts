@@ -2,7 +2,9 @@
  * Opens the stores that each release has filled until a refusal or a full heap. The exit code is 1
  * if the release reads a store, and today's code cannot read all of it or write to it.
  *
- *   npm run long -- filled-stores [--heap-mib 64,256]
+ *   npm run long -- filled-stores [--heap-mib 64,256] [--last]
+ *
+ * `--last` takes only the last release.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -21,14 +23,16 @@ const SHAPES = {
   pages: { valueBytes: 50_000, evict: true },
 }
 
-const { values } = parseArgs({ options: { 'heap-mib': { type: 'string', default: '64,256' } } })
+const { values } = parseArgs({
+  options: { 'heap-mib': { type: 'string', default: '64,256' }, last: { type: 'boolean' } },
+})
 const { builds, missing } = await releasedBuilds()
 if (missing !== undefined) throw new Error(missing)
 
 let [stores, readable] = [0, 0]
 for (const heapMib of values['heap-mib'].split(',').map(Number)) {
   // The two builds of 0.1.0 have no `Store`.
-  for (const release of builds.slice(2)) {
+  for (const release of builds.slice(values.last ? -1 : 2)) {
     for (const [name, shape] of Object.entries(SHAPES)) {
       const dir = mkdtempSync(join(tmpdir(), 'vivarium-filled-'))
       const outcome = await fillAndOpen(release, dir, heapMib, shape)
