@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import { COMMANDS } from '../../../lib/cli/command-table.js'
 import { targetHint } from '../../../lib/cli/target-hint.js'
+import { shellQuote } from '../../../lib/core/base/shell-quote.js'
 import { open } from '../../../lib/index.js'
 import { Child, temporaryDirectory } from '../../support.js'
 import { COMMAND, serving, vivarium } from './support.js'
@@ -90,4 +91,27 @@ test('the shown command has no secret, and names only data that exists', (t) => 
     'lock /a -- login ',
   ])
     t.notRegex(hint(`${start}secret`) + hint(`${start}secret`, client), /secret/)
+})
+
+test('the hint repeats a harmless command, and otherwise says what to add', (t) => {
+  const dir = temporaryDirectory(t)
+  const hint = (line: string, values: Record<string, string> = {}): string | undefined => {
+    const [name, ...args] = line.split(' ')
+    const command = COMMANDS.find((each) => each.name === name)!
+    return targetHint(command, args, { VIVARIUM_DIR: dir, ...values })
+  }
+  const general = '--connect names another server, and --dir the data directory of a service'
+  for (const name of ['x1.db', '1.db-wal']) writeFileSync(join(dir, name), '')
+  for (const name of ['.', 'missing', 'x1.db'])
+    t.is(hint('ls', { VIVARIUM_DIR: join(dir, name) }), general)
+  writeFileSync(join(dir, '12.db'), '')
+  const [start, flag] = ['To use the data directory,', `--dir ${shellQuote(dir)}`]
+  t.is(hint('create /a'), `${start} run: vivarium create ${flag} /a`)
+  t.is(hint('ls', { npm_command: 'exec' }), `${start} run: npx vivarium ls ${flag}`)
+  t.is(hint('set /a b'), `${start} repeat the command with ${flag} after vivarium set`)
+  t.is(hint('ls --auth a:b'), general)
+  t.is(
+    hint('ls --auth a:b', { VIVARIUM_CONNECT: 'a:1' }),
+    'To use the servers of VIVARIUM_CONNECT, repeat the command with --connect a:1 after vivarium ls',
+  )
 })

@@ -4,6 +4,7 @@ import { truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { formsOfSecret } from '../../../lib/app/join/secret.js'
+import { targetsOf } from '../../../lib/cli/connection/server-socket.js'
 import { readPassphrase, readSecret } from '../../../lib/cli/serve/config-files.js'
 import { planFromFlags, planFromZooCfg } from '../../../lib/cli/serve/serve-plan.js'
 import type { ServeFlags, ServePlan } from '../../../lib/cli/serve/serve-plan.js'
@@ -190,4 +191,60 @@ test('the election timeout comes from its flag or its key, which the note on syn
       message: new RegExp(`timeout ${ms}: .* at ${limit}ms`),
     })
   }
+})
+
+test('TLS for clients is at the only port, at both, or at a second one', (t) => {
+  const stores = 'ssl.keyStore.location=o.pem\nssl.trustStore.location=ca.pem\n'
+  const tls = { cert: 'o.pem', key: 'o.pem', ca: 'ca.pem' }
+  const unified = { ...tls, allowPlain: true }
+  const pair = { 'tls-cert': 'c', 'tls-key': 'k' }
+  const second = 'secureClientPort=2 secureClientPortAddress=s'
+  const rows: [lines: string, flags: ServeFlags, ...gateways: object[]][] = [
+    ['clientPort=1', pair, { port: 1, tls: { cert: 'c', key: 'k' } }],
+    [second, {}, { port: 2, host: 's', tls }],
+    [second, { 'client-address': 'f' }, { port: 2, host: 'f', tls }],
+    [second, { 'tls-cert': 'c' }, { port: 2, host: 's', tls: { ...tls, cert: 'c' } }],
+    [second, { 'tls-key': 'k' }, { port: 2, host: 's', tls: { ...tls, key: 'k' } }],
+    [second, pair, { port: 2, host: 's', tls: { cert: 'c', key: 'k' } }],
+    [second, { 'tls-allow-plain': true }, { port: 2, host: 's', tls: unified }],
+    [
+      second,
+      { 'tls-client-auth': 'none' },
+      { port: 2, host: 's', tls: { cert: 'o.pem', key: 'o.pem' } },
+    ],
+    ['clientPort=1 client.portUnification=true', {}, { port: 1, tls: unified }],
+    [`clientPort=1 ${second}`, {}, { port: 1 }, { port: 2, host: 's', tls }],
+    [`server.1=a:3:4;1 ${second}`, {}, { port: 1 }, { port: 2, host: 's', tls }],
+  ]
+  for (const [lines, flags, ...expected] of rows) {
+    const made = plan(t, stores + lines.replaceAll(' ', '\n'), { dir: '/nowhere', ...flags })
+    const gateways = [made.gateway, made.secureGateway].flatMap((each) =>
+      each ? { port: each.port, host: each.host, tls: each.tls } : [],
+    )
+    t.deepEqual(JSON.parse(JSON.stringify(gateways)), expected, lines)
+    t.is(made.join.tls, undefined)
+  }
+  t.deepEqual(plan(t, `dataDir=/nowhere\nsecureClientPort=2\n${stores}`).notes, [
+    'clients are served on 127.0.0.1:2 only: no secureClientPortAddress (0.0.0.0 is everywhere)',
+  ])
+  t.throws(() => plan(t, `${ALONE}secureClientPortAddress=s`), {
+    message: /: secureClientPortAddress is set but secureClientPort is not set$/,
+  })
+  const quorum = 'sslQuorum=true\nssl.quorum.keyStore.location=o.pem\nssl.quorum.clientAuth=none'
+  t.throws(() => plan(t, `dataDir=/nowhere\n${SERVERS}${quorum}`, { id: '1' }), {
+    message: /clientAuth=none: members always check each other’s certificates, so .* "need"$/,
+  })
+})
+
+test('a client refuses a certificate without its key, or without an authority', (t) => {
+  const pem = file(t, '-----BEGIN ')
+  for (const [names, message] of [
+    [['tls-cert'], '--tls-cert and --tls-key must be given together'],
+    [['tls-key', 'tls-ca'], '--tls-cert and --tls-key must be given together'],
+    [
+      ['tls-cert', 'tls-key'],
+      '--tls-cert needs --tls-ca, the authority of the server’s certificate',
+    ],
+  ] as const)
+    t.throws(() => targetsOf(Object.fromEntries(names.map((name) => [name, pem]))), { message })
 })

@@ -152,6 +152,8 @@ test('a server beyond the size of its directory observes, and serves the same da
   const dir = temporaryDirectory(t)
   const first = await serve(t, ['--dir', dir])
   const second = await serve(t, ['--dir', dir])
+  const said = { serving: true, id: 2, role: 'observing', size: 1, pid: second.child.process.pid }
+  t.like(second, said)
   await vivarium(['create', '--connect', second.address, '/kept', 'x'])
   t.is((await vivarium(['get', '--connect', first.address, '/kept'])).stdout, 'x\n')
   t.is(await terminate(second), 0)

@@ -151,6 +151,33 @@ test('an answer counts even if the server then resets the connection', async (t)
   })
 })
 
+test('an answer may have 16 MiB, and a server that stays silent is given up', async (t) => {
+  let bytes = 0
+  const name = await answering(t, (socket, word) => {
+    socket.on('error', () => undefined)
+    if (bytes > 0) socket.end(word === 'srvr' ? 'Mode: leader\n'.padEnd(bytes, '\t') : 'no')
+  })
+  const server = { name, host: '127.0.0.1', port: Number(name.split(':')[1]) }
+  for (const [size, timeoutMs, error] of [
+    [0, 1, { code: 'ETIMEDOUT', message: `${name}: no answer within 1 ms` }],
+    [2 ** 24, 45_000, undefined],
+    [2 ** 24 + 1, 45_000, { code: 'BAD_ANSWER', message: `${name}: the answer is too long` }],
+  ] as const) {
+    bytes = size
+    const found = await statusOf(server, timeoutMs)
+    t.deepEqual([found.error, found.metrics], [error, undefined])
+  }
+})
+
+test('`top` fails at its start if no answer is that of a server', async (t) => {
+  const server = await answering(t, (socket) => socket.end('HTTP/1.1 400'))
+  const flags = { connect: `${server},${server}`, timeout, interval: '1' }
+  await t.throwsAsync(
+    written(true, () => top(flags, new Output(false))),
+    { code: 'CONNECTION_LOSS', message: `no member answers: ${server}, ${server}` },
+  )
+})
+
 test('`top` prints once with --once, with --json and into a pipe', async (t) => {
   let [samples, epochs] = [0, 0]
   const connect = await answering(t, (socket, word) => {
