@@ -93,3 +93,40 @@ test('Bun and Deno never load version 12', (t) => {
     /^13 INSTALLATION Deno 2.9.0 needs/,
   )
 })
+
+test('each reason why SQLite cannot be loaded has its own advice', (t) => {
+  const again =
+    'Install the dependencies again with this version of Node, and do not omit the optional ones (--omit=optional). A bundler must leave vivarium out (mark it as external)'
+  const newer = '. Node 22.14 and later need no install script'
+  const binary = Object.assign(new Error("Cannot find module 'x.node'. Tried:\n a\n b"), {
+    code: 'MODULE_NOT_FOUND',
+  })
+  for (const [major, error, reason, advice] of [
+    [
+      12,
+      MISSING,
+      "'x'",
+      `A package manager drops it if its install script fails; that script needs GitHub, or python3, make and g++. ${again}${newer}`,
+    ],
+    [
+      12,
+      binary,
+      "'x.node'",
+      `Its install script did not run, or ran for another version of Node: allow it, and run npm rebuild better-sqlite3 (docs/reference/installing.md has the steps for pnpm and Yarn)${newer}`,
+    ],
+    [
+      13,
+      MISSING,
+      "'x'",
+      `${again}. Without python3 and make, npm ci drops the package: then add only what is missing with npm install --no-save --ignore-scripts, and --omit=dev if npm ci had it (docs/reference/installing.md has the steps for Yarn)`,
+    ],
+  ] as const)
+    t.is(
+      attempt({ node: '22.0.0', napi: `${major - 3}` }, { 12: error, 13: error }).replace(
+        /^[\d ]+/,
+        '',
+      ),
+      `INSTALLATION Node 22.0.0 needs better-sqlite3 ${major}, which cannot be loaded (Cannot find module ${reason}). ${advice}`,
+    )
+  t.is(attempt({ node: '22.19.0', napi: '10' }, { 13: OLD_SYSTEM, isCompiled: true }), '13 12')
+})
