@@ -37,3 +37,22 @@ anyTest('the commas of a subject do not end an entry of --acl', (t) => {
     { perms: 1, scheme: 'world', id: 'anyone' },
   ])
 })
+
+anyTest('each type of string is read, and a subject with an incomplete attribute is empty', (t) => {
+  const der = (tag: string, hex: string): string =>
+    tag + (hex.length / 2).toString(16).padStart(2, '0') + hex
+  const named = (value: string, type = '550403'): string => der('30', der('06', type) + value)
+  for (const [attribute, expected] of [
+    [named('1e0400e420ac'), 'CN=ä€,CN=a'],
+    [named('1e0100'), 'CN=#1e0100,CN=a'],
+    [named('1401e4'), 'CN=ä,CN=a'],
+    [named('02020102'), 'CN=#02020102,CN=a'],
+    [named('0c84000000020d00'), 'CN=\\\r\\00,CN=a'],
+    [named('0c0161', '883703'), '2.999.3=#0c0161,CN=a'],
+    ...['', '0c80', '0c8200', '0c85000000000161'].map((value) => [named(value), ''] as const),
+    ['', ''],
+  ] as const) {
+    const subject = der('30', der('31', named('0c0161')) + der('31', attribute))
+    t.is(subjectOf(Buffer.from(der('30', der('30', '0500'.repeat(4) + subject)), 'hex')), expected)
+  }
+})

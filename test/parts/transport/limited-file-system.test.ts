@@ -6,6 +6,7 @@ import type { ExecutionContext } from 'ava'
 import { isAnswered } from '../../../lib/shell/directory/probe.js'
 import { listen } from '../../../lib/shell/transport/ipc.js'
 import type { Listener } from '../../../lib/shell/transport/ipc.js'
+import { SocketFile, clearSocketPath } from '../../../lib/shell/transport/socket-file.js'
 import { temporaryDirectory } from '../../support.js'
 import { onUnix } from '../../systems.js'
 
@@ -67,4 +68,53 @@ test('a file system that cannot name a socket is given as the cause', async (t) 
   await t.throwsAsync(listening(t, join(dir, '1.sock')), {
     message: /file system does not support Unix sockets/,
   })
+})
+
+test('without chmod, the group of the replica may keep its access, and no other group', (t) => {
+  const dir = temporaryDirectory(t)
+  const own = process.getegid!()
+  fs.chownSync(dir, -1, own)
+  const [temporary, path] = [join(dir, 'temporary'), join(dir, '1.sock')]
+  fs.writeFileSync(temporary, '')
+  const [file, folder] = [fs.openSync(temporary, 'r'), fs.openSync(dir, 'r')]
+  t.teardown(() => [file, folder].forEach((each) => fs.closeSync(each)))
+  refuse(t, 'chmodSync', 'ENOSYS')
+  for (const [fileMode, dirMode, group, isRefused] of [
+    [0o660, 0o710, own, false],
+    [0o660, 0o711, own, false],
+    [0o662, 0o710, own, false],
+    [0o602, 0o701, own, true],
+    [0o620, 0o710, undefined, true],
+  ] as const) {
+    fs.fchmodSync(file, fileMode)
+    fs.fchmodSync(folder, dirMode)
+    const name = () => new SocketFile(temporary, path, group).release()
+    if (isRefused) t.throws(name, { code: 'LISTEN_FAILED', message: /^the file system .*ENOSYS/ })
+    else t.notThrows(name)
+  }
+})
+
+test('a path that cannot be examined, cleared or restricted is refused with the failed step', async (t) => {
+  const dir = temporaryDirectory(t)
+  const [path, stale] = [join(dir, '1.sock'), join(dir, '2.sock')]
+  const listener = await listening(t, path)
+  fs.linkSync(path, stale)
+  await t.throwsAsync(clearSocketPath(path), { message: `another replica listens on ${path}` })
+  await listener.close()
+  const failed = (message: string) => ({ code: 'LISTEN_FAILED', message })
+  const long = join(dir, 'x'.repeat(300))
+  await t.throwsAsync(
+    clearSocketPath(long),
+    failed(`cannot listen on ${long}: lstat of that path failed`),
+  )
+  refuse(t, 'renameSync', 'EIO')
+  await t.throwsAsync(
+    clearSocketPath(stale),
+    failed(`the stale socket file ${stale} cannot be removed`),
+  )
+  refuse(t, 'chmodSync', 'EIO')
+  await t.throwsAsync(
+    listening(t, path),
+    failed(`a socket cannot be created at ${path}: EIO: refused`),
+  )
 })
