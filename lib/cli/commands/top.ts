@@ -1,6 +1,7 @@
 /**
  * `vivarium top`: shows the members and the writes per second, and refreshes them at an interval.
  */
+import { codeOf } from '../../core/base/kind.js'
 import { epochOf } from '../../core/protocol/zxid.js'
 import { onAbort } from '../../app/api/abort.js'
 import { isSet, flagValue } from '../command.js'
@@ -85,14 +86,16 @@ async function directorySource(dir: string, wait: WaitOptions): Promise<Source> 
   let live = await connectToReplicas(dir, wait)
   return {
     members: async () => {
-      const members = membersOf(await live.statuses(), live.silent())
-      // The connection to a replica that did not answer has been closed. Reconnect, to notice when
-      // its process resumes.
-      if (live.silent().length > 0) {
+      // Only new connections find the replicas that have started or resumed.
+      try {
+        const next = await connectToReplicas(dir, wait)
         live.close()
-        live = await connectToReplicas(dir, wait)
+        live = next
+      } catch (error) {
+        // In an outage, the former connections still tell which replicas are silent.
+        if (codeOf(error) !== 'CONNECTION_LOSS') throw error
       }
-      return members
+      return membersOf(await live.statuses(), live.silent())
     },
     close: () => live.close(),
   }

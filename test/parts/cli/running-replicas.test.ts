@@ -99,7 +99,7 @@ test('`status --dir` describes the archive', async (t) => {
   }
 })
 
-test('`top` redraws a terminal each second, and looks again for a silent replica', async (t) => {
+test('`top` redraws a terminal each second, and goes on through an outage', async (t) => {
   const { stage, dir, replicas, connections } = directory(t)
   process.stdout.isTTY = true
   Object.assign(replicas, { 1: { state: { zxid: 16 } }, 2: { state: { zxid: 2 } } })
@@ -116,7 +116,13 @@ test('`top` redraws a terminal each second, and looks again for a silent replica
   replicas[2] = { silence: true }
   await stage.advance(1000)
   t.deepEqual(squeezed(stage.take()), screen(0, `${first}2 no answer - - - - 20\n`))
-  t.deepEqual(connections, { opened: 2, closed: 1 })
+  replicas[1] = { silence: true }
+  await stage.advance(1000)
+  t.regex(squeezed(stage.take()).join(), /\n1 no answer .*\n2 no answer /)
+  for (const id of [1, 2]) Reflect.deleteProperty(replicas, id)
+  replicas[3] = {}
+  await stage.advance(1000)
+  t.regex(squeezed(stage.take()).join(), /PID\n3 follower - - - - 30\n$/)
   await stage.advance(500)
   stage.emit('SIGINT', 'SIGINT')
   const printed = await stage.end()
