@@ -1,8 +1,10 @@
 /** The list of voters has the format of ZooKeeper's dynamic configuration. */
 import test from 'ava'
 import {
+  addressRefusalOf,
   decodeVoterList,
   encodeVoterList,
+  isListedObserver,
   parseServer,
   parseVoter,
 } from '../../../lib/core/protocol/voter-list.js'
@@ -44,6 +46,13 @@ test('a list that ZooKeeper’s tools have written is understood', (t) => {
     'server.1=host:1:1;x',
     'server.1=host:1:1;1;2',
     'server.1=:1:1',
+    'server.65536=host:1:1',
+    '#server.1=host:1:1',
+    'server.1=a host:1:1',
+    'server.1=host:1:1:voter',
+    'server.1=host:1:1;a host:1',
+    'server.1=host:1:1;1x',
+    'server.1=xunix:/a',
   ]
   for (const line of wrong) t.is(parseVoter(line), undefined, line)
 })
@@ -67,4 +76,28 @@ test('the two ports of a listed server differ, and a given second port stays', (
     { id: 2, address: 'tcp://b:1' },
   ])
   t.is(parseServer('server.1=unix:/a:observer'), undefined)
+})
+
+test('a line may have spaces around its parts, any letter case, and an IPv6 host for clients', (t) => {
+  t.deepEqual(parseServer('server.1=[fe80::A]:1:64535:Observer ; [::1]:0'), {
+    id: 1,
+    address: 'tcp://[fe80::A]:1',
+    electionPort: 64_535,
+    isObserver: true,
+    client: '[::1]:0',
+  })
+})
+
+test('an observer is listed only by a change of the members, not by a write of a client', (t) => {
+  const data = new TextEncoder().encode('server.1=a:1:2\nserver.2=b:1:2:observer')
+  const listed = (version: number) =>
+    [1, 2, 3].filter((id) => isListedObserver(id, { data, stat: { version } }))
+  t.deepEqual([listed(-1), listed(1)], [[2], []])
+})
+
+test('the refusal of an address names both of its causes, and the way to move a member', (t) => {
+  t.is(
+    addressRefusalOf({ id: 2, address: 'tcp://b:1' }),
+    'member 2 runs at another address than tcp://b:1, or there are 64 voters already. To move a member, end it or start it at the new address first',
+  )
 })

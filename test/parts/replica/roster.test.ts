@@ -67,3 +67,43 @@ test('at most 32 probes are under way', (t) => {
   answer(2, 'h0')
   t.deepEqual(step(2), [1000, 'h32'])
 })
+
+test('an instance is missed after a new probe has not found it, or has taken 300 ms', (t) => {
+  const { roster, answer, step } = scene()
+  const misses = (now: number, id = 7) => roster.misses(id, 'a', 100, now)
+  roster.onListed(0, ['a'], undefined)
+  step(0)
+  answer(1, 'a', { id: 7 })
+  t.deepEqual([misses(100), step(100)], [false, [1000, 'a']])
+  t.deepEqual([misses(399), misses(400)], [false, true])
+  answer(401, 'a', { id: 7 })
+  t.deepEqual([step(401), misses(401), misses(401, 8)], [[1000], false, true])
+})
+
+test('a refresh looks up at once, and probes only the empty instances again', (t) => {
+  const { roster, answer, step } = scene()
+  step(0)
+  roster.onListed(0, ['a', 'b'], undefined)
+  step(0)
+  answer(1, 'a')
+  answer(2, 'b', { hasData: false })
+  const since = (time: number) => roster.descriptorsSince(time).map(({ address }) => address)
+  t.deepEqual([since(1), since(2), since(3)], [['a', 'b'], ['b'], []])
+  roster.refresh()
+  t.deepEqual(step(3), [1000, 'lookUp', 'b'])
+  roster.onListed(4, ['a', 'b'], undefined)
+  t.deepEqual(step(4), [1000])
+})
+
+test('an unlisted address is probed for thirty seconds after its last answer', (t) => {
+  const { roster, answer, step } = scene()
+  roster.onProbed(0, 'a', 1)
+  step(0)
+  answer(1000, 'a')
+  const isProbed = (now: number): boolean => {
+    const effects = step(now)
+    roster.onDescriptor(now, 'a', undefined, 'refused')
+    return effects.includes('a')
+  }
+  t.deepEqual([2000, 30_000, 31_000].map(isProbed), [true, true, false])
+})

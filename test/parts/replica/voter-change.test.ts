@@ -169,3 +169,17 @@ test('an observer with unstored txns gets its vote only together with its whole 
   write(t, cluster, 1, '/as-a-voter')
   t.is(disk.lastZxid, cluster.node(1).disk.lastZxid)
 })
+
+test('a change needs the present version, one valid member and the permission', (t) => {
+  const cluster = begin(1, 1)
+  const operator = new Operator(cluster, 1)
+  const add = { id: 2, address: 'tcp://host:2' }
+  for (const change of [{}, { add, remove: 3 }, { remove: 1 }, { add: { ...add, id: 0 } }])
+    t.is(operator.ask(change), 'BAD_ARGUMENTS')
+  t.is(operator.ask({ add }, []), 'NO_AUTH')
+  t.is(operator.add(2), 'ok')
+  const version = cluster.node(1).replica!.loaded!.tree.get(CONFIG_PATH)!.mzxid
+  t.is(operator.ask({ remove: 2, version: version - 1 }), 'BAD_VERSION')
+  t.is(operator.ask({ add: { ...add, isObserver: true }, version }), 'ok')
+  t.like(cluster.node(2).replica?.status, { role: 'observing', voters: [1] })
+})
