@@ -24,3 +24,10 @@ test.serial('only an unexpected error leaves a trace, which lacks its message', 
   t.regex(lines[0]!, /could not try: TypeError at .*log\.test/)
   t.notRegex(lines[0]!, /secret/)
 })
+
+test.serial('a long argument is cut after 1000 characters', (t) => {
+  const lines = logged(t, 'vivarium:sample')
+  const text = 'a'.repeat(1000)
+  new Log('sample').debug('%s %s', text, `${text}b`)
+  t.deepEqual(lines, [`vivarium:sample ${text} ${text}…`])
+})
