@@ -42,6 +42,8 @@ export class ClientWatches extends WatchTable<Watcher> {
   #gap: Gap | undefined
   /** The watched paths that had no znode when the client last looked. */
   readonly #absent = new Set<string>()
+  /** The mode and path of each persistent watch that the server has refused in this session. */
+  #refused = new WeakMap<Watcher, Set<string>>()
 
   constructor() {
     super(() => WATCH_BYTES_MAX)
@@ -50,18 +52,19 @@ export class ClientWatches extends WatchTable<Watcher> {
   /** Moves the watches that resume to a new session. */
   attach(session: PresentSession): void {
     this.#session = session
+    this.#refused = new WeakMap()
     if (this.#gap !== undefined) this.#gap.isNewSession = true
     for (const path of this.paths()) {
       for (const mode of ['persistent', 'persistentRecursive'] as const)
-        this.watchersOf(path, mode).forEach(() => this.#addPersistent(path, mode))
+        for (const watcher of this.watchersOf(path, mode)) this.#addPersistent(path, mode, watcher)
     }
   }
 
   override add(path: string, kind: WatchKind, watcher: Watcher): void {
-    if (this.has(path, kind, watcher)) return
-    super.add(path, kind, watcher)
+    if (!this.has(path, kind, watcher)) super.add(path, kind, watcher)
+    else if (!this.#forgetRefusal(path, kind, watcher)) return
     if (kind === 'data' || kind === 'child') return
-    this.#addPersistent(path, kind)
+    this.#addPersistent(path, kind, watcher)
     const { link, inFlight } = this.#session!
     if (kind === 'persistentRecursive' || !link.isConnected) return
     sendWithRetry(link, { kind: 'exists', path, watch: false }, (reply) => {
@@ -76,6 +79,8 @@ export class ClientWatches extends WatchTable<Watcher> {
     )
     super.remove(path, kind, watcher)
     for (const one of kinds) {
+      // The link does not count a refused watch, so it would remove that of another user.
+      if (this.#forgetRefusal(path, one, watcher)) continue
       // While an event is on its way to this table, the link's one-shot watch may already be that
       // of a later read.
       const isPersistent = one !== 'data' && one !== 'child'
@@ -162,16 +167,24 @@ export class ClientWatches extends WatchTable<Watcher> {
     })
   }
 
-  #addPersistent(path: string, mode: WatchMode): void {
+  /** Returns true if the server had refused the watch. */
+  #forgetRefusal(path: string, kind: WatchKind, watcher: Watcher): boolean {
+    return this.#refused.get(watcher)?.delete(kind + path) ?? false
+  }
+
+  #addPersistent(path: string, mode: WatchMode, watcher: Watcher): void {
     const link = this.#session?.link
     link?.watches.add(path, mode, (err) => {
       if (err === 0 || err === WIRE_ERROR.CONNECTION_LOSS) return
-      if (err !== WIRE_ERROR.THROTTLED_OP || link.server.isGateway)
+      if (err !== WIRE_ERROR.THROTTLED_OP || link.server.isGateway) {
+        const refused = this.#refused.get(watcher) ?? new Set()
+        if (this.has(path, mode, watcher)) this.#refused.set(watcher, refused.add(mode + path))
         return warn(`${serverError(`the watch on ${path}`, err).message}, so it gets no events`)
+      }
       if (this.watchersOf(path, mode).length === 0) return
       // Later requests have overtaken the watch. A forced reconnection reports the changes that the
       // watch has missed.
-      this.#addPersistent(path, mode)
+      this.#addPersistent(path, mode, watcher)
       link.move()
     })
   }

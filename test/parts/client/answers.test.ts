@@ -194,6 +194,29 @@ test.serial('a refused watch rejects and warns, unless Apache ZooKeeper throttle
   t.deepEqual([call, events, warnings], [['OK'], ['NodeChildrenChanged'], []])
 })
 
+test.serial(
+  'a refused watch can be added again, and its removal spares other listeners',
+  async (t) => {
+    collectWarnings(t)
+    const { server, client } = await scripted({}, LEASE)
+    const [retried, removed] = [(): void => undefined, (): void => undefined]
+    const add = async (listener: () => void, err: number): Promise<string[]> => {
+      outcomes(client.addWatch('/a', 'persistentRecursive', listener))
+      return server.answer(...(await server.requests()).map(() => err))
+    }
+    for (const listener of [retried, removed])
+    await server.answer(...(await add(listener, THROTTLED_OP)).map(() => 0))
+    t.deepEqual(await add(retried, 0), [], 'the server keeps the watch')
+    for (const [listener, requests] of [
+      [removed, []],
+      [retried, ['removeWatches /a']],
+    ] as const) {
+      outcomes(client.removeWatches('/a', listener))
+      t.deepEqual(await server.requests(), [...requests])
+    }
+  },
+)
+
 test('an addWatch that meets an expiry goes on only in a client that resumes', async (t) => {
   for (const resume of [false, true]) {
     const { server, client } = await scripted({ resume })
