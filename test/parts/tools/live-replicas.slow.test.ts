@@ -1,12 +1,11 @@
 // How the tools choose among the running replicas of a directory, which are stand-ins here.
-import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import type { ExecutionContext } from 'ava'
 import { openLiveState } from '../../../lib/app/tools/live-state.js'
 import { backupDirectory } from '../../../lib/app/tools/write-backup.js'
 import { temporaryDirectory } from '../../support.js'
 import { onUnix } from '../../systems.js'
+import { standIn } from './stand-in.js'
 
 const at = (zxid: number, more: object = {}): object => ({
   state: { zxid },
@@ -32,17 +31,7 @@ async function directoryOf(
       znode: { znode: null },
       children: { children: null },
     }
-    const server = createServer((socket) => {
-      t.teardown(() => void socket.destroy())
-      createInterface(socket)
-        .on('error', () => undefined)
-        .on('line', (line) => {
-          const { ask } = JSON.parse(line) as { ask: string }
-          if (status !== undefined) socket.write(`${JSON.stringify(answers[ask])}\n`)
-        })
-    })
-    await new Promise<void>((resolve) => server.listen(join(dir, `${index + 1}.look`), resolve))
-    t.teardown(() => void server.close())
+    await standIn(t, dir, index + 1, ({ ask }) => status && answers[ask])
   }
   return dir
 }
