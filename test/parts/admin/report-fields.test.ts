@@ -1,50 +1,10 @@
 // The whole reports of the console, and which znodes it takes for which recipe.
-import type { IncomingMessage } from 'node:http'
-import { Readable } from 'node:stream'
 import test from 'ava'
-import type { ExecutionContext } from 'ava'
-import { Console } from '../../../lib/admin/console/console.js'
 import { payloadIn } from '../../../lib/admin/console/recipe-details.js'
 import { givenNameOf, recipeZnodeOf } from '../../../lib/admin/console/recipe-znodes.js'
-import { Directory } from '../../../lib/admin/directory.js'
-import type { Session } from '../../../lib/index.js'
 import { Queue, RateLimiter, Store } from '../../../lib/recipes/index.js'
-import type { Ensemble } from '../../../lib/testing/index.js'
-import { world } from '../testing/support.js'
-
-// oxlint-disable-next-line typescript/no-explicit-any -- the tests compare the parsed answers
-type Report = any
-
-interface Scene {
-  readonly ensemble: Ensemble
-  readonly zk: Session
-  /** Takes `METHOD route` or a route to read. Returns the report, or the refusal as a text. */
-  readonly api: (line: string, body?: string) => Promise<Report>
-}
-
-async function scene(t: ExecutionContext): Promise<Scene> {
-  const ensemble = await world(t, { size: 1 })
-  const zk = await ensemble.join(1)
-  const routes = new Console(zk, { token: 'key', write: true }, new Directory(zk.replica))
-  t.teardown(() => routes.close())
-  const api: Scene['api'] = async (line, sent = '') => {
-    const [route, method = 'GET'] = line.split(' ').toReversed()
-    const url = `/api/${route}`
-    const headers = { 'x-vivarium-token': 'key', 'x-vivarium-write': '1' }
-    const request = Object.assign(Readable.from([Buffer.from(sent)]), { method, url, headers })
-    const { status, body } = (await routes.answerTo(
-      url.split('?')[0]!,
-      request as unknown as IncomingMessage,
-    ))!
-    const { canWrite: _canWrite, ...report } = JSON.parse(String(body))
-    return status < 300 ? report : `${status} ${report.error}: ${report.message}`
-  }
-  return { ensemble, zk, api }
-}
-
-function fieldOf(name: string, rows: readonly Report[]): unknown[] {
-  return rows.map((row) => row[name])
-}
+import { fieldOf, scene } from './console-scene.js'
+import type { Report } from './console-scene.js'
 
 test('the name, the owner and the data of a znode tell its recipe', (t) => {
   const number = '0000000007'
