@@ -5,9 +5,13 @@ import { makeZxid } from '../../../lib/core/protocol/zxid.js'
 import { loadState } from '../../../lib/core/replica/load.js'
 import type { Recovered } from '../../../lib/core/replica/load.js'
 import { Restoration } from '../../../lib/core/replica/restoration.js'
+import { SharedTree } from '../../../lib/core/replica/shared-tree.js'
 import { warmStartOf } from '../../../lib/core/replica/warm-start.js'
 import { Tree } from '../../../lib/core/tree/tree.js'
+import type { Txn } from '../../../lib/core/tree/txn.js'
+import { History } from '../../../lib/core/zab/history.js'
 import { Journal } from '../../../lib/core/zab/journal.js'
+import { Leading } from '../../../lib/core/zab/leading.js'
 import { Leader, create, setData } from '../tree/leader.js'
 
 const at = (counter: number): number => makeZxid(7, counter)
@@ -102,4 +106,57 @@ test('a restored state has the log after its fuzzy snapshot, and no sessions or 
   })
   restoration.endSessions(99, 10)
   t.is(restored.lastZxid, makeZxid(9, 2), 'an empty list needs no txn')
+})
+
+test('a warm start borrows 16,384 entries, and the registrations of the earlier ones', (t) => {
+  const row = { replica: 2, databaseId: 'db-2', incarnation: 1, incarnationKey: 2 }
+  const entries = Array.from({ length: 16_390 }, (_, index) => {
+    const registration = index === 1 ? { ...row, vote: true } : undefined
+    return { zxid: at(index + 1), txn: { digest: index }, registration }
+  })
+  const startOf = (base: number, asOf: number, otherAsOf = 0) => {
+    const meta = { ...META, registry: { asOf: otherAsOf, voters: [] } }
+    const other = new History<Txn>({ meta, base: 0, entries } as never, 0, new Journal(), () => 1)
+    const shared = SharedTree.of({ lastZxid: other.lastZxid } as never, other, undefined)
+    const own = { ...META, registry: { asOf, voters: [], voterIds: [1] } }
+    const end = { meta: own, base, entries: entries.slice(-1), decided: other.lastZxid }
+    const start = warmStartOf(end as never, shared)
+    return start && [start.base, start.entries.length, start.meta.registry]
+  }
+  t.deepEqual(startOf(0, 0), [at(6), 16_384, { asOf: at(6), voters: [row], voterIds: [1] }])
+  t.deepEqual(startOf(0, at(6)), [at(6), 16_384, { asOf: at(6), voters: [], voterIds: [1] }])
+  t.deepEqual(startOf(at(9), 0), [at(9), 16_381, { asOf: 0, voters: [], voterIds: [1] }])
+  t.truthy(startOf(0, 0, at(16_390)))
+  t.is(startOf(0, 0, at(16_391)), undefined, 'the other registry is ahead of the join point')
+  t.truthy(startOf(0, at(16_391)))
+})
+
+test('an elected leader commits its log up to the shared tree, unless another has led since', (t) => {
+  const catchUp = (decided: number, isEstablished: boolean, entries = logOf()) => {
+    const { shared, history } = load(
+      warmStartOf(diskOf(decided, { entries }), load(diskOf(4)).shared)!,
+    )
+    const role = Object.create(Leading.prototype, { isEstablished: { value: isEstablished } })
+    const delivered: number[] = []
+    const deliver = (zxid: number) => delivered.push(zxid)
+    return [shared.catchUp({ role, history, deliver } as never), ...delivered]
+  }
+  t.deepEqual([catchUp(2, false), catchUp(4, true)], [[true, at(4)], [false]])
+  const message = 'another leader has served the other replica of this process'
+  t.throws(() => catchUp(2, true), { message })
+  t.throws(() => catchUp(2, false, logOf().slice(0, 3)), { message })
+})
+
+test('a replica behind a shared tree pins 96 MiB at most, and nothing that is trimmed', (t) => {
+  for (const [approximateBytes, base, pinned, lacking] of [
+    [48 * 2 ** 20, 2, at(2), 2],
+    [48 * 2 ** 20 + 1, 2, Infinity, 2],
+    [1, 3, Infinity, undefined],
+  ] as const) {
+    const entries = logOf().map(({ zxid, txn }) => ({ zxid, txn: { ...txn, approximateBytes } }))
+    const first = load(diskOf(4, { entries }))
+    const { shared } = load(warmStartOf(diskOf(2), first.shared)!)
+    first.history.trim(at(base))
+    t.deepEqual([first.shared.pinned, shared.entriesAfter(at(2))?.length], [pinned, lacking])
+  }
 })

@@ -2,14 +2,19 @@
 import test from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
 import type { NodeDescriptor } from '../../../lib/core/protocol/descriptor.js'
+import { encodeVoterList } from '../../../lib/core/protocol/voter-list.js'
 import { makeZxid } from '../../../lib/core/protocol/zxid.js'
 import type { Effect } from '../../../lib/core/replica/effect.js'
 import type { Input } from '../../../lib/core/replica/input.js'
 import type { InstanceOptions } from '../../../lib/core/replica/instance/events.js'
+import { loadTree } from '../../../lib/core/replica/load.js'
 import { DEFAULT_BOUNDS } from '../../../lib/core/replica/options.js'
 import { Replica } from '../../../lib/core/replica/replica.js'
+import { Overlay } from '../../../lib/core/tree/leader/overlay.js'
+import { prepareOwn } from '../../../lib/core/tree/leader/prepare.js'
 import { DEFAULT_TIMING } from '../../../lib/core/zab/options.js'
 import { Disk } from '../../../lib/testing/disk.js'
+import { memberOf } from '../transport/support.js'
 import { Leader, create } from '../tree/leader.js'
 import { WALL } from './cluster.js'
 
@@ -267,4 +272,41 @@ test('a founding without a txn is given up after five seconds, unless a founder 
     const empty = { clusterId: '', voter: false, acceptedEpoch: 0, currentEpoch: 0 }
     t.like(disk.meta, other?.hasData === false ? empty : { clusterId, voter: true })
   }
+})
+
+test('a served instance dials the stored addresses, unless an unlinked voter has told a newer one', (t) => {
+  const [disk, voterIds] = [survivor(), [1, 2, 3]]
+  const overlay = new Overlay(loadTree(disk.recover()))
+  const listAt = (zxid: number, name: string) => {
+    const data = encodeVoterList(
+      voterIds.map((id) => ({ id, address: `tcp://${name}:${id}` })),
+      zxid,
+    )
+    const registration = { voterIds, removed: undefined }
+    const txn = prepareOwn(overlay, { kind: 'reconfigure', ...registration, data }, zxid, WALL)
+    return [{ zxid, txn, registration }]
+  }
+  const [last, epoch] = [disk.lastZxid + 1, disk.meta.currentEpoch + 1]
+  disk.write([{ kind: 'append', entries: listAt(last, 'old'), decided: last }])
+  const host = new Host({}, disk, { host2: neighbour(disk, 2), host3: neighbour(disk, 3) })
+  const dialledAfter = (...messages: object[]): unknown => {
+    host.now += 100
+    for (const message of messages) host.give({ kind: 'message', link: 2, message } as never)
+    const [, peers] = host.take('dial', 'peers').at(-1) as [number, Map<number, string>]
+    return [...peers.values()]
+  }
+  t.deepEqual(dialledAfter(), ['host2', 'host3'])
+  const { clusterId, registry } = disk.meta
+  host.give({ kind: 'linkUp', link: 2, member: memberOf(2, { clusterId }) })
+  const served = dialledAfter(
+    { kind: 'notification', state: 'leading', established: true, vote: { leader: 2 } },
+    { kind: 'leaderInfo', epoch },
+    { kind: 'diff', from: last },
+    { kind: 'newLeader', epoch, clusterId, lastZxid: last, registry },
+    { kind: 'upToDate', epoch, committed: last },
+  )
+  t.deepEqual(served, ['tcp://old:2', 'host3'])
+  const zxid = makeZxid(epoch, 1)
+  const proposal = { kind: 'proposal', entries: listAt(zxid, 'new') }
+  t.deepEqual(dialledAfter(proposal, { kind: 'commit', zxid }), ['tcp://new:2', 'tcp://new:3'])
 })

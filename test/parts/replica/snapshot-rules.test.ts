@@ -1,12 +1,15 @@
 /** When a replica takes a snapshot, and how a snapshot is cut into slices and sent. */
 import test from 'ava'
+import { counterOf, makeZxid } from '../../../lib/core/protocol/zxid.js'
 import { DEFAULT_BOUNDS } from '../../../lib/core/replica/options.js'
 import { joinSessions, sliceSessions } from '../../../lib/core/replica/snapshots/session-slices.js'
 import { SnapshotReceiver } from '../../../lib/core/replica/snapshots/snapshot-receiver.js'
 import { SnapshotSender } from '../../../lib/core/replica/snapshots/snapshot-sender.js'
 import { SnapshotTaker } from '../../../lib/core/replica/snapshots/snapshot-taker.js'
+import { Snapshots } from '../../../lib/core/replica/snapshots/snapshots.js'
 import type { Write } from '../../../lib/core/replica/effect.js'
 import type { SessionRecord } from '../../../lib/core/tree/record.js'
+import { History } from '../../../lib/core/zab/history.js'
 import { Journal } from '../../../lib/core/zab/journal.js'
 import { Leader, create } from '../tree/leader.js'
 
@@ -145,4 +148,107 @@ test('a receiver acknowledges durable slices, and refuses all after a missing on
   t.deepEqual([receiver.onNodes(fourth!), receiver.onNodes(third!)], [false, false])
   receiver.discard()
   t.deepEqual(journal.writes, [{ kind: 'snapshotAbort', snapshot: 7 }])
+})
+
+test('a receiver refuses invalid rows, a wrong end, and everything after the end', (t) => {
+  const { tree } = new Leader()
+  const [nodes, tail] = [tree.walk(0).next(Infinity), tree.tail(0)]
+  const rows = (slice: number, changes = {}) => ({ slice, nodes, sessions: [], ...changes })
+  for (const [parts, expected] of [
+    [
+      [rows(0), tail, rows(1, { nodes: [] })],
+      [true, true, false],
+    ],
+    [
+      [rows(0), tail, tail],
+      [true, true, false],
+    ],
+    [
+      [rows(0, { nodes: nodes.slice(1) }), tail],
+      [false, false],
+    ],
+    [
+      [rows(0), { ...tail, start: 1, end: 1 }],
+      [true, false],
+    ],
+    [
+      [rows(0), { ...tail, digest: 1 }],
+      [true, false],
+    ],
+  ] as [object[], boolean[]][]) {
+    const receiver = new SnapshotReceiver(1, 0, 7, new Journal<Write>(), undefined)
+    const take = (part: object): boolean =>
+      'slice' in part ? receiver.onNodes(part as never) : receiver.onEnd(part as never)
+    t.deepEqual(parts.map(take), expected)
+  }
+})
+
+const at = (counter: number): number => makeZxid(7, counter)
+
+/** The tree has 20 txns of 8 MiB each. The log begins after `base`, and keeps two txns. */
+function snapshotsOf(base = 0, committed = 20) {
+  const leader = new Leader()
+  const session = leader.openSession()
+  while (leader.log.length < 20) leader.submit(session, create(`/${leader.log.length}`))
+  leader.commit()
+  const meta = { acceptedEpoch: 7, currentEpoch: 7, registry: { asOf: 0, voters: [] } }
+  const disk = { meta, base: base && at(base), entries: leader.log.slice(base), nextSnapshot: 7 }
+  const journal = new Journal<Write>()
+  const history = new History(disk as never, at(committed), journal as never, () => 8 * MIB)
+  const bounds = { ...DEFAULT_BOUNDS, logBytesRetained: 16 * MIB, snapshotSliceBytes: 1 }
+  const durations: number[] = []
+  const ended = (since: { mono: number }, now: { mono: number }) =>
+    durations.push(now.mono - since.mono)
+  const [zab, random] = [{ history } as never, { next: () => 0 } as never]
+  const snapshots = new Snapshots(
+    zab,
+    journal,
+    random,
+    bounds,
+    disk as never,
+    { ended } as never,
+    () => {},
+  )
+  /** Takes 50 steps of a millisecond, and returns the writes other than znodes. */
+  const run = (pinned = Infinity): string[] => {
+    const writes: Write[] = []
+    for (let mono = 0; mono < 50; mono++) {
+      snapshots.advance({ mono, wall: 0 }, leader.tree, pinned, 0)
+      const batch = journal.take()
+      if (batch !== undefined) journal.persisted(batch.ticket)
+      writes.push(...(batch?.writes ?? []))
+    }
+    return writes
+      .filter(({ kind }) => kind !== 'snapshotNodes')
+      .map((write) => (write.kind === 'trim' ? `trim ${counterOf(write.upTo)}` : write.kind))
+  }
+  return { snapshots, history, tree: leader.tree, durations, run }
+}
+
+test('the log is trimmed as far as readers allow, once it has twice the retained size', (t) => {
+  const { snapshots, tree, durations, run } = snapshotsOf()
+  t.deepEqual([run(at(4)), snapshots.taken, durations], [['snapshotComplete'], 1, [tree.size]])
+  const trims = [at(5), at(7), Infinity].map((pinned) => run(pinned))
+  t.deepEqual(trims, [['meta', 'trim 3'], [], ['meta', 'trim 18']])
+})
+
+test('a snapshot of a shared tree waits for its last txn, and trims the log that was not loaded', (t) => {
+  const { history, run } = snapshotsOf(16, 19)
+  t.deepEqual(run(), [])
+  history.commit(at(20))
+  t.deepEqual(run(), ['snapshotComplete', 'meta', 'trim 16'])
+})
+
+test('a learner that is being sent a snapshot pins at most 96 MiB of the log', (t) => {
+  for (const [start, stops, trim] of [
+    [8, false, 'trim 6'],
+    [7, false, 'trim 18'],
+    [8, true, 'trim 18'],
+  ] as const) {
+    const { snapshots, run } = snapshotsOf()
+    const endless = { lastZxid: at(start), walk: () => ({ next: () => [{}] }) }
+    snapshots.send({ mono: 0, wall: 0 }, 2, endless as never, at(start))
+    if (stops) snapshots.stopSending(2)
+    t.deepEqual(run(), ['snapshotComplete', 'meta', trim])
+  }
 })

@@ -1,7 +1,7 @@
 /** Cases that random requests do not reach: a change of voters, and the ends of two limits. */
 import test from 'ava'
 import { prepareReconfigure } from '../../../lib/core/tree/leader/prepare.js'
-import { setsQuota } from '../../../lib/core/tree/quotas.js'
+import { isSetBySession, parseLimits, setsQuota } from '../../../lib/core/tree/quotas.js'
 import { Tree } from '../../../lib/core/tree/tree.js'
 import { Leader, bytes, check, create, multi, remove } from './leader.js'
 
@@ -43,5 +43,25 @@ test('only the limits below a path of the quota tree set a quota', (t) => {
   t.deepEqual(
     paths.map((path) => setsQuota(`/zookeeper/quota${path}`)),
     [true, false, false],
+  )
+})
+
+test('a quota is set by a session if its stats exist without data', (t) => {
+  const path = '/zookeeper/quota/a/zookeeper_stats'
+  const isSet = (znode?: object): boolean =>
+    isSetBySession({ get: (each: string) => (each === path ? znode : undefined) } as never, '/a')
+  t.deepEqual([isSet({}), isSet({ data: bytes('') }), isSet()], [true, false, false])
+})
+
+test('the text of a quota has at most 1024 bytes, and any negative limit means none', (t) => {
+  const texts = [
+    'count=7'.padEnd(1024, '='),
+    'count=7'.padEnd(1025, '='),
+    'count=-7',
+    'a=1,;count=7',
+  ]
+  t.deepEqual(
+    texts.map((text) => parseLimits(bytes(text))?.count),
+    [7, undefined, -1, 7],
   )
 })

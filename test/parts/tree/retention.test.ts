@@ -1,5 +1,10 @@
 import test from 'ava'
-import { CONTAINER, KEPT, TTL_MS_MAX } from '../../../lib/core/protocol/retention.js'
+import {
+  CONTAINER,
+  IMPLICIT_PARENT,
+  KEPT,
+  TTL_MS_MAX,
+} from '../../../lib/core/protocol/retention.js'
 import { ExpiredZnodes } from '../../../lib/core/tree/leader/expired.js'
 import { Leader, create, multi, remove, setData } from './leader.js'
 
@@ -192,4 +197,23 @@ test('the tree’s list of containers and TTL znodes is right after every kind o
   leader.commit()
   t.deepEqual([...leader.tree.retained], ['/b'])
   leader.tree.check()
+})
+
+test('more than 16 implicit parents that await their first child stay for a minute, if there is space', (t) => {
+  for (const [count, ageMs, isFull, isDue] of [
+    [16, 59_999, false, true],
+    [17, 59_999, false, false],
+    [17, 60_000, false, true],
+    [17, -60_000, false, true],
+    [17, 59_999, true, true],
+  ] as const) {
+    const { leader, session } = started()
+    const parent = (_: unknown, index: number) =>
+      create(`/${index}`, { retention: IMPLICIT_PARENT })
+    leader.submit(session, multi(...Array.from({ length: count }, parent)))
+    leader.commit()
+    const expired = new ExpiredZnodes(leader.tree, 0, 0)
+    expired.check({ mono: 0, wall: leader.tree.get('/0')!.ctime + ageMs }, Infinity)
+    t.is(expired.take(isFull), isDue ? '/0' : undefined)
+  }
 })

@@ -53,3 +53,31 @@ test('the keys are those of protocol version 6', (t) => {
   t.deepEqual(keysOf('/a/b', 'deleted'), [46_175, 23_837, 30_262, 33_398, 45_733])
   t.deepEqual(keysOf('/a/b-0000000001', 'data'), [46_175, 23_837, 8366])
 })
+
+test('a key is reported once, and withdrawn only if it is unused at a sweep', (t) => {
+  const counts = new KeyCounts()
+  t.deepEqual(
+    [1, 2, 1].map((key) => counts.count(key, 1)),
+    [true, true, false],
+  )
+  t.deepEqual([counts.take(), counts.take()], [{ added: [1, 2], removed: [] }, undefined])
+  for (const key of [1, 1, 2]) counts.count(key, -1)
+  t.deepEqual([counts.count(2, 1), counts.takeAdded(), counts.has(1)], [false, undefined, true])
+  counts.count(3, 1)
+  t.deepEqual([counts.take(), counts.take()], [{ added: [3], removed: [1] }, undefined])
+  t.deepEqual([counts.keys, counts.has(1)], [[2, 3], false])
+})
+
+test('siblings share a key if their names end with ten digits', (t) => {
+  const names = [
+    '9999999999',
+    'x-0123456789',
+    '123456789',
+    'x123456789',
+    '123456789:',
+    '123456789.',
+  ]
+  const isShared = (name: string): boolean =>
+    keyOfWatch(`/${name}`, 'znode') === keyOfWatch('/0000000000', 'znode')
+  t.deepEqual(names.filter(isShared), names.slice(0, 2))
+})

@@ -154,3 +154,47 @@ test('removing a watcher removes all its watches, and no others', (t) => {
   t.is(watches.size, 0)
   t.deepEqual([...watches.paths(), ...watches.recursivePaths()], [])
 })
+
+test('a table tells which paths are watched, and by whom', (t) => {
+  const watches = new WatchTable<string>()
+  t.false(watches.covers(undefined))
+  watches.add('/both', 'persistent', 'a')
+  watches.add('/both', 'data', 'b')
+  watches.add('/child', 'child', 'b')
+  watches.add('/p/tree', 'persistentRecursive', 'a')
+  const covered = [undefined, '/both', '/child', '/p/tree', '/p/tree/x/y']
+  const all = [...covered, '/', '/p', '/p/trees', '/both/x']
+  t.deepEqual(
+    all.filter((path) => watches.covers(path)),
+    covered,
+  )
+  t.deepEqual([...watches.paths()], ['/both', '/p/tree', '/child'])
+  t.deepEqual([[...watches.pathsOf('b')], [...watches.pathsOf('c')]], [['/both', '/child'], []])
+  const watchers = (['data', 'child', 'persistent'] as const).map((kind) =>
+    ['/both', '/child'].map((path) => watches.watchersOf(path, kind).join()),
+  )
+  t.deepEqual(watchers, [
+    ['b', ''],
+    ['', 'b'],
+    ['a', ''],
+  ])
+})
+
+test('watches count a fixed size toward their limit, at which only a renewal is possible', (t) => {
+  // A watcher counts 1000 bytes, a path of a table 190, and an entry 70 and its path.
+  let limitBytes = 1000 + 2 * (190 + 72) + 1
+  const watches = new WatchTable<string>(() => limitBytes)
+  watches.add('/a', 'persistent', 'w')
+  watches.add('/a', 'data', 'w')
+  watches.add('/gone', 'child', 'x')
+  watches.removeAll('x')
+  watches.checkCapacity('/b', undefined)
+  limitBytes -= 1
+  watches.checkCapacity('/a', 'w')
+  for (const [path, watcher] of [
+    ['/b', 'w'],
+    ['/a', 'x'],
+    ['/a', undefined],
+  ] as const)
+    t.throws(() => watches.checkCapacity(path, watcher), { code: 'OVERLOADED' })
+})

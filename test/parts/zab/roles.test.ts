@@ -231,3 +231,69 @@ test('after a slow write a member stands for election later, by a second at most
     t.deepEqual([abstainsAt(99 + delayMs), abstainsAt(100 + delayMs)], [delayMs > 0, false])
   }
 })
+
+test('a leader hands over when two slow writes have lagged behind the quorum, and one has blocked it', (t) => {
+  for (const [blockedMs, reason] of [
+    [[499, 500], 'its disk is slower than those of the other voters'],
+    [[0, 0, 600], 'its disk is slower than those of the other voters'],
+    [[499, 499], undefined],
+    [[500, 600], undefined],
+  ] as const) {
+    const { zab, leading, receive } = leader(3)
+    receive(3, ...FROM_LEARNER)
+    leading.propose(NEXT, 0, undefined)
+    zab.flush()
+    for (const link of [2, 3]) zab.onMessage(0, link, ack(NEXT) as never)
+    for (const ms of blockedMs) zab.onDiskSlow(0, 600, ms)
+    zab.now = 2999
+    t.deepEqual([zab.lastResignation, zab.isAbstaining], [reason, reason !== undefined])
+    t.is(zab.counters.get('commitsBeforeOwnDisk'), 1)
+  }
+})
+
+test('an elected leader waits three seconds for followers, and ten for their progress', (t) => {
+  for (const [steps, progressedLink, resignsAt] of [
+    [0, 2, 3000],
+    [2, 3, 10_000],
+    [2, 2, 11_000],
+  ] as const) {
+    const { zab, leading } = leader(steps)
+    for (let now = 500; zab.role === leading && now < 20_000; now += 500) {
+      zab.onHeard(now, 2)
+      zab.onTimeout(now)
+      if (now === 1000) leading.progressed(progressedLink)
+    }
+    t.deepEqual([zab.now, zab.lastResignation], [resignsAt, 'no quorum has followed in time'])
+  }
+})
+
+test('a follower that waits for its own request may commit it, and then gets no COMMIT', (t) => {
+  for (const [protocol, registration, early, late] of [
+    [5, undefined, ['commitIfDurable'], []],
+    [4, undefined, [], ['commit']],
+    [5, { voterIds: [1, 2, 3], removed: undefined }, [], ['commit']],
+  ] as const) {
+    const { zab, leading, receive } = leader(3)
+    Object.assign(zab.links.get(2)!.member, { protocol })
+    leading.onForward(2)
+    leading.propose(NEXT, 0, registration)
+    // The leader's disk finishes with the first message that it receives.
+    const sent = [receive(2), receive(2, ack(LAST)), receive(2), receive(2, ack(NEXT))]
+    t.deepEqual(sent, [['proposal'], [...early], [], [...late]])
+  }
+})
+
+test('a vote is repeated ever more seldom, and a quorum waits 200 ms for the other voters', (t) => {
+  const { zab, receive } = member()
+  const repeatedAt = Array.from({ length: 6 }, () => {
+    zab.onTimeout(zab.deadline)
+    return zab.now
+  })
+  t.deepEqual(repeatedAt, [200, 600, 1400, 3000, 6000, 9000])
+  receive(2, notification('looking'))
+  zab.now += 100
+  receive(2, notification('looking'))
+  t.deepEqual([zab.role.state, zab.deadline], ['looking', 9200])
+  receive(3, notification('looking'))
+  t.is(zab.role.state, 'following')
+})
