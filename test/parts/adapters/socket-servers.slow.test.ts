@@ -126,7 +126,7 @@ test('the adapter reports to the `onError` of `open`, and works again after its 
     errors,
     ['thrown', 'another'].map((message) => [message, { kind: 'adapter', name: 'chat' }]),
   )
-  await Promise.all([1, 2].map(() => io.sockets.adapter.close()))
+  await Promise.all([1, 2].map(async () => io.sockets.adapter.close()))
   io.of('/new').on('tell', (...args: unknown[]) => heard.push(args))
   other.of('/new').serverSideEmit('tell', 1, 2)
   await news()

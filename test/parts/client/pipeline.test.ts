@@ -230,7 +230,7 @@ test('events overtake answers that wait for a store, but no read that they could
 test('at the limit for ephemerals, the server lists them before a create is refused', async (t) => {
   // The limit is 24,448 bytes, which six of these paths nearly fill.
   const { server, client } = await scripted({ maxRequestBytes: 16_384 })
-  const paths = [...'abcdefg'].map((letter) => `/${letter.repeat(4000)}`)
+  const paths = Array.from('abcdefg', (letter) => `/${letter.repeat(4000)}`)
   const create = (at: number) => client.create(paths[at]!, '', { ephemeral: true })
   const kinds = (requests: string[]): string => requests.map((one) => one.slice(0, 10)).join()
   const calls = outcomes(...paths.map((_, at) => create(at)))

@@ -48,7 +48,8 @@ test('an error about the session ends the connection or the link, with its reaso
 test('a session has expired if the next server grants it no time, or replaces it', async (t) => {
   for (const change of [{ grant: () => 0 }, { sessionId: 5 }]) {
     const { server, link, heard } = await linked()
-    await Object.assign(server, change).disconnect()
+    Object.assign(server, change as object)
+    await server.disconnect()
     t.is(heard[1], `expired: ${SESSION} has expired or is unknown to the server`)
     const adding = link.addAuth({ scheme: 'a', auth: 'b' })
     await t.throwsAsync(adding, { code: 'CONNECTION_LOSS', message: 'the session has ended' })

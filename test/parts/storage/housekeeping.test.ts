@@ -17,7 +17,7 @@ function kept(t: ExecutionContext) {
     WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2000) INSERT INTO log SELECT i FROM n;
     CREATE TABLE snapshot AS SELECT zxid AS number FROM log WHERE zxid <= 3;
     CREATE TABLE snapshot_node AS SELECT (number << 32) + zxid - 1 AS id FROM snapshot, log WHERE zxid <= 2`)
-  const value = (sql: string): unknown => database.prepare(`SELECT ${sql}`).pluck().get()
+  const value = (sql: string) => database.prepare(`SELECT ${sql}`).pluck().get() as number | string
   const made = {
     checkpoints: 0,
     keeper: new Housekeeping(database, (): void => void (made.checkpoints += 1)),
