@@ -1,13 +1,21 @@
 import { once } from 'node:events'
-import { readFileSync, readdirSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import fs, {
+  readFileSync,
+  readdirSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { createServer } from 'node:net'
-import ava from 'ava'
 import type { ExecutionContext } from 'ava'
+import { FakeProcess, errorWith, replace } from '../../fake-process.js'
 import { ZxidReader, ZxidWriter } from '../../../lib/shell/directory/published-zxid.js'
 import { eventually, pause, temporaryDirectory } from '../../support.js'
+import { where } from '../../systems.js'
 import { canPublish } from './publishing.js'
 
-const test = canPublish ? ava : ava.skip
+const test = where(canPublish)
 
 /** Starts the voter of the directory, which replaces the socket of its predecessor. */
 async function voterOf(t: ExecutionContext, dir: string, key: number): Promise<ZxidWriter> {
@@ -95,4 +103,66 @@ test('a reader leaves no access time, and no open file', async (t) => {
     }
   }
   t.false(readdirSync('/proc/self/fd').map(targetOf).includes(`${dir}/1.zxid`))
+})
+
+function failing(): never {
+  throw errorWith('EIO')
+}
+
+for (const [what, write] of [
+  ['fails', failing],
+  ['is short', () => 8],
+] as const) {
+  test.serial(`if a write ${what}, the zxid is withdrawn until the file is reopened`, async (t) => {
+    const { dir, writer, reader } = await start(t)
+    const { writeSync } = fs
+    replace(t, fs, 'writeSync', write)
+    writer.write(6)
+    replace(t, fs, 'writeSync', writeSync)
+    writer.write(7)
+    t.is(statSync(`${dir}/1.zxid`).size, 0)
+    writer.reopen()
+    t.deepEqual(reader.readPublished(1), { zxid: 7, incarnationKey: 7 })
+  })
+}
+
+test.serial('a writer throws if an outdated zxid stays in the file', async (t) => {
+  const { writer } = await start(t)
+  for (const name of ['writeSync', 'ftruncateSync']) replace(t, fs, name, failing)
+  t.throws(() => writer.write(6), { code: 'EIO' })
+})
+
+test('a writer makes no file without a zxid or a socket, and follows no link', async (t) => {
+  const dir = temporaryDirectory(t)
+  const writer = await voterOf(t, dir, 7)
+  writer.write(undefined)
+  new ZxidWriter({ id: 2, lockPath: `${dir}/2.lock`, listen: `unix:${dir}/2.sock` }, 7).write(5)
+  t.deepEqual(readdirSync(dir), ['1.sock'])
+  writeFileSync(`${dir}/other`, 'kept')
+  fs.symlinkSync('other', `${dir}/1.zxid`)
+  writer.write(5)
+  t.is(readFileSync(`${dir}/other`, 'utf8'), 'kept')
+})
+
+test.serial('a reader opens the file again if it is deleted, or unread for 10 s', async (t) => {
+  const time = new FakeProcess(t)
+  const { dir, writer, reader } = await start(t)
+  const { statfs } = fs.promises
+  let opens = 0
+  replace(t, fs.promises, 'statfs', (path: string) => ++opens && statfs(path))
+  const after = async (ms: number, voter = 1) => {
+    await time.advance(ms)
+    return [reader.readPublished(voter)?.zxid, opens]
+  }
+  t.deepEqual(await after(999, 2), [undefined, 0], 'one attempt in a second')
+  for (const ms of [1, 9999, 9999]) t.deepEqual(await after(ms), [5, 0])
+  t.deepEqual(await after(10_000), [undefined, 1])
+  await eventually('the file is open', () => reader.readPublished(1) !== undefined)
+  rmSync(`${dir}/1.zxid`)
+  writer.reopen()
+  writer.write(6)
+  t.deepEqual(await after(1000), [undefined, 2])
+  await eventually('the new file is open', () => reader.readPublished(1)?.zxid === 6)
+  reader.close()
+  t.deepEqual(await after(5000), [undefined, 2])
 })

@@ -2,6 +2,7 @@
 import type { ExecutionContext } from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
 import { Host } from '../../../lib/shell/host/host.js'
+import type { HostOptions } from '../../../lib/shell/host/host-options.js'
 import type { Member } from '../../../lib/core/protocol/member.js'
 import { DEFAULT_BOUNDS } from '../../../lib/core/replica/options.js'
 import type { FsyncTrace, ViewInput } from '../../../lib/core/replica/view-message.js'
@@ -50,9 +51,10 @@ export class Scene {
   readonly host: Host
   readonly inputs: ViewInput[] = []
   identity: (() => Member) | undefined
+  accept: ((peer: Member) => string | undefined) | undefined
   readonly storage: MemoryStorage
 
-  constructor(voterIds: readonly number[], tickMs = 10) {
+  constructor(voterIds: readonly number[], tickMs = 10, changes: Partial<HostOptions> = {}) {
     const random = new Random(1)
     const identity = { replicaId: 1, voterIds }
     const storage = new MemoryStorage(new MemoryDisk(), identity, () => random.uint32())
@@ -71,13 +73,15 @@ export class Scene {
       storage: () => storage,
       releaseSlot: () => undefined,
       opened: { storage, recovered: storage.open() },
-      transport: ({ identity: own }) => {
+      transport: ({ identity: own, accept }) => {
         this.identity = own
+        this.accept = accept
         return this.transport
       },
       onVoters: (voters) => voters,
       toView: (_, inputs) => void this.inputs.push(...inputs),
       failed: () => undefined,
+      ...changes,
     })
   }
 

@@ -86,3 +86,37 @@ test('a batch that cannot be decoded stops the replica, and throws nothing', asy
   await replica.close()
   t.throws(() => replica.attach(), { code: 'SESSION_CLOSED' })
 })
+
+test('a further join must agree on each option of the replica', async (t) => {
+  t.timeout(60_000)
+  for (const [first, rows] of [
+    [{}, [{ size: 3 }, { observer: true }, { secret: 's' }, { insecure: true }]],
+    [{}, [{ maxStateBytes: 2 ** 30 }, { electionTimeout: 4000 }]],
+    [{ secret: 's' }, [{ acceptSecret: 'r' }]],
+    [PEERS, [{ id: 10 }, { listen: 'tcp://a:2' }, { strictAddresses: true }]],
+    [PEERS, [{ peers: { 2: 'tcp://a:1' } }]],
+  ] as const) {
+    const { dir } = await scene(t, first)
+    for (const other of rows) {
+      const [name] = Object.keys(other)
+      await t.throwsAsync(joinWith({ dir, ...first, ...other } as never, {}), {
+        code: 'SLOT_TAKEN',
+        message: new RegExp(`another value of the option '${name}': use the same value, or close`),
+      })
+    }
+  }
+})
+
+test('a supervisor is asked first if an empty directory can get no data', async (t) => {
+  const dir = temporaryDirectory(t)
+  const checkFounding = (path: string) => Promise.reject(new Error(`asked of ${path}`))
+  replace(t, globalThis, Symbol.for('vivarium.supervision'), { checkFounding })
+  replace(t, ReplicaThread, 'start', () => Promise.reject(new Error('started')))
+  for (const [options, message] of [
+    [{ size: 3 }, `asked of ${dir}`],
+    [{ ...PEERS, peers: { 2: PEERS.listen } }, `asked of ${dir}`],
+    [PEERS, 'started'],
+    [INSTANCE, 'started'],
+  ] as const)
+    await t.throwsAsync(joinWith({ dir, ...options }, {}), { message })
+})
