@@ -7,7 +7,7 @@ import { onAbort } from '../../app/api/abort.js'
 import { isSet, flagValue } from '../command.js'
 import type { Flags } from '../command.js'
 import { Interruption } from '../interruption.js'
-import { EXIT, NoServerFailure } from '../failure.js'
+import { EXIT, Failure, NoServerFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import { memberTable, membersOf, connectToReplicas } from './member-table.js'
 import type { MemberState } from './member-table.js'
@@ -92,8 +92,9 @@ async function directorySource(dir: string, wait: WaitOptions): Promise<Source> 
         live.close()
         live = next
       } catch (error) {
-        // In an outage, the former connections still tell which replicas are silent.
         if (codeOf(error) !== 'CONNECTION_LOSS') throw error
+        // No replica runs. Otherwise all are silent, and the former connections name them.
+        if (error instanceof Failure) return []
       }
       return membersOf(await live.statuses(), live.silent())
     },
