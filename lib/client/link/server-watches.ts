@@ -205,6 +205,8 @@ export class ServerWatches implements Watches {
       if (reply !== undefined && reply.err !== 0) {
         watched[mode] = Math.max(0, watched[mode] - 1)
         if (watched.mode !== before && watched[mode] === 0) watched.mode = before
+        // The mode before may be that of another refused addition.
+        if (watched.persistent + watched.persistentRecursive === 0) watched.mode = undefined
       }
       this.#dropIfUnused(path, watched)
       if (reply !== undefined && this.#additions.delete(addition)) done?.(reply.err)

@@ -37,13 +37,18 @@ interface Gap {
   isNewSession: boolean
 }
 
+/** A persistent watch of one watcher that the server has not confirmed. */
+interface Unconfirmed {
+  isRefused: boolean
+}
+
 export class ClientWatches extends WatchTable<Watcher> {
   #session: PresentSession | undefined
   #gap: Gap | undefined
   /** The watched paths that had no znode when the client last looked. */
   readonly #absent = new Set<string>()
-  /** The mode and path of each persistent watch that the server has refused in this session. */
-  #refused = new WeakMap<Watcher, Set<string>>()
+  /** Those of the current session, by their mode and path. */
+  #unconfirmed = new WeakMap<Watcher, Map<string, Unconfirmed>>()
 
   constructor() {
     super(() => WATCH_BYTES_MAX)
@@ -52,7 +57,7 @@ export class ClientWatches extends WatchTable<Watcher> {
   /** Moves the watches that resume to a new session. */
   attach(session: PresentSession): void {
     this.#session = session
-    this.#refused = new WeakMap()
+    this.#unconfirmed = new WeakMap()
     if (this.#gap !== undefined) this.#gap.isNewSession = true
     for (const path of this.paths()) {
       for (const mode of ['persistent', 'persistentRecursive'] as const)
@@ -61,8 +66,8 @@ export class ClientWatches extends WatchTable<Watcher> {
   }
 
   override add(path: string, kind: WatchKind, watcher: Watcher): void {
-    if (!this.has(path, kind, watcher)) super.add(path, kind, watcher)
-    else if (!this.#forgetRefusal(path, kind, watcher)) return
+    if (this.has(path, kind, watcher)) return
+    super.add(path, kind, watcher)
     if (kind === 'data' || kind === 'child') return
     this.#addPersistent(path, kind, watcher)
     const { link, inFlight } = this.#session!
@@ -79,8 +84,8 @@ export class ClientWatches extends WatchTable<Watcher> {
     )
     super.remove(path, kind, watcher)
     for (const one of kinds) {
-      // The link does not count a refused watch, so it would remove that of another user.
-      if (this.#forgetRefusal(path, one, watcher)) continue
+      // The link stops counting a refused watch by itself. An accepted one is removed then.
+      if (this.#unconfirmed.get(watcher)?.delete(one + path) === true) continue
       // While an event is on its way to this table, the link's one-shot watch may already be that
       // of a later read.
       const isPersistent = one !== 'data' && one !== 'child'
@@ -96,8 +101,13 @@ export class ClientWatches extends WatchTable<Watcher> {
     const { watches } = this.#session!.link
     return new Promise((resolve) => {
       watches.add(path, mode, (err) => {
-        if (err === 0) watches.remove(path, mode)
         resolve(err)
+        if (err !== 0) return
+        for (const watcher of this.watchersOf(path, mode)) {
+          if (this.#unconfirmed.get(watcher)?.get(mode + path)?.isRefused === true)
+            this.#addPersistent(path, mode, watcher)
+        }
+        watches.remove(path, mode)
       })
     })
   }
@@ -167,21 +177,20 @@ export class ClientWatches extends WatchTable<Watcher> {
     })
   }
 
-  /** Returns true if the server had refused the watch. */
-  #forgetRefusal(path: string, kind: WatchKind, watcher: Watcher): boolean {
-    return this.#refused.get(watcher)?.delete(kind + path) ?? false
-  }
-
   #addPersistent(path: string, mode: WatchMode, watcher: Watcher): void {
     const link = this.#session?.link
+    const [key, own]: [string, Unconfirmed] = [mode + path, { isRefused: false }]
+    const all = this.#unconfirmed.get(watcher) ?? new Map<string, Unconfirmed>()
+    this.#unconfirmed.set(watcher, all.set(key, own))
     link?.watches.add(path, mode, (err) => {
+      const isRemoved = all.get(key) !== own
+      if (err === 0 && isRemoved) link.watches.remove(path, mode)
+      else if (err === 0) all.delete(key)
       if (err === 0 || err === WIRE_ERROR.CONNECTION_LOSS) return
-      if (err !== WIRE_ERROR.THROTTLED_OP || link.server.isGateway) {
-        const refused = this.#refused.get(watcher) ?? new Set()
-        if (this.has(path, mode, watcher)) this.#refused.set(watcher, refused.add(mode + path))
+      own.isRefused = true
+      if (err !== WIRE_ERROR.THROTTLED_OP || link.server.isGateway)
         return warn(`${serverError(`the watch on ${path}`, err).message}, so it gets no events`)
-      }
-      if (this.watchersOf(path, mode).length === 0) return
+      if (isRemoved) return
       // Later requests have overtaken the watch. A forced reconnection reports the changes that the
       // watch has missed.
       this.#addPersistent(path, mode, watcher)

@@ -194,28 +194,29 @@ test.serial('a refused watch rejects and warns, unless Apache ZooKeeper throttle
   t.deepEqual([call, events, warnings], [['OK'], ['NodeChildrenChanged'], []])
 })
 
-test.serial(
-  'a refused watch can be added again, and its removal spares other listeners',
-  async (t) => {
-    collectWarnings(t)
-    const { server, client } = await scripted({}, LEASE)
-    const [retried, removed] = [(): void => undefined, (): void => undefined]
-    const add = async (listener: () => void, err: number): Promise<string[]> => {
-      outcomes(client.addWatch('/a', 'persistentRecursive', listener))
-      return server.answer(...(await server.requests()).map(() => err))
+test.serial('a refused watch takes no later watch of its path away', async (t) => {
+  collectWarnings(t)
+  const [first, second] = [(): void => undefined, (): void => undefined]
+  for (const waits of [true, false])
+    for (const later of [first, second]) {
+      const { server, client } = await scripted({}, LEASE)
+      const add = (listener: () => void) =>
+        outcomes(client.addWatch('/a', 'persistentRecursive', listener))
+      const refuse = () => server.answer(THROTTLED_OP, THROTTLED_OP)
+      add(first)
+      await server.requests()
+      if (waits) t.deepEqual(await refuse(), [])
+      if (later === second) await client.removeWatches('/a', first)
+      const call = add(later)
+      const sent = await server.requests()
+      if (!waits) await refuse()
+      const more = await server.answer(...sent.map(() => 0))
+      await server.answer(...more.map(() => 0))
+      t.deepEqual([call, more.includes('removeWatches /a')], [['OK'], false])
+      await client.removeWatches('/a', later)
+      t.deepEqual(await server.requests(), ['removeWatches /a'])
     }
-    for (const listener of [retried, removed])
-    await server.answer(...(await add(listener, THROTTLED_OP)).map(() => 0))
-    t.deepEqual(await add(retried, 0), [], 'the server keeps the watch')
-    for (const [listener, requests] of [
-      [removed, []],
-      [retried, ['removeWatches /a']],
-    ] as const) {
-      outcomes(client.removeWatches('/a', listener))
-      t.deepEqual(await server.requests(), [...requests])
-    }
-  },
-)
+})
 
 test('an addWatch that meets an expiry goes on only in a client that resumes', async (t) => {
   for (const resume of [false, true]) {
