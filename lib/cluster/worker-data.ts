@@ -12,8 +12,13 @@ import type { WorkerReporter } from './worker-reporter.js'
 const WAIT_MS = 3000
 const CHECK_MS = 20
 
-/** The directories that this process has begun to open without founding a new ensemble. */
-const begun = new Set<string>()
+let joinsInProgress = 0
+
+/** Counts a join that has passed its check, until the returned function is called. */
+export function beginJoin(): () => void {
+  joinsInProgress += 1
+  return () => (joinsInProgress -= 1)
+}
 
 /**
  * A process may add a new ensemble once it has opened as much data as the former one.
@@ -27,18 +32,13 @@ export async function checkFounding(
   reporter: WorkerReporter,
 ): Promise<void> {
   const path = realPathOf(dir)
-  if (guard.unused.includes(path) || (existsSync(path) && hasDatabase(path))) {
-    begun.add(path)
-    return
-  }
+  if (guard.unused.includes(path) || (existsSync(path) && hasDatabase(path))) return
   if (isClientsAddition(path, guard)) return
-  const isOpening = (former: string): boolean =>
-    begun.has(former) && !reporter.data.some(({ place }) => place === former)
   for (let waitedMs = 0; waitedMs < WAIT_MS;) {
     if (reporter.data.length >= guard.places.length) return
     await new Promise((wake) => setTimeout(wake, CHECK_MS))
-    // A large state or a busy machine can take any time. The primary limits the whole start.
-    if (!guard.places.some(isOpening)) waitedMs += CHECK_MS
+    // With a large state or on a busy machine, a join can take any time.
+    if (joinsInProgress === 0) waitedMs += CHECK_MS
   }
   const objection = `it would start with empty data in ${path}, whereas the former process had ${guard.places.join(' and ')}. Check the directory and the variables that the program gives to open. To add a directory, open the former data first`
   reporter.objects(objection)

@@ -16,7 +16,7 @@ import { setInterval } from '../shell/time/real-time.js'
 import { acceptTermination } from '../shell/platform/processes.js'
 import { COMMAND, SERVICE_VARIABLE } from './messages.js'
 import type { Message, ServiceState } from './messages.js'
-import { checkFounding } from './worker-data.js'
+import { beginJoin, checkFounding } from './worker-data.js'
 import { TICK_MS, WorkerHeartbeat } from './worker-heartbeat.js'
 import { WorkerReporter } from './worker-reporter.js'
 import type { ClientMessage } from './worker-reporter.js'
@@ -56,6 +56,7 @@ if (cluster.worker !== undefined) {
     },
     cutOff: (work) => heartbeat.cutOff(work),
     checkFounding: (dir) => data && checkFounding(dir, data, reporter),
+    beginJoin,
   }
   Reflect.defineProperty(globalThis, SUPERVISION, { value: supervision })
   channels.replica.subscribe((message) => reporter.joined(message as ReplicaMessage))

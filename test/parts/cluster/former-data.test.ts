@@ -6,7 +6,7 @@ import { SUPERVISION } from '../../../lib/app/session/lifecycle/supervision.js'
 import { FormerData } from '../../../lib/cluster/former-data.js'
 import type { OpenedData } from '../../../lib/cluster/report.js'
 import { realPathOf } from '../../../lib/cluster/release-links.js'
-import { checkFounding } from '../../../lib/cluster/worker-data.js'
+import { beginJoin, checkFounding } from '../../../lib/cluster/worker-data.js'
 import { join } from '../../../lib/index.js'
 import { temporaryDirectory } from '../../support.js'
 
@@ -92,24 +92,36 @@ test.serial(
   },
 )
 
-test.serial('a new directory waits for as long as the former data is being opened', async (t) => {
+test.serial('a new directory waits for as long as another join is in progress', async (t) => {
   const clock = new FakeProcess(t)
-  const dir = realPathOf(temporaryDirectory(t))
-  writeFileSync(`${dir}/1.db`, '')
-  for (const places of [[dir], [dir, '/lost']]) {
+  const dir = temporaryDirectory(t)
+  for (const expected of ['added', 'FOREIGN_CLUSTER']) {
     const data: OpenedData[] = []
-    const check = (path: string) =>
-      checkFounding(path, { places, unused: [] }, { data, objects() {} } as never)
-    const added = check(`${dir}/new`).then(
+    const reporter = { data, objects() {} } as never
+    const added = checkFounding(dir, { places: ['a'], unused: [] }, reporter).then(
       () => 'added',
       ({ code }) => code,
     )
-    await check(dir)
+    const endJoin = beginJoin()
     await clock.advance(60_000)
-    data.push(at(dir))
+    if (expected === 'added') data.push(at('a'))
+    endJoin()
     await clock.msOf(added)
-    t.is(await added, places.length === 1 ? 'added' : 'FOREIGN_CLUSTER')
+    t.is(await added, expected)
   }
+})
+
+test.serial('a join is in progress from its check until it fails', async (t) => {
+  const calls: string[] = []
+  const begin = () => calls.push('begin') && (() => calls.push('end'))
+  replace(t, globalThis, SUPERVISION, {
+    checkFounding: () => calls.push('check'),
+    beginJoin: begin,
+  })
+  const file = `${temporaryDirectory(t)}/file`
+  writeFileSync(file, '')
+  await t.throwsAsync(join({ dir: file }))
+  t.deepEqual(calls, ['check', 'begin', 'end'])
 })
 
 test.serial('a join is checked only if no other member can give it data', async (t) => {

@@ -23,6 +23,8 @@ export interface Supervision {
    * would lose the data of its service by that. Absent up to 0.7.0.
    */
   checkFounding?(dir: string): Promise<void> | undefined
+  /** Called by each `join`, after any check. Returns the function to call at the join's end. */
+  beginJoin?(): () => void
 }
 
 export function supervision(): Supervision | undefined {
