@@ -55,7 +55,7 @@ function scene(t: ExecutionContext, onStart?: () => void) {
 
 /** Changes what each database seems to contain. */
 function recovering(t: ExecutionContext, changes: () => object): void {
-  const { open } = SqliteStorage.prototype
+  const open = Reflect.get(SqliteStorage.prototype, 'open')
   replace(t, SqliteStorage.prototype, 'open', function (this: SqliteStorage) {
     return { ...open.call(this), ...changes() }
   })

@@ -17,7 +17,7 @@ export class Directory {
 
   constructor(scope: Scope) {
     this.dir = realpathSync(temporaryDirectory(scope))
-    const { start } = Host.prototype
+    const start = Reflect.get(Host.prototype, 'start')
     const run = (host: Host) => {
       this.hosts.push(host)
       return this.onStart === undefined ? start.call(host) : this.onStart()
