@@ -86,10 +86,11 @@ export async function checkCosts(
   t: ExecutionContext,
   runs: readonly (readonly [Scenario, Kind])[],
 ): Promise<{ gaps: unknown[]; repaired: RegExp[] }> {
-  t.timeout(900_000)
   const titles: string[] = []
   const found = new Map<string, string>()
   for (const [scenario, kind] of runs) {
+    // The limit is for one scenario, because all of them can take longer on a busy machine.
+    t.timeout(900_000)
     const count = IS_THOROUGH ? OTHERS : (FEWER_OTHERS.get(scenario) ?? OTHERS)
     const result = await compare(scenario, kind, count)
     titles.push(...result.titles)

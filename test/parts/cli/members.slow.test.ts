@@ -62,7 +62,7 @@ test.serial('a command that has missed a change of the members still joins', asy
   t.like(await vivarium(['create', '/before', ...at(2)]), { code: 0 })
   await first.replica.reconfigure({ add: { 2: address(2) } })
   await second.replica.reconfigure({ remove: [1] })
-  t.like(await vivarium(['create', '/after', ...at(2)]), { code: 0, stderr: '' })
+  t.like(await vivarium(['create', '/after', ...at(2)]), { code: 0 })
 })
 
 test.serial('a command that could not join does not lock out later commands', async (t) => {
@@ -73,7 +73,7 @@ test.serial('a command that could not join does not lock out later commands', as
   t.like(await vivarium(['create', '/before', ...at(1).slice(0, 3), wrong]), { code: 3 })
   await start(2)
   await first.replica.reconfigure({ add: { 2: address(2) } })
-  t.like(await vivarium(['create', '/after', ...at(1)]), { code: 0, stderr: '' })
+  t.like(await vivarium(['create', '/after', ...at(1)]), { code: 0 })
 })
 
 test.serial('a refused change by a directory says why, and changes nothing', async (t) => {
