@@ -104,3 +104,8 @@ test.serial('a path warns of what only a shell or fileURLToPath would have repla
   for (const path of ['a/~ann', 'a~', '$home', '$HOME2', '%ab%', 'profile:/a', 'file:a'])
     t.is(found(path), '', path)
 })
+
+test('JSON keeps a byte order mark inside a string', (t) => {
+  const content = { data: Buffer.from('"a\ufeff"'), text: undefined, json: undefined }
+  t.is(decodeData('/a', content, 'json'), 'a\ufeff')
+})

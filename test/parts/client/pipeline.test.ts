@@ -248,3 +248,13 @@ test('at the limit for ephemerals, the server lists them before a create is refu
   t.deepEqual(await server.disconnect(), ['getEphemerals'])
   t.is(kinds(await server.answer({ paths: paths.slice(1, 6) })), 'create2 /a')
 })
+
+test('nothing is sent while the writes behind a refused one are unanswered', async (t) => {
+  const { server, client } = await scripted()
+  outcomes(client.patient.delete('/a'), client.patient.delete('/b'))
+  await server.requests()
+  await server.answer({ failsAt: 1, err: NO_AUTH })
+  outcomes(client.exists('/r'))
+  t.deepEqual(await server.requests(), [])
+  t.like(await server.answer({ failsAt: 2, err: BAD_VERSION }), { length: 2, 1: 'exists /r' })
+})

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
+import { readFileSync, readlinkSync } from 'node:fs'
 import type { ExecutionContext } from 'ava'
 import type { ProcessIdentity } from '../../../lib/core/protocol/member.js'
 import { isGone, ownProcess } from '../../../lib/shell/directory/process-identity.js'
@@ -63,4 +63,8 @@ onLinux('the state of a process in another pid namespace or from another boot is
   const dead = { ...own!, startTime: own!.startTime - 1 }
   t.false(isGone({ ...dead, pidNamespace: 'pid:[1] time:[1]' }))
   t.false(isGone({ ...dead, bootId: 'another boot' }))
+})
+
+onLinux('the identity of a process names its namespace of pids', (t) => {
+  t.true(own?.pidNamespace.startsWith(`${readlinkSync('/proc/self/ns/pid')} `))
 })

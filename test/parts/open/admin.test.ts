@@ -50,6 +50,7 @@ inBoth(
     await shared.queue('digests').schedule('ann', { every: 60_000 }, 1)
     t.regex((await get('/metrics'))[1], /^vivarium_queue_schedules 1$/m)
     t.deepEqual(await get('/readyz'), [200, 'ok\n'])
+    t.regex(metrics, /^vivarium_established 1$/m)
     await world.partition([1], [2], [3])
     await world.advance(10_000)
     t.deepEqual([(await get('/readyz'))[0], (await get('/livez'))[0]], [503, 200])

@@ -139,3 +139,13 @@ test('the list of members has at most 64 voters and 255 observers', (t) => {
     t.is(decision.kind === 'refuse' ? decision.code : decision.kind, expected)
   }
 })
+
+test('the lease of an attached session begins again when that txn is applied', (t) => {
+  const { proposer, step, open } = scene()
+  const password = new Uint8Array(16)
+  open(5, { password })
+  step()
+  open(6, { password, attach: { session: FIRST, from: FIRST } }, 500)
+  t.deepEqual(step(900), ['attachSession'])
+  t.deepEqual([proposer.expire(1899), proposer.expire(1900)], [0, 1])
+})

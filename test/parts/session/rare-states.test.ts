@@ -3,8 +3,10 @@ import test from 'ava'
 import { HeldDeliveries } from '../../../lib/app/session/state/held-deliveries.js'
 import { LocalState } from '../../../lib/app/session/state/local-state.js'
 import { REQUESTS_PER_SESSION_MAX } from '../../../lib/core/base/limits.js'
-import { Session } from '../../../lib/index.js'
+import { IMPLICIT_PARENT } from '../../../lib/core/protocol/retention.js'
+import { Session, acl } from '../../../lib/index.js'
 import { warningsOf } from '../recipes/fake-session.js'
+import { create } from '../tree/leader.js'
 import { openScene, tick } from './fake-replica.js'
 
 test('a txn that cannot be applied still fires the watches of the znodes that it names', (t) => {
@@ -172,4 +174,17 @@ test('the deliveries of an earlier release keep their own steps, and gain holds 
   t.deepEqual([zxids, deliveries.holdsEvents], [[6], true])
   const warnings = warningsOf(() => deliveries.attempt(() => JSON.parse('{')))
   t.regex(warnings.join(), /^an event or a result could not be delivered: .*JSON/)
+})
+
+test('an implicit parent is kept if another request has kept it, but not if it is gone', async (t) => {
+  for (const [other, isKept] of [
+    [{ kind: 'setAcl', path: '/a', acl: acl.open, version: -1 }, true],
+    [{ kind: 'delete', path: '/a', version: -1 }, false],
+  ] as const) {
+    const { scope } = (await openScene()).session
+    const submit = (body: object) => scope.submit(body as never, undefined, () => true)
+    await submit(create('/a', { retention: IMPLICIT_PARENT }))
+    void submit(other)
+    t.is(await scope.keep('/a'), isKept)
+  }
 })

@@ -1,6 +1,6 @@
 /** Transactions whose fsync does not block the thread. */
 import { execFileSync } from 'node:child_process'
-import { closeSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, fstatSync, openSync, readFileSync, statSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -35,7 +35,7 @@ function start(t: ExecutionContext) {
   })
   const write = (...writes: Write[]) =>
     storage.writeInBackground(writes) ?? t.fail('it was refused')
-  return { dir, storage, recovered, write }
+  return { dir, storage, descriptors, recovered, write }
 }
 
 function zxidsIn(dir: string): number[] {
@@ -117,4 +117,9 @@ test('old snapshots and trimmed txns are deleted without maintenance', async (t)
     sizes.push(storage.bytes)
   }
   t.is(sizes.at(-1), sizes[3])
+})
+
+test('the file that is synced in the background is the write-ahead log', (t) => {
+  const { dir, descriptors } = start(t)
+  t.is(fstatSync(descriptors.wal!).ino, statSync(join(dir, '1.db-wal')).ino)
 })

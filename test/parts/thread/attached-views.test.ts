@@ -126,3 +126,29 @@ test('a resize ends with its own thread, and does not end the resize of another 
   port2.close()
   t.deepEqual(await once(sizes, 'size'), [3])
 })
+
+test('a close waits for the last attached thread, and no longer', async (t) => {
+  const sizes = new EventEmitter()
+  const attached = new AttachedViews(
+    () => undefined,
+    (size) => sizes.emit('size', size),
+  )
+  t.teardown(() => attached.end())
+  const channels = [new MessageChannel(), new MessageChannel()]
+  for (const { port1, port2 } of channels) {
+    attached.onMessage(0, { kind: 'attach', port: port1, taken: makeBatchCounter() })
+    port2.postMessage(GREETING)
+    port2.postMessage({ kind: 'wantSize', size: 3 })
+    await once(sizes, 'size')
+  }
+  let isClosed = false
+  void attached.close(60_000).then(() => (isClosed = true))
+  const states: boolean[] = []
+  for (const { port2 } of channels) {
+    port2.close()
+    await once(sizes, 'size')
+    await new Promise(setImmediate)
+    states.push(isClosed)
+  }
+  t.deepEqual(states, [false, true])
+})

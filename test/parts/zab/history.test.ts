@@ -54,3 +54,11 @@ test('the position of any zxid is found, across epochs and after each trim', (t)
       t.is(history.indexAfter(zxid), logged.filter((each) => each > base && each <= zxid).length)
   }
 })
+
+test('a chunk has as many entries as fit into its size, and at least one', (t) => {
+  const history = historyOf([1])
+  history.append([1, 2, 3, 4, 5, 6, 7].map((zxid) => ({ zxid, txn: '' })))
+  const chunk = (after: number, bytes: number) =>
+    history.chunk(after, bytes).map(({ zxid }) => zxid)
+  t.deepEqual([chunk(0, 2), chunk(2, 2), chunk(2, 0), chunk(6, 2)], [[1, 2], [3, 4], [3], [7]])
+})
