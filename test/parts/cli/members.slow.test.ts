@@ -4,7 +4,7 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { join } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
-import { eventually, freePorts, temporaryDirectory } from '../../support.js'
+import { eventually, freePorts, temporaryDirectory, withoutSlowWarnings } from '../../support.js'
 import { jsonOf, vivarium } from './support.js'
 
 const secret = 'open sesame'
@@ -62,7 +62,8 @@ test.serial('a command that has missed a change of the members still joins', asy
   t.like(await vivarium(['create', '/before', ...at(2)]), { code: 0 })
   await first.replica.reconfigure({ add: { 2: address(2) } })
   await second.replica.reconfigure({ remove: [1] })
-  t.like(await vivarium(['create', '/after', ...at(2)]), { code: 0 })
+  const { code, stderr } = await vivarium(['create', '/after', ...at(2)])
+  t.deepEqual([code, withoutSlowWarnings(stderr)], [0, ''])
 })
 
 test.serial('a command that could not join does not lock out later commands', async (t) => {
@@ -73,7 +74,8 @@ test.serial('a command that could not join does not lock out later commands', as
   t.like(await vivarium(['create', '/before', ...at(1).slice(0, 3), wrong]), { code: 3 })
   await start(2)
   await first.replica.reconfigure({ add: { 2: address(2) } })
-  t.like(await vivarium(['create', '/after', ...at(1)]), { code: 0 })
+  const { code, stderr } = await vivarium(['create', '/after', ...at(1)])
+  t.deepEqual([code, withoutSlowWarnings(stderr)], [0, ''])
 })
 
 test.serial('a refused change by a directory says why, and changes nothing', async (t) => {

@@ -13,7 +13,7 @@ import {
 } from 'node:fs'
 import { dirname, join, sep } from 'node:path'
 import { promisify } from 'node:util'
-import { rootPath } from '../../support.js'
+import { rootPath, withoutSlowWarnings } from '../../support.js'
 import { withCompiler } from '../../systems.js'
 import { patternOf, project } from './manual.js'
 
@@ -80,7 +80,7 @@ async function failureOf({ name, code = '' }: Example, dir: string): Promise<str
   const output = `Its output:\n${stdout}${stderr}`
   if (end.killed === true) return `does not end by itself. ${output}`
   if (end.code !== undefined) return `fails. ${output}`
-  if (/Warning/.test(stderr)) return `causes a warning. ${output}`
+  if (/Warning/.test(withoutSlowWarnings(stderr))) return `causes a warning. ${output}`
   let lines = stdout.split(/\r?\n/)
   for (const [, expected = ''] of code.matchAll(/\/\/ prints: (.*)$/gm)) {
     const at = lines.findIndex((line) => patternOf(expected).test(line))

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { IS_WINDOWS } from '../../../lib/shell/platform/system.js'
 import { PROGRAMS, patternOf, project } from './manual.js'
+import { withoutSlowWarnings } from '../../support.js'
 import { Program } from './program.js'
 
 const STORIES = {
@@ -41,7 +42,7 @@ for (const { title, code, prints } of PROGRAMS) {
     await t.notThrowsAsync(program.line(patternOf(prints)))
     if (/await (zk|shared)\.(close|drain)\(\)/.test(code))
       t.is((await program.ended).code, 0, program.output)
-    t.notRegex(program.output, /Warning/)
+    t.notRegex(withoutSlowWarnings(program.output), /Warning/)
   })
 }
 
@@ -63,6 +64,6 @@ for (const { title, code, prints } of PROGRAMS) {
     await program.line(patternOf(prints))
     program.kill('SIGTERM')
     t.is((await program.ended).code, 0, program.output)
-    t.notRegex(program.output, /Warning/)
+    t.notRegex(withoutSlowWarnings(program.output), /Warning/)
   })
 }

@@ -7,7 +7,13 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { IS_THOROUGH } from '../../thorough.js'
 import { Remote, agreed, ensemble, sorted } from '../remote.js'
-import { Child, eventually, programPath, temporaryDirectory } from '../../support.js'
+import {
+  Child,
+  eventually,
+  programPath,
+  temporaryDirectory,
+  withoutSlowWarnings,
+} from '../../support.js'
 import type { Ended, StartOptions } from '../../support.js'
 import { onUnix } from '../../systems.js'
 
@@ -34,7 +40,7 @@ test.serial('a process that closed its replica ends by itself', async (t) => {
   const ended = await start(t, 'close').end()
   t.deepEqual(linesOf(ended), ['true', 'resources: ', 'closed', 'closed'])
   t.is(ended.code, 0)
-  t.is(ended.stderr, '')
+  t.is(withoutSlowWarnings(ended.stderr), '')
 })
 
 test.serial('`await using` closes the replica at the end of its block', async (t) => {
@@ -71,7 +77,7 @@ for (const what of ['exit', 'exit-writing', 'exit-opening', 'exit-closing']) {
   test.serial(`process.exit(7) ends with 7 in every state of the replica: ${what}`, async (t) => {
     await repeat(t, what, ({ code, stderr }) => {
       t.is(code, 7, stderr)
-      t.is(stderr, '')
+      t.is(withoutSlowWarnings(stderr), '')
     })
   })
 }

@@ -6,7 +6,15 @@ import type { ExecutionContext } from 'ava'
 import { startWorkers } from 'vivarium/cluster'
 import { open } from 'vivarium'
 import { serve } from 'vivarium/gateway'
-import { Child, eventually, freePorts, pause, rootPath, temporaryDirectory } from '../../support.js'
+import {
+  Child,
+  eventually,
+  freePorts,
+  pause,
+  rootPath,
+  temporaryDirectory,
+  withoutSlowWarnings,
+} from '../../support.js'
 import { fourLetterWord } from '../interop/apache-zookeeper.js'
 
 type Variables = Record<string, string>
@@ -31,10 +39,15 @@ const deployments: Record<string, (t: ExecutionContext) => Promise<Variables>> =
   client: async (t) => ({ VIVARIUM_CONNECT: await gatewayOf(t) }),
 }
 
+async function endOf(child: Child): Promise<object> {
+  const ended = await child.end()
+  return { ...ended, stderr: withoutSlowWarnings(ended.stderr) }
+}
+
 for (const [kind, variablesOf] of Object.entries(deployments)) {
   test.serial(`a ${kind} with all kinds of work exits by itself after drain`, async (t) => {
     const child = Child.start(t, PROGRAM, ['drain'], { env: await variablesOf(t) })
-    t.like(await child.end(), { code: 0, stdout: 'drained: true\n', stderr: '' })
+    t.like(await endOf(child), { code: 0, stdout: 'drained: true\n', stderr: '' })
   })
 
   test.serial(`the CommonJS build opens a ${kind}`, async (t) => {
@@ -43,7 +56,7 @@ for (const [kind, variablesOf] of Object.entries(deployments)) {
     const execArgv = process.allowedNodeEnvironmentFlags.has(flag) ? [flag] : []
     const child = Child.start(t, PROGRAM, ['require'], { env: await variablesOf(t), execArgv })
     const stdout = `a second copy: true\nstored\nreplica: ${kind === 'replica'}\n`
-    t.like(await child.end(), { code: 0, stdout, stderr: '' })
+    t.like(await endOf(child), { code: 0, stdout, stderr: '' })
   })
 }
 
@@ -87,7 +100,7 @@ test.serial('workers share the port of a gateway, which ends with close and drai
     ),
   )
   child.process.kill('SIGUSR2')
-  t.like(await child.end(), { code: 0, stderr: '' })
+  t.like(await endOf(child), { code: 0, stderr: '' })
 })
 
 test.serial('workers that are clients close their sessions when they end', async (t) => {
