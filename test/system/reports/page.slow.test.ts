@@ -26,8 +26,11 @@ inChromium('in Chromium a customer cancels an export, and gets a scheduled repor
     )
 
   await click('export', "document.readyState === 'complete'")
-  await click('cancel', `${element('progress')}.value > 0`)
-  await page.until(`${element('state')}.textContent.includes('cancelled')`)
+  // On a busy machine an export can end before the click. The customer then starts another.
+  const state = `${element('state')}.textContent`
+  const cancel = `${element('progress')}.value > 0 && ${element('cancel')}.click()`
+  const next = `${state} === 'Done.' ? ${element('export')}.click() : ${cancel}`
+  await page.until(`${state}.includes('cancelled') || (${next}, false)`)
 
   await choose(1)
   await click('latest', `!${element('latest')}.hidden`)
