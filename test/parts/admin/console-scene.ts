@@ -5,6 +5,7 @@ import type { ExecutionContext } from 'ava'
 import { Console } from '../../../lib/admin/console/console.js'
 import { Directory } from '../../../lib/admin/directory.js'
 import type { Session } from '../../../lib/index.js'
+import { performance } from '../../../lib/shell/time/real-time.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { world } from '../testing/support.js'
 
@@ -18,6 +19,25 @@ export interface Scene {
   readonly api: (line: string, body?: string) => Promise<Report>
 }
 
+const realNow = performance.now.bind(performance)
+let reading = 0
+
+/**
+ * A report yields to the event loop after a few real milliseconds, and virtual time would pass
+ * then. So the real clock stands still meanwhile.
+ */
+async function inOneSlice<T>(read: () => T | Promise<T>): Promise<T> {
+  const startedAt = performance.now()
+  performance.now = () => startedAt
+  reading += 1
+  try {
+    return await read()
+  } finally {
+    reading -= 1
+    if (reading === 0) performance.now = realNow
+  }
+}
+
 export async function scene(t: ExecutionContext): Promise<Scene> {
   const ensemble = await world(t, { size: 1 })
   const zk = await ensemble.join(1)
@@ -28,10 +48,9 @@ export async function scene(t: ExecutionContext): Promise<Scene> {
     const url = `/api/${route}`
     const headers = { 'x-vivarium-token': 'key', 'x-vivarium-write': '1' }
     const request = Object.assign(Readable.from([Buffer.from(sent)]), { method, url, headers })
-    const { status, body } = (await routes.answerTo(
-      url.split('?')[0]!,
-      request as unknown as IncomingMessage,
-    ))!
+    const answer = (): ReturnType<Console['answerTo']> =>
+      routes.answerTo(url.split('?')[0]!, request as unknown as IncomingMessage)
+    const { status, body } = (await (method === 'GET' ? inOneSlice(answer) : answer()))!
     const { canWrite: _canWrite, ...report } = JSON.parse(String(body))
     return status < 300 ? report : `${status} ${report.error}: ${report.message}`
   }

@@ -5,9 +5,9 @@ import type { ExecutionContext } from 'ava'
 import { connect } from 'vivarium/client'
 import { serve } from 'vivarium/gateway'
 import { join, open } from 'vivarium'
-import type { Running, Shared } from 'vivarium'
+import type { Running, Shared, SharedQueue } from 'vivarium'
 import * as recipes from 'vivarium/recipes'
-import { eventually, temporaryDirectory } from '../../support.js'
+import { eventually, pause, temporaryDirectory } from '../../support.js'
 
 const LIMIT_BYTES = 65_536
 const LONG_ERROR = new Error('long '.repeat(400))
@@ -17,6 +17,17 @@ function runOnce(start: (job: () => void) => Running): Promise<void> {
   return new Promise((resolve) => {
     const running = start(() => resolve(running.stop()))
   })
+}
+
+/** This takes minutes on a busy machine, so it fails only if the burials stop. */
+async function allBuried(queue: SharedQueue, count: number): Promise<void> {
+  let dead = 0
+  while (dead < count) {
+    const before = dead
+    const isMore = async (): Promise<boolean> => (dead = (await queue.counts()).dead) > before
+    await eventually(`more than ${before} of ${count} are buried`, isMore, 200_000)
+    await pause(100)
+  }
 }
 
 /** No two of these have the same child of the root, except for queues that have items. */
@@ -131,8 +142,9 @@ test.serial(
     const { waiting } = await queue.counts()
     t.true(waiting > 2500 && waiting < 4500)
     queue.work(() => Promise.reject(LONG_ERROR), { attempts: 2, retryDelay: 1, concurrency: 2000 })
-    await eventually('all are buried', async () => (await queue.counts()).dead === waiting, 100_000)
+    await allBuried(queue, waiting)
     const letters = await queue.deadLetters()
+    t.is(letters.length, waiting)
     t.like(
       letters.find(({ error }) => !error.startsWith('long')),
       {
@@ -156,11 +168,7 @@ test.serial(
     for (const queue of queues) {
       const { waiting } = await queue.counts()
       queue.work(() => Promise.reject(LONG_ERROR), { attempts: 1, concurrency: 20 })
-      await eventually(
-        'all are buried',
-        async () => (await queue.counts()).dead === waiting,
-        100_000,
-      )
+      await allBuried(queue, waiting)
       kept += (await queue.deadLetters()).filter(({ error }) =>
         error.startsWith('long long'),
       ).length
