@@ -34,7 +34,8 @@ export class AreaWatches {
   readonly refused: Set<Area> = new Set()
   readonly #clock: Clock
   readonly #onRetry: (area: Area) => void
-  readonly #modes = new Map<Area, Set<WatchMode>>()
+  /** The watches that each area has asked for, and whether the server has answered. */
+  readonly #modes = new Map<Area, Map<WatchMode, 'asked' | 'set'>>()
   #watches: SessionWatches | undefined
   #timer: TimerHandle
   /** How often each area was refused in a row. */
@@ -64,17 +65,21 @@ export class AreaWatches {
 
   add(area: Area): void {
     const watches = this.#watches
-    const modes = this.#modes.get(area) ?? new Set<WatchMode>()
+    const modes = this.#modes.get(area) ?? new Map<WatchMode, 'asked' | 'set'>()
     this.#modes.set(area, modes)
     if (watches === undefined) return
     const asked = WATCH_MODES[area.extent].filter((mode) => !modes.has(mode))
     for (const mode of asked) {
-      modes.add(mode)
+      modes.set(mode, 'asked')
       watches.add(area.path, mode, (err) => {
         // CONNECTION_LOSS: the session has ended.
         if (err === ERRNO.CONNECTION_LOSS || watches !== this.#watches) return
-        if (err !== 0) modes.delete(mode)
-        if (!this.#modes.has(area)) return
+        if (this.#modes.get(area) !== modes) {
+          if (err === 0) watches.remove(area.path, mode)
+          return
+        }
+        if (err === 0) modes.set(mode, 'set')
+        else modes.delete(mode)
         if (err !== 0) this.#onRefusal(area, err)
         else if (mode === asked.at(-1) && modes.size === WATCH_MODES[area.extent].length)
           this.#onConfirmed(area)
@@ -83,7 +88,9 @@ export class AreaWatches {
   }
 
   delete(area: Area): void {
-    for (const mode of this.#modes.get(area) ?? []) this.#watches?.remove(area.path, mode)
+    // A watch without an answer is removed when that comes, because a refusal also removes it.
+    for (const [mode, state] of this.#modes.get(area) ?? [])
+      if (state === 'set') this.#watches?.remove(area.path, mode)
     this.#modes.delete(area)
     this.refused.delete(area)
     if (this.refused.size > 0 || this.#timer === undefined) return

@@ -111,6 +111,22 @@ test.serial('a new directory waits for as long as another join is in progress', 
   }
 })
 
+test.serial('an abort ends the wait of a new directory, and stops no worker', async (t) => {
+  const clock = new FakeProcess(t)
+  const reporter = { data: [], objects: () => t.fail() } as never
+  replace(t, globalThis, SUPERVISION, {
+    checkFounding: (dir: string, signal?: AbortSignal) =>
+      checkFounding(dir, { places: ['a'], unused: [] }, reporter, signal),
+  })
+  t.teardown(beginJoin())
+  const stop = new AbortController()
+  const joining = join({ dir: temporaryDirectory(t), signal: stop.signal })
+  const refused = t.throwsAsync(joining, { message: 'enough' })
+  await clock.advance(60_000)
+  stop.abort(new Error('enough'))
+  t.true((await clock.msOf(refused)) < 1000)
+})
+
 test.serial('a join is in progress from its check until it fails', async (t) => {
   const calls: string[] = []
   const begin = () => calls.push('begin') && (() => calls.push('end'))

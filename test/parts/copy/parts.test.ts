@@ -49,7 +49,10 @@ function copied(): {
       )
     },
     watches: {
-      add: (path, mode) => watches.push(`+${mode} ${path}`),
+      add(path, mode, done) {
+        watches.push(`+${mode} ${path}`)
+        queueMicrotask(() => done(0))
+      },
       remove: (path, mode) => watches.push(`-${mode} ${path}`),
     },
   })

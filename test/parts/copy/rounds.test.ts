@@ -215,6 +215,27 @@ test('a znode keeps its stat object until a field of it changes', (t) => {
   }
 })
 
+test('an area that is deleted before the answer gives up only a watch that it has got', (t) => {
+  for (const err of [0, THROTTLED_OP]) {
+    const answers: ((err: number) => void)[] = []
+    const removed: string[] = []
+    const watches = new AreaWatches(new VirtualClock(), () => undefined)
+    watches.attach({
+      add: (_path, _mode, done) => void answers.push(done),
+      remove: (path) => void removed.push(path),
+    })
+    const [first, second] = [new Area('/a', 'znode'), new Area('/a', 'znode')]
+    watches.add(first)
+    watches.delete(first)
+    watches.add(second)
+    answers[0]!(err)
+    answers[1]!(0)
+    t.deepEqual([removed.splice(0), watches.refused.size], [err === 0 ? ['/a'] : [], 0])
+    watches.delete(second)
+    t.deepEqual(removed, ['/a'])
+  }
+})
+
 test('the retries of refused watches end with the last refused area', (t) => {
   const clock = new VirtualClock()
   const watches = new AreaWatches(clock, () => undefined)

@@ -1,8 +1,10 @@
 /** Unix sockets on a file system that refuses `chmod`, `link` or `rename` for them. */
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
+import { Server } from 'node:net'
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
+import { replace } from '../../fake-process.js'
 import { isAnswered } from '../../../lib/shell/directory/probe.js'
 import { listen } from '../../../lib/shell/transport/ipc.js'
 import type { Listener } from '../../../lib/shell/transport/ipc.js'
@@ -92,6 +94,22 @@ test('without chmod, the group of the replica may keep its access, and no other 
     if (isRefused) t.throws(name, { code: 'LISTEN_FAILED', message: /^the file system .*ENOSYS/ })
     else t.notThrows(name)
   }
+})
+
+test('only a Unix socket that is not supported brings advice on the file system', async (t) => {
+  replace(t, Server.prototype, 'listen', function (this: Server) {
+    const error = Object.assign(new Error('refused'), { code: 'ENOSYS' })
+    process.nextTick(() => this.emit('error', error))
+    return this
+  })
+  await t.throwsAsync(listening(t, join(temporaryDirectory(t), '1.sock')), {
+    message: /: refused\. Its file system does not support Unix sockets: use a local one/,
+  })
+  const address = { kind: 'tcp', host: '127.0.0.1', port: 1 } as const
+  await t.throwsAsync(
+    listen(address, () => t.fail(), undefined),
+    { code: 'LISTEN_FAILED', message: /:1: refused$/ },
+  )
 })
 
 test('a path that cannot be examined, cleared or restricted is refused with the failed step', async (t) => {

@@ -142,6 +142,23 @@ test('invalid parts are refused, and use no memory', (t) => {
   t.is(read(long).refusal, 'FRAME_TOO_LARGE')
 })
 
+test('the refusal of a part says what is wrong with it', (t) => {
+  const ignored = { frame() {}, received() {}, receipt: () => false, asked() {} }
+  for (const [stream, message] of [
+    [new Stream().part('', 1), 'the peer sent an empty frame part'],
+    [
+      new Stream().part(`${full('x')}x`, 1),
+      `a received frame part has ${PART_BYTES + 1} bytes; the limit is ${PART_BYTES}`,
+    ],
+    [
+      new Stream().part('abc', 4),
+      'a received frame part is too short or has an unknown lane: 3 bytes, lane 4',
+    ],
+    [new Stream().receipt(7), 'the peer acknowledged 7 bytes, more than are in transit'],
+  ] as const)
+    t.throws(() => new PartReader(FRAME_BYTES_MAX, ignored).feed(stream.bytes), { message })
+})
+
 test('a chunk is freed once no incomplete frame refers to it, however lanes and chunks overlap', (t) => {
   const random = new Random(5)
   for (let round = 0; round < 100; round++) {
