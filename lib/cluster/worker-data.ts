@@ -1,7 +1,6 @@
 /** Keeps a new process of a running service from starting on empty data. */
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { throwIfAborted } from '../app/api/abort.js'
 import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
 import { hasDatabase } from '../shell/directory/directory-link.js'
 import { setTimeout } from '../shell/time/real-time.js'
@@ -31,7 +30,6 @@ export async function checkFounding(
   dir: string,
   guard: DataGuard,
   reporter: WorkerReporter,
-  signal?: AbortSignal,
 ): Promise<void> {
   const path = realPathOf(dir)
   if (guard.unused.includes(path) || (existsSync(path) && hasDatabase(path))) return
@@ -39,7 +37,6 @@ export async function checkFounding(
   for (let waitedMs = 0; waitedMs < WAIT_MS;) {
     if (reporter.data.length >= guard.places.length) return
     await new Promise((wake) => setTimeout(wake, CHECK_MS))
-    throwIfAborted(signal)
     // With a large state or on a busy machine, a join can take any time.
     if (joinsInProgress === 0) waitedMs += CHECK_MS
   }

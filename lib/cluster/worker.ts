@@ -55,7 +55,7 @@ if (cluster.worker !== undefined) {
       return shutdown.extension
     },
     cutOff: (work) => heartbeat.cutOff(work),
-    checkFounding: (dir, signal) => data && checkFounding(dir, data, reporter, signal),
+    checkFounding: (dir) => data && checkFounding(dir, data, reporter),
     beginJoin,
   }
   Reflect.defineProperty(globalThis, SUPERVISION, { value: supervision })

@@ -68,8 +68,7 @@ export class AreaWatches {
     const modes = this.#modes.get(area) ?? new Map<WatchMode, 'asked' | 'set'>()
     this.#modes.set(area, modes)
     if (watches === undefined) return
-    const asked = WATCH_MODES[area.extent].filter((mode) => !modes.has(mode))
-    for (const mode of asked) {
+    for (const mode of WATCH_MODES[area.extent].filter((each) => !modes.has(each))) {
       modes.set(mode, 'asked')
       watches.add(area.path, mode, (err) => {
         // CONNECTION_LOSS: the session has ended.
@@ -81,7 +80,7 @@ export class AreaWatches {
         if (err === 0) modes.set(mode, 'set')
         else modes.delete(mode)
         if (err !== 0) this.#onRefusal(area, err)
-        else if (mode === asked.at(-1) && modes.size === WATCH_MODES[area.extent].length)
+        else if (WATCH_MODES[area.extent].every((each) => modes.get(each) === 'set'))
           this.#onConfirmed(area)
       })
     }

@@ -48,10 +48,16 @@ class Watched {
   asked = 0
   /** True if `data` waits for the creation of the znode. */
   isMissing = false
-  /** The strongest mode that was sent on this connection. */
-  mode: PersistentMode | undefined
+  /** How often each mode was sent on this connection, and not refused. */
+  sent: Record<PersistentMode, number> = { persistent: 0, persistentRecursive: 0 }
   /** True if a one-shot watch that nobody wants may be left at the server. */
   hasLeftover = false
+
+  /** The strongest mode that the server has, or is about to have. */
+  get mode(): PersistentMode | undefined {
+    if (this.sent.persistentRecursive > 0) return 'persistentRecursive'
+    return this.sent.persistent > 0 ? 'persistent' : undefined
+  }
 }
 
 interface Addition {
@@ -179,14 +185,14 @@ export class ServerWatches implements Watches {
       unconfirmed.set(mode + path, (unconfirmed.get(mode + path) ?? 0) + 1)
     const lists: WatchLists = { data: [], exist: [], child: [], persistent: [], recursive: [] }
     for (const [path, watched] of this.#paths) {
-      watched.mode = undefined
+      watched.sent = { persistent: 0, persistentRecursive: 0 }
       watched.hasLeftover = false
       if (watched.data > 0) lists[watched.isMissing ? 'exist' : 'data'].push(path)
       if (watched.child > 0) lists.child.push(path)
       for (const mode of ['persistent', 'persistentRecursive'] as const) {
         if (watched[mode] <= (unconfirmed.get(mode + path) ?? 0)) continue
         lists[mode === 'persistent' ? mode : 'recursive'].push(path)
-        watched.mode = mode
+        watched.sent[mode] = 1
       }
     }
     return lists
@@ -196,17 +202,15 @@ export class ServerWatches implements Watches {
     if (this.#connection === undefined) return
     const { path, mode, done } = addition
     const watched = this.#at(path)
-    const before = watched.mode
-    watched.mode = before === 'persistentRecursive' ? before : mode
+    const sentMode = watched.mode === 'persistentRecursive' ? watched.mode : mode
+    watched.sent[sentMode] += 1
     watched.asked += 1
-    const request = { kind: 'addWatch', path, mode: ADD_WATCH_MODE[watched.mode] } as const
+    const request = { kind: 'addWatch', path, mode: ADD_WATCH_MODE[sentMode] } as const
     this.#connection.send(request, (reply) => {
       watched.asked -= 1
       if (reply !== undefined && reply.err !== 0) {
         watched[mode] = Math.max(0, watched[mode] - 1)
-        if (watched.mode !== before && watched[mode] === 0) watched.mode = before
-        // The mode before may be that of another refused addition.
-        if (watched.persistent + watched.persistentRecursive === 0) watched.mode = undefined
+        watched.sent[sentMode] -= 1
       }
       this.#dropIfUnused(path, watched)
       if (reply !== undefined && this.#additions.delete(addition)) done?.(reply.err)

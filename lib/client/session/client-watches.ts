@@ -49,8 +49,6 @@ export class ClientWatches extends WatchTable<Watcher> {
   readonly #absent = new Set<string>()
   /** Those of the current session, by their mode and path. */
   #unconfirmed = new WeakMap<Watcher, Map<string, Unconfirmed>>()
-  /** Spares `confirmed` a visit to each watcher of its path. */
-  #hasRefusals = false
 
   constructor() {
     super(() => WATCH_BYTES_MAX)
@@ -60,7 +58,6 @@ export class ClientWatches extends WatchTable<Watcher> {
   attach(session: PresentSession): void {
     this.#session = session
     this.#unconfirmed = new WeakMap()
-    this.#hasRefusals = false
     if (this.#gap !== undefined) this.#gap.isNewSession = true
     for (const path of this.paths()) {
       for (const mode of ['persistent', 'persistentRecursive'] as const)
@@ -99,17 +96,15 @@ export class ClientWatches extends WatchTable<Watcher> {
     return kinds.length > 0
   }
 
-  /** Resolves with 0 when the server has the watch, or with the server's error. */
-  confirmed(path: string, mode: WatchMode): Promise<number> {
+  /** Resolves with 0 when the server has the watcher's watch, or with the server's error. */
+  confirmed(path: string, mode: WatchMode, watcher: Watcher): Promise<number> {
     const { watches } = this.#session!.link
     return new Promise((resolve) => {
       watches.add(path, mode, (err) => {
         resolve(err)
         if (err !== 0) return
-        for (const watcher of this.#hasRefusals ? this.watchersOf(path, mode) : []) {
-          if (this.#unconfirmed.get(watcher)?.get(mode + path)?.isRefused === true)
-            this.#addPersistent(path, mode, watcher)
-        }
+        if (this.#unconfirmed.get(watcher)?.get(mode + path)?.isRefused === true)
+          this.#addPersistent(path, mode, watcher)
         watches.remove(path, mode)
       })
     })
@@ -191,7 +186,6 @@ export class ClientWatches extends WatchTable<Watcher> {
       else if (err === 0) all.delete(key)
       if (err === 0 || err === WIRE_ERROR.CONNECTION_LOSS) return
       own.isRefused = true
-      this.#hasRefusals = true
       if (err !== WIRE_ERROR.THROTTLED_OP || link.server.isGateway)
         return warn(`${serverError(`the watch on ${path}`, err).message}, so it gets no events`)
       if (isRemoved) return

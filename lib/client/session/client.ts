@@ -326,9 +326,10 @@ export class Client extends Coordinator {
   async addWatch(path: string, mode: WatchMode, listener: WatchListener): Promise<void> {
     const namespace = this.#namespace
     addWatch(namespace, path, mode, listener)
+    const watcher = namespace.watches.watcherOf(listener)!
     for (;;) {
       const { link } = this.#core
-      const err = await this.#host.watches.confirmed(namespace.toTreePath(path), mode)
+      const err = await this.#host.watches.confirmed(namespace.toTreePath(path), mode, watcher)
       if (err === 0) return
       namespace.checkOpen()
       if (err === WIRE_ERROR.THROTTLED_OP && !link.server.isGateway) continue

@@ -218,6 +218,22 @@ test.serial('a refused watch takes no later watch of its path away', async (t) =
     }
 })
 
+test.serial('a listener whose addWatch was refused keeps no watch at the server', async (t) => {
+  collectWarnings(t)
+  const { server, client } = await scripted({}, LEASE)
+  const [refused, accepted] = [(): void => undefined, (): void => undefined]
+  for (const [listener, err] of [
+    [refused, THROTTLED_OP],
+    [accepted, 0],
+  ] as const) {
+    outcomes(client.addWatch('/a', 'persistentRecursive', listener))
+    const more = await server.answer(...(await server.requests()).map(() => err))
+    await server.answer(...more.map(() => 0))
+  }
+  await client.removeWatches('/a', accepted)
+  t.deepEqual(await server.requests(), ['removeWatches /a'])
+})
+
 test('an addWatch that meets an expiry goes on only in a client that resumes', async (t) => {
   for (const resume of [false, true]) {
     const { server, client } = await scripted({ resume })

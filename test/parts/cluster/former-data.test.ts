@@ -111,27 +111,29 @@ test.serial('a new directory waits for as long as another join is in progress', 
   }
 })
 
-test.serial('an abort ends the wait of a new directory, and stops no worker', async (t) => {
+test.serial('an abort ends the join of a new directory, but not its check', async (t) => {
   const clock = new FakeProcess(t)
-  const reporter = { data: [], objects: () => t.fail() } as never
+  let objections = 0
+  const reporter = { data: [], objects: () => (objections += 1) } as never
   replace(t, globalThis, SUPERVISION, {
-    checkFounding: (dir: string, signal?: AbortSignal) =>
-      checkFounding(dir, { places: ['a'], unused: [] }, reporter, signal),
+    checkFounding: (dir: string) => checkFounding(dir, { places: ['a'], unused: [] }, reporter),
   })
-  t.teardown(beginJoin())
   const stop = new AbortController()
   const joining = join({ dir: temporaryDirectory(t), signal: stop.signal })
   const refused = t.throwsAsync(joining, { message: 'enough' })
-  await clock.advance(60_000)
+  await clock.advance(1000)
   stop.abort(new Error('enough'))
-  t.true((await clock.msOf(refused)) < 1000)
+  await refused
+  t.is(objections, 0)
+  await clock.advance(10_000)
+  t.is(objections, 1)
 })
 
 test.serial('a join is in progress from its check until it fails', async (t) => {
   const calls: string[] = []
   const begin = () => calls.push('begin') && (() => calls.push('end'))
   replace(t, globalThis, SUPERVISION, {
-    checkFounding: () => calls.push('check'),
+    checkFounding: () => void calls.push('check'),
     beginJoin: begin,
   })
   const file = `${temporaryDirectory(t)}/file`
@@ -141,18 +143,18 @@ test.serial('a join is in progress from its check until it fails', async (t) => 
 })
 
 test.serial('a join is checked only if no other member can give it data', async (t) => {
-  replace(t, globalThis, SUPERVISION, { checkFounding: () => Promise.reject(new Error('checked')) })
+  replace(t, globalThis, SUPERVISION, {
+    checkFounding: () => Promise.reject(new Error('checked')),
+    beginJoin() {
+      throw new Error('not checked')
+    },
+  })
   const [listen, other] = ['tcp://127.0.0.1:1', 'tcp://127.0.0.1:2']
   for (const [options, message] of [
     [{ size: 3 }, 'checked'],
     [{ id: 1, listen, peers: { 1: listen } }, 'checked'],
     [{ id: 1, listen, peers: { 1: listen, 2: other } }, 'not checked'],
     [{ id: 1, listen, peers: { 2: other }, observer: true }, 'not checked'],
-  ] as const) {
-    // The abort ends a join after the check, and before it starts a replica.
-    const stop = new AbortController()
-    const joining = join({ dir: temporaryDirectory(t), signal: stop.signal, ...options })
-    stop.abort(new Error('not checked'))
-    await t.throwsAsync(joining, { message })
-  }
+  ] as const)
+    await t.throwsAsync(join({ dir: temporaryDirectory(t), ...options }), { message })
 })

@@ -236,6 +236,24 @@ test('an area that is deleted before the answer gives up only a watch that it ha
   }
 })
 
+test('an area counts as refused until the server has accepted each of its watches', (t) => {
+  const clock = new VirtualClock()
+  const answers: ((err: number) => void)[] = []
+  const watches = new AreaWatches(clock, () => undefined)
+  watches.attach({ add: (_path, _mode, done) => void answers.push(done), remove: () => t.fail() })
+  watches.add(new Area('/a', 'children'))
+  answers.shift()!(THROTTLED_OP)
+  for (const [errs, refused] of [
+    [[0, THROTTLED_OP], 1],
+    [[0], 0],
+  ] as const) {
+    clock.advance(1000)
+    for (const err of errs) answers.shift()!(err)
+    watches.onBegin()
+    t.is(watches.refused.size, refused)
+  }
+})
+
 test('the retries of refused watches end with the last refused area', (t) => {
   const clock = new VirtualClock()
   const watches = new AreaWatches(clock, () => undefined)

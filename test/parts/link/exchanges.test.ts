@@ -222,6 +222,25 @@ function watching() {
   return { watches, step, read, fire }
 }
 
+test('the mode of a path is the strongest one that the server has not refused', (t) => {
+  const [weak, strong] = ['persistent', 'persistentRecursive'] as const
+  for (const [modes, errs, expected] of [
+    [[weak, strong], [-127, 0], 1],
+    [[weak, strong, strong], [0, -127, -127], 0],
+    [[strong, weak], [-127, 0], 1],
+    [[strong, strong], [-127, -127], 0],
+  ] as const) {
+    const sent: { mode: number; answer: (reply: object) => void }[] = []
+    const send = ({ mode }: { mode: number }, answer: () => void) => sent.push({ mode, answer })
+    const watches = new ServerWatches(1000, nothing)
+    watches.restore({ send } as never, 0, nothing)
+    for (const mode of modes) watches.add('/a', mode)
+    for (const [at, err] of errs.entries()) sent[at]!.answer({ err })
+    watches.add('/a', weak)
+    t.is(sent.at(-1)!.mode, expected, `${modes.join()} ${errs.join()}`)
+  }
+})
+
 test('a path only gets a stronger mode of watch, which then serves the weaker ones', (t) => {
   const { watches, step, read, fire } = watching()
   const add = (mode: 'persistent' | 'persistentRecursive', err = 0): string =>

@@ -193,6 +193,11 @@ export class SessionWatches {
     this.#addListener(path, mode, listener, context)
   }
 
+  /** Returns the listener's entry in the table, while it has a watch. */
+  watcherOf(listener: WatchListener): Watcher | undefined {
+    return this.#watchers.get(listener)
+  }
+
   iterate(path: string, mode: WatchMode, signal: AbortSignal | undefined): WatchIterator {
     this.#table.checkCapacity(path, undefined)
     const iterator = new WatchIterator()
