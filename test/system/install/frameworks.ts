@@ -1,7 +1,15 @@
 /**
  * Runs the programs of docs/reference/frameworks.md as they are written, with the real frameworks.
  */
-import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { freePorts, pause, rootPath } from '../../support.js'
 import { lendAddon } from './addon.js'
@@ -48,7 +56,10 @@ class Application {
     const code = FILES.get(name)
     if (code?.includes(from) !== true) throw new Error(`the page has no ${name} with "${from}"`)
     mkdirSync(dirname(join(this.#dir, as)), { recursive: true })
-    writeFileSync(join(this.#dir, as), code.replace(from, to))
+    // A development server would load a truncated file, and miss the change that follows at once.
+    const whole = join(base, 'edited')
+    writeFileSync(whole, code.replace(from, to))
+    renameSync(whole, join(this.#dir, as))
   }
 
   run(...args: readonly string[]): Promise<string> {
