@@ -8,7 +8,7 @@ import { enterGround } from './ground.js'
 import { Rounds } from './rounds.js'
 
 /** A shorter run may lack disk faults, so that it works on every system. */
-const FULL_RUN_ROUNDS = 100
+const FULL_RUN_ROUNDS = 40
 
 const { values } = parseArgs({
   options: { rounds: { type: 'string', default: '200' }, seed: { type: 'string' } },

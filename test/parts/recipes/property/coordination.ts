@@ -218,8 +218,10 @@ const doubleBarrier: Property<Coordinator> = {
         // A member that waits enters again in the next session. One that is inside has left with
         // its session.
         let present: Part | undefined
+        let waitedIn: Coordinator[] = []
         session.on('resume', (next) => {
           if (present?.state !== 'entering') return
+          waitedIn.push(next)
           const first = present
           parts.set(next.id, [
             {
@@ -234,14 +236,15 @@ const doubleBarrier: Property<Coordinator> = {
           const part: Part = { session: session.current, state: 'entering' }
           parts.set(session.id, [part, ...(parts.get(session.id) ?? []).slice(0, 1)])
           present = part
+          waitedIn = [part.session]
           const patience = dice.integer(4) === 0 ? dice.integer(300) : 8000
           let round: Part[][] = []
           const pass = (signal: AbortSignal): Promise<true> => {
             signal.addEventListener('abort', () => (part.state = 'gaveUp'))
             return it.enter({ signal }).then(() => {
-              // The round may have begun with this member just before its session expired.
-              const wasCounted = session.alive && members(session).includes(part.session.id)
-              round = entered(wasCounted ? part.session : session.current)
+              // The round may have begun with this member just before one of its sessions expired.
+              const ids = session.alive ? members(session) : []
+              round = entered(waitedIn.find(({ id }) => ids.includes(id)) ?? session.current)
               part.state = 'inside'
               return true
             })
