@@ -10,7 +10,7 @@ import type { AnySessionId, Stat as StatOf } from '../../core/protocol/stat.js'
 import type { WatchListener } from '../../app/api/arguments.js'
 import { withoutContext } from '../../app/api/caller-context.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import type { Extent } from '../../app/session/state/mirror.js'
+import type { Extent, MirrorListener } from '../../app/session/state/mirror.js'
 
 /** The event that a watch delivers. */
 export type WatchEvent = Parameters<WatchListener>[0]
@@ -18,7 +18,7 @@ export type WatchEvent = Parameters<WatchListener>[0]
 /** The stat of a znode, from any kind of session. */
 export type Stat<Id extends AnySessionId = AnySessionId> = StatOf<Id>
 
-export interface WatchCallbacks {
+export interface WatchCallbacks extends Pick<MirrorListener, 'urgency'> {
   /**
    * Called for each event, before the next txn is applied. The local state already contains the
    * whole txn of the event.
@@ -45,10 +45,10 @@ export function persistentWatch(
   session: Coordinator,
   path: string,
   extent: Extent,
-  { onEvent, onState, onEnd }: WatchCallbacks,
+  { onEvent, onState, onEnd, urgency }: WatchCallbacks,
 ): () => void {
   if (session.endReason !== undefined) return () => undefined
-  const stopWatching = session.follow(path, extent, { onEvent, onState })
+  const stopWatching = session.follow(path, extent, { onEvent, onState, urgency })
   let isOpen = true
   const stateListener = (state: Coordinator['state'], error?: Error): void => {
     if (!isOpen) return

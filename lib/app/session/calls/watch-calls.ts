@@ -6,6 +6,7 @@ import { checkListener, checkOptions, checkSignal } from '../../api/arguments.js
 import { CallerContext } from '../../api/caller-context.js'
 import type { WatchListener } from '../../api/arguments.js'
 import type { Namespace } from './namespace.js'
+import type { MirrorListener } from '../state/mirror.js'
 import { checkWatchMode, checkWatchType } from '../watches/session-watches.js'
 import type { RemoveWatchesOptions, WatchMode, WatchOptions } from '../watches/session-watches.js'
 
@@ -60,7 +61,7 @@ export function keepWatching(
   namespace: Namespace,
   path: string,
   modes: readonly WatchMode[],
-  onEvent: WatchListener | undefined,
+  { onEvent, urgency }: MirrorListener,
 ): () => void {
   const at = namespace.toTreePath(path)
   let isOpen = true
@@ -70,10 +71,12 @@ export function keepWatching(
     else onEvent?.(event)
   }
   const add = (): void => {
-    if (namespace.core.refusal !== undefined) return
-    for (const mode of modes) namespace.watches.add(at, mode, listener)
+    if (!isOpen || namespace.core.refusal !== undefined) return
+    const isLazy = urgency?.isUrgent === false
+    for (const mode of modes) namespace.watches.add(at, mode, listener, undefined, isLazy)
   }
   add()
+  if (urgency !== undefined) urgency.onChange = add
   return () => {
     isOpen = false
     namespace.watches.remove(at, listener, 'any', namespace.state.lastZxid)

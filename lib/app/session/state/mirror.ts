@@ -44,6 +44,28 @@ export interface MirrorListener {
   readonly onEvent?: ((event: WatchEvent) => void) | undefined
   /** The mirror was loaded, or read again after a lost connection, or `isExact` has turned true. */
   readonly onState?: (() => void) | undefined
+  /** Only a replica uses this. If it is absent, the events are always urgent. */
+  readonly urgency?: Urgency | undefined
+}
+
+/**
+ * Says whether somebody waits for the events of a subtree. If not, the leader sends its txns with
+ * the next batch instead of waking the process for each. Every event still comes, in its order.
+ */
+export class Urgency {
+  /** Set by the watch. */
+  onChange: (() => void) | undefined
+  #isUrgent = false
+
+  get isUrgent(): boolean {
+    return this.#isUrgent
+  }
+
+  set isUrgent(isUrgent: boolean) {
+    if (isUrgent === this.#isUrgent) return
+    this.#isUrgent = isUrgent
+    this.onChange?.()
+  }
 }
 
 /**

@@ -187,10 +187,17 @@ export class SessionWatches {
   /**
    * @param context The async context in which the listener runs. The library's own listeners need
    *   none.
+   * @param isLazy As for `WatchTable.add`.
    */
-  add(path: string, mode: WatchMode, listener: WatchListener, context?: CallerContext): void {
+  add(
+    path: string,
+    mode: WatchMode,
+    listener: WatchListener,
+    context?: CallerContext,
+    isLazy?: boolean,
+  ): void {
     this.#table.checkCapacity(path, this.#watchers.get(listener))
-    this.#addListener(path, mode, listener, context)
+    this.#addListener(path, mode, listener, context, isLazy)
   }
 
   /** Returns the listener's entry in the table, while it has a watch. */
@@ -254,10 +261,10 @@ export class SessionWatches {
     }
   }
 
-  #add(path: string, kind: WatchKind, watcher: Watcher): void {
+  #add(path: string, kind: WatchKind, watcher: Watcher, isLazy?: boolean): void {
     if (this.#shared.ended) return
     this.#shared.members.add(this)
-    this.#table.add(path, kind, watcher)
+    this.#table.add(path, kind, watcher, isLazy)
   }
 
   /** A watch that is set again keeps its first context. */
@@ -266,13 +273,14 @@ export class SessionWatches {
     kind: WatchKind,
     listener: WatchListener,
     context: CallerContext | undefined,
+    isLazy?: boolean,
   ): void {
     const watcher = this.#watcherFor(listener)
     if (context !== undefined && !this.#table.has(path, kind, watcher)) {
       if (watcher.contexts === undefined) watcher.contexts = new WatchContexts(path, kind, context)
       else watcher.contexts.set(path, kind, context)
     }
-    this.#add(path, kind, watcher)
+    this.#add(path, kind, watcher, isLazy)
   }
 
   #takeContext(watcher: OwnWatcher, event: WatchEvent): CallerContext | undefined {
