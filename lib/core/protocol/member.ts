@@ -74,7 +74,7 @@ export interface Member extends Incarnation {
 }
 
 /** Newest version of the members' protocol that this release supports. */
-export const PROTOCOL_VERSION = 12
+export const PROTOCOL_VERSION = 13
 /**
  * Oldest supported protocol version. The previous release speaks it, so members can be upgraded one
  * by one.
@@ -101,6 +101,8 @@ export const PARTS_PROTOCOL = 10
 export const OLDEST_PEER_PROTOCOL = 11
 /** From this version on, leaders evict kept results. No message has changed. */
 export const EVICTION_PROTOCOL = 12
+/** From this version on, leaders understand `Parts.writesTokens`. */
+export const TOKENS_PROTOCOL = 13
 /** The version of release 0.3.0, which needs more memory for znodes and keys than later ones. */
 export const RELEASE_030_PROTOCOL = 9
 

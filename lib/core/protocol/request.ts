@@ -89,11 +89,15 @@ export interface Parts {
    * stops when `wanted` of them have succeeded.
    */
   readonly firstChoice: number
-  /**
-   * The greatest number of choices to apply. If n succeed, the multi's zxid and the n − 1 zxids
-   * before it belong to no other write. So each choice can use one of them as its fencing token.
-   */
+  /** The greatest number of choices to apply. */
   readonly wanted: number
+  /**
+   * Each choice creates one ephemeral, and needs a fencing token of its own
+   * (core/replica/leader/tokens.ts). If this is true, the leader writes the token as the data of
+   * that ephemeral, in decimal digits. Otherwise, and with a leader up to 0.7.0, the tokens of n
+   * choices are the multi's zxid and the n − 1 zxids before it.
+   */
+  readonly writesTokens?: boolean | undefined
 }
 
 /**

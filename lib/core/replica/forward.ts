@@ -9,6 +9,7 @@ import {
   MEMBER_CHANGES_PROTOCOL,
   PARTS_PROTOCOL,
   PROTOCOL_VERSION,
+  TOKENS_PROTOCOL,
   ZXID_CHECK_PROTOCOL,
 } from '../protocol/member.js'
 import type { Request, SessionId, SessionRequest } from '../protocol/request.js'
@@ -73,6 +74,8 @@ function forOlderLeader(request: Request, leader: number): Request {
   const { body } = request
   if (body.kind === 'multi' && body.parts !== undefined && leader < PARTS_PROTOCOL)
     return { ...request, body: { kind: 'multi', operations: [] } }
+  if (body.kind === 'multi' && body.parts !== undefined && leader < TOKENS_PROTOCOL)
+    return { ...request, body: { ...body, parts: { ...body.parts, writesTokens: undefined } } }
   if (body.kind === 'multi' && leader < ZXID_CHECK_PROTOCOL) {
     const operations = body.operations.map((one) =>
       one.kind === 'check' ? { ...one, zxid: undefined } : one,

@@ -1,7 +1,8 @@
 /**
  * Batches many small multis, the "parts", into one request in which each part can fail alone
  * (`Parts` in core/protocol/request.ts). A part is either a "write", which is always attempted, or
- * a "choice": one of several candidates of which only the first few that succeed are applied.
+ * a "choice": one of several candidates of which only the first few that succeed are applied. A
+ * choice creates one ephemeral, into which the leader may write a fencing token.
  *
  * Apache ZooKeeper, gateways and leaders up to 0.3.0 lack that request. They get the writes merged
  * into ordinary multis, and each choice as a request of its own.
@@ -73,7 +74,8 @@ async function sendParts(
   wanted: number,
 ): Promise<void> {
   const all = [...writes, ...choices]
-  const parts = { sizes: all.map(({ ops }) => ops.length), firstChoice: writes.length, wanted }
+  const sizes = all.map(({ ops }) => ops.length)
+  const parts = { sizes, firstChoice: writes.length, wanted, writesTokens: true }
   let results: Results = []
   try {
     results = await session.access.sendParts(opsOf(all), parts)

@@ -205,14 +205,17 @@ export function decodeBody(value: unknown): RequestBody {
   }
 }
 
-export function encodeParts({ sizes, firstChoice, wanted }: Parts): Packable {
-  return [[...sizes], firstChoice, wanted]
+export function encodeParts({ sizes, firstChoice, wanted, writesTokens }: Parts): Packable {
+  const fields = [[...sizes], firstChoice, wanted]
+  return writesTokens === true ? [...fields, true] : fields
 }
 
 export function decodeParts(value: unknown): Parts {
-  const fields = fieldsOf(value, 3)
+  const hasFlag = Array.isArray(value) && value.length === 4
+  const fields = fieldsOf(value, hasFlag ? 4 : 3)
   const sizes = listOf(fields[0], MULTI_OPERATIONS_MAX, uint32Of)
-  return { sizes, firstChoice: uint32Of(fields[1]), wanted: uint32Of(fields[2]) }
+  const parts = { sizes, firstChoice: uint32Of(fields[1]), wanted: uint32Of(fields[2]) }
+  return hasFlag ? { ...parts, writesTokens: booleanOf(fields[3]) } : parts
 }
 
 function encodeReconfigure({ add, remove, version }: ReconfigureOperation): Packable {

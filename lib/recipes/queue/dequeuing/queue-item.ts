@@ -365,7 +365,9 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     const { place } = this
     const { session, queue, item } = place.claim
     logJob(place.claim, 'goes to the end of the queue, with a delay of %d ms', delayMs)
-    const creation = itemCreation(session, queue, item, this.data, `${place.token}.0`, delayMs)
+    // The token may be the czxid of another item, from which other calls derive names.
+    const unique = `${place.lockZxid}.${place.position}`
+    const creation = itemCreation(session, queue, item, this.data, unique, delayMs)
     const ops = [...removalOf(place), ...unlockingOf(place), creation]
     const write = (): ReturnType<typeof writeInReserve> =>
       writeInReserve(place, [...unreplacedCheck(place), ...ops])

@@ -65,6 +65,7 @@ export interface Run {
   readonly key: string | undefined
   readonly path: string
   readonly token: number
+  readonly lockZxid: number
   readonly attempt: number
   readonly startedAt: number
   /** A number stands for `requeue` with `atEnd` and that delay. */

@@ -82,6 +82,7 @@ class Replay {
   readonly #running = new Map<number, Run>()
   /** For each run: the index of the state after its lock, and its item before. */
   readonly #locks = new Map<Run, { readonly first: number; readonly item: Item }>()
+  #lastToken = 0
   #at = 0
 
   constructor(history: History, options: RetryOptions, timing: Timing) {
@@ -464,7 +465,7 @@ class Replay {
   // The runs.
 
   #lock(item: Item, path: string, { zxid, session, time }: Commit): void {
-    const at = this.#coming.findIndex((run) => run.path === path && run.token <= zxid)
+    const at = this.#coming.findIndex((run) => run.path === path && run.lockZxid <= zxid)
     const [run] = at < 0 ? [] : this.#coming.splice(at, 1)
     // The locks of one batch may be committed in any order.
     const batch = this.#coming.filter(
@@ -474,6 +475,10 @@ class Replay {
     this.#progress.onLock(item, run, batch)
     this.#model.lock(item, session!)
     if (run === undefined) return
+    // The token of any other ephemeral is its czxid, so a token must not exceed that of its lock.
+    const [last, { token }] = [this.#lastToken, run]
+    ensure(last < token && token <= zxid, () => `the lock at ${zxid} has the token ${token}, after ${last}`)
+    this.#lastToken = token
     const seen = show([run.data, run.id, run.key, run.attempt])
     const wanted = show([item.data, item.id, item.key, item.failures + 1])
     ensure(seen === wanted, () => `a job has got ${seen}, but the model has ${wanted}`)

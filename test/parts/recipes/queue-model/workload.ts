@@ -252,7 +252,8 @@ export class Workload {
   start(queue: RecordedQueue, consumer: Consumer, item: Item): Run {
     const { id, key, path, attempt, place } = item
     // `item.token` would tell the queue that the job can notice the loss of its lock.
-    const seen = { data: String(item.data), id, key, path, attempt, token: place.token }
+    const { token, lockZxid } = place
+    const seen = { data: String(item.data), id, key, path, attempt, token, lockZxid }
     const run: Run = {
       ...seen,
       consumer,
