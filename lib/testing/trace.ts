@@ -105,6 +105,8 @@ export function describeMessage(message: Message): string {
       return `PING ${message.number} answered`
     case 'oldestPeer':
       return `OLDESTPEER ${message.protocol}`
+    case 'directLink':
+      return `DIRECTLINK ${message.id ?? 'none'}`
     case 'standing':
       return `STANDING${message.isLeaving ? ' leaving' : ''}`
     case 'verdict':
@@ -192,6 +194,11 @@ export function describeInput(
       return 'timeout'
     case 'view':
       return `view ${input.view} asks: ${describeOutput(input.output)}`
+    case 'directBatch': {
+      const { position, requests, round } = input.batch
+      const sync = round === undefined ? '' : `, sync round ${round}`
+      return `direct link ${input.id} at ${formatZxid(position)} asks: ${describeRequests(requests)}${sync}`
+    }
     case 'processGone':
       return `process of ${input.replica} is gone`
     default:
@@ -230,7 +237,7 @@ function describeWrite(write: Write): string {
 export function describeViewInput(input: ViewInput): string {
   switch (input.kind) {
     case 'txns':
-      return `txns ${describeEntries(input.entries)}`
+      return `${input.isDirect ? 'direct ' : ''}txns ${describeEntries(input.entries)}`
     case 'snapshotBegin':
       return 'a snapshot begins'
     case 'snapshotNodes':
@@ -266,6 +273,12 @@ function describeOutput(output: ViewOutput): string {
       return `for the txns of ${output.added.length} more keys, ${output.removed.length} fewer`
     case 'trace':
       return `for traces of ${output.on.join(', ')}`
+    case 'directLink':
+      return `to name direct link ${output.id}`
+    case 'committed':
+      return `to keep ${describeEntries(output.entries)}`
+    case 'sentDirectly':
+      return `to count ${output.requests} requests`
   }
 }
 

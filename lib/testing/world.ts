@@ -7,6 +7,7 @@ import { Random } from '../core/base/random.js'
 import type { ProcessIdentity } from '../core/protocol/member.js'
 import type { ReplicaBounds } from '../core/replica/options.js'
 import type { ZabTiming } from '../core/zab/options.js'
+import { SimulatedDirectLinks } from './direct-link.js'
 import { Disk } from './disk.js'
 import { Machine } from './machine.js'
 import { Network } from './network.js'
@@ -37,6 +38,8 @@ export interface WorldOptions {
    * View that has applied that txn can answer a sync without a message.
    */
   readonly publishes: boolean
+  /** True if the View of an observer connects to its leader, as in a shared directory. */
+  readonly hasDirectLinks?: boolean | undefined
   readonly stateLimitBytes?: number | undefined
   /** True if messages are encoded to bytes and decoded again. */
   readonly throughWire: boolean
@@ -60,6 +63,7 @@ export class World {
   readonly trace: Trace
   readonly scheduler: Scheduler
   readonly network: Network
+  readonly directLinks: SimulatedDirectLinks = new SimulatedDirectLinks()
   /** The voters, then the observers. Ids count from 1. */
   readonly machines: readonly Machine[]
   readonly #random: Random

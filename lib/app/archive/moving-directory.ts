@@ -29,6 +29,12 @@ export class MovingDirectory implements DirectoryRef {
     return this.#path
   }
 
+  /** A name of the directory that fits into the path of a socket. */
+  get shortName(): string {
+    const { path } = this
+    return this.#opened?.shortName ?? path
+  }
+
   open(): void {
     try {
       this.#opened ??= new SharedDirectory(this.#path)

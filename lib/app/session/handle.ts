@@ -103,6 +103,12 @@ export interface Status extends AlwaysSet<Stalls, readonly StalledVoter[]> {
    * own files, but does not share its data and locks with an ensemble at that path.
    */
   readonly pathConflict?: string
+  /**
+   * How this thread's writes reach the leader now. `'direct'`: over a socket of their own, which
+   * the main thread of an observer in a shared directory opens at its first write or sync.
+   * `'replica'`: through the thread of this replica. Only their speed differs.
+   */
+  readonly route?: 'direct' | 'replica'
   /** Why the replica has stopped permanently. It then has no role, no leader and no links. */
   readonly error?: Error
   /** The time of the replica's last report, in ms since 1970; 0 before the first report. */

@@ -82,7 +82,7 @@ export async function backup(
       'UNIMPLEMENTED',
       'cannot back up an in-memory replica: it has no files',
     )
-  return backupDirectory(dir.current(), file, { ...options, id: status.id })
+  return backupDirectory(dir.current(), file, { ...options, id: status.id }, status.lastZxid)
 }
 
 /**

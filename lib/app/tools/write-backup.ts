@@ -52,6 +52,7 @@ export interface Backup extends WrittenBackup {
  * Writes a backup. If replicas run, it contains everything that was committed in this directory
  * before the call. A failure leaves no partial file.
  *
+ * @param seen The backup also contains this txn, which a View may have got before its replica.
  * @throws ZooKeeperError STORAGE if `dir` has no readable database with data, or the backup cannot
  *   be written completely.
  * @throws ZooKeeperError SLOT_TAKEN if a living process holds a database but accepts no queries.
@@ -64,12 +65,13 @@ export async function backupDirectory(
   dir: string,
   file: string,
   options: BackupOptions = {},
+  seen: Zxid = 0,
 ): Promise<Backup> {
   throwIfAborted(options.signal)
   const real = realDirectory(dir)
   const live = await LiveDirectory.open(real, options)
   try {
-    const chosen = await choose(real, live.replicas, options)
+    const chosen = await choose(real, live.replicas, options, seen)
     if (chosen !== undefined) return await backupLive(chosen, file, options)
   } finally {
     live.close()
@@ -112,12 +114,13 @@ async function choose(
   dir: string,
   clients: readonly QueryClient[],
   options: BackupOptions,
+  seen: Zxid,
 ): Promise<QueryClient | undefined> {
   const { id } = options
   const found = await Promise.all(
     clients.map(async (client) => ({ client, status: await statusOf(client) })),
   )
-  const newest = Math.max(0, ...found.map(({ status }) => status?.lastCommitted ?? 0))
+  const newest = Math.max(seen, ...found.map(({ status }) => status?.lastCommitted ?? 0))
   const usable = found.filter(({ client }) => id === undefined || client.id === id)
   const [best] = usable.sort((a, b) => rankOf(b.status) - rankOf(a.status))
   if (best === undefined) return undefined

@@ -17,6 +17,7 @@ export interface StatusSource {
   readonly localState: LocalState
   /** The number of this View's sessions. */
   readonly sessionCount: number
+  readonly hasDirectLink: boolean
 }
 
 const UNKNOWN: ReplicaStatus = {
@@ -73,6 +74,7 @@ export function statusOf(
     ephemerals: ephemeralsOf(localState),
     bytes,
     bytesLimit: counters['treeBytesLimit'] ?? Number.MAX_SAFE_INTEGER,
+    route: view.hasDirectLink ? 'direct' : 'replica',
     at,
     ...(isSettled === undefined ? {} : { settled: isSettled }),
     ...(pathConflict === undefined ? {} : { pathConflict }),

@@ -109,6 +109,13 @@ export const LEARNER_WINDOW_BYTES: number = 16 * MIB
  * nothing, and block its receiver for longer.
  */
 export const PACED_BYTES_MAX: number = 64 * 1024
+/**
+ * Bytes of requests or txns in one message of a direct link. More go through the View's replica,
+ * where a batch of that size already shares the cost of waking it.
+ */
+export const DIRECT_BATCH_BYTES_MAX: number = 64 * KIB
+/** Bytes that a leader queues for the direct link of a blocked View, before it closes the link. */
+export const DIRECT_QUEUE_BYTES_MAX: number = 256 * KIB
 /** Bytes of txns that an observer collects for one transaction on its disk. */
 export const UNSTORED_BYTES_MAX: number = 256 * 1024
 /**

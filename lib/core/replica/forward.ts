@@ -13,6 +13,7 @@ import {
   ZXID_CHECK_PROTOCOL,
 } from '../protocol/member.js'
 import type { Request, SessionId, SessionRequest } from '../protocol/request.js'
+import { isSettled } from '../tree/session-state.js'
 import { sizeOfRequest } from '../tree/size.js'
 import type { Tree } from '../tree/tree.js'
 import type { ForwardMessage } from './message.js'
@@ -38,7 +39,7 @@ export class Forwards {
    */
   messages(requests: readonly Request[], tree: Tree, leader: number): ForwardMessage[] {
     for (const [session, newest] of this.#large)
-      if (isSettled(newest, tree)) this.#large.delete(session)
+      if (isSettled(newest, tree.sessions)) this.#large.delete(session)
     const messages: ForwardMessage[] = []
     let batch: Request[] = []
     let bytes = 0
@@ -100,13 +101,4 @@ function withOlderChange(request: SessionRequest, leader: number): Request {
   }
   const root = { path: '/', data: undefined, ephemeral: false, sequential: false }
   return { ...request, body: { kind: 'create', ...root } }
-}
-
-/**
- * True if the request was applied, or if leaders ignore it because its session has ended or moved
- * to another View.
- */
-function isSettled({ session, attached = session, cxid }: SessionRequest, tree: Tree): boolean {
-  const known = tree.sessions.get(session)
-  return known === undefined || known.attached !== attached || known.lastCxid >= cxid
 }

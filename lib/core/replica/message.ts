@@ -9,6 +9,7 @@ import type { Zxid } from '../protocol/zxid.js'
 import type { SessionRecord, SnapshotTail, ZnodeRecord } from '../tree/record.js'
 import type { Txn } from '../tree/txn.js'
 import type { ZabMessage } from '../zab/message.js'
+import type { DirectLinkId } from './direct-link.js'
 
 /**
  * Requests of the sender's Views, in order. A learner sends them only after it has got UPTODATE.
@@ -167,6 +168,15 @@ export interface OldestPeerMessage {
   readonly protocol: number
 }
 
+/**
+ * Learner → leader: that direct link belongs to the learner's only View. `undefined` closes the
+ * learner's former link.
+ */
+export interface DirectLinkMessage {
+  readonly kind: 'directLink'
+  readonly id: DirectLinkId | undefined
+}
+
 export type Message =
   | ZabMessage<Txn>
   | ForwardMessage
@@ -183,3 +193,4 @@ export type Message =
   | StandingMessage
   | VerdictMessage
   | OldestPeerMessage
+  | DirectLinkMessage

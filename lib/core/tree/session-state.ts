@@ -4,7 +4,7 @@
  * clock.
  */
 import { assert } from '../base/assert.js'
-import type { Outcome, SessionId, SessionOrigin } from '../protocol/request.js'
+import type { Outcome, SessionId, SessionOrigin, SessionRequest } from '../protocol/request.js'
 import type { Zxid } from '../protocol/zxid.js'
 import {
   addDigest,
@@ -182,6 +182,20 @@ export function identityOf(
 ): Digest {
   const identity = hashSessionIdentity(id, timeoutMs, origin)
   return password === undefined ? identity : hashRemote(identity, attached, password)
+}
+
+/**
+ * True if the request was applied, or if leaders ignore it because its session has ended or moved
+ * to another View.
+ *
+ * @param sessions Must be new enough to have seen the start of the session.
+ */
+export function isSettled(
+  { session, attached = session, cxid }: Pick<SessionRequest, 'session' | 'attached' | 'cxid'>,
+  sessions: ReadonlyMap<SessionId, SessionState>,
+): boolean {
+  const known = sessions.get(session)
+  return known === undefined || known.attached !== attached || known.lastCxid >= cxid
 }
 
 /** A unique string for each origin, used as a map key to find the origin's session. */

@@ -12,7 +12,7 @@ import { WATCH_KEYS } from '../../core/protocol/watch-keys.js'
 import type { Message, SessionReport } from '../../core/replica/message.js'
 import { BatchWriter, readBatch } from './batch.js'
 import type { BatchFormat } from './batch.js'
-import { list, union } from './codec.js'
+import { list, optional, union } from './codec.js'
 import type { Codec } from './codec.js'
 import { readRequests, writeRequests } from './common-request.js'
 import { readEntries, writeEntries } from './entry.js'
@@ -73,6 +73,7 @@ const OTHER = union<Exclude<Message, { readonly kind: 'forward' | 'snapNodes' }>
   standing: [28, { zone: nameOf, mainId: uint32Of, startedAt: finiteOf, isLeaving: booleanOf }],
   verdict: [29, { isSettled: booleanOf, isReleased: booleanOf }],
   oldestPeer: [30, { protocol: uint32Of }],
+  directLink: [31, { id: optional(countOf) }],
 })
 
 /**

@@ -3,6 +3,7 @@ import test from 'ava'
 import { keyOfWatch } from '../../../lib/core/protocol/watch-keys.js'
 import { DiskBatches } from '../../../lib/core/replica/disk-batches.js'
 import type { Write } from '../../../lib/core/replica/effect.js'
+import { DirectLinks } from '../../../lib/core/replica/leader/direct-links.js'
 import { Waiters } from '../../../lib/core/replica/leader/waiters.js'
 import { DEFAULT_REPLICA_TIMING as timing } from '../../../lib/core/replica/options.js'
 import { Following } from '../../../lib/core/zab/following.js'
@@ -22,9 +23,19 @@ function busyLeader() {
   const leading = { learners, batchAt: Infinity }
   const zab = { history, options: { id: 1 } }
   const own = new Set(keysOf('/own').added)
-  const waiters = new Waiters(zab as never, leading as never, own, timing.pace!)
+  const waiters = new Waiters(
+    zab as never,
+    leading as never,
+    own,
+    new DirectLinks(history as never, () => undefined),
+    timing.pace!,
+  )
   const apply = (owner?: number | 'all', path = '/other'): void =>
-    waiters.applied(++history.committed, owner, [{ kind: 'data', path, parent: '/' }])
+    waiters.applied(
+      { zxid: ++history.committed, txn: { body: { kind: 'sync' } } as never },
+      owner,
+      [{ kind: 'data', path, parent: '/' }],
+    )
   while (history.committed < 17) {
     apply()
     waiters.releaseToViews(0)

@@ -116,6 +116,7 @@ export const MESSAGES: Makers<Message> = {
   }),
   verdict: (random) => ({ kind: 'verdict', isSettled: bool(random), isReleased: bool(random) }),
   oldestPeer: (random) => ({ kind: 'oldestPeer', protocol: bool(random) ? 9 : 10 }),
+  directLink: (random) => ({ kind: 'directLink', id: bool(random) ? zxid(random) : undefined }),
 }
 
 function watching(random: Random): Extract<Message, { kind: 'watching' }> {
@@ -264,6 +265,13 @@ export const VIEW_OUTPUTS: Makers<ViewOutput> = {
   }),
   watching,
   sync: (random) => ({ kind: 'sync', round: random.uint32() }),
+  directLink: (random) => ({ kind: 'directLink', id: zxid(random) }),
+  committed: (random) => ({ kind: 'committed', entries: entries(random, random.integer(9)) }),
+  sentDirectly: (random) => ({
+    kind: 'sentDirectly',
+    requests: random.uint32(),
+    syncRounds: random.uint32(),
+  }),
   diverged: (random) => ({ kind: 'diverged', zxid: zxid(random) }),
   trace: (random) => ({ kind: 'trace', on: TRACE_KINDS.filter(() => bool(random)) }),
 }

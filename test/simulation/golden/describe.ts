@@ -176,6 +176,7 @@ export function describeMessage(message: Message): string {
     case 'standing':
     case 'verdict':
     case 'oldestPeer':
+    case 'directLink':
       return message.kind
     default:
       return unreachable(message)

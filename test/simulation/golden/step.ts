@@ -127,6 +127,8 @@ export class StepRunner {
         lines.push(`has failed: ${effect.reason}`)
         return ensemble.later(() => ensemble.crash(id, 0))
       case 'publish':
+      case 'sendDirect':
+      case 'closeDirect':
       case 'voters':
       case 'lookUp':
       case 'probe':

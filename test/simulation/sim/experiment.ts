@@ -123,7 +123,8 @@ export class Experiment implements WorldListener {
     let from = view.position
     for (const input of inputs) {
       if (input.kind === 'txns') from = Math.max(from, input.entries.at(-1)?.zxid ?? 0)
-      if (input.kind !== 'snapshotEnd') continue
+      // A View ignores a snapshot that its direct link has overtaken.
+      if (input.kind !== 'snapshotEnd' || (view.mayDial && input.tail.end < from)) continue
       const { end: to } = input.tail
       this.observe({ kind: 'jumping', view: client.number, from, to })
       from = to

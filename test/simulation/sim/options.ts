@@ -123,13 +123,15 @@ export function drawOptions(seed: number): SimOptions {
   const isCalm = voterChanges > 0 && changes.chance(0.8)
   // This is the default of a shared directory.
   const isAlone = random.fork('alone').chance(0.1)
+  const observers =
+    voterChanges > 0 || isAlone
+      ? changes.range(1, 3)
+      : random.fork('observers').pick([0, 0, 0, 0, 0, 0, 1, 1, 2, 3])
   return {
     seed,
     size: isAlone ? 1 : drawSize(random.fork('size')),
-    observers:
-      voterChanges > 0 || isAlone
-        ? changes.range(1, 3)
-        : random.fork('observers').pick([0, 0, 0, 0, 0, 0, 1, 1, 2, 3]),
+    observers,
+    hasDirectLinks: observers > 0 && random.fork('direct links').chance(0.7),
     voterChanges,
     // This makes the members listed ones, whose followers can commit before their leader.
     canVotersChange: voterChanges > 0 || changes.chance(0.4),

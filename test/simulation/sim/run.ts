@@ -5,7 +5,7 @@
  *   --minutes M [--from K]   fresh seeds for so long
  *   --brisk                  selects only short runs with many faults
  *   --needs KIND,KIND        selects only those with these kinds of faults, or `voterChanges`, `slots`, `reader`, `publishing`,
- *                            `alone` (one voter at first), `keptEpochs`
+ *                            `alone` (one voter at first), `keptEpochs`, `directLinks`
  *   --seed N [--quiet]       one seed, twice, with its trace
  *   --case FILE [--quiet]    a case that was written down, likewise
  *   --shrink N [--keep STORY] [--budget MINUTES]

@@ -11,6 +11,7 @@ type Feature =
   | 'publishing'
   | 'alone'
   | 'keptEpochs'
+  | 'directLinks'
 
 const FEATURES: Readonly<Record<Feature, (options: SimOptions) => boolean>> = {
   loseMajority: ({ losesMajority }) => losesMajority,
@@ -20,6 +21,7 @@ const FEATURES: Readonly<Record<Feature, (options: SimOptions) => boolean>> = {
   publishing: ({ size, publishes }) => size === 1 && publishes,
   alone: ({ size }) => size === 1,
   keptEpochs: ({ bounds }) => bounds.startsWithNewEpoch === 0,
+  directLinks: ({ hasDirectLinks }) => hasDirectLinks === true,
 }
 
 export type Need = FaultKind | Feature

@@ -477,7 +477,10 @@ class Replay {
     if (run === undefined) return
     // The token of any other ephemeral is its czxid, so a token must not exceed that of its lock.
     const [last, { token }] = [this.#lastToken, run]
-    ensure(last < token && token <= zxid, () => `the lock at ${zxid} has the token ${token}, after ${last}`)
+    ensure(
+      last < token && token <= zxid,
+      () => `the lock at ${zxid} has the token ${token}, after ${last}`,
+    )
     this.#lastToken = token
     const seen = show([run.data, run.id, run.key, run.attempt])
     const wanted = show([item.data, item.id, item.key, item.failures + 1])

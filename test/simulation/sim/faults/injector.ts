@@ -12,6 +12,7 @@ import { Budget } from './budget.js'
 import { crashAtGrowth, divideAtChange } from './changes.js'
 import { wallFreeze, wallJump } from './clocks.js'
 import { oldCopy, rot, wipe } from './databases.js'
+import { disturbDirectLink } from './direct-links.js'
 import { failFsync, fillDisk, slowDisk, stallDisk } from './disks.js'
 import { FAULT_KINDS } from './kinds.js'
 import type { FaultKind } from './kinds.js'
@@ -83,7 +84,8 @@ export class Faults {
   }
 
   start(): void {
-    const { faults, losesMajority, faultMs, voterChanges } = this.#experiment.options
+    const { faults, losesMajority, faultMs, voterChanges, hasDirectLinks } =
+      this.#experiment.options
     for (const kind of FAULT_KINDS)
       this.#schedule(kind, INJECT[kind], faults[kind], this.#random.fork(kind), 1)
     const changes = this.#random.fork('changes')
@@ -92,6 +94,9 @@ export class Faults {
     const growth = this.#random.fork('growth')
     const growthMs = voterChanges > 0 ? growth.pick([300, 300, 1500, Infinity]) : Infinity
     this.#schedule('crashAtGrowth', crashAtGrowth, growthMs, growth, 1)
+    const direct = this.#random.fork('direct links')
+    const directMs = hasDirectLinks === true ? direct.pick([300, 1500, Infinity]) : Infinity
+    this.#schedule('disturbDirectLink', disturbDirectLink, directMs, direct, 1)
     if (!losesMajority) return
     const random = this.#random.fork('majority')
     this.#experiment.scheduler.after(faultMs * (0.3 + 0.6 * random.next()), () => {

@@ -100,7 +100,8 @@ export const endView: Inject = (context) => {
   const { process } = machine
   const view = process?.views.at(-1)
   if (process === undefined || view === undefined || !process.isAlive) return
-  if (closingProcesses.has(process)) return
+  // A View with direct links is that of the main thread, which ends only with its process.
+  if (closingProcesses.has(process) || view.mayDial) return
   context.tell(`the thread of ${view.name} ends`)
   process.endView(view)
   // This runs also after healing, because the workload needs a View.

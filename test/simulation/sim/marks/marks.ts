@@ -11,6 +11,7 @@ import type { Txn } from '../../../../lib/core/tree/txn.js'
 import type { Entry } from '../../../../lib/core/zab/entry.js'
 import type { Decided } from '../decided.js'
 import type { Observation } from '../observation.js'
+import { DirectMarks } from './direct-marks.js'
 import { ElectionMarks } from './election-marks.js'
 import { LeaderMarks } from './leader-marks.js'
 import { MemberMarks } from './member-marks.js'
@@ -49,6 +50,7 @@ export class Marks {
       new RestartMarks(setting),
       new RequestMarks(setting),
       new ViewMarks(setting),
+      new DirectMarks(setting),
       new MemberMarks(setting),
       this.#remote,
     ]
