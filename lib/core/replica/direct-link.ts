@@ -38,7 +38,9 @@ export interface DirectConnection {
 }
 
 export interface DirectEvents {
-  /** The leader has accepted the connection. It ignores it until the View's replica names the id. */
+  /**
+   * The leader has accepted the connection. It ignores it until the View's replica names the id.
+   */
   onAccepted(id: DirectLinkId): void
   onReplies(replies: readonly DirectReply[]): void
   /** Any of the last batches may be lost. */

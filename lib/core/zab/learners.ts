@@ -59,6 +59,10 @@ export class Learner {
   watched: Set<number> | undefined
   /** The newest decided txn that a session or a watch of the learner waits for. */
   needed: Zxid = 0
+  /** When the learner was last allowed to get all txns. */
+  sharedAt: number = -Infinity
+  /** When its application last got all decided txns by another route than the learner's link. */
+  bypassedAt: number = -Infinity
   /** Newest zxid on the learner's disk. */
   acked: Zxid = 0
   /** The position of the learner's newest ack among all acks that the leader has received. */

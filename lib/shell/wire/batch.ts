@@ -56,7 +56,7 @@ export class BatchWriter<M> {
 }
 
 /** @throws WireError if `bytes` is not exactly one array of valid messages. */
-export function readBatch<M>(bytes: Uint8Array, { read }: BatchFormat<M>): M[] {
+export function readBatch<M>(bytes: Uint8Array, { read }: Pick<BatchFormat<M>, 'read'>): M[] {
   const reader = new Reader(bytes, 0, bytes.length)
   const count = reader.array()
   const messages: M[] = []

@@ -44,13 +44,22 @@ export function writeEntries(writer: Writer, entries: readonly Entry<Txn>[]): vo
   }
 }
 
-/** @param txnIn Decodes a txn from its bytes. */
-export function readEntries(reader: Reader, txnIn: Part<Txn>): Entry<Txn>[] {
-  const count = reader.array()
+/**
+ * @param txnIn Decodes a txn from its bytes.
+ * @param known The entries up to this zxid are left out, except for the last one of the list.
+ */
+export function readEntries(reader: Reader, txnIn: Part<Txn>, known: Zxid = 0): Entry<Txn>[] {
   const entries: Entry<Txn>[] = []
-  while (entries.length < count) {
-    if (!reader.takesArray(2)) entries.push(ENTRY.decode(reader.value()))
-    else entries.push(entryOf(txnZxidOf(reader.number()), reader.part(txnIn)))
+  for (let left = reader.array(); left > 0; left--) {
+    if (!reader.takesArray(2)) {
+      entries.push(ENTRY.decode(reader.value()))
+      continue
+    }
+    const zxid = txnZxidOf(reader.number())
+    if (zxid > known || left === 1) entries.push(entryOf(zxid, reader.part(txnIn)))
+    else reader.part(skip)
   }
   return entries
 }
+
+function skip(): void {}

@@ -286,6 +286,8 @@ export class Cluster {
           throw new Error(`replica ${node.id} failed: ${effect.reason}`)
         this.#queue.push(() => this.kill(node.id))
         return
+      case 'sendDirect':
+      case 'closeDirect':
       case 'publish':
       case 'voters':
       case 'lookUp':

@@ -4,7 +4,7 @@
  * when their txns arrive, and whether there is a leader.
  */
 import { View } from '../../../lib/app/view/view.js'
-import type { ViewOptions } from '../../../lib/app/view/view.js'
+import type { ViewOptions } from '../../../lib/app/view/view-options.js'
 import type { ReplicaHandle, Session } from '../../../lib/app/session/session.js'
 import type { SessionOptions } from '../../../lib/app/session/calls/origin.js'
 import type { ViewPort } from '../../../lib/app/session/lifecycle/port.js'

@@ -33,7 +33,7 @@ export interface ViewPort {
    */
   send(outputs: readonly ViewOutput[]): void
   /** Sets the only receiver of inputs. It gets the inputs that arrived earlier too, in order. */
-  receive(handler: (inputs: readonly ViewInput[]) => void): void
+  receive(handler: (inputs: readonly ViewInput[]) => void, known: () => Zxid): void
   /** No input is delivered after this call. Idempotent. */
   close(): void
 }

@@ -1,7 +1,7 @@
 /**
- * The leader's side of the direct links (../direct-link.ts). A link gets only the txns that its View
- * waits for, with those before them. The View's replica still gets every txn, in batches, and passes
- * it on. So this class may give up on any link at any time.
+ * The leader's side of the direct links (../direct-link.ts). A link gets only the txns that its
+ * View waits for, with those before them. The View's replica still gets every txn, in batches, and
+ * passes it on. So this class may give up on any link at any time.
  */
 import { DIRECT_BATCH_BYTES_MAX } from '../../base/limits.js'
 import type { Zxid } from '../../protocol/zxid.js'

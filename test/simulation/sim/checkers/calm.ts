@@ -26,6 +26,8 @@ const BROADCAST: ReadonlyMap<string, number> = new Map([
   ['ack', 1],
   ['commit', 1],
   ['commitIfDurable', 1],
+  // A write opens a direct link if its View has none.
+  ['directLink', 1],
 ])
 /** Allows for exchanges that overlap the start or the end of the phase. */
 const EDGE = 2
