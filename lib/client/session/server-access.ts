@@ -121,6 +121,10 @@ export class ServerAccess implements TreeAccess {
   }
 
   /** ZooKeeper's protocol has no such request. */
+  acceptsWills(): boolean {
+    return false
+  }
+
   sendParts(): Promise<never[]> {
     return Promise.resolve([])
   }

@@ -103,6 +103,8 @@ export const OLDEST_PEER_PROTOCOL = 11
 export const EVICTION_PROTOCOL = 12
 /** From this version on, leaders understand `Parts.writesTokens`. */
 export const TOKENS_PROTOCOL = 13
+/** From this version on, leaders execute wills (will.ts), and understand `isAbandoned`. */
+export const WILLS_PROTOCOL = 13
 /** From this version on, leaders understand the message `directLink`. */
 export const DIRECT_LINK_PROTOCOL = 13
 /** The version of release 0.3.0, which needs more memory for znodes and keys than later ones. */

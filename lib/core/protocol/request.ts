@@ -93,7 +93,7 @@ export interface Parts {
   readonly wanted: number
   /**
    * Each choice creates one ephemeral, and needs a fencing token of its own
-   * (core/replica/leader/tokens.ts). If this is true, the leader writes the token as the data of
+   * (core/replica/leader/tokens.ts). If this is true, the leader writes the token before the data of
    * that ephemeral, in decimal digits. Otherwise, and with a leader up to 0.7.0, the tokens of n
    * choices are the multi's zxid and the n − 1 zxids before it.
    */
@@ -127,6 +127,8 @@ export interface SyncOperation {
 
 export interface CloseSessionOperation {
   readonly kind: 'closeSession'
+  /** True if the session's thread has ended without a `close`. Its wills are executed (will.ts). */
+  readonly isAbandoned?: boolean | undefined
 }
 
 /**

@@ -10,6 +10,7 @@ import {
   PARTS_PROTOCOL,
   PROTOCOL_VERSION,
   TOKENS_PROTOCOL,
+  WILLS_PROTOCOL,
   ZXID_CHECK_PROTOCOL,
 } from '../protocol/member.js'
 import type { Request, SessionId, SessionRequest } from '../protocol/request.js'
@@ -77,6 +78,8 @@ function forOlderLeader(request: Request, leader: number): Request {
     return { ...request, body: { kind: 'multi', operations: [] } }
   if (body.kind === 'multi' && body.parts !== undefined && leader < TOKENS_PROTOCOL)
     return { ...request, body: { ...body, parts: { ...body.parts, writesTokens: undefined } } }
+  if (body.kind === 'closeSession' && leader < WILLS_PROTOCOL)
+    return { ...request, body: { kind: 'closeSession' } }
   if (body.kind === 'multi' && leader < ZXID_CHECK_PROTOCOL) {
     const operations = body.operations.map((one) =>
       one.kind === 'check' ? { ...one, zxid: undefined } : one,

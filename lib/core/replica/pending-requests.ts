@@ -210,7 +210,7 @@ export class PendingRequests {
     const newest = this.#requests.get(session.id)?.last
     if (newest?.body.kind === 'closeSession') return
     const cxid = (newest?.cxid ?? session.lastCxid) + 1
-    const body = { kind: 'closeSession' } as const
+    const body = { kind: 'closeSession', isAbandoned: true } as const
     this.add({ kind: 'request', session: session.id, cxid, settled: 0, body })
   }
 

@@ -132,6 +132,7 @@ const CLOSE_SESSION = 7
 const SET_ACL = 8
 const RECONFIGURE = 9
 export const MULTI_IN_PARTS = 10
+const ABANDON_SESSION = 11
 
 export function encodeBody(body: RequestBody): Packable {
   switch (body.kind) {
@@ -141,7 +142,7 @@ export function encodeBody(body: RequestBody): Packable {
     case 'sync':
       return [SYNC]
     case 'closeSession':
-      return [CLOSE_SESSION]
+      return body.isAbandoned === true ? [ABANDON_SESSION] : [CLOSE_SESSION]
     case 'setAcl':
       return [SET_ACL, body.path, encodeAcl(body.acl), body.version]
     case 'reconfigure':
@@ -188,6 +189,9 @@ export function decodeBody(value: unknown): RequestBody {
     case CLOSE_SESSION:
       fieldsOf(value, 1)
       return { kind: 'closeSession' }
+    case ABANDON_SESSION:
+      fieldsOf(value, 1)
+      return { kind: 'closeSession', isAbandoned: true }
     case SET_ACL: {
       const fields = fieldsOf(value, 4)
       const [path, acl] = [pathOf(fields[1]), askedAclOf(fields[2])]

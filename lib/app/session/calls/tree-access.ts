@@ -62,6 +62,9 @@ export interface TreeAccess extends StatReader {
    */
   readonly acceptsParts: boolean
 
+  /** True if the leader would execute a will for that folder (core/protocol/will.ts). */
+  acceptsWills(folder: string): boolean
+
   /** Tells whether the znode exists, whatever its ACL; `undefined` if only a request can tell. */
   has(path: string): boolean | undefined
 

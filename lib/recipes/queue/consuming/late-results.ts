@@ -57,10 +57,11 @@ export class LateResults {
    * not crashed. Never rejects.
    */
   async onFailure(locked: LockedItem): Promise<void> {
-    const { delivery } = locked
+    const { delivery, hasWill } = locked
     if (delivery === undefined) return
     await this.#write(locked, async (session) => {
-      const found = await fetchZnode(session, delivery)
+      // The local state may still lack the record of a will, which is empty.
+      const found = hasWill ? { data: '' } : await fetchZnode(session, delivery)
       if (found !== undefined) await recordSurvival(session, delivery, found.data).catch(unlessGone)
     })
   }

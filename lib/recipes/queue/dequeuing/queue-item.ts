@@ -73,6 +73,8 @@ export interface LockedItem extends FoundMetadata {
   readonly position: number
   /** The path of the delivery record; `undefined` if crashes are not counted. */
   readonly delivery: string | undefined
+  /** True if the delivery record exists only after the session has crashed or expired. */
+  readonly hasWill: boolean
   /** The item's stat when it was locked. */
   readonly stat: ItemStat
   /** The number of times that a consumer has failed with the item. */
@@ -426,13 +428,14 @@ function assign(item: object, name: string, value: unknown): void {
   Object.defineProperty(item, name, { value, writable: true, enumerable: true, configurable: true })
 }
 
-type HeldLock = Pick<LockedItem, 'claim' | 'lock' | 'lockZxid' | 'delivery'>
+type HeldLock = Pick<LockedItem, 'claim' | 'lock' | 'lockZxid' | 'delivery' | 'hasWill'>
 
 export function removeDeliveryRecord({
   claim,
   delivery,
-}: Pick<HeldLock, 'claim' | 'delivery'>): void {
-  if (delivery !== undefined)
+  hasWill,
+}: Pick<HeldLock, 'claim' | 'delivery' | 'hasWill'>): void {
+  if (delivery !== undefined && !hasWill)
     deleteOwn(claim.session, delivery).catch(ignoring('delete a delivery record', INTERRUPTED))
 }
 
@@ -471,8 +474,10 @@ async function releaseCancelled(locked: HeldLock): Promise<undefined> {
   await Promise.all([...deletions, unlock(locked)])
 }
 
-export function unlockingOf({ lock, delivery }: HeldLock): Op[] {
-  return delivery === undefined ? [op.delete(lock)] : [op.delete(delivery), op.delete(lock)]
+export function unlockingOf({ lock, delivery, hasWill }: HeldLock): Op[] {
+  return delivery === undefined || hasWill
+    ? [op.delete(lock)]
+    : [op.delete(delivery), op.delete(lock)]
 }
 
 /** Returns the check that fails a multi if a `put` has replaced the item since it was locked. */

@@ -16,7 +16,8 @@
  *   key, and a trace context.
  * - A *delivery record* (in `begun`) is created with the lock, and deleted when the attempt ends in
  *   an orderly way. So the records that remain count the crashes and session expiries during the
- *   item's attempts (the option `deaths`).
+ *   item's attempts (the option `deaths`). If the lock has a *will* (core/protocol/will.ts), the
+ *   leader creates the record instead, and only after a crash or an expiry.
  * - An *error record* stores the item's last error.
  * - A *backoff override* replaces the computed retry delay for one version of the item.
  * - A *consumer registration* (`delay-…`) is an ephemeral whose name announces a consumer's
@@ -43,6 +44,7 @@
 import { explain } from '../../../core/base/explanation.js'
 import { isError } from '../../../core/base/kind.js'
 import { joinPath } from '../../../core/protocol/path.js'
+import { willFor } from '../../../core/protocol/will.js'
 import { decodeName } from '../../../app/api/names.js'
 import { op } from '../../../app/api/op.js'
 import type { Op } from '../../../app/api/op.js'
@@ -114,6 +116,8 @@ const KEEP_ALIVE_OR_REGISTRATION_PATH =
  * a crash is due to this item.
  */
 export const ALONE = 'alone'
+/** The data of a lock whose delivery record the leader creates. */
+export const DELIVERY_WILL: string = willFor(DELIVERIES)
 export const RETRY_DELAY_MS_MAX = 3_600_000
 /** The backoff overrides of this many failed items may use the reserve of a full tree. */
 export const RESERVED_FAILURES = 100
@@ -541,8 +545,8 @@ export function markerDeletions(queue: string, markers: Markers, version: number
   return markerPathsOf(queue, markers).map((path, at) => op.delete(path, at === 0 ? version : -1))
 }
 
-export function lockCreation(lock: string): Op {
-  return op.create(lock, '', { ephemeral: true })
+export function lockCreation(lock: string, will: string): Op {
+  return op.create(lock, will, { ephemeral: true })
 }
 
 /**
