@@ -24,6 +24,8 @@ export type Check =
   /** An `expect` of the golden script must fail. A different trace is not enough. */
   | { readonly kind: 'script'; readonly name: string }
   | { readonly kind: 'explorer'; readonly space: string; readonly budget: Partial<Budget> }
+  /** A test of that file must fail. The name is relative to `test/`, without `.test.ts`. */
+  | { readonly kind: 'test'; readonly name: string }
   | SeededCheck
 
 /** `seed` is the one that is known to catch the bug. Write 1 for a new bug. */

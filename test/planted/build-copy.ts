@@ -14,7 +14,7 @@ export class BuildCopy {
 
   constructor(folder: string) {
     this.#folder = folder
-    const filter = (path: string): boolean => !/\.(map|test\.js)$/.test(path)
+    const filter = (path: string): boolean => !path.endsWith('.map')
     for (const part of ['dist/lib', 'dist/test', 'test/simulation/golden/scripts'])
       cpSync(join(ROOT, part), join(folder, part), { recursive: true, filter })
     writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')

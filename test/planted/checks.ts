@@ -1,4 +1,5 @@
 /** Runs one check on the build that this file is in. Each loads only the modules that it needs. */
+import { spawnSync } from 'node:child_process'
 import type { Check, SeededCheck } from './bug.js'
 
 /** Returns the violations that the check finds. */
@@ -7,6 +8,7 @@ export async function violationsOf(check: Check): Promise<readonly string[]> {
     const { readScript, runScript } = await import('../simulation/golden/script.js')
     return runScript(readScript(`${check.name}.txt`)).complaints
   }
+  if (check.kind === 'test') return failedTests(check.name)
   const violation = await (check.kind === 'explorer' ? exploreSpace(check) : runSeed(check))
   return violation === undefined ? [] : [violation]
 }
@@ -28,6 +30,13 @@ export async function seedsOf(check: SeededCheck): Promise<number[]> {
   const seeds: number[] = []
   while (seeds.length < length) seeds.push(nextWantedSeed((seeds.at(-1) ?? 0) + 1, selection))
   return seeds
+}
+
+function failedTests(name: string): string[] {
+  const args = ['node_modules/ava/entrypoints/cli.mjs', '--timeout=2m', `dist/test/${name}.test.js`]
+  const cwd = new URL('../../../', import.meta.url)
+  const { stdout } = spawnSync(process.execPath, args, { cwd, encoding: 'utf8' })
+  return stdout.match(/(?<=\[fail\]: ).*/g) ?? []
 }
 
 async function exploreSpace(check: Check & { kind: 'explorer' }): Promise<string | undefined> {

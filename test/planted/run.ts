@@ -75,7 +75,7 @@ async function isCaught(bug: Bug): Promise<boolean> {
 }
 
 function describe(check: Check): string {
-  if (check.kind === 'script') return `script ${check.name}`
+  if (check.kind === 'script' || check.kind === 'test') return `${check.kind} ${check.name}`
   if (check.kind === 'explorer') return `space ${check.space}`
   return `${check.kind === 'recipe' ? check.name : check.kind}, seed ${check.seed}`
 }

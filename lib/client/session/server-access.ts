@@ -121,10 +121,6 @@ export class ServerAccess implements TreeAccess {
   }
 
   /** ZooKeeper's protocol has no such request. */
-  acceptsWills(): boolean {
-    return false
-  }
-
   sendParts(): Promise<never[]> {
     return Promise.resolve([])
   }

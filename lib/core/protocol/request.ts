@@ -93,8 +93,8 @@ export interface Parts {
   readonly wanted: number
   /**
    * Each choice creates one ephemeral, and needs a fencing token of its own
-   * (core/replica/leader/tokens.ts). If this is true, the leader writes the token before the data of
-   * that ephemeral, in decimal digits. Otherwise, and with a leader up to 0.7.0, the tokens of n
+   * (core/replica/leader/tokens.ts). If this is true, the leader writes the token before the data
+   * of that ephemeral, in decimal digits. Otherwise, and with a leader up to 0.7.0, the tokens of n
    * choices are the multi's zxid and the n − 1 zxids before it.
    */
   readonly writesTokens?: boolean | undefined

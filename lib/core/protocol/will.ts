@@ -1,8 +1,9 @@
 /**
  * A *will* is a suffix of an ephemeral's data. It asks for a trace of the ephemeral if its session
  * ends other than by `close`: an empty persistent znode `<name>@<session>`, in a sibling of the
- * ephemeral's parent. A missing sibling is created as an implicit parent. So a session need not create and delete that znode for each task that it
- * survives. core/tree/leader/wills.ts executes wills.
+ * ephemeral's parent. A missing sibling is created as an implicit parent. So a session need not
+ * create and delete that znode for each task that it survives. core/tree/leader/wills.ts executes
+ * wills.
  */
 import { joinPath, nameOf, parentOf } from './path.js'
 import type { SessionId } from './request.js'

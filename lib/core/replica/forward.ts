@@ -76,7 +76,7 @@ function forOlderLeader(request: Request, leader: number): Request {
   const { body } = request
   if (body.kind === 'multi' && body.parts !== undefined && leader < PARTS_PROTOCOL)
     return { ...request, body: { kind: 'multi', operations: [] } }
-  if (body.kind === 'multi' && body.parts !== undefined && leader < TOKENS_PROTOCOL)
+  if (body.kind === 'multi' && body.parts?.writesTokens === true && leader < TOKENS_PROTOCOL)
     return { ...request, body: { ...body, parts: { ...body.parts, writesTokens: undefined } } }
   if (body.kind === 'closeSession' && leader < WILLS_PROTOCOL)
     return { ...request, body: { kind: 'closeSession' } }

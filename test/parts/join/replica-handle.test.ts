@@ -40,7 +40,9 @@ function scene(t: ExecutionContext, hasArchive: boolean, port = new ThreadPort()
     metrics: () => ({ archiveSaves: 3 }),
   }
   const given = hasArchive ? archive : undefined
-  const replica = new OpenReplica(thread as never, port, {} as never, () => {}, given as never)
+  const replica = new OpenReplica(thread as never, port, {} as never, () => {}, {
+    archive: given as never,
+  })
   t.teardown(() => replica.close())
   const receive = (input: object) => port.batch(encodeViewInputs([input as never]))
   const report = (changes?: object) =>

@@ -160,6 +160,8 @@ test('the requests of a session follow its large one in that lane until it is ap
 test('an old leader gets only requests that it can read', (t) => {
   const check = { kind: 'check', path: '/a', zxid: 5 }
   const parted = { kind: 'multi', operations: [check], parts: {} }
+  const withTokens = (writesTokens?: true) => ({ ...parted, parts: { writesTokens } })
+  const abandoned = { kind: 'closeSession', isAbandoned: true }
   const checked = { kind: 'multi', operations: [check] }
   const add = { id: 4, address: 'a', client: 'c' }
   const voter = { kind: 'reconfigure', add: { ...add, electionPort: 1 } }
@@ -172,6 +174,10 @@ test('an old leader gets only requests that it can read', (t) => {
     sequential: false,
   }
   for (const [protocol, body, sent] of [
+    [13, withTokens(true), withTokens(true)],
+    [12, withTokens(true), withTokens(undefined)],
+    [13, abandoned, abandoned],
+    [12, abandoned, { kind: 'closeSession' }],
     [10, parted, parted],
     [9, parted, { kind: 'multi', operations: [] }],
     [7, checked, checked],

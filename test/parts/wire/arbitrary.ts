@@ -239,7 +239,7 @@ function requestBody(random: Random): RequestBody {
       return single.kind === 'check' ? { kind: 'sync' } : single
     },
     () => ({ kind: 'multi', operations: times(random.integer(20), () => operation(random)) }),
-    () => ({ kind: 'closeSession' }),
+    () => (bool(random) ? { kind: 'closeSession' } : { kind: 'closeSession', isAbandoned: true }),
     () => ({
       kind: 'setAcl',
       path: path(random),

@@ -4,8 +4,10 @@
  */
 import type { Bug } from '../bug.js'
 import { BROADCAST } from './broadcast.js'
+import { DIRECT_LINK } from './direct-link.js'
 import { ELECTION } from './election.js'
 import { FAILOVER } from './failover.js'
+import { FEWER_WRITES } from './fewer-writes.js'
 import { HANDOVER } from './handover.js'
 import { PLATFORM } from './platform.js'
 import { RECIPES } from './recipes.js'
@@ -21,6 +23,8 @@ export const GROUPS: Readonly<Record<string, readonly Bug[]>> = {
   synchronization: SYNCHRONIZATION,
   voters: VOTERS,
   replica: REPLICA,
+  'direct-link': DIRECT_LINK,
+  'fewer-writes': FEWER_WRITES,
   handover: HANDOVER,
   sessions: SESSIONS,
   failover: FAILOVER,

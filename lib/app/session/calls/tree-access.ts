@@ -62,8 +62,11 @@ export interface TreeAccess extends StatReader {
    */
   readonly acceptsParts: boolean
 
-  /** True if the leader would execute a will for that folder (core/protocol/will.ts). */
-  acceptsWills(folder: string): boolean
+  /**
+   * True if the leader would execute a will for that folder (core/protocol/will.ts). Clients lack
+   * it, and so do sessions up to 0.7.0.
+   */
+  acceptsWills?(folder: string): boolean
 
   /** Tells whether the znode exists, whatever its ACL; `undefined` if only a request can tell. */
   has(path: string): boolean | undefined

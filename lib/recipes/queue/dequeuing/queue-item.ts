@@ -23,7 +23,7 @@ import { fetchStat, peekStat } from '../../common/reads.js'
 import { deleteOwn } from '../../common/contender-znodes.js'
 import { Ownership } from '../../common/ownership.js'
 import type { Claim } from '../index/claim.js'
-import { awaitDelay, DELAY_MS_MAX, delayOf } from '../index/delay-scheduler.js'
+import { awaitDelay } from '../index/delay-scheduler.js'
 import { multiInFolders, multiInReserve } from '../znodes/queue-folders.js'
 import {
   DEAD_LETTERS,
@@ -40,13 +40,13 @@ import {
 } from '../znodes/queue-format.js'
 import type { FoundMetadata } from '../znodes/queue-folders.js'
 import type { Failure, ItemStat } from '../znodes/queue-format.js'
-import { argumentError, describe } from '../../../app/api/arguments.js'
-import { namesOf } from '../../../core/base/option-set.js'
-import type { OptionSet } from '../../../core/base/option-set.js'
+import { argumentError } from '../../../app/api/arguments.js'
 import { warn } from '../../../app/api/warning.js'
 import { log, logJob } from '../queue-log.js'
 import { fetchIsCancelled } from '../znodes/outcome-format.js'
 import { ProgressWriter, encodeProgress } from './progress.js'
+import { requeueDelayMs } from './requeue-options.js'
+import type { RequeueOptions } from './requeue-options.js'
 
 /**
  * A longer error is truncated before it may use the reserve, the space that remains when the tree
@@ -607,51 +607,4 @@ async function buryWithoutError(locked: LockedItem, data: Buffer, attempts: numb
     if (stat !== null || codeOf(error) !== 'NODE_EXISTS') throw error
     await buryWithoutError(locked, data, attempts)
   }
-}
-
-/** The options of {@link QueueItem.requeue}. */
-export interface RequeueOptions {
-  /**
-   * If true, the item goes behind all others of its priority instead of keeping its position.
-   *
-   * @default false
-   */
-  readonly atEnd?: boolean | undefined
-  /**
-   * The time in ms before the item can be taken again, up to 3,650 days. It then goes behind all
-   * others of its priority. The delay is stored, so it outlives this process.
-   *
-   * @default 0
-   */
-  readonly delay?: number | undefined
-}
-
-const REQUEUE_OPTIONS: OptionSet<RequeueOptions> = { atEnd: true, delay: true }
-
-/**
- * The options for which a warning was emitted. Each warns only once, because a consumer repeats its
- * mistake with every item. The set belongs to the thread, like the warnings.
- */
-const warned = new Set<string>()
-
-/**
- * Returns the delay in whole ms; 0 if it is missing or invalid. Wrong options only warn, because
- * 0.1.0 accepted any.
- */
-function requeueDelayMs(options: RequeueOptions | undefined): number {
-  if (typeof options !== 'object' || options === null) return 0
-  for (const [name, value] of Object.entries(options)) {
-    if (!Object.hasOwn(REQUEUE_OPTIONS, name) && value !== undefined)
-      warnOnce(name, `its options are '${namesOf(REQUEUE_OPTIONS).join("' and '")}'`)
-  }
-  const delay = delayOf(options)
-  if (typeof delay === 'number' && delay >= 0 && delay <= DELAY_MS_MAX) return Math.ceil(delay)
-  warnOnce('delay', `it must be a number of ms from 0 to ${DELAY_MS_MAX}, not ${describe(delay)}`)
-  return 0
-}
-
-function warnOnce(name: string, reason: string): void {
-  if (warned.has(name)) return
-  warned.add(name)
-  warn(`requeue() ignores the option '${name}': ${reason}`)
 }

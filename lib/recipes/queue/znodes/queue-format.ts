@@ -545,7 +545,7 @@ export function markerDeletions(queue: string, markers: Markers, version: number
   return markerPathsOf(queue, markers).map((path, at) => op.delete(path, at === 0 ? version : -1))
 }
 
-export function lockCreation(lock: string, will: string): Op {
+export function lockCreation(lock: string, will: string = ''): Op {
   return op.create(lock, will, { ephemeral: true })
 }
 

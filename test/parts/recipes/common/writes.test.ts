@@ -94,7 +94,12 @@ test('a batch retries its failed writes alone, and its choices only if all have 
     )
     await sendBatch(fake.session, parts.slice(0, 2), parts.slice(2), 1)
     t.deepEqual(events, [...expected])
-    t.true(fake.sent().join().endsWith('{"sizes":[2,2,2,2],"firstChoice":2,"wanted":1}'))
+    t.true(
+      fake
+        .sent()
+        .join()
+        .endsWith('{"sizes":[2,2,2,2],"firstChoice":2,"wanted":1,"writesTokens":true}'),
+    )
   }
 })
 

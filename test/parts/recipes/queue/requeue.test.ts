@@ -1,7 +1,7 @@
 // `requeue` with a delay, and with options that it cannot use.
 import test from 'ava'
 import { Queue, RateLimiter } from '../../../../lib/recipes/index.js'
-import type { RequeueOptions } from '../../../../lib/recipes/queue/dequeuing/queue-item.js'
+import type { RequeueOptions } from '../../../../lib/recipes/queue/dequeuing/requeue-options.js'
 import { warningsLike } from '../../../support.js'
 import { simulated } from '../../client/simulated.js'
 import { namesIn, scene } from '../support.js'

@@ -104,7 +104,9 @@ test('a job is recorded as alone in a final attempt, or in the only serial worke
     const job: Parameters<typeof work>[1] = async (data, { place }) => {
       await zk.sync('/')
       t.is(admission.count, 1)
-      runs.push(String(data) + String((await zk.getData(place.delivery!)).data))
+      runs.push(
+        String(data) + (place.hasWill ? '' : String((await zk.getData(place.delivery!)).data)),
+      )
     }
     const stops = Array.from({ length: workers }, () =>
       work(queue, job, { concurrency, attempts: 1, deaths: 2 }),

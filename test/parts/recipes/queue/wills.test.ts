@@ -1,0 +1,98 @@
+// A job has no delivery record until its session ends without a `close`.
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import type { Session } from '../../../../lib/index.js'
+import { pathOfWill, willFor } from '../../../../lib/core/protocol/will.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import { namesIn, scene } from '../support.js'
+
+const NOBODY_CREATES = [{ scheme: 'world', id: 'anyone', perms: 1 + 2 + 8 + 16 }]
+
+/** A follower runs two jobs that never end. */
+async function running(t: ExecutionContext, prepare?: (zk: Session) => Promise<unknown>) {
+  const { world, sessions } = await scene(t)
+  const zk = sessions.find(({ replica }) => replica.status().role === 'leading')!
+  const worker = sessions.find((one) => one !== zk)!
+  const queue = new Queue(zk, '/jobs', { temporary: true })
+  await Promise.all([queue.put('a'), queue.put('b')])
+  await prepare?.(zk)
+  await worker.sync()
+  const tokens: number[] = []
+  new Queue(worker, '/jobs', { temporary: true })
+    .consume((_, { token }) => new Promise(() => tokens.push(token)), {
+      attempts: 1,
+      concurrency: 2,
+    })
+    .catch(() => undefined)
+  await world.until(() => tokens.length === 2)
+  const records = async (): Promise<string[]> => {
+    await zk.sync()
+    return namesIn(zk, '/jobs/begun')
+  }
+  const unlocked = () => world.until(() => namesIn(zk, '/jobs/locks').length === 0)
+  return { world, zk, worker, id: sessions.indexOf(worker) + 1, tokens, records, unlocked }
+}
+
+test('a will has a fixed format', (t) => {
+  t.is(willFor('begun'), '\0vivarium-will:begun')
+  for (const [data, path] of [
+    ['42\0vivarium-will:begun', '/q/begun/item@7'],
+    ['42', undefined],
+    ['vivarium-will:begun', undefined],
+    ['\0vivarium-will:../x', undefined],
+    ['\0vivarium-will:', undefined],
+  ] as const)
+    t.is(pathOfWill('/q/locks/item', Buffer.from(data), 7), path)
+})
+
+test('the leader records the jobs of a dead process before it unlocks them', async (t) => {
+  const { world, zk, worker, id, records, unlocked } = await running(t)
+  t.deepEqual(await records(), [])
+  const expected = namesIn(zk, '/jobs/locks').map((name) => `${name}@${worker.id}`)
+  let found: string[] = []
+  zk.getChildrenSync('/jobs/locks', { watch: () => (found = namesIn(zk, '/jobs/begun')) })
+  await world.kill(id)
+  await unlocked()
+  t.deepEqual(found.toSorted(), expected.toSorted())
+})
+
+test('a closed session leaves no record', async (t) => {
+  const { worker, records, unlocked } = await running(t)
+  await worker.close()
+  await unlocked()
+  t.deepEqual(await records(), [])
+})
+
+test('below a quota, which could refuse a will, a job has its record at once', async (t) => {
+  const { records } = await running(t, (zk) => zk.setQuota('/jobs', { hardCount: 100 }))
+  t.is((await records()).length, 2)
+})
+
+test('a will creates nothing where a session without credentials may not', async (t) => {
+  const { world, zk, id, records, unlocked } = await running(t)
+  await zk.create('/jobs/begun', '', { acl: NOBODY_CREATES })
+  t.false(zk.access.acceptsWills!('/jobs/begun'))
+  await world.kill(id)
+  await unlocked()
+  t.deepEqual(await records(), [])
+})
+
+test('the wills of many ephemerals take several txns', async (t) => {
+  const { world, zk, worker, id, records, unlocked } = await running(t)
+  const create = (at: number) =>
+    worker.create(`/jobs/locks/${'x'.repeat(500)}${at}`, willFor('begun'), { ephemeral: true })
+  await Promise.all(Array.from({ length: 300 }, (_, at) => create(at)))
+  await world.kill(id)
+  await unlocked()
+  const names = await records()
+  t.is(names.length, 302)
+  t.is(new Set(names.map((name) => zk.existsSync(`/jobs/begun/${name}`)!.czxid)).size, 3)
+})
+
+test('the jobs of one txn have tokens of their own, without empty txns', async (t) => {
+  const { zk, tokens } = await running(t)
+  const [one, two] = namesIn(zk, '/jobs/locks').map((name) => zk.existsSync(`/jobs/locks/${name}`)!)
+  t.is(one!.czxid, two!.czxid)
+  t.is(tokens[1], tokens[0]! + 1)
+  t.true(tokens[1]! < one!.czxid)
+})
