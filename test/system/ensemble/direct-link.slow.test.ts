@@ -1,0 +1,69 @@
+/** The direct link with real processes. The test's own process is the observer. */
+import { rmSync } from 'node:fs'
+import { join as pathOf } from 'node:path'
+import type { ExecutionContext } from 'ava'
+import { backup, join, restore } from 'vivarium'
+import { eventually, temporaryDirectory } from '../../support.js'
+import { onUnix as test } from '../../systems.js'
+import { Remote } from '../remote.js'
+
+const { serial } = test
+
+async function observing(t: ExecutionContext) {
+  const dir = temporaryDirectory(t)
+  const options = { dir, sessionTimeout: 60_000 }
+  const voter = await Remote.join(t, options)
+  const zk = await join(options)
+  t.teardown(() => zk.close())
+  await zk.create('/a')
+  /** Writes until the View is ahead of its replica, and returns the last version. */
+  const write = async (): Promise<number> => {
+    await eventually('the link is open', async () => {
+      await zk.setData('/a', 'x')
+      return zk.replica.status().route === 'direct'
+    })
+    for (let made = 0; made < 100; made++) await zk.setData('/a', 'x')
+    return zk.existsSync('/a')!.version
+  }
+  return { options, voter, zk, write }
+}
+
+async function versionIn(t: ExecutionContext, file: string): Promise<number | undefined> {
+  const dir = temporaryDirectory(t)
+  await restore(file, dir, { voterIds: [1] })
+  await using zk = await join({ dir })
+  return zk.existsSync('/a')?.version
+}
+
+serial('a backup of an observer has each write that has resolved there', async (t) => {
+  const { zk, write } = await observing(t)
+  const file = pathOf(temporaryDirectory(t), 'backup')
+  const version = await write()
+  await backup(zk, file)
+  t.is(await versionIn(t, file), version)
+})
+
+serial('the rescue of a deleted directory has each write that has resolved', async (t) => {
+  const { options, voter, zk, write } = await observing(t)
+  const version = await write()
+  voter.stop()
+  rmSync(options.dir, { recursive: true })
+  await voter.kill()
+  await eventually('the session has failed', () => zk.state === 'failed')
+  const [file] = /\S+\.backup/.exec(zk.replica.status().error!.message)!
+  t.is(await versionIn(t, file), version)
+})
+
+serial('writes on the link apply once, if the leader is paused and then killed', async (t) => {
+  const { voter, zk, write } = await observing(t)
+  const before = await write()
+  const writes = Array.from({ length: 5 }, () => zk.setData('/a', 'x'))
+  await writes[0]
+  voter.stop()
+  writes.push(...Array.from({ length: 5 }, () => zk.setData('/a', 'x')))
+  await voter.kill()
+  t.deepEqual(
+    (await Promise.all(writes)).map(({ version }) => version - before),
+    [1, 2, 3, 4, 5, 6, 7, 8, 9, 10],
+  )
+})
