@@ -8,7 +8,7 @@ import { makeZxid } from '../protocol/zxid.js'
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 import { applyBody, nextVersion } from '../tree/apply.js'
 import { Overlay } from '../tree/leader/overlay.js'
-import { prepareCloseSession } from '../tree/leader/prepare.js'
+import { prepareEnd } from '../tree/leader/wills.js'
 import type { SnapshotTail, ZnodeRecord } from '../tree/record.js'
 import { Tree } from '../tree/tree.js'
 import type { Positioned } from '../tree/tree.js'
@@ -42,7 +42,7 @@ export class Restoration {
   }
 
   /**
-   * Ends all sessions and deletes their ephemerals, because their processes belong to the old
+   * Ends all sessions as if they had expired, because their processes belong to the old
    * ensemble. Also empties the list of voters in `/zookeeper/config`.
    *
    * @param wall Now, ms since 1970.
@@ -55,10 +55,12 @@ export class Restoration {
     // A backup from the last of all epochs is restored into that epoch.
     let zxid: Zxid = Math.max(makeZxid(epoch, 0), tree.lastZxid)
     for (const session of tree.sessions.keys()) {
-      zxid += 1
-      const txn = prepareCloseSession(overlay, session, zxid, wall)
-      tree.apply({ zxid, txn }, 'strict')
-      overlay.prune(zxid)
+      while (tree.hasSession(session)) {
+        zxid += 1
+        const txn = prepareEnd(overlay, session, zxid, wall)
+        tree.apply({ zxid, txn }, 'strict')
+        overlay.prune(zxid)
+      }
     }
     this.#forgetVoters(overlay, zxid + 1, wall)
   }

@@ -8,7 +8,7 @@
  * into ordinary multis, and each choice as a request of its own.
  */
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
-import type { OperationResult } from '../../core/protocol/request.js'
+import type { OperationResult, Parts } from '../../core/protocol/request.js'
 import type { Op } from '../../app/api/op.js'
 import { INTERRUPTED, handledElsewhere, ignore } from '../../app/api/ignored-errors.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -41,12 +41,14 @@ export interface Part {
  * too. Never rejects.
  *
  * @param session A session that does not resume.
+ * @param writesTokens As in `Parts`.
  */
 export async function sendBatch(
   session: Coordinator,
   writes: readonly Part[],
   choices: readonly Part[] = [],
   wanted: number = 0,
+  writesTokens: boolean = false,
 ): Promise<void> {
   if (!session.access.acceptsParts || writes.length + choices.length === 1) {
     const requests = splitIntoRequests(
@@ -62,8 +64,9 @@ export async function sendBatch(
   const [offered = []] = splitIntoRequests(session, choices)
   const isShared = splitIntoRequests(session, [...(requests.at(-1) ?? []), ...offered]).length === 1
   const last = (isShared && requests.pop()) || []
-  const sending = requests.map((parts) => sendParts(session, parts, [], 0))
-  if (last.length + offered.length > 0) sending.push(sendParts(session, last, offered, wanted))
+  const sending = requests.map((parts) => sendParts(session, parts, [], { wanted: 0 }))
+  if (last.length + offered.length > 0)
+    sending.push(sendParts(session, last, offered, { wanted, writesTokens }))
   await Promise.all(sending)
 }
 
@@ -71,11 +74,11 @@ async function sendParts(
   session: Coordinator,
   writes: readonly Part[],
   choices: readonly Part[],
-  wanted: number,
+  { wanted, writesTokens }: Pick<Parts, 'wanted' | 'writesTokens'>,
 ): Promise<void> {
   const all = [...writes, ...choices]
   const sizes = all.map(({ ops }) => ops.length)
-  const parts = { sizes, firstChoice: writes.length, wanted, writesTokens: true }
+  const parts = { sizes, firstChoice: writes.length, wanted, writesTokens }
   let results: Results = []
   try {
     results = await session.access.sendParts(opsOf(all), parts)

@@ -13,6 +13,7 @@ import { growthBy } from '../state-size.js'
 import type { Tree } from '../tree.js'
 import type { OperationTxn, Txn } from '../txn.js'
 import type { Overlay } from './overlay.js'
+import { prepareCloseSession } from './prepare.js'
 import { prepareOperation } from './prepare-operation.js'
 
 /** The characters of the paths in one txn. */
@@ -30,6 +31,13 @@ export function acceptsWills(tree: Tree, folder: string): boolean {
     mayDo(tree.get(path)?.acl ?? OPEN_ACL, PERMS.CREATE, undefined)
   const hasQuota = tree.quotas.exceeded(folder, Infinity, Infinity).length > 0
   return !hasQuota && isOpen(folder) && isOpen(parentOf(folder))
+}
+
+/** Makes the next txn by which a session expires. The last one closes it. */
+export function prepareEnd(overlay: Overlay, session: SessionId, zxid: Zxid, wall: number): Txn {
+  return (
+    prepareWills(overlay, session, zxid, wall) ?? prepareCloseSession(overlay, session, zxid, wall)
+  )
 }
 
 /**

@@ -92,7 +92,7 @@ test('a batch retries its failed writes alone, and its choices only if all have 
     const parts = ['/a', '/b', '/c', '/d'].map((path) =>
       partOf([op.check(path), op.delete(path)], events),
     )
-    await sendBatch(fake.session, parts.slice(0, 2), parts.slice(2), 1)
+    await sendBatch(fake.session, parts.slice(0, 2), parts.slice(2), 1, true)
     t.deepEqual(events, [...expected])
     t.true(
       fake

@@ -3,6 +3,7 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Session } from '../../../../lib/index.js'
 import { pathOfWill, willFor } from '../../../../lib/core/protocol/will.js'
+import { Restoration } from '../../../../lib/core/replica/restoration.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import { namesIn, scene } from '../support.js'
 
@@ -64,8 +65,21 @@ test('a closed session leaves no record', async (t) => {
 })
 
 test('below a quota, which could refuse a will, a job has its record at once', async (t) => {
-  const { records } = await running(t, (zk) => zk.setQuota('/jobs', { hardCount: 100 }))
+  const { zk, records } = await running(t, (one) => one.setQuota('/jobs', { hardCount: 100 }))
   t.is((await records()).length, 2)
+  t.is((await zk.getQuota('/jobs'))?.used.bytes, 'ab'.length)
+})
+
+test('a restore executes the wills of the backup', async (t) => {
+  const { zk } = await running(t)
+  await zk.sync()
+  const { tree } = zk.scope.core.localState
+  const restoration = new Restoration()
+  restoration.znodes(tree.walk(tree.lastZxid).next(Infinity))
+  restoration.tail(tree.tail(tree.lastZxid))
+  restoration.endSessions(0, 5000)
+  const countIn = (folder: string) => restoration.tree.get(`/jobs/${folder}`)?.numChildren
+  t.deepEqual([countIn('locks'), countIn('begun')], [0, 2])
 })
 
 test('a will creates nothing where a session without credentials may not', async (t) => {
