@@ -47,6 +47,7 @@ export class SimulatedDirectLink implements DirectConnection {
 
   /** Called by the View. A paused thread sends after it is resumed. */
   send(batch: DirectBatch): void {
+    if (batch.requests.length > 0) this.view.journal?.batches.append(DIRECT_BATCHES.encode([batch]))
     const [sent] = this.#carried(DIRECT_BATCHES, [batch])
     const input = { kind: 'directBatch', id: this.id, batch: sent! } as const
     this.view.actor.deliver(() => this.#send(this.#toLeader, () => this.leader.input(input)))
@@ -57,9 +58,15 @@ export class SimulatedDirectLink implements DirectConnection {
     const sent = this.#carried(DIRECT_REPLIES, replies)
     const receive = (): void => {
       const events = this.#events
-      if (events !== undefined) this.view.takeDirect(sent, () => events.onReplies(sent))
+      if (events === undefined) return
+      this.view.journal?.replies.append(DIRECT_REPLIES.encode(replies))
+      this.view.takeDirect(sent, () => events.onReplies(sent))
     }
     this.#send(this.#toView, () => this.view.actor.deliver(receive))
+  }
+
+  forgetRequests(): void {
+    this.view.journal?.batches.clear()
   }
 
   close(): void {

@@ -199,6 +199,8 @@ export function describeInput(
       const sync = round === undefined ? '' : `, sync round ${round}`
       return `direct link ${input.id} at ${formatZxid(position)} asks: ${describeRequests(requests)}${sync}`
     }
+    case 'directJournal':
+      return `view ${input.view} has sent ${input.requests.length} requests and got ${input.entries.length} txns directly`
     case 'processGone':
       return `process of ${input.replica} is gone`
     default:
@@ -275,8 +277,6 @@ function describeOutput(output: ViewOutput): string {
       return `for traces of ${output.on.join(', ')}`
     case 'directLink':
       return `to name direct link ${output.id}`
-    case 'committed':
-      return `to keep ${describeEntries(output.entries)}`
     case 'sentDirectly':
       return `to count ${output.requests} requests`
   }

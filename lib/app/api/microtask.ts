@@ -6,8 +6,7 @@
 export const microtask: (run: () => void) => void =
   'clock' in queueMicrotask ? (run) => void Promise.resolve().then(run) : queueMicrotask
 
-// oxlint-disable-next-line typescript/unbound-method -- only inspected
-const nextTick = 'clock' in process.nextTick ? undefined : process.nextTick.bind(process)
+const nextTick = hasFakeTicks() ? undefined : process.nextTick.bind(process)
 
 /**
  * True if other callbacks of `process.nextTick` can run right before one of `afterMicrotasks`. The
@@ -33,4 +32,10 @@ export function afterMicrotasks(
     run()
   }
   void Promise.resolve(counted).then(nextTick)
+}
+
+/** True while fake timers replace `process.nextTick`, on which Node's sockets depend too. */
+export function hasFakeTicks(): boolean {
+  // oxlint-disable-next-line typescript/unbound-method -- only inspected
+  return 'clock' in process.nextTick
 }

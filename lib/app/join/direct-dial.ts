@@ -12,13 +12,16 @@ import type { DirectBatch, DirectEvents, DirectReply } from '../../core/replica/
 import { querySocketNameOf } from '../../shell/directory/query-message.js'
 import type { Answer, Query } from '../../shell/directory/query-message.js'
 import { DIRECT_BATCHES, DIRECT_REPLIES } from '../../shell/wire/direct.js'
+import type { DirectJournal } from '../../shell/wire/direct-journal.js'
 import { ignore } from '../api/ignored-errors.js'
+import { hasFakeTicks } from '../api/microtask.js'
 
 /** @param dir Returns a name of the directory that fits into the path of a socket. */
-export function directDialOf(dir: () => string): DialDirectly {
+export function directDialOf(dir: () => string, journal: DirectJournal): DialDirectly {
   return (leader, events) => {
+    if (hasFakeTicks()) return undefined
     try {
-      return new DirectSocket(connect(join(dir(), querySocketNameOf(leader))), events)
+      return new DirectSocket(connect(join(dir(), querySocketNameOf(leader))), events, journal)
     } catch (error) {
       ignore(error, 'connect directly to the leader')
       return undefined
@@ -28,14 +31,16 @@ export function directDialOf(dir: () => string): DialDirectly {
 
 class DirectSocket implements DirectConnection {
   readonly #socket: Socket
-  readonly #decode = DIRECT_REPLIES.decoder()
+  readonly #journal: DirectJournal
+  readonly #decode = DIRECT_REPLIES.decoder((frame) => this.#journal.replies.append(frame))
   /** `undefined` once the link is closed. */
   #events: DirectEvents | undefined
   /** The beginning of the answer to the query; `undefined` once it is complete. */
   #answer: string | undefined = ''
 
-  constructor(socket: Socket, events: DirectEvents) {
+  constructor(socket: Socket, events: DirectEvents, journal: DirectJournal) {
     this.#socket = socket
+    this.#journal = journal
     this.#events = events
     // The replica's thread keeps the process running.
     socket.unref()
@@ -47,11 +52,17 @@ class DirectSocket implements DirectConnection {
   }
 
   get isWritable(): boolean {
-    return this.#socket.writable && this.#socket.writableLength === 0
+    return this.#socket.writable && this.#socket.writableLength === 0 && !hasFakeTicks()
   }
 
   send(batch: DirectBatch): void {
-    this.#socket.write(DIRECT_BATCHES.encode([batch]))
+    const frame = DIRECT_BATCHES.encode([batch])
+    if (batch.requests.length > 0) this.#journal.batches.append(frame)
+    this.#socket.write(frame)
+  }
+
+  forgetRequests(): void {
+    this.#journal.batches.clear()
   }
 
   close(): void {

@@ -9,13 +9,10 @@
 import { Fifo } from '../../core/base/fifo.js'
 import { DIRECT_BATCH_BYTES_MAX } from '../../core/base/limits.js'
 import type { Request, SessionRequest } from '../../core/protocol/request.js'
-import type { Zxid } from '../../core/protocol/zxid.js'
 import type { DialDirectly, DirectConnection, DirectReply } from '../../core/replica/direct-link.js'
 import type { ReplicaStatus, ViewInput, ViewOutput } from '../../core/replica/view-message.js'
 import { isSettled } from '../../core/tree/session-state.js'
 import { sizeOfRequest } from '../../core/tree/size.js'
-import type { Txn } from '../../core/tree/txn.js'
-import type { Entry } from '../../core/zab/entry.js'
 import { withoutContext } from '../api/caller-context.js'
 import { Log } from '../api/log.js'
 import type { ViewPort } from '../session/lifecycle/port.js'
@@ -30,7 +27,9 @@ const NO_REQUESTS: readonly Request[] = []
 const log = new Log('route')
 
 export interface DirectRouteOptions {
-  readonly view: Pick<SessionHost, 'clock' | 'localState' | 'isDiverged'> & { flushLater(): void }
+  readonly view: Pick<SessionHost, 'clock' | 'localState' | 'isDiverged' | 'isGone'> & {
+    flushLater(): void
+  }
   readonly replica: Pick<ViewPort, 'send'>
   readonly dial: DialDirectly
   /** Gets the txns and answers of the link. */
@@ -51,8 +50,6 @@ export class DirectRoute implements Pick<ViewPort, 'send'> {
   readonly #atReplica = new Fifo<Pick<SessionRequest, 'session' | 'attached' | 'cxid'>>()
   /** The newest round of syncs, while it is unanswered and only on the link. */
   #round: number | undefined
-  /** The txns from the link that the replica has not passed on yet. */
-  readonly #ahead = new Fifo<Entry<Txn>>()
   /** What the replica's counters lack. */
   #uncounted = { requests: 0, syncRounds: 0 }
 
@@ -70,6 +67,7 @@ export class DirectRoute implements Pick<ViewPort, 'send'> {
       else others.push(output)
     }
     if (requests.length === 0 && round === undefined) return this.#toReplica(outputs)
+    if (this.#options.view.isGone) this.close('the replica has stopped')
     this.#dropSettled()
     const link = this.#link
     const isFree = this.isOpen && link?.isWritable === true && this.#atReplica.length === 0
@@ -93,24 +91,27 @@ export class DirectRoute implements Pick<ViewPort, 'send'> {
     this.#retryMs = RETRY_MS_MIN
   }
 
-  /** Called when the replica has passed on the txns up to `zxid`. */
-  onReplicaAt(zxid: Zxid): void {
-    while ((this.#ahead.first?.zxid ?? Infinity) <= zxid) this.#ahead.shift()
+  /** The number of unsettled requests that the replica does not know. */
+  get pending(): number {
+    this.#dropSettled()
+    return this.#onLink.length
+  }
+
+  /** Called when the replica has passed on txns. Its counters are updated that often. */
+  onReplicaTxns(): void {
     this.#dropSettled()
     if (this.#uncounted.requests > 0) this.#options.view.flushLater()
   }
 
-  /** Gives the replica everything that only the link has had. Idempotent. */
+  /** Gives the replica the requests that only the link has had. Idempotent. */
   close(reason: string): void {
     const link = this.#link
     if (link === undefined) return
     log.debug('requests go through this process’s replica: %s', reason)
+    const outputs = this.#takeUnanswered()
     link.close()
     this.#link = undefined
     this.isOpen = false
-    const outputs = this.#takeUnanswered()
-    if (this.#ahead.length > 0) outputs.push({ kind: 'committed', entries: this.#ahead.toArray() })
-    this.#ahead.clear()
     this.#toReplica(outputs)
   }
 
@@ -130,6 +131,7 @@ export class DirectRoute implements Pick<ViewPort, 'send'> {
 
   #takeUnanswered(): ViewOutput[] {
     const outputs: ViewOutput[] = []
+    this.#link?.forgetRequests()
     if (this.#onLink.length > 0) {
       const requests = this.#onLink.toArray()
       this.#onLink.clear()
@@ -173,7 +175,7 @@ export class DirectRoute implements Pick<ViewPort, 'send'> {
   #dial(): void {
     const { view, dial } = this.#options
     const leader = this.#leader?.id
-    if (this.#link !== undefined || leader === undefined || view.isDiverged) return
+    if (this.#link !== undefined || leader === undefined || view.isDiverged || view.isGone) return
     if (view.clock.mono() < this.#retryAt) return
     this.#backOff()
     this.#link = withoutContext(() =>
@@ -203,12 +205,7 @@ export class DirectRoute implements Pick<ViewPort, 'send'> {
       } else if (reply.kind === 'synced') {
         if (reply.round === this.#round) this.#round = undefined
         inputs.push(reply)
-      } else {
-        // The leader skips the txns that the View has reported, and those came from the replica.
-        if ((this.#ahead.last?.zxid ?? Infinity) + 1 < reply.entries[0]!.zxid) this.#ahead.clear()
-        for (const entry of reply.entries) this.#ahead.push(entry)
-        inputs.push({ kind: 'txns', entries: reply.entries, isDirect: true })
-      }
+      } else inputs.push({ kind: 'txns', entries: reply.entries, isDirect: true })
     }
     if (inputs.length > 0) this.#options.onInputs(inputs)
   }

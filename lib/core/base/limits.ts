@@ -116,6 +116,11 @@ export const PACED_BYTES_MAX: number = 64 * 1024
 export const DIRECT_BATCH_BYTES_MAX: number = 64 * KIB
 /** Bytes that a leader queues for the direct link of a blocked View, before it closes the link. */
 export const DIRECT_QUEUE_BYTES_MAX: number = 256 * KIB
+/**
+ * Bytes of a direct link's latest frames in each direction that the View's replica can read. A
+ * leader sends a replica its txns at once when it lacks half as many (`PACED_BYTES_MAX`).
+ */
+export const DIRECT_JOURNAL_BYTES: number = 128 * KIB
 /** Bytes of txns that an observer collects for one transaction on its disk. */
 export const UNSTORED_BYTES_MAX: number = 256 * 1024
 /**

@@ -33,6 +33,8 @@ export interface DirectConnection {
   /** False while earlier bytes have not left this thread. */
   readonly isWritable: boolean
   send(batch: DirectBatch): void
+  /** Called before the View sends requests to its replica, which then needs none of the link's. */
+  forgetRequests(): void
   /** No event follows. */
   close(): void
 }

@@ -43,9 +43,15 @@ export class DiskBatches {
     return NONE
   }
 
-  /** The effect that stores the waiting writes, if there are any. */
-  takeWaiting(): readonly Effect[] {
-    return this.#waiting === this.#journal.writes.length ? this.#take() : NONE
+  /**
+   * The effect that stores the waiting writes, if there are any.
+   *
+   * @param append May append further txns, which are then taken too.
+   */
+  takeWaiting(append?: () => void): readonly Effect[] {
+    if (this.#waiting !== this.#journal.writes.length) return NONE
+    append?.()
+    return this.#take()
   }
 
   #take(): readonly Effect[] {

@@ -44,6 +44,7 @@ export class PendingRequests {
   readonly #snapshots = new Map<number, { readonly end: Zxid; readonly sessions: Set<SessionId> }>()
   /** Requests since the last `takeNew`, in the order of arrival. */
   #fresh: Request[] = []
+  readonly #copies = new Set<Request>()
   readonly #isOrphan: (session: SessionState) => boolean
 
   constructor(isOrphan: (session: SessionState) => boolean) {
@@ -63,6 +64,33 @@ export class PendingRequests {
       if (!this.#addRequest(request)) return
     }
     this.#fresh.push(request)
+  }
+
+  /**
+   * Adds copies of the requests that a View has sent on its direct link, in place of the earlier
+   * copies.
+   */
+  setCopies(requests: readonly SessionRequest[]): void {
+    this.dropCopies()
+    for (const request of requests) {
+      if (request.cxid <= (this.#requests.get(request.session)?.last?.cxid ?? 0)) continue
+      this.#copies.add(request)
+      this.add(request)
+    }
+  }
+
+  /** Called before a View's own requests, which begin with all unsettled ones of its link. */
+  dropCopies(): void {
+    const copies = this.#copies
+    if (copies.size === 0) return
+    this.#fresh = this.#fresh.filter((request) => !copies.has(request))
+    for (const [session, requests] of this.#requests) {
+      const kept = requests.toArray().filter((request) => !copies.has(request))
+      requests.clear()
+      for (const request of kept) requests.push(request)
+      if (kept.length === 0) this.#requests.delete(session)
+    }
+    copies.clear()
   }
 
   /**

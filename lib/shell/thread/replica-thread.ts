@@ -16,7 +16,7 @@ import type { ThreadSideOptions } from './thread-side.js'
 async function run(): Promise<void> {
   assert(parentPort !== null, 'replica-thread.js must run in a worker thread')
   const port = parentPort
-  const data: Pick<ThreadSideOptions, 'options' | 'flags' | 'taken'> = workerData
+  const data: Pick<ThreadSideOptions, 'options' | 'flags' | 'taken' | 'journal'> = workerData
   const side = new ThreadSide({ ...data, port })
 
   // Without this listener, an unexpected exception would end this thread while a database is open.

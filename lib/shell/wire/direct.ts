@@ -45,8 +45,10 @@ export class DirectFrames<M> {
   /**
    * Returns a function that takes the chunks of one connection, and returns the messages that each
    * completes. It throws a `WireError` for invalid bytes.
+   *
+   * @param onFrame Gets the bytes of each valid frame, and must not keep them.
    */
-  decoder(): (chunk: Buffer) => M[] {
+  decoder(onFrame?: (frame: Uint8Array) => void): (chunk: Buffer) => M[] {
     let rest: Buffer | undefined
     return (chunk) => {
       const bytes = rest === undefined ? chunk : Buffer.concat([rest, chunk])
@@ -59,6 +61,7 @@ export class DirectFrames<M> {
         if (at + LENGTH_BYTES + length > bytes.length) break
         const batch = new Uint8Array(bytes.buffer, bytes.byteOffset + at + LENGTH_BYTES, length)
         for (const message of readBatch(batch, this.#format)) messages.push(message)
+        onFrame?.(bytes.subarray(at, at + LENGTH_BYTES + length))
         at += LENGTH_BYTES + length
       }
       rest = at < bytes.length ? Buffer.from(bytes.subarray(at)) : undefined

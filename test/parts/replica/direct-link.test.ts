@@ -176,3 +176,40 @@ test('a View discards a snapshot that its link has overtaken', async (t) => {
   await story.calm()
   t.is(zk.existsSync('/a')!.mzxid, story.tree(1).get('/a')!.mzxid)
 })
+
+test('a blocked thread delays neither its write nor its replica, if the leader dies', async (t) => {
+  const scene = await Scene.begin(3)
+  const { story, zk, view, link } = scene
+  t.true(scene.lead > 0)
+  link.beforeMessage = () => story.kill(link.leader.id)
+  const created = zk.create('/b')
+  await story.run(0)
+  view.actor.pause()
+  await story.run(1)
+  t.is(scene.lead, 0)
+  await story.until(() => story.tree(scene.id).get('/b') !== undefined, 'znode')
+  view.actor.resume()
+  t.is(await story.settled(created), '/b')
+  await scene.write(3)
+})
+
+test('a replica that closes stores the writes that have resolved in its View', async (t) => {
+  const scene = await Scene.begin()
+  t.true(scene.lead > 0)
+  scene.story.process(scene.id).close()
+  await scene.story.run(1)
+  t.is(scene.story.world.machine(scene.id).disk.lastZxid, scene.view.position)
+})
+
+test('after a burst, writes that are further apart than the lag reach others at once', async (t) => {
+  const scene = await Scene.begin(1, { observers: 2 })
+  const { story } = scene
+  const lags: number[] = []
+  for (let made = 0; made < 100; made++) {
+    await scene.write(1)
+    await story.run(1)
+    lags.push(story.tree(1).lastZxid - story.process(3).views[0]!.position)
+    await story.run(2 * batchMs + 1)
+  }
+  t.deepEqual(new Set(lags.slice(50)), new Set([0]))
+})

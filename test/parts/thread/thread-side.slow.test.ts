@@ -15,6 +15,7 @@ import { ParentCalls } from '../../../lib/shell/thread/parent-calls.js'
 import { QueryServer } from '../../../lib/shell/thread/query-server.js'
 import { FLAGS, FLAG_GONE, FLAG_RELEASED } from '../../../lib/shell/thread/thread-options.js'
 import type { FromThread } from '../../../lib/shell/thread/thread-options.js'
+import { DirectJournal } from '../../../lib/shell/wire/direct-journal.js'
 import { ThreadSide } from '../../../lib/shell/thread/thread-side.js'
 import { errorWith, replace } from '../../fake-process.js'
 import { eventually, pause } from '../../support.js'
@@ -51,7 +52,13 @@ function scene(t: ExecutionContext, kind: Kind, others: object = {}) {
   }
   const flags = new Int32Array(new SharedArrayBuffer(FLAGS * Int32Array.BYTES_PER_ELEMENT))
   const options = place.options(kind, {}, others)
-  const side = new ThreadSide({ options, flags, taken: new Int32Array(1), port: port as never })
+  const side = new ThreadSide({
+    options,
+    flags,
+    taken: new Int32Array(1),
+    journal: DirectJournal.create().memory,
+    port: port as never,
+  })
   const close = (timeoutMs = 0) => {
     side.onMessage({ kind: 'close', timeoutMs })
     return eventually('the slot is released', () => flags[FLAG_RELEASED] === 1)

@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import test from 'ava'
 import { FLAGS, FLAG_GONE } from '../../../lib/shell/thread/thread-options.js'
+import { DirectJournal } from '../../../lib/shell/wire/direct-journal.js'
 import { ThreadSide } from '../../../lib/shell/thread/thread-side.js'
 import { temporaryDirectory } from '../../support.js'
 
@@ -12,7 +13,12 @@ test('a replica that is still opening can be released, as at the exit of its pro
   const posted: unknown[] = []
   const port = { postMessage: posted.push.bind(posted), unref() {}, close() {} }
   const options = { dir, ensemble: { kind: 'shared', size: 1 } }
-  const side = new ThreadSide({ options, flags, port } as never)
+  const side = new ThreadSide({
+    options,
+    flags,
+    journal: DirectJournal.create().memory,
+    port,
+  } as never)
   const opening = side.open()
   side.release()
   t.is(flags[FLAG_GONE], 1)

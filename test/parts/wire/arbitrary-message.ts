@@ -266,7 +266,6 @@ export const VIEW_OUTPUTS: Makers<ViewOutput> = {
   watching,
   sync: (random) => ({ kind: 'sync', round: random.uint32() }),
   directLink: (random) => ({ kind: 'directLink', id: zxid(random) }),
-  committed: (random) => ({ kind: 'committed', entries: entries(random, random.integer(9)) }),
   sentDirectly: (random) => ({
     kind: 'sentDirectly',
     requests: random.uint32(),

@@ -6,7 +6,8 @@ import type { DirectReply } from '../../../lib/core/replica/direct-link.js'
 import type { Input } from '../../../lib/core/replica/input.js'
 import { DirectSockets } from '../../../lib/shell/host/direct-sockets.js'
 import { Traffic } from '../../../lib/shell/host/traffic.js'
-import { DIRECT_REPLIES } from '../../../lib/shell/wire/direct.js'
+import { DirectJournal } from '../../../lib/shell/wire/direct-journal.js'
+import { DIRECT_BATCHES, DIRECT_REPLIES } from '../../../lib/shell/wire/direct.js'
 
 const SYNCED: DirectReply = { kind: 'synced', round: 3, zxid: 2 ** 32 + 5 }
 
@@ -42,4 +43,29 @@ test('a leader closes a link that sends invalid bytes', async (t) => {
   socket.push(Buffer.from('{"ask":"status"}\n'))
   await closed
   t.deepEqual(inputs, [{ kind: 'directDown', id }])
+})
+
+test('a journal keeps the latest frames in order, and gives them once', (t) => {
+  const written = DirectJournal.create(400)
+  const read = new DirectJournal(written.memory)
+  const cxids = () =>
+    (read.take(0) as { requests: { cxid: number }[] } | undefined)?.requests.map(({ cxid }) => cxid)
+  t.is(cxids(), undefined)
+  for (let cxid = 1; cxid < 200; cxid++) {
+    const request = {
+      kind: 'request',
+      session: 7,
+      cxid,
+      settled: 0,
+      body: { kind: 'sync' },
+    } as const
+    const frame = DIRECT_BATCHES.encode([{ position: 0, requests: [request], round: undefined }])
+    written.batches.append(frame)
+    const found = cxids()!
+    t.true(found.length >= Math.min(cxid, Math.floor(400 / frame.length)))
+    t.true(found.every((one, at) => one === cxid - found.length + 1 + at))
+  }
+  t.is(cxids(), undefined)
+  written.batches.clear()
+  t.deepEqual(cxids(), [])
 })

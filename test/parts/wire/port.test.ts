@@ -30,7 +30,7 @@ for (const [kind, make] of Object.entries(VIEW_OUTPUTS)) {
     const random = new Random(2)
     for (let round = 0; round < 30; round++) {
       const sent = times(random.integer(4), () => make(random))
-      assertEqual(t, plain(decodeViewOutputs(encodeViewOutputs(sent))), sent)
+      assertEqual(t, decodeViewOutputs(encodeViewOutputs(sent)), sent)
     }
   })
 }

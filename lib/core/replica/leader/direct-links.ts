@@ -86,7 +86,6 @@ export class DirectLinks {
 
   /** Only a member opens a link, so whoever may merely connect gains no way to write. */
   open(id: DirectLinkId, learner: LinkNumber): void {
-    if (this.#byId.has(id)) return
     const link = new DirectLink(id, learner, this.#history)
     this.#byId.set(id, link)
     this.#byLearner.set(learner, link)
