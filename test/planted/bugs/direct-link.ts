@@ -11,10 +11,10 @@ export const DIRECT_LINK: readonly Bug[] = [
       [
         'app/view/direct-route.js',
         'const outputs = this.#takeUnanswered();',
-        'const outputs = [];',
+        'this.#takeUnanswered(); const outputs = [];',
       ],
     ],
-    checks: [STORIES, { kind: 'simulator', seed: 1, needs: ['directLinks'] }],
+    checks: [STORIES, { kind: 'simulator', seed: 3, needs: ['directLinks'] }],
   },
   {
     name: 'link-overtakes',

@@ -27,7 +27,7 @@ export const FEWER_WRITES: readonly Bug[] = [
     name: 'shared-token',
     description: 'the jobs of a batch get the same token',
     edits: [['core/tree/leader/prepare.js', 'firstToken + chosen', 'firstToken']],
-    checks: [{ kind: 'recipe', name: 'queue', seed: 1 }],
+    checks: [{ kind: 'recipe', name: 'queue', seed: 3 }],
   },
   {
     name: 'old-consumer-unpadded',
