@@ -45,6 +45,7 @@ export class PendingRequests {
   /** Requests since the last `takeNew`, in the order of arrival. */
   #fresh: Request[] = []
   readonly #copies = new Set<Request>()
+  #viewOfCopies: number | undefined
   readonly #isOrphan: (session: SessionState) => boolean
 
   constructor(isOrphan: (session: SessionState) => boolean) {
@@ -70,8 +71,9 @@ export class PendingRequests {
    * Adds copies of the requests that a View has sent on its direct link, in place of the earlier
    * copies.
    */
-  setCopies(requests: readonly SessionRequest[]): void {
-    this.dropCopies()
+  setCopies(view: number, requests: readonly SessionRequest[]): void {
+    this.#viewOfCopies = view
+    this.dropCopies(view)
     for (const request of requests) {
       if (request.cxid <= (this.#requests.get(request.session)?.last?.cxid ?? 0)) continue
       this.#copies.add(request)
@@ -80,9 +82,9 @@ export class PendingRequests {
   }
 
   /** Called before a View's own requests, which begin with all unsettled ones of its link. */
-  dropCopies(): void {
+  dropCopies(view: number): void {
     const copies = this.#copies
-    if (copies.size === 0) return
+    if (copies.size === 0 || view !== this.#viewOfCopies) return
     this.#fresh = this.#fresh.filter((request) => !copies.has(request))
     for (const [session, requests] of this.#requests) {
       const kept = requests.toArray().filter((request) => !copies.has(request))
