@@ -351,7 +351,8 @@ export class QueueModel {
       holder: undefined,
       progress: undefined,
       failures: item.failures + 1,
-      dueAt: now + delayMs,
+      // Without a delay, the job is due even if the leader's clock goes back.
+      dueAt: delayMs === 0 ? -Infinity : now + delayMs,
       awaitsRetry: item.retryDelay === undefined && !isComputed,
       isRepeat: true,
     })

@@ -141,7 +141,9 @@ export class Outcomes {
     const { lagMs, earliestClock } = this.#timing
     const [oldest] = this.#model.completed
     // One scan finds a new job, and the next deletes it.
-    const checkedAt = this.#at - RETENTION_INTERVAL_MS - 2 * lagMs
+    // A scan that races with that of another consumer may delete nothing.
+    const scans = this.#consumers.size > 1 ? 2 : 1
+    const checkedAt = this.#at - scans * RETENTION_INTERVAL_MS - 2 * lagMs
     if (keepCompleted && oldest && checkedAt > since) {
       // A `clear` may have kept the jobs within their bound at the time of a scan.
       const between = this.#states.filter(({ at }) => at > checkedAt).map(({ model }) => model)
