@@ -58,7 +58,18 @@ export function historyProblem(
   const problem = keyProblem(calls, runs) ?? resultProblem(calls, runs)
   if (problem !== undefined) return problem
   const taken = calls.flatMap(({ name, result }) => (name === 'take' && result ? [result] : []))
-  const twice = [...taken, ...deadLetters].find((data, at, all) => all.indexOf(data) < at)
+  // The replay checks whether a replacement with an unknown outcome may be stored twice.
+  const mayRepeat = (data: unknown): boolean =>
+    calls.some(
+      (call) =>
+        call.name === 'put' &&
+        call.data === data &&
+        call.options.replace &&
+        call.outcome === 'unknown',
+    )
+  const twice = [...taken, ...deadLetters].find(
+    (data, at, all) => all.indexOf(data) < at && !mayRepeat(data),
+  )
   if (twice !== undefined) return `${twice as string} has left the queue twice`
   const done = runs.filter(({ ending }) => ending === 'done').map(({ data }) => data)
   const ended = new Set([...taken, ...deadLetters, ...done])
