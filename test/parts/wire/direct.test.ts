@@ -33,7 +33,7 @@ test('a leader closes the link of a View that does not read', async (t) => {
   const { inputs, sockets, socket, closed, id } = blockedLink()
   while (!socket.destroyed && socket.writableLength < 2 * DIRECT_QUEUE_BYTES_MAX)
     sockets.send(id, [SYNCED, SYNCED, SYNCED])
-  if (!t.true(socket.destroyed)) return
+  t.true(socket.destroyed)
   await closed
   t.deepEqual(inputs, [{ kind: 'directDown', id }])
 })
