@@ -15,7 +15,7 @@
  * - The declaration files, in `dist/module` and `dist/commonjs` (types.js).
  */
 import { build } from 'esbuild'
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { writeModules } from './modules.js'
 import { commonjs, writeBundle } from './programs.js'
@@ -34,7 +34,20 @@ await build({
   entryPoints: [join(root, 'examples/s3-archive.ts')],
   outfile: join(root, 'dist/module/examples/s3-archive.mjs'),
 })
+for (const folder of ['dist/module', 'dist/commonjs']) removeDocComments(join(root, folder))
 await import('./types.js')
+
+/** esbuild keeps those of class members, but only the declaration files need them. */
+function removeDocComments(folder) {
+  for (const name of readdirSync(folder, { recursive: true })) {
+    if (!/\.c?js$/.test(name)) continue
+    const file = join(folder, name)
+    writeFileSync(
+      file,
+      readFileSync(file, 'utf8').replaceAll(/^ +\/\*\*\s(?:(?!\*\/)[^])*\*\/\n/gm, ''),
+    )
+  }
+}
 
 async function writeCommonjs(to) {
   rmSync(to, { recursive: true, force: true })

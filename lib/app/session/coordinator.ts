@@ -98,6 +98,7 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   #lastObject: Coordinator | undefined
   #patient: Coordinator | undefined
 
+  /** @internal */
   protected constructor(namespace: Namespace) {
     const { target, prefix, isPatient } = namespace
     this.#target = target
@@ -798,7 +799,7 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    */
   abstract get origin(): Origin<Coordinator>
 
-  /** Returns an object of this class for the namespace. */
+  /** @internal Returns an object of this class for the namespace. */
   protected abstract objectFor(namespace: Namespace): this
 
   #submit<T>(

@@ -165,6 +165,7 @@ export class Client extends Coordinator {
     }
   }
 
+  /** @internal */
   protected objectFor(namespace: Namespace): this {
     return new Client(namespace, this.#host) as this
   }

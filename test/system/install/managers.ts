@@ -27,7 +27,7 @@ function managersIn(tools: string, needsScript: boolean): Manager[] {
   const tool = (path: string): Runtime => ['node', join(tools, 'node_modules', path)]
   const plain = { node: ['node'], vivarium: ['node_modules/.bin/vivarium'] } as const
   const yarn = tool('@yarnpkg/cli-dist/bin/yarn.js')
-  const builds = `--allow-build=${needsScript ? '' : '!'}better-sqlite3@12.11.1,!msgpackr-extract`
+  const builds = `--allow-build=${needsScript ? '' : '!'}better-sqlite3@12.9.0,!msgpackr-extract`
   const yarn1 = tool('yarn/bin/yarn.js')
   return [
     { name: 'npm', add: ['npm', 'install'], ...plain },

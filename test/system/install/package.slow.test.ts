@@ -42,15 +42,20 @@ const LENT = [...Object.keys(manifest.dependencies), SQLITE_PACKAGE].filter((nam
 })
 let tarballBytes = 0
 
-ava.before(async () => {
-  const args = ['pack', '--ignore-scripts', '--json', '--pack-destination', project]
+async function pack(cwd: string, to: string, ...flags: readonly string[]) {
+  const args = ['pack', ...flags, '--silent', '--json', '--pack-destination', to]
   // On Windows, the command `npm` would need a shell.
   if (IS_WINDOWS) args.unshift(join(process.execPath, '../node_modules/npm/bin/npm-cli.js'))
   const { stdout } = await run(IS_WINDOWS ? process.execPath : 'npm', args, {
-    cwd: rootPath(),
+    cwd,
     maxBuffer: 1e8,
   })
-  const [{ filename, size }] = JSON.parse(stdout)
+  // npm 12 prints an object, and earlier versions an array.
+  return Object.values<{ filename: string; size: number }>(JSON.parse(stdout))[0]!
+}
+
+ava.before(async () => {
+  const { filename, size } = await pack(rootPath(), project, '--ignore-scripts')
   tarballBytes = size
   mkdirSync(own, { recursive: true })
   await run('tar', ['-xzf', `../../${filename}`, '--strip-components=1'], { cwd: own })
@@ -70,8 +75,8 @@ function write(name: string, text: string): void {
   writeFileSync(join(project, name), text)
 }
 
-function lend(name: string, to: string): void {
-  const path = join(to, 'node_modules', name)
+function lend(name: string, to: string, as: string = name): void {
+  const path = join(to, 'node_modules', as)
   mkdirSync(dirname(path), { recursive: true })
   symlinkSync(rootPath(`node_modules/${name}`), path, 'junction')
 }
@@ -92,10 +97,14 @@ async function attempt(dir: string): Promise<string> {
 }
 
 /** The compiler's messages; empty if there are none. */
-async function compile(...args: readonly string[]): Promise<string> {
+function compile(...args: readonly string[]): Promise<string> {
+  return compileIn(project, ...args)
+}
+
+async function compileIn(cwd: string, ...args: readonly string[]): Promise<string> {
   const compiler = rootPath('node_modules/typescript/bin/tsc')
   const words = [compiler, '--skipDefaultLibCheck', ...args]
-  const { stdout } = await run(process.execPath, words, { cwd: project }).catch((e) => e)
+  const { stdout } = await run(process.execPath, words, { cwd }).catch((e) => e)
   return stdout
 }
 
@@ -114,7 +123,32 @@ test('the package bundles node-ipc and its dependencies in locked versions, with
     t.true(existsSync(join(folder, 'licence')) || existsSync(join(folder, 'licence.md')), name)
   }
   t.deepEqual(readdirSync(join(own, 'dist')).toSorted(), ['commonjs', 'module'])
-  t.true(tarballBytes < 3_500_000, `${tarballBytes} bytes`)
+  t.true(tarballBytes < 3_000_000, `${tarballBytes} bytes`)
+})
+
+test('the package has each page that a message names, and no page for contributors', (t) => {
+  const code = readdirSync(join(own, 'dist/module'))
+    .filter((name) => name.endsWith('.js'))
+    .map((name) => readFileSync(join(own, 'dist/module', name), 'utf8'))
+  const named = new Set(code.join('').match(/docs\/[\w/-]+\.md/g))
+  t.true(named.has('docs/reference/installing.md'))
+  for (const page of named) t.true(existsSync(join(own, page)), page)
+  t.false(existsSync(join(own, 'docs/internals')))
+})
+
+test('the packed manifest has no script that npm asks a user to approve, and the checkout keeps its own', async (t) => {
+  const dir = temporaryDirectory(t)
+  for (const file of ['package.json', '.build/pack.js', '.build/shared.js'])
+    cpSync(rootPath(file), join(dir, file))
+  writeFileSync(join(dir, '.build/prepare.js'), '')
+  const { filename } = await pack(dir, dir)
+  const { stdout } = await run('tar', ['-xzOf', filename, 'package/package.json'], { cwd: dir })
+  const scripts = Object.keys(JSON.parse(stdout).scripts)
+  t.deepEqual(
+    scripts.filter((name) => /^(prepare|(pre|post)?install)$/.test(name)),
+    [],
+  )
+  t.true(readFileSync(join(dir, 'package.json')).equals(readFileSync(rootPath('package.json'))))
 })
 
 test('the package has the examples that the manual says to copy', async (t) => {
@@ -183,6 +217,31 @@ test('the whole API, and TypeScript that was written for each release, compile w
     const flags = options.split(' ').filter(Boolean)
     t.is(await compile('--noEmit', ...flags, ...files), '', options)
   }
+})
+
+test('each entry point compiles with the oldest and the newest types of Node', async (t) => {
+  const entries = Object.keys(manifest.exports).filter((entry) => !entry.endsWith('.json'))
+  const program = entries.map((entry, n) => `export * as e${n} from 'vivarium${entry.slice(1)}'\n`)
+  for (const types of ['@types/node', 'types-node-26']) {
+    const dir = temporaryDirectory(t)
+    cpSync(own, join(dir, 'node_modules/vivarium'), { recursive: true })
+    lend(types, dir, '@types/node')
+    const files = ['entries.mts', 'entries.cts']
+    for (const file of files) writeFileSync(join(dir, file), program.join(''))
+    t.is(await compileIn(dir, ...COMPILER_OPTIONS, '--module', 'nodenext', ...files), '', types)
+  }
+})
+
+test('the declarations of internal classes are not published', (t) => {
+  const lib = join(own, 'dist/module')
+  const names = readdirSync(lib, { recursive: true, encoding: 'utf8' })
+  const code = names.filter((name) => name.endsWith('.d.ts')).map((name) => codeOf(join(lib, name)))
+  const classes = code.join('').match(/(?<=class )\w+/g) ?? []
+  const known = new Set(['Session', 'SessionCore', 'ReplicaThread', 'Tree'])
+  t.deepEqual(
+    classes.filter((name) => known.has(name)),
+    ['Session'],
+  )
 })
 
 test('the main declarations need no types that are missing after the installation', (t) => {
