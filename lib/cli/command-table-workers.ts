@@ -34,6 +34,7 @@ folders, start it in the symbolic link to the current release, with the data out
         help: 'env file that each new process reads; use it for --env-file',
       },
       'wait-ready': { help: "a process is ready only after ready() or process.send('ready')" },
+      'strict-ports': { help: 'a worker that loses any port is sick, and fails a reload' },
       'drain-timeout': {
         value: 'TIME',
         help: 'extra time for the jobs of a replaced or surplus worker (0)',
@@ -90,9 +91,9 @@ the longest delay of the event loop in the last 10 s, or the length of a block t
 RESTARTS does not count reloads. A hung worker is replaced only with --hang-timeout.
 
 The exit code is 1 if a worker is sick: it has been blocked or without a leader for 10 s, has closed
-a port or its channel, is not ready after a crash or after --ready-timeout, was restarted three
-times in five minutes, or has exceeded --max-memory. It is also 1 if a program is still starting
-after --timeout.`,
+its channel, or its last port without taking jobs, is not ready after a crash or --ready-timeout,
+was restarted with other data or three times in five minutes, or has exceeded --max-memory. With
+vivarium start --strict-ports, any lost port counts. The exit code is 3 until a program has started.`,
     options: CONTROL,
     positionals: [0, 0],
     run: async (flags, _positionals, output) =>

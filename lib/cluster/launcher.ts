@@ -60,7 +60,11 @@ export class Launcher {
       if (objection !== undefined) return events.onObjection(objection)
       openedCount = directories.length
       const warning = this.#formerData.onOpened(tracked, data)
-      if (warning !== undefined) events.onMove(warning)
+      // A server whose data was restored has a new id, and all workers use that data.
+      const isElsewhere = data.some(
+        ({ place }) => !tracked.former.some((old) => old.place === place),
+      )
+      if (warning !== undefined) events[isElsewhere ? 'onMove' : 'onWarning'](warning)
       events.onReport(report)
     }
     const onExit: ProcessEvents['onExit'] = (death) => {

@@ -164,8 +164,9 @@ export interface CheckedWorkers {
   readonly stallMs: number
   readonly overlaps: boolean
   readonly keepsPorts: boolean
-  /** This and the next two are set only by the flags of `vivarium start`. */
+  /** This and the next three are set only by the flags of `vivarium start`. */
   readonly waitsForReady: boolean
+  readonly hasStrictPorts: boolean
   readonly drainMs: number
   readonly hangMs: number
   readonly signal: AbortSignal | undefined
@@ -236,6 +237,7 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
     overlaps: overlap === true,
     keepsPorts: given.keepPortsOpen === true,
     waitsForReady: false,
+    hasStrictPorts: false,
     drainMs: 0,
     hangMs: Infinity,
     signal: given.signal,

@@ -188,9 +188,12 @@ export class WorkerShutdown {
     const isIdle = await settlesWithin(restMs(), Promise.all(drained.map((jobs) => jobs.idle())))
     // A hook of signal-exit may take the shutdown over, and then needs its jobs and its session.
     const hasHooks = signalExitCount() > 0
-    // No heartbeat can follow the disconnect.
-    if (!hasHooks) this.#heartbeat.onExit()
-    await settlesWithin(restMs(), this.#disconnect())
+    // No message can follow the disconnect: neither a heartbeat, nor one of a hook.
+    if (hasHooks) this.#heartbeat.announceExitHooks()
+    else {
+      this.#heartbeat.onExit()
+      await settlesWithin(restMs(), this.#disconnect())
+    }
     if (!isIdle && !hasHooks) {
       warn(
         `this worker ends with unfinished jobs, ${this.#drainMs} ms after SIGTERM. A longer stopTimeout of startWorkers gives them more time`,

@@ -56,17 +56,11 @@ export class Connections {
     for (const { socket, openedAt } of this.#handshakes.values())
       if (socket.bytesRead > 0 || isNew(openedAt)) return true
     for (const [socket, counts] of this.#counts) {
-      if (counts === undefined || isUpgraded(socket, counts)) continue
+      // Only an upgraded connection, such as a WebSocket, is written to outside of a response.
+      if (counts === undefined || socket.bytesWritten !== counts.bytesWritten) continue
       if (socket.bytesRead > counts.bytesRead || isNew(counts.openedAt)) return true
     }
     return false
-  }
-
-  /** The upgraded connections, such as WebSockets. Valid only while no request runs. */
-  get upgraded(): Socket[] {
-    return [...this.#counts].flatMap(([socket, counts]) =>
-      counts !== undefined && isUpgraded(socket, counts) ? socket : [],
-    )
   }
 
   /**
@@ -151,11 +145,6 @@ export class Connections {
     this.watch(server)
     this.#servers.get(server)?.onAccepted(socket)
   }
-}
-
-/** Only an upgraded connection is written to outside of a response. */
-function isUpgraded(socket: Socket, counts: Counts): boolean {
-  return socket.bytesWritten !== counts.bytesWritten
 }
 
 /** Node offers no other way to match a TLS socket with its TCP socket. */

@@ -31,7 +31,7 @@ const REQUESTS_SHARE = 0.8
 
 /** What the phases need of a group of servers. */
 export type Servers = Pick<Requests, 'size' | 'close' | 'idle' | 'destroy'> &
-  Partial<Pick<Requests, 'arrived' | 'closeSockets'>>
+  Partial<Pick<Requests, 'arrived'>>
 
 export interface Work {
   /** This and `jobs` are functions, because the program may add to them during the delay. */
@@ -121,20 +121,21 @@ export async function finishWork(work: Work): Promise<Progress> {
   })
   let isFinished = await settlesWithin(restOfLimitMs(), finishing)
   const idleAt = performance.now()
-  // A request may never arrive, so the `close` listeners of sockets do not wait for it.
-  const disconnected = Promise.all(servers.map(async (each) => each.closeSockets?.()))
   isFinished &&= await settlesWithin(restOfLimitMs(), arrived.then(idle))
-  const arrivalMs = jobs.some(isBusy) ? 0 : Math.min(performance.now() - idleAt, ARRIVAL_MS)
+  const waitedMs = Math.floor(Math.min(performance.now() - idleAt, ARRIVAL_MS))
+  const arrivalMs = jobs.some(isBusy) ? 0 : waitedMs
   if (isFinished) log.debug('all requests and jobs have finished')
   else if (log.isEnabled) log.debug('the time is up for %s', describeWork(servers, jobs))
   if (servers.some(isBusy))
     warn(`the shutdown cuts off requests that are still running after ${limitMs} ms`)
   supervision()?.cutOff({ requests: requestsOf(servers), jobs: [] })
-  await settlesWithin(
-    restMs(),
-    Promise.all([disconnected, ...servers.map((each) => each.destroy())]),
-  )
-  return { isFinished, restMs, arrivalMs: Math.floor(arrivalMs) }
+  // A late request may still send to the WebSockets, so they close only now. Their `close`
+  // listeners, and the jobs that these start, get the time of that wait back.
+  const extendedMs = countdown(restMs() + arrivalMs)
+  await settlesWithin(extendedMs(), Promise.all(servers.map((each) => each.destroy())))
+  return jobs.some(isBusy)
+    ? { isFinished, restMs: extendedMs, arrivalMs: 0 }
+    : { isFinished, restMs, arrivalMs }
 }
 
 async function closeServers(servers: readonly Servers[], work: Work): Promise<void> {

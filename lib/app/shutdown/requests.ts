@@ -15,7 +15,7 @@ import { clearTimeout, performance, setImmediate, setTimeout } from '../../shell
 import type { Timer } from '../../shell/time/real-time.js'
 import { Connections } from './connections.js'
 import { endKeepAlive } from './keep-alive.js'
-import { disconnect, Sockets } from './sockets.js'
+import { Sockets } from './sockets.js'
 
 /**
  * What {@link gracefulShutdown} can close: a server of `node:http`, `node:https`, `node:http2` or
@@ -146,11 +146,6 @@ export class Requests {
       if (this.#closing.size === 0) await new Promise((resolve) => afterIdleTime(resolve))
       await this.idle()
     }
-  }
-
-  /** With the option `closeSockets`, disconnects the WebSockets, unless a request is running. */
-  async closeSockets(): Promise<void> {
-    if (this.#sockets !== undefined && this.size === 0) await disconnect(this.#connections.upgraded)
   }
 
   /** Before `close`: resolves when the present requests and HTTP/2 sessions have ended. */

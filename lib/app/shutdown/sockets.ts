@@ -9,16 +9,6 @@ export const ACCEPTED = 'net.server.socket'
 /** The time in which `close` listeners can begin their writes. Nobody can await a listener. */
 const LISTENERS_MS = 250
 
-/** Destroys the sockets, and gives their `close` listeners time to run. */
-export async function disconnect(sockets: readonly Socket[]): Promise<void> {
-  const closings = sockets
-    .filter((socket) => !socket.destroyed)
-    .map((socket) => new Promise((resolve) => socket.once('close', resolve).destroy()))
-  if (closings.length === 0) return
-  await Promise.all(closings)
-  await new Promise((resolve) => setTimeout(resolve, LISTENERS_MS))
-}
-
 export class Sockets {
   readonly #open = new Map<Socket, Server>()
   readonly #stops: (() => unknown)[] = []
@@ -38,11 +28,14 @@ export class Sockets {
     }
   }
 
-  /** Disconnects the connections of the chosen servers. */
-  destroy(isChosen: (server: Server) => boolean): Promise<void> {
-    return disconnect(
-      [...this.#open].flatMap(([socket, server]) => (isChosen(server) ? socket : [])),
-    )
+  /** Destroys the connections of the chosen servers, and gives their listeners time to run. */
+  async destroy(isChosen: (server: Server) => boolean): Promise<void> {
+    const closings = [...this.#open]
+      .filter(([socket, server]) => !socket.destroyed && isChosen(server))
+      .map(([socket]) => new Promise((resolve) => socket.once('close', resolve).destroy()))
+    if (closings.length === 0) return
+    await Promise.all(closings)
+    await new Promise((resolve) => setTimeout(resolve, LISTENERS_MS))
   }
 
   stopTracking(): void {

@@ -1,15 +1,17 @@
 /**
- * Parses an env file. It keeps the text that the dotenv package or Node's parser keeps. Neither
- * would do: both skip lines in silence, Node drops what follows a quote, and dotenv turns the `\r`
- * of a quoted Windows path into a carriage return.
+ * Parses an env file. A value keeps the text that the dotenv package or Node's parser keeps.
+ * Neither would do: both skip lines in silence, Node drops what follows a quote, and dotenv turns
+ * the `\r` of a quoted Windows path into a carriage return.
  */
 
-const NAME = /^\s*(?:export\s+)?([\w.-]+)(\s*=|:[ \t])\s*/
+const NAME = /^\s*(?:export\s+)?([\w.-]+)\s*=\s*/
 const NO_VARIABLE = /^\s*(#|$)/
 const QUOTES = '"\'`'
 const END_OF_VALUE = /[^\S\n]*[#\n]/y
 /** A later line that sets a variable or is a comment. Base64 may end in `=`. */
 const OTHER_LINE = /\n[^\S\n]*(#|(export )?[\w.-]+ *=(?!=*$))/m
+/** Text after a closing quote that belongs to a shell script, a list or a comment. */
+const TRAILER = /^(?:[ \t]*(?:;[ \t]|[;,][ \t]*(?:#|$))|[ \t]+(?:;|\/\/|(?:export[ \t]+)?\w+=))/
 const IGNORED_TEXT = 'has text after the closing quote of its value, which is ignored'
 
 export interface ParsedEnv {
@@ -31,9 +33,8 @@ export function parseEnv(saved: string): ParsedEnv {
   for (let start = 0, number = 1; start < source.length;) {
     let end = source.indexOf('\n', start)
     const line = source.slice(start, end)
-    const [prefix = '', name, separator = ''] = NAME.exec(line) ?? []
-    // Node ignores `NAME: text`, so such a line must not replace a value.
-    if (name !== undefined && (separator.endsWith('=') || !parsed.variables.has(name))) {
+    const [prefix = '', name] = NAME.exec(line) ?? []
+    if (name !== undefined) {
       const value =
         quotedAt(source, start + prefix.length) ?? restOf(line.slice(prefix.length), end)
       parsed.variables.set(name, value.text)
@@ -66,7 +67,9 @@ function quotedAt(source: string, start: number): Value | undefined {
     END_OF_VALUE.lastIndex = at + 1
     if (END_OF_VALUE.test(source)) end = at
     if (source[at - 1] === '\\') continue
-    if (end === undefined && source.lastIndexOf('\n', at) > start && !hasOtherLines(start, at))
+    const hasLines = source.lastIndexOf('\n', at) > start && !hasOtherLines(start, at)
+    const hasTrailer = TRAILER.test(source.slice(at + 1, source.indexOf('\n', at)))
+    if (end === undefined && (hasLines || hasTrailer))
       return { ...valueUpTo(at), warning: IGNORED_TEXT }
     break
   }
@@ -87,8 +90,8 @@ function restOf(rest: string, end: number): Value {
   const text = (comment === -1 ? rest : rest.slice(0, closing + 1 + comment)).trimEnd()
   if (closing !== -1 && text.endsWith(quote))
     return { text: withLineBreaks(text.slice(1, -1), quote), end }
-  // As in a shell script, or a line that was copied from a list.
-  if (closing !== -1 && /^\s*[;,](#.*)?$/.test(text.slice(closing + 1)))
+  // The quote follows a backslash, as at the end of a Windows path.
+  if (closing !== -1 && TRAILER.test(text.slice(closing + 1)))
     return { text: withLineBreaks(text.slice(1, closing), quote), end, warning: IGNORED_TEXT }
   const warning =
     closing === -1

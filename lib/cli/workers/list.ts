@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { WorkerHealth } from '../../cluster/supervisor/health.js'
 import { escaped } from '../../core/base/brief.js'
 import type { Flags } from '../command.js'
-import { EXIT } from '../failure.js'
+import { EXIT, Failure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import type { Output } from '../output.js'
 import { table } from '../table.js'
@@ -30,7 +30,7 @@ export function listWorkers(flags: Flags, output: Output): Promise<ExitCode> {
     let { listings, failures } = await listAll(primaries)
     while (
       failures.length === 0 &&
-      listings.some((each) => each?.isStarting) &&
+      listings.every((each) => each?.isStarting) &&
       performance.now() < deadline
     ) {
       await delay(RETRY_MS)
@@ -44,6 +44,8 @@ export function listWorkers(flags: Flags, output: Output): Promise<ExitCode> {
     for (const listing of listings)
       if (listing?.warning) output.note(`at a reload of ${listing.name}, ${listing.warning}`)
     if (failures.length > 0) throw failures[0]
+    if (listings.every((each) => each?.isStarting))
+      throw new Failure(EXIT.unreachable, 'CONNECTION_LOSS', 'the workers have not started yet')
     return rows.some(({ problem }) => problem !== null) ? EXIT.refused : EXIT.ok
   })
 }

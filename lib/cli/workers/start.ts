@@ -1,5 +1,5 @@
 /** `vivarium start`: starts workers with the settings that suit most services. */
-import { existsSync, lstatSync } from 'node:fs'
+import { existsSync, lstatSync, readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { isAbsolute, parse, relative, resolve } from 'node:path'
 import { ignore } from '../../app/api/ignored-errors.js'
@@ -90,7 +90,7 @@ export async function start(
 /**
  * Returns a function that gives the directory of the control socket. During the start, that is the
  * one that a worker has opened, or else the one that it is expected to open. Such a guess must
- * exist already, because a program may test for its directory, or open another.
+ * be in use already, because a program may test whether its directory is new, or open another.
  */
 function controlDirectories(
   flags: Flags,
@@ -105,7 +105,17 @@ function controlDirectories(
     opened ??= supervisor.reports.find(({ directories }) => directories)?.directories?.[0]
     if (opened !== undefined) return opened
     if (supervisor.reports.some(({ inSync }) => inSync)) return fallback
-    return existsSync(expected) ? expected : undefined
+    return isInUse(expected) ? expected : undefined
+  }
+}
+
+/** True if the directory has the files of a service, or the socket of another `vivarium start`. */
+function isInUse(dir: string): boolean {
+  try {
+    return readdirSync(dir).some((name) => /^(ensemble\.json|\d+\.db|start\d+\.ctl)$/.test(name))
+  } catch (error) {
+    ignore(error, 'list the expected directory', 'ENOENT', 'ENOTDIR', 'EACCES')
+    return false
   }
 }
 
@@ -129,6 +139,7 @@ function settingsOf(flags: Flags, envFile: EnvFile, options: OpenWorkersOptions)
       readEnvFile: () => withDirectory(flags, envFile.readForProcess()),
     },
     waitsForReady: isSet(flags, 'wait-ready'),
+    hasStrictPorts: isSet(flags, 'strict-ports'),
     drainMs: durationOf(flags, 'drain-timeout', 0) ?? checked.drainMs,
     hangMs: durationOf(flags, 'hang-timeout', HANG_MS_MIN) ?? checked.hangMs,
   }

@@ -17,7 +17,7 @@ export class ExpectedPorts {
   /** When each port has opened that does not count yet; `Infinity` if it never will. */
   #openedAt = new Map<string, number>()
   #listens = 0
-  #hasCalledReady = false
+  #hasAnnounced = false
 
   /**
    * The ports of the former process that this one still lacks. Each new port may stand for one of
@@ -61,10 +61,10 @@ export class ExpectedPorts {
     this.failed = `it could not listen on ${port} (${code})`
   }
 
-  /** A port that the program has closed before `ready()` was only needed for its start. */
-  onReport(open: readonly string[], { serves }: Report): void {
-    if (serves !== true || this.#hasCalledReady) return
-    this.#hasCalledReady = true
+  /** A port that the program has closed before it announces readiness was only for its start. */
+  onAnnounced(open: readonly string[]): void {
+    if (this.#hasAnnounced) return
+    this.#hasAnnounced = true
     this.own = new Set([...this.own].filter((port) => open.includes(port)))
   }
 
@@ -83,7 +83,7 @@ export class ExpectedPorts {
     this.failed = undefined
     this.#openedAt = new Map()
     this.#listens = 0
-    this.#hasCalledReady = false
+    this.#hasAnnounced = false
   }
 
   /** A new release may have other ports. @param open Those of all workers. */

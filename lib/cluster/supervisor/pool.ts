@@ -137,10 +137,10 @@ export class Pool {
   /** Returns why clients cannot reach the worker as before. It is not restarted for that. */
   outageOf(worker: SupervisedWorker): string | undefined {
     if (worker.child?.isConnected === false) return 'it has closed its channel to the primary'
-    const lost = this.lostPortsOf(worker)
+    const lost = worker.needsItsPorts ? this.lostPortsOf(worker) : []
     if (lost.length > 0) return `it no longer listens on ${lost.join(' and ')}`
     const { failed } = worker.expectedPorts
-    return worker.hasNoWork ? failed && `${failed}. If it needs no port, call ready()` : undefined
+    return worker.needsAPort ? failed && `${failed}. If it needs no port, call ready()` : undefined
   }
 
   /** Like the worker's own status, but a process is ready only as long as it serves. */

@@ -201,10 +201,10 @@ export class Replacements {
         ? !openPorts.includes(port)
         : this.#pool.lostPortsOf(worker).includes(port)
     const lost = this.#formerPorts.filter((port) => expectedPorts.own.has(port) && isLost(port))
-    if (lost.length > 0)
-      return `it has closed ${lost.join(' and ')}. If that is on purpose, call ready() afterwards`
+    if (lost.length > 0 && worker.needsItsPorts)
+      return `it has closed ${lost.join(' and ')}. If that is on purpose, close it before the first call of ready()`
     const former = this.#pool.workers.find(({ number }) => number === worker.number)!.expectedPorts
-    const needsPort = worker.hasNoWork || openPorts.length < former.all.length
+    const needsPort = worker.needsAPort || openPorts.length < former.all.length
     return needsPort ? expectedPorts.failed : undefined
   }
 

@@ -34,7 +34,7 @@ interface Offer {
   /** True if the process did not serve yet when the overlap began. */
   readonly isWarmingUp: boolean
   readonly portCount: number
-  /** Without those whose number the system has chosen. */
+  /** How many of them must not get their number from the system. */
   readonly fixedCount: number
 }
 
@@ -172,9 +172,18 @@ export class SupervisedWorker {
     return this.#isListening || this.#report.serves === true
   }
 
-  /** True if the process has no port, takes no jobs, and has not announced its readiness. */
-  get hasNoWork(): boolean {
-    return this.child?.portCount === 0 && this.#report.takesJobs !== true && !this.hasAnnounced
+  /** True if a closed port is a fault. A process that has other work may close one on purpose. */
+  get needsItsPorts(): boolean {
+    return this.#context.settings.hasStrictPorts || this.#hasNoWork
+  }
+
+  /** True if a failed `listen` is a fault, even for a port that the worker has never had. */
+  get needsAPort(): boolean {
+    return this.#context.settings.hasStrictPorts && this.#hasNoWork && !this.hasAnnounced
+  }
+
+  get #hasNoWork(): boolean {
+    return this.child?.portCount === 0 && this.#report.takesJobs !== true
   }
 
   /** True if the program has said that it is ready, in our way or in pm2's. */
@@ -264,13 +273,14 @@ export class SupervisedWorker {
   }
 
   get #offer(): Offer {
+    const { hasStrictPorts } = this.#context.settings
     // After a crash, the process may still lack some of the worker's ports.
-    const { lackingCount } = this.expectedPorts
+    const lackingCount = hasStrictPorts ? this.expectedPorts.lackingCount : 0
     return {
       serves: this.serves,
       isWarmingUp: !this.serves,
       portCount: this.#portCount + lackingCount,
-      fixedCount: this.openPorts.length + lackingCount,
+      fixedCount: hasStrictPorts ? this.openPorts.length + lackingCount : 0,
     }
   }
 
@@ -297,6 +307,7 @@ export class SupervisedWorker {
       onListenError: (port, code) => this.expectedPorts.onListenError(port, code),
       onReadyMessage: () => {
         this.#hasSentReady = true
+        this.expectedPorts.onAnnounced(this.openPorts)
         this.#changed()
       },
       onObjection: (reason) => this.kill(reason),
@@ -356,7 +367,7 @@ export class SupervisedWorker {
 
   #onReport(report: Report): void {
     this.#report = report
-    this.expectedPorts.onReport(this.openPorts, report)
+    if (report.serves === true) this.expectedPorts.onAnnounced(this.openPorts)
     if (report.haveRequestsEnded === true) this.#onRequestsEnded?.()
     if (report.failure !== undefined && this.state !== 'stopping') {
       this.#failure = new Error(report.failure)

@@ -63,11 +63,7 @@ export class Supervisor {
   }
 
   health(): WorkerHealth[] {
-    return this.#pool.workers.map((worker) => {
-      const health = healthOf(worker, this.#pool, this.#context)
-      if (!this.#isStarting || worker.isRetired || this.#hasStarted(worker)) return health
-      return { ...health, problem: health.problem ?? `the start waits for ${worker.awaited}` }
-    })
+    return this.#pool.workers.map((worker) => healthOf(worker, this.#pool, this.#context))
   }
 
   /** True until `start` has succeeded. */

@@ -75,11 +75,11 @@ test('a primary of 0.6.0 gets no flag that it would ignore, and hides no other',
 })
 
 test('commands wait until --timeout for a name, and for the end of a start', async (t) => {
-  const { dir, asked, stage } = await primaries(t, named('a', true), named('b'))
+  const { dir, asked, stage } = await primaries(t, named('a', true), named('b', true))
   const unknown = `3 CONNECTION_LOSS: no program named c runs with the directory ${dir}, only a, b`
   for (const [name, end] of [
     ['c', unknown],
-    [undefined, '0'],
+    [undefined, '3 CONNECTION_LOSS: the workers have not started yet'],
   ]) {
     stage.begin((output) => listWorkers({ dir, name, timeout: '200' }, output))
     for (const count of [2, 4]) {
@@ -88,6 +88,12 @@ test('commands wait until --timeout for a name, and for the end of a start', asy
     }
     t.deepEqual([await stage.output(), asked.splice(0).length], [[end], 6])
   }
+})
+
+test('`workers` neither waits nor fails for a starting program beside one that runs', async (t) => {
+  const { dir, stage } = await primaries(t, named('a', true), named('b'))
+  stage.begin((output) => listWorkers({ dir }, output))
+  t.deepEqual(await stage.output(), ['0'])
 })
 
 test('a message may arrive in pieces, but not without an end', async (t) => {

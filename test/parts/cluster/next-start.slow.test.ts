@@ -116,6 +116,15 @@ test.serial('a worker can remove the directory of a socket of its own', async (t
   t.false(readdirSync(root).some((name) => name.startsWith('own-')))
 })
 
+test.serial('an empty directory stays empty until the program opens it', async (t) => {
+  const { data, release, start } = await site(t)
+  const look = `await delay(1000)\nconsole.log('files:', (await import('node:fs')).readdirSync(process.env.VIVARIUM_DIR).length)`
+  release('a', service('a').replace('const shared', `${look}\nconst shared`))
+  mkdirSync(data)
+  const primary = await start('--dir', data)
+  t.is(primary.lines[0], 'files: 0')
+})
+
 test.serial('`workers` and `reload` see a program that is still starting', async (t) => {
   const { current, data, env, port, release, run, releaseJob } = await site(t)
   const slow = `while (process.env.NODE_APP_INSTANCE === '1' && !existsSync(process.env.RELEASE_JOB)) await delay(20)`
@@ -129,7 +138,8 @@ test.serial('`workers` and `reload` see a program that is still starting', async
   )
   await eventually('an answer', () => request(port).then(Boolean, () => false), HANG_MS)
   const workers = await Child.start(t, COMMAND, ['workers', '--dir', data]).end()
-  t.is(workers.code, 1)
+  t.is(workers.code, 3)
+  t.regex(workers.stdout, /^service +2 +\d+ +starting/m)
   release('b')
   const reload = Child.start(t, COMMAND, ['reload', '--dir', data, '--timeout', '1m'])
   await eventually('the wait', () => reload.stderr.includes('waits for service to start'), HANG_MS)
@@ -158,7 +168,8 @@ for (const call of [
 
 test.serial('a job that has loaded signal-exit gets its time, and its hook runs', async (t) => {
   const { data, port, release, start, run, releaseJob } = await site(t)
-  const hook = ";(await import('signal-exit')).onExit(() => console.log('the hook runs'))"
+  const hook =
+    ";(await import('signal-exit')).onExit(() => process.connected && console.log('the hook runs'))"
   release('a', service('a').replace(/gracefulShutdown\(.*/, hook))
   const primary = await start('--dir', data)
   await request(port, '/job')

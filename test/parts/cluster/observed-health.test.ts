@@ -12,7 +12,7 @@ function started(
   t: ExecutionContext,
   program: (child: ScriptedProcess) => unknown,
   options: ConstructorParameters<typeof ScriptedWorkers>[1] = {},
-  flags = {},
+  flags: object = { hasStrictPorts: true },
 ): Promise<ScriptedWorkers> {
   return Object.assign(new ScriptedWorkers(t, options, flags), { program }).started()
 }
@@ -44,6 +44,40 @@ test.serial(
     t.deepEqual(workers.notices, ['note: worker 1 is not ready: it no longer listens on port 80'])
   },
 )
+
+test.serial(
+  'by default, a program may close a helper port or do without a taken one',
+  async (t) => {
+    const programs: ((child: ScriptedProcess) => unknown)[] = [
+      (child) => web(child).ports.shift(),
+      (child) => child.say({ takesJobs: true }).listen('port 80').ports.pop(),
+      (child) => child.say().events.onListenError('port 80', 'EADDRINUSE'),
+      (child) => (child.say().listen('port 80').ports.pop(), child.events.onReadyMessage()),
+    ]
+    for (const program of programs) {
+      const workers = await started(t, program, { overlap: true, readyTimeout: 20_000 }, {})
+      t.deepEqual(problems(workers), [null])
+      await workers.msOf(workers.supervisor.restart())
+      t.deepEqual([problems(workers), workers.stopped], [[null], [1]])
+    }
+  },
+)
+
+test.serial('by default, a release may move to a random port', async (t) => {
+  const workers = await started(t, web, { overlap: true, readyTimeout: 20_000 }, {})
+  workers.program = (child) =>
+    Object.defineProperty(child, 'portCount', { value: 2 }).say().listen('port 81')
+  await workers.msOf(workers.supervisor.restart())
+  t.is(workers.notices.at(-1), 'note: no worker listens on port 80 any more')
+})
+
+test.serial('by default, a worker without jobs is sick when its last port closes', async (t) => {
+  const workers = await started(t, web, { overlap: true, readyTimeout: 20_000 }, {})
+  workers.child().ports = []
+  t.deepEqual(problems(workers), ['it no longer listens on port 80 and port 81'])
+  workers.program = (child) => (web(child).ports = [])
+  await workers.msOf(t.throwsAsync(workers.supervisor.restart(), { message: /has closed port/ }))
+})
 
 test.serial('a port may pass to another worker', async (t) => {
   const workers = await started(t, (child) => child.say(), { workers: 2 })
@@ -86,7 +120,7 @@ test.serial('a reload fails if a new process closes a port, and names a changed 
     void child.ports.shift()
   )
   const message =
-    'worker 1 has stopped serving: it has closed port 80. If that is on purpose, call ready() afterwards'
+    'worker 1 has stopped serving: it has closed port 80. If that is on purpose, close it before the first call of ready()'
   await workers.msOf(t.throwsAsync(workers.supervisor.restart(), { message }))
   t.deepEqual(workers.stopped, [2])
   workers.program = (child) => child.say().listen('port 81').listen('port 82')
@@ -258,15 +292,14 @@ test.serial('a worker that a crash has moved to other data is sick until a reloa
   t.deepEqual(problems(workers), [null])
 })
 
-test.serial('a worker is listed as sick until it has started', async (t) => {
-  const workers = new ScriptedWorkers(t, { workers: 2 })
+test.serial('a worker that is starting is sick only after readyTimeout', async (t) => {
+  const workers = new ScriptedWorkers(t, { workers: 2, readyTimeout: 20_000 })
   workers.program = (child) => child.pid === 1 && child.say()
   const start = workers.supervisor.start()
   await workers.advance(1000)
-  t.deepEqual(problems(workers), [
-    null,
-    'the start waits for worker 2 to become ready: its program has not joined',
-  ])
+  t.deepEqual(problems(workers), [null, null])
+  await workers.advance(20_000)
+  t.regex(problems(workers)[1]!, /^it is not ready: /)
   workers.child(2).say()
   await workers.msOf(start)
   t.deepEqual([problems(workers), workers.supervisor.isStarting], [[null, null], false])

@@ -35,10 +35,7 @@ test.serial('a slow start names the waiting workers, and a reason that they shar
     t.is(await site.msUntil(() => site.notices.length), 10_000)
     t.deepEqual(site.notices, [`warning: workers 1, 3 are not ready yet${reason}`])
     t.deepEqual(site.supervisor.awaited(10_000), [`worker 1 to become ready: ${missing}`])
-    t.deepEqual(
-      [site.supervisor.awaited(10_001), problemIn(site)],
-      [[], `the start waits for worker 1 to become ready: ${missing}`],
-    )
+    t.deepEqual([site.supervisor.awaited(10_001), problemIn(site)], [[], null])
     await site.advance(1)
     t.is(problemIn(site), `it is not ready: ${missing}`)
   }

@@ -115,7 +115,7 @@ test.serial(
     for (const [listenerMs, pending, timeout] of [
       [0, 0, 2500],
       [0, 1, 750],
-      [2700, 0, 350],
+      [2700, 1, 2500],
     ] as const) {
       const [fake, server] = [new FakeProcess(t), fakeServer()]
       const drains: unknown[] = []
@@ -129,8 +129,8 @@ test.serial(
       const upgraded = accept(server, { bytesRead: 1, bytesWritten: 1 })
       upgraded.once('close', () => jobFor(listenerMs, session.jobs))
       shutDown()
-      t.is(await fake.msUntil(() => upgraded.destroyed), 250)
-      t.true(session.jobs.needsListeners())
+      // A request on the other connection might still send to this one.
+      t.is(await fake.msUntil(() => upgraded.destroyed), 2000)
       await fake.msUntil(() => fake.exits.length)
       t.like(drains, [{ timeout }])
     }

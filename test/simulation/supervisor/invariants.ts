@@ -158,7 +158,7 @@ export class Invariants implements Observer {
     }
   }
 
-  /** `vivarium workers` exits with 0 if no worker has a problem. */
+  /** `vivarium workers` exits with 0 if the start has ended, and no worker has a problem. */
   #checkReachable(): void {
     const { processes, supervisor } = this.#world
     const listeners = (port: string) => processes.filter(({ ports }) => ports.includes(port))
@@ -168,7 +168,8 @@ export class Invariants implements Observer {
       if (listeners(port).length > 0) this.#openedPorts.add(port)
       if (!this.#openedPorts.has(port) || listeners(port).some(answers)) continue
       this.count('steps without an answer')
-      const isShown = supervisor.health().some(({ problem }) => problem !== null)
+      const isShown =
+        supervisor.isStarting || supervisor.health().some(({ problem }) => problem !== null)
       this.check('reachable', isShown, `nobody answers at ${port}, and no worker is sick`)
     }
   }

@@ -38,6 +38,7 @@ function worldOf(random: Random): World {
   }
   const world = new World(random.fork('world'), options, {
     waitsForReady: random.chance(0.4),
+    hasStrictPorts: true,
     drainMs: random.pick([0, 60_000]),
     hangMs: random.pick([Infinity, Infinity, 4000, 15_000, 40_000]),
   })

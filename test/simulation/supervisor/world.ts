@@ -18,7 +18,9 @@ import { Votes } from './votes.js'
 const STEP_MS = 100
 
 export type Signal = Order | { act: 'terminate' } | { act: 'kill' }
-export type Flags = Partial<Pick<CheckedWorkers, 'waitsForReady' | 'drainMs' | 'hangMs'>>
+export type Flags = Partial<
+  Pick<CheckedWorkers, 'waitsForReady' | 'hasStrictPorts' | 'drainMs' | 'hangMs'>
+>
 
 export interface Observer {
   onLaunch(child: SimulatedProcess): void
