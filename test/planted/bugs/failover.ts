@@ -115,7 +115,7 @@ export const FAILOVER: readonly Bug[] = [
           fault: 'has a disk that stalls once',
           hits: 'follower',
         },
-        seed: 1,
+        seed: 4,
       },
     ],
   },

@@ -12,7 +12,7 @@ export const HANDOVER: readonly Bug[] = [
         'base >= storedBase',
       ],
     ],
-    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 356 }],
+    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 712 }],
   },
   {
     name: 'warm-start-without-own-end',
@@ -61,7 +61,7 @@ export const HANDOVER: readonly Bug[] = [
         'return own;',
       ],
     ],
-    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 433 }],
+    checks: [{ kind: 'simulator', needs: ['adopt'], seed: 1995 }],
   },
   {
     name: 'adopted-keeps-sessions',

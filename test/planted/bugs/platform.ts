@@ -6,7 +6,7 @@ export const PLATFORM: readonly Bug[] = [
     name: 'founds-beside-silence',
     description: 'instances found an ensemble although a listed address is silent',
     edits: [['core/replica/instance/roster.js', 'if (silent.length > 0)', 'if (false)']],
-    checks: [{ kind: 'platform', seed: 1 }],
+    checks: [{ kind: 'platform', seed: 8 }],
   },
   {
     name: 'keeps-dead-voter',
@@ -18,7 +18,7 @@ export const PLATFORM: readonly Bug[] = [
     name: 'ignores-zones',
     description: 'the votes stay in one zone',
     edits: [['core/replica/instance/vote-plan.js', 'isUneven ||', '']],
-    checks: [{ kind: 'platform', seed: 1 }],
+    checks: [{ kind: 'platform', seed: 5 }],
   },
   {
     name: 'released-at-once',
@@ -32,7 +32,7 @@ export const PLATFORM: readonly Bug[] = [
     name: 'any-survivor-revives',
     description: 'a survivor revives the ensemble beside one with a newer state',
     edits: [['core/replica/instance/revival.js', 'return best === own', 'return true']],
-    checks: [{ kind: 'platform', seed: 1 }],
+    checks: [{ kind: 'platform', seed: 7 }],
   },
   {
     name: 'never-forgets',
@@ -51,6 +51,6 @@ export const PLATFORM: readonly Bug[] = [
     description:
       'another history takes the archive over without a permanent copy of the newest backup',
     edits: [['app/archive/ownership.js', 'await keepBackup(env.files, backup)', 'backup.name']],
-    checks: [{ kind: 'platform', seed: 1 }],
+    checks: [{ kind: 'platform', seed: 20 }],
   },
 ]

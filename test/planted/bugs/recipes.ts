@@ -221,7 +221,7 @@ export const RECIPES: readonly Bug[] = [
     name: 'silent-gap',
     description: 'a subscriber is not told of the writes that a snapshot has skipped',
     edits: [['recipes/topic/topic-writes.js', 'isGap || setCount > 1 ||', 'isGap ||']],
-    checks: [{ kind: 'recipe', name: 'topic', seed: 1 }],
+    checks: [{ kind: 'recipe', name: 'topic', seed: 9 }],
   },
   {
     name: 'requeue-loses',

@@ -178,7 +178,7 @@ export const SESSIONS: readonly Bug[] = [
         'sequence(parent.numChildren)',
       ],
     ],
-    checks: [{ kind: 'simulator', seed: 1 }],
+    checks: [{ kind: 'simulator', seed: 2 }],
   },
   {
     name: 'credit-forgotten',

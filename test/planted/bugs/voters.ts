@@ -104,7 +104,7 @@ export const VOTERS: readonly Bug[] = [
     name: 'epoch-kept-beside-newcomer',
     description: 'the only voter keeps its epoch although it has granted a vote to a second one',
     edits: [['core/zab/epoch-choice.js', '[...voterIds, ...holders]', 'voterIds']],
-    checks: [{ kind: 'simulator', needs: ['voterChanges', 'alone', 'keptEpochs'], seed: 2858 }],
+    checks: [{ kind: 'simulator', needs: ['voterChanges', 'alone', 'keptEpochs'], seed: 8673 }],
   },
   {
     name: 'promises-outlive-removal',
