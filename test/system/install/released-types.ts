@@ -304,6 +304,13 @@ export const workers = startWorkers({ exec: 'server.js', keepPortsOpen: true })
 export const joined = new GroupMembership(zk, '/a').join('a', { leaveOnShutdown: false })
 `
 
+const FOR_FAILOVER = `
+import { join, open } from 'vivarium'
+
+export const opened = open({ electionTimeout: 5000 })
+export const route: string | undefined = (await join({ dir: 'a', electionTimeout: 1000 })).replica.status().route
+`
+
 export const RELEASED_TYPES: Readonly<Record<string, string>> = {
   '0.1.0': FOR_SESSIONS,
   '0.2.0': FOR_CLIENTS,
@@ -312,4 +319,5 @@ export const RELEASED_TYPES: Readonly<Record<string, string>> = {
   '0.5.0': FOR_SHUTDOWN,
   '0.6.0': FOR_RESULTS,
   '0.7.0': FOR_OVERLAP,
+  '0.8.0': FOR_FAILOVER,
 }

@@ -197,3 +197,9 @@ for (const version of readdirSync(STORED)) {
     },
   )
 }
+
+test.serial('0.8.0: the wills in a backup count the jobs that were running', async (t) => {
+  const zk = await restored(t, '0.8.0/running-jobs.backup')
+  t.is(zk.getChildrenSync('/jobs/begun').children.length, 2)
+  t.like(await new Queue(zk, '/jobs').counts(), { waiting: 2, running: 0 })
+})

@@ -102,6 +102,20 @@ async function fillSchedules(zk: Session): Promise<void> {
   await ended
 }
 
+/** Makes a backup while two jobs run, whose locks have a token and a will. */
+async function writeRunningJobs(): Promise<void> {
+  await using zk = await join({ dir: pathOf(work, 'running') })
+  const jobs = new Queue(zk, '/jobs')
+  await Promise.all([jobs.put('a'), jobs.put('b')])
+  let running = 0
+  const run = (): Promise<never> => new Promise(() => (running += 1))
+  void jobs.consume(run, { concurrency: 2, attempts: 1 }).catch(() => undefined)
+  await eventually('both jobs run', () => running === 2)
+  const records = zk.existsSync('/jobs/begun')?.numChildren ?? 0
+  if (records > 0) throw new Error('the jobs have delivery records instead of wills')
+  await backup(zk, pathOf(output, 'running-jobs.backup'))
+}
+
 /**
  * Lets three histories write to the archive: an ensemble, an older copy that takes over, and the
  * former owner beside that copy.
@@ -214,6 +228,7 @@ try {
   await restore(pathOf(archive, newest.name), byHand)
   storeDirectory(byHand, 'restored-by-hand')
   cpSync(archive, pathOf(output, 'archive'), { recursive: true })
+  await writeRunningJobs()
   await writeAtZooKeeper()
 } finally {
   rmSync(work, { recursive: true, force: true })
