@@ -113,7 +113,7 @@ async function connect(dir: string): Promise<Socket[]> {
 
 function notRunning(dir: string): Failure {
   return unreachable(
-    `vivarium start does not run with the directory ${dir}, or its workers have not started yet. --dir names another data directory`,
+    `vivarium start does not run with the directory ${dir}, or its program has not called open or join there: until that call, it cannot be reloaded or scaled. --dir names another data directory`,
   )
 }
 

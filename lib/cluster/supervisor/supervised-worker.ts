@@ -194,7 +194,9 @@ export class SupervisedWorker {
   /** The reason why the worker is not ready. */
   get missing(): string {
     const { replica, inSync } = this.#report
-    if (!inSync) return replica === 0 ? 'its program has not joined' : 'its replica is not in sync'
+    if (!inSync && replica === 0)
+      return 'its program has not called open or join, or that call waits'
+    if (!inSync) return 'its replica is not in sync'
     if (this.#context.settings.waitsForReady)
       return "it has not called ready() or process.send('ready'), which --wait-ready requires"
     if (this.expectedPorts.failed !== undefined) return this.expectedPorts.failed

@@ -246,7 +246,7 @@ onUnix(
     const empty = temporaryDirectory(t)
     for (const dir of [empty, join(empty, 'missing')])
       t.deepEqual(await printed((output) => reload({ dir, timeout: '1' }, output)), [
-        `3 CONNECTION_LOSS: vivarium start does not run with the directory ${dir}, or its workers have not started yet. --dir names another data directory`,
+        `3 CONNECTION_LOSS: vivarium start does not run with the directory ${dir}, or its program has not called open or join there: until that call, it cannot be reloaded or scaled. --dir names another data directory`,
       ])
   },
 )

@@ -63,7 +63,10 @@ test.serial('a scaling judges only its new workers, and removes them if one fail
   t.is(await site.msUntil(() => failed() !== 'pending'), 700)
   t.deepEqual(
     [failed(), site.stopped],
-    ['worker 3 was not ready within 700 ms: its program has not joined', [3, 4]],
+    [
+      'worker 3 was not ready within 700 ms: its program has not called open or join, or that call waits',
+      [3, 4],
+    ],
   )
 })
 

@@ -17,7 +17,7 @@ test.serial('a slow start names the waiting workers, and a reason that they shar
       absent,
       absent,
       ': their program has not called open or join, or that call waits',
-      'its program has not joined',
+      'its program has not called open or join, or that call waits',
     ],
     [false, behind, absent, '', 'its replica is not in sync'],
     [true, behind, {}, '', 'its replica is not in sync'],
