@@ -105,7 +105,7 @@ async function fetchAll<T>(
   ).catch(ignoring('read the znodes of a page', READ_REFUSED, 'TimeoutError'))
 }
 
-/** The result is empty if the queue stores nothing. */
+/** The result is empty if the queue stores nothing and has no worker. */
 async function fetchQueue(session: Coordinator, path: string): Promise<QueueFigures[]> {
   const [counts, extras] = await Promise.all([
     fetchCounts(session, path),

@@ -1,10 +1,11 @@
-/** The figures of a queue's completed jobs and stored schedules. */
+/** The figures of a queue's workers, completed jobs and stored schedules. */
 import type { Coordinator } from '../app/session/coordinator.js'
 import { joinPath } from '../core/protocol/path.js'
 import { fetchChildren, fetchStat } from '../recipes/common/reads.js'
 import { TIMERS, parseTimer } from '../recipes/queue/schedules/schedule-format.js'
 import { COMPLETED } from '../recipes/queue/znodes/outcome-format.js'
-import { queueOfCompleted } from './queue-paths.js'
+import { RETRIES, pathIn } from '../recipes/queue/znodes/queue-format.js'
+import { queueOfCompleted, queueOfWorker } from './queue-paths.js'
 
 /** A schedule is overdue if it has put no job this long after its time. */
 const OVERDUE_MS = 10_000
@@ -12,6 +13,8 @@ const LISTED_MAX = 1000
 
 /** A queue without such data lacks the fields, and so do its reports and metrics. */
 export interface QueueExtras {
+  /** The number of sessions that have a consumer registration. */
+  workers?: number
   /** The number of completed jobs that are kept. */
   completed?: number
   /** The number of stored schedules, and of those among them that are overdue. */
@@ -32,13 +35,19 @@ export function countSchedule(extras: QueueExtras, lateMs: number): void {
 /** For a session that may have no local tree. Otherwise `QueueTally` gives the same figures. */
 export async function fetchExtras(session: Coordinator, queue: string): Promise<QueueExtras> {
   const now = session.clock.wall()
-  const [completed, names] = await Promise.all([
+  const [workers, completed, names] = await Promise.all([
+    countWorkers(session, queue),
     countCompleted(session, queue),
     fetchChildren(session, joinPath(queue, TIMERS)),
   ])
-  const extras = completed > 0 ? { completed } : {}
+  const extras = { ...(workers > 0 && { workers }), ...(completed > 0 && { completed }) }
   for (const timer of names.map(parseTimer)) if (timer) countSchedule(extras, now - timer.nextAt)
   return extras
+}
+
+async function countWorkers(session: Coordinator, queue: string): Promise<number> {
+  const names = await fetchChildren(session, joinPath(queue, RETRIES))
+  return names.filter((name) => queueOfWorker(pathIn(queue, RETRIES, name)) !== undefined).length
 }
 
 export async function countCompleted(session: Coordinator, queue: string): Promise<number> {

@@ -22,7 +22,7 @@ import { parseTimer } from '../recipes/queue/schedules/schedule-format.js'
 import { joinPath, nameOf } from '../core/protocol/path.js'
 import { countSchedule } from './queue-extras.js'
 import type { QueueExtras } from './queue-extras.js'
-import { queueOfCompleted, queueOfProgress, queueOfTimer } from './queue-paths.js'
+import { queueOfCompleted, queueOfProgress, queueOfTimer, queueOfWorker } from './queue-paths.js'
 import { inSlices } from './slices.js'
 import { RetryTimes } from '../recipes/queue/znodes/backoff.js'
 
@@ -51,7 +51,8 @@ interface Tally extends QueueFigures {
 }
 
 /**
- * Returns the figures of each queue that stores something. It needs no session and no leader.
+ * Returns the figures of each queue that stores something or has a worker. It needs no session and
+ * no leader.
  *
  * @param onPath Gets each path of the tree, so that other metrics need no scan of their own.
  */
@@ -145,10 +146,12 @@ export class QueueTally {
 
   #addExtra(path: string): void {
     const [ofCompleted, ofTimer] = [queueOfCompleted(path), queueOfTimer(path)]
-    const queue = ofCompleted ?? ofTimer ?? queueOfProgress(path)
+    const ofWorker = queueOfWorker(path)
+    const queue = ofCompleted ?? ofTimer ?? ofWorker ?? queueOfProgress(path)
     if (queue === undefined) return
     const tally = this.#tallyOf(queue)
     if (ofCompleted !== undefined) tally.completed = (tally.completed ?? 0) + 1
+    if (ofWorker !== undefined) tally.workers = (tally.workers ?? 0) + 1
     if (ofTimer !== undefined) countSchedule(tally, this.#now - parseTimer(nameOf(path))!.nextAt)
   }
 

@@ -1,8 +1,8 @@
 /**
- * Determines whether a queue is paused, and whether it lacks a worker. An idle worker has no znode,
- * so a missing worker must be inferred: an item has been available for `NO_WORKER_AFTER_MS`, no
- * item is running, and the head of the queue has not changed between the console's requests in that
- * time.
+ * Determines whether a queue is paused, and whether it lacks a worker. Not every worker is
+ * registered, and a registered one may hang. So a missing worker must be inferred: an item has been
+ * available for `NO_WORKER_AFTER_MS`, no item is running, and the head of the queue has not changed
+ * between the console's requests in that time.
  */
 import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'

@@ -20,7 +20,13 @@ import {
 import type { ItemName } from '../../recipes/queue/znodes/queue-format.js'
 import type { ZnodeEntry } from '../../app/view/whole-state.js'
 import { CANCELLED } from '../../recipes/queue/znodes/outcome-format.js'
-import { queueOfCompleted, queueOfProgress, queueOfSchedule, queueOfTimer } from '../queue-paths.js'
+import {
+  queueOfCompleted,
+  queueOfProgress,
+  queueOfSchedule,
+  queueOfTimer,
+  queueOfWorker,
+} from '../queue-paths.js'
 import { ignore } from '../../app/api/ignored-errors.js'
 
 export type RecipeKind =
@@ -117,6 +123,7 @@ export function recipeZnodeOf(path: string, znode: ZnodeEntry): RecipeZnode | un
     queueOfCompleted(path) ??
     queueOfProgress(path) ??
     queueOfTimer(path) ??
+    queueOfWorker(path) ??
     queueOfSchedule(path, znode.data)
   if (ownQueue !== undefined) return { kind: 'queue', path: ownQueue }
   const slash = path.lastIndexOf('/')

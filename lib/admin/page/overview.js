@@ -47,7 +47,7 @@ const PROBLEMS = {
   ],
   noWorker: (row) => [
     'bad',
-    'no worker',
+    row.workers ? 'stalled' : 'no worker',
     'The queue ',
     queueLink(row, 'waiting'),
     ` has ${itemsText(row.counts.waiting, 'waiting')}, and no worker takes any.`,
@@ -154,7 +154,7 @@ export const overview = {
     ]
     const none = filter
       ? 'No name matches the filter.'
-      : 'Queues, schedules, stores and limits appear here while they hold something.'
+      : 'Queues, schedules, stores and limits appear here while they are in use.'
     return [attention(report), panels.some(Boolean) ? panels : empty(none), lastBackup(report)]
   },
 }

@@ -8,7 +8,7 @@ import { address, badge, element, empty } from './elements.js'
 import { sparkline } from './plot.js'
 import { itemList } from './queue-items.js'
 import { scheduleList } from './queue-schedules.js'
-import { count, duration, when } from './words.js'
+import { count, duration, plural, when } from './words.js'
 
 /** @import { Queue, QueueRow } from '../console/page-types.js' */
 /** @import { Chosen } from './actions.js' */
@@ -50,10 +50,11 @@ export function recordCounts(report) {
 }
 
 /** @param {Queue | QueueRow} queue */
-export function queueBadges({ isPaused, lacksWorker, overdue = 0 }) {
+export function queueBadges({ isPaused, lacksWorker, overdue = 0, workers }) {
   return [
+    workers !== undefined && badge('', plural(workers, 'worker')),
     isPaused && badge('warn', 'paused'),
-    lacksWorker && badge('bad', 'no worker'),
+    lacksWorker && badge('bad', workers ? 'stalled' : 'no worker'),
     overdue > 0 && badge('warn', 'overdue'),
   ]
 }

@@ -35,7 +35,7 @@ type State = QueueState | 'completed'
 export const QUEUE: ResourceType = {
   noun: 'queue',
   parentPath: '/queues',
-  missingHint: 'An empty queue stores nothing',
+  missingHint: 'An empty queue without a worker stores nothing',
   summary,
   show,
   actions: {

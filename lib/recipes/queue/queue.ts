@@ -140,6 +140,13 @@ const PAGE_SIZE = 50
 export class Queue<S extends AnySession<S> = DefaultSession> {
   /** The path of the queue's znode. */
   readonly path: string
+  /**
+   * If true, an idle consumer has znodes too. Only `open` sets it: elsewhere the path belongs to
+   * the program, which may create, list or delete it.
+   *
+   * @internal
+   */
+  showsWorkers = false
   readonly #session: Coordinator
   readonly #isTemporary: boolean
   readonly #closing = new AbortController()
@@ -618,6 +625,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
         late: new LateResults(this.#session),
         results: checked.keepCompleted && new ResultWriter(this.#session, evicts, checked.onError),
         runSchedules,
+        showsPresence: this.showsWorkers,
         resumes,
         signals,
       }

@@ -341,3 +341,12 @@ test.serial('the command removes stored schedules, and schedules that have stopp
   await json('schedule tick remove --yes')
   t.deepEqual(await json('schedule'), [])
 })
+
+test.serial('`queue` lists an empty queue that has a worker', async (t) => {
+  const { shared, json } = await service(t, '--dir')
+  shared.queue('mails').work(() => undefined)
+  await eventually('it is registered', async () => !!(await shared.zk.exists('/queues/mails')))
+  t.deepEqual(await json('queue'), [
+    { name: 'mails', waiting: 0, running: 0, delayed: 0, dead: 0, paused: false, workers: 1 },
+  ])
+})

@@ -30,6 +30,7 @@ import { Admission, RunningItems } from './admission.js'
 import { compareEntries, priorityOf } from '../index/index-entry.js'
 import type { IndexEntry } from '../index/index-entry.js'
 import type { LateResults } from './late-results.js'
+import { showPresence } from './presence.js'
 import { Claim } from '../index/claim.js'
 import { indexOf } from '../index/queue-index.js'
 import type { QueueIndex, Waiter } from '../index/queue-index.js'
@@ -83,6 +84,8 @@ export interface ConsumePlan extends Job {
   readonly results: ResultWriter | undefined
   /** Puts the jobs of the queue's schedules until the returned function is called. */
   readonly runSchedules: (index: QueueIndex) => () => void
+  /** True if the session is registered even while no item has failed (presence.ts). */
+  readonly showsPresence: boolean
   /** True if the call continues in a new session after an expiry. */
   readonly resumes: boolean
   /** When one of these is aborted, no further item starts. */
@@ -176,7 +179,8 @@ export class ConsumeLoop {
         String(session.id),
         this.#plan.concurrency,
       )
-    if (rules) void index.lookUpQuota()
+    const lookup = rules && index.lookUpQuota()
+    if (this.#plan.showsPresence) void lookup?.then(() => showPresence(index, ending.signal))
     const { onEnd } = this.#waiter
     if (keepDead) trimDeadLetters(session, queue, keepDead, ending.signal).catch(onEnd)
     if (keepCompleted) trimCompleted(session, queue, keepCompleted, ending.signal).catch(onEnd)

@@ -172,6 +172,7 @@ test('a result is sent at once, or at the end of the tick while a lock is in fli
       runSchedules: () => () => undefined,
       resumes: false,
       signals: [],
+      showsPresence: false,
     }
     void new ConsumeLoop(zk.session, plan, new RunningItems()).run()
     await tick()

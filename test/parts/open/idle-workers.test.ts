@@ -1,0 +1,105 @@
+// An idle worker is visible, and takes nothing from the program for that.
+import test from 'ava'
+import { admin } from '../../../lib/admin/index.js'
+import { fetchExtras } from '../../../lib/admin/queue-extras.js'
+import { PERMS, acl, open } from '../../../lib/index.js'
+import type { Session } from '../../../lib/index.js'
+import { Queue } from '../../../lib/recipes/index.js'
+import type { Ensemble } from '../../../lib/testing/index.js'
+import { ask } from '../admin/support.js'
+import { LIMIT_BYTES, oneVoter } from '../recipes/queue/small-state.js'
+import { inBoth } from './support.js'
+
+const MAILS = '/queues/mails'
+const idle = (): void => undefined
+
+async function txnsInAMinute(world: Ensemble, zk: Session): Promise<number> {
+  const mark = async (): Promise<number> => (await zk.setData('/', '')).mzxid
+  const before = await mark()
+  await world.advance(60_000)
+  return (await mark()) - before - 1
+}
+
+inBoth(test, 'a queue with idle workers is in the console and the metrics', async (t, scene) => {
+  const { world, one, two, zk } = scene
+  for (const shared of [one, one, two]) shared.queue('mails').work(idle)
+  await world.advance(1000)
+  t.deepEqual(await fetchExtras(two.zk, MAILS), { workers: 2 })
+  const handler = admin(zk)
+  t.teardown(() => handler.close())
+  const read = async (route: string) => JSON.parse((await ask(handler, `/api/${route}`)).body)
+  const figures = { workers: 2, counts: { waiting: 0, running: 0, delayed: 0, dead: 0 } }
+  t.like((await read('overview')).queues.rows, [{ name: 'mails', problems: [], ...figures }])
+  t.like(await read(`queue?path=${MAILS}`), figures)
+  t.like((await read('recipes?all=1')).recipes, [{ kind: 'queue', ...figures }])
+  for (const pages of [admin(zk), admin(two)]) {
+    t.teardown(() => pages.close())
+    const lines = (await ask(pages, '/metrics')).body.split('\n')
+    t.true(lines.includes(`vivarium_queue_workers{queue="${MAILS}"} 2`))
+    t.true(lines.includes(`vivarium_queue_items{queue="${MAILS}",state="waiting"} 0`))
+  }
+})
+
+inBoth(
+  test,
+  'an idle worker stays visible without writes, also after a retry',
+  async (t, scene) => {
+    const { world, one, zk } = scene
+    one.queue('mails').work((_, { attempt }) => attempt > 1 || Promise.reject(new Error('once')))
+    for (const jobs of [0, 1]) {
+      if (jobs > 0) await one.queue('mails').put('a')
+      await world.advance(120_000)
+      t.is(await txnsInAMinute(world, zk), 0)
+      t.deepEqual(await fetchExtras(zk, MAILS), { workers: 1 })
+    }
+  },
+)
+
+inBoth(test, 'a worker is visible after an expiry, and gone after its stop', async (t, scene) => {
+  const { world, one, zk, expire } = scene
+  const worker = one.queue('mails').work(idle)
+  await world.advance(1000)
+  await expire(one)
+  await world.advance(1000)
+  t.deepEqual(await fetchExtras(zk, MAILS), { workers: 1 })
+  await worker.stop()
+  await world.advance(120_000)
+  t.deepEqual(zk.getChildrenSync('/queues').children, [])
+})
+
+inBoth(test, 'a worker that may not write does not keep trying to register', async (t, scene) => {
+  const { world, one, zk, errors } = scene
+  await zk.create('/queues', '', { acl: acl.world(PERMS.READ) })
+  one.queue('mails').work(idle)
+  await world.advance(1000)
+  t.is(await txnsInAMinute(world, zk), 0)
+  t.deepEqual(errors, [])
+})
+
+inBoth(test, 'the idle workers of one process have znodes in 100 queues', async (t, scene) => {
+  const { world, one, zk } = scene
+  for (let user = 0; user < 120; user++) one.queue(`user-${user}`).work(idle)
+  await world.advance(10_000)
+  t.is(zk.getChildrenSync('/queues').children.length, 100)
+})
+
+inBoth(test, 'an idle worker uses no quota, and no path of a recipe', async (t, scene) => {
+  const { world, one, zk } = scene
+  await zk.create('/queues', '')
+  await zk.setQuota('/queues', { count: 10 })
+  await one.zk.sync('/')
+  one.queue('mails').work(idle)
+  new Queue(zk, '/jobs').consume(idle, { attempts: 5 }).catch(idle)
+  await world.advance(10_000)
+  t.deepEqual(zk.getChildrenSync('/queues').children, [])
+  t.is(zk.existsSync('/jobs'), null)
+})
+
+test('an idle worker takes no space in a state that is nearly full', async (t) => {
+  const { world, zk: first } = await oneVoter(t)
+  const zk = await first.replica.openSession({ resume: true })
+  await zk.create('/large', Buffer.alloc(0.8 * LIMIT_BYTES))
+  ;(await open({ session: zk })).queue('mails').work(idle)
+  await world.advance(10_000)
+  t.is(zk.existsSync('/queues'), null)
+})
