@@ -228,12 +228,13 @@ function scheduleDetails(schedule, { isAll }) {
  * @param {Recipe} recipe
  * @param {NonNullable<Recipe['counts']>} counts
  */
-function queueDetails({ oldestAgeMs, completed, schedules }, counts) {
+function queueDetails({ oldestAgeMs, workers, completed, schedules }, counts) {
   return detailList([
     ['Waiting', count(counts.waiting)],
     ['Running', count(counts.running)],
     ['Delayed', count(counts.delayed)],
     ['Dead', count(counts.dead)],
+    ...(workers ? [['Workers', count(workers)]] : []),
     ...(completed ? [['Completed', count(completed)]] : []),
     ...(schedules ? [['Schedules', count(schedules)]] : []),
     ['Oldest item', oldestAgeMs === undefined ? 'none is due' : duration(oldestAgeMs)],
@@ -270,7 +271,9 @@ function keyDetails({ count: keys, isExact, znodes, bytes }) {
 
 /** @param {Child[][]} entries */
 function detailList(entries) {
-  const rows = entries.map(([name, value]) => [element('dt', {}, name), element('dd', {}, value)])
+  const rows = entries.map(([name, value]) =>
+    element('div', {}, element('dt', {}, name), element('dd', {}, value)),
+  )
   return element('dl', { class: 'whole' }, rows)
 }
 

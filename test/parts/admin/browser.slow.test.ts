@@ -215,3 +215,82 @@ inChromium(
     t.deepEqual(page.problems, [])
   },
 )
+
+/** Opens a console with long names and with problems. `show` opens one of the `views`. */
+async function troubledConsole(t: ExecutionContext) {
+  const ensemble = await world(t, { size: 1 })
+  const zk = await ensemble.join(1, { resume: true })
+  const shared = await open({ session: zk, onError: () => undefined })
+  const long = 'customer_notifications_of_the_european_region'
+  const fail = (): never => {
+    throw new Error(`no_such_table_${long}`)
+  }
+  shared.schedule('report', '* * * * *', fail, { timeZone: 'America/Argentina/Buenos_Aires' })
+  shared.queue('mails').work(() => undefined)
+  const queue = shared.queue(long)
+  queue.work((value) => value === 'good' || fail(), { attempts: 1, keepCompleted: { count: 5 } })
+  for (const value of ['good', 'bad']) await queue.put(value, { id: `${value}_${long}` })
+  await queue.put('later', { delay: 3_600_000, key: long })
+  await queue.schedule(long, { every: 3_600_000 }, 'good')
+  await shared.store(long).set(long, 1)
+  await shared.limit(long, { limit: 3, interval: 600_000 }).consume(long)
+  shared.shards(long, 4, () => undefined)
+  await new Lock(zk, `/${long}`).acquire()
+  await ensemble.advance(130_000)
+  const { page } = await openConsole(t, zk, 'overview')
+  const states = ['dead', 'delayed', 'completed', 'schedules']
+  const views = [
+    'recipes',
+    'overview',
+    'recipes?path=/schedules/report',
+    `recipes?path=/${long}`,
+    'queue?path=/queues/mails',
+    ...states.map((state) => `queue?path=${queue.path}&state=${state}`),
+    'ensemble',
+    'znodes',
+    `znodes?path=${queue.path}`,
+    'sessions',
+    `sessions?id=${zk.id}`,
+    'search?text=customer',
+  ]
+  const show = async (view: string): Promise<void> => {
+    await page.until('document.querySelector("#content > *")?.classList.add("former") ?? true')
+    await page.until(`location.hash = ${JSON.stringify(view)}`)
+    await page.until(
+      '!!document.querySelector("#content:not([inert]) > :first-child:not(.former)")',
+    )
+  }
+  return { page, views, show }
+}
+
+inChromium('in Chromium no view of the console overflows, on a phone or a desktop', async (t) => {
+  const { page, views, show } = await troubledConsole(t)
+  const overflowing = `[...document.querySelectorAll('html, .panel, .tile')]
+    .filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.className || 'page')`
+  const found: string[] = []
+  for (const view of views) {
+    await show(view)
+    for (const width of [360, 1280]) {
+      await page.resize(width, 800)
+      for (const name of (await page.until(overflowing)) as string[])
+        found.push(`${view} at ${width} px: ${name}`)
+    }
+  }
+  t.deepEqual(found, [])
+  t.deepEqual(page.problems, [])
+})
+
+inChromium('in Chromium only a good state is green, and no name of a failure', async (t) => {
+  const { page, views, show } = await troubledConsole(t)
+  const green = `[...document.querySelectorAll('main :not(.good)')].filter((one) => {
+    const { color, stroke, borderLeftColor } = getComputedStyle(one)
+    return [color, stroke, borderLeftColor].some((text) => {
+      const [red, green, blue] = (text.match(/\\d+/g) ?? []).map(Number)
+      return green > Math.max(red, blue) + 20
+    })
+  }).map((one) => one.textContent)`
+  for (const view of views) {
+    await show(view)
+    t.deepEqual(await page.until(green), [], view)
+  }
+})

@@ -91,6 +91,11 @@ export class Page {
     throw new Error(`never in the page: ${expression}`)
   }
 
+  async resize(width: number, height: number): Promise<void> {
+    const metrics = { width, height, deviceScaleFactor: 1, mobile: false }
+    await this.#ask('Emulation.setDeviceMetricsOverride', metrics)
+  }
+
   async close(): Promise<void> {
     const ended = once(this.#child, 'close')
     this.#child.kill('SIGKILL')
