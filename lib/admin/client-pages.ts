@@ -6,6 +6,7 @@
 import { joinPath } from '../core/protocol/path.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import { fetchChildren } from '../recipes/common/reads.js'
+import { fetchQueueNames } from '../recipes/queue/znodes/worker-format.js'
 import { abortable } from '../recipes/common/requests.js'
 import { withTimeout } from '../recipes/common/timeouts.js'
 import { fetchCounts, fetchOldestAgeMs } from '../recipes/queue/index/item-scan.js'
@@ -89,7 +90,8 @@ async function fetchAll<T>(
 ): Promise<T[] | undefined> {
   if (session.state !== 'connected') return undefined
   const read = async (signal: AbortSignal | undefined): Promise<T[]> => {
-    const paths = (await fetchChildren(session, folder, signal))
+    const fetchNames = folder === QUEUES ? fetchQueueNames : fetchChildren
+    const paths = (await fetchNames(session, folder, signal))
       .toSorted()
       .slice(0, countMax)
       .map((name) => joinPath(folder, name))

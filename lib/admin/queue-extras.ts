@@ -4,8 +4,8 @@ import { joinPath } from '../core/protocol/path.js'
 import { fetchChildren, fetchStat } from '../recipes/common/reads.js'
 import { TIMERS, parseTimer } from '../recipes/queue/schedules/schedule-format.js'
 import { COMPLETED } from '../recipes/queue/znodes/outcome-format.js'
-import { RETRIES, pathIn } from '../recipes/queue/znodes/queue-format.js'
-import { queueOfCompleted, queueOfWorker } from './queue-paths.js'
+import { countWorkers } from '../recipes/queue/znodes/worker-format.js'
+import { queueOfCompleted } from './queue-paths.js'
 
 /** A schedule is overdue if it has put no job this long after its time. */
 const OVERDUE_MS = 10_000
@@ -13,7 +13,7 @@ const LISTED_MAX = 1000
 
 /** A queue without such data lacks the fields, and so do its reports and metrics. */
 export interface QueueExtras {
-  /** The number of sessions that have a consumer registration. */
+  /** The number of running calls of `work`, as far as they are shown. */
   workers?: number
   /** The number of completed jobs that are kept. */
   completed?: number
@@ -43,11 +43,6 @@ export async function fetchExtras(session: Coordinator, queue: string): Promise<
   const extras = { ...(workers > 0 && { workers }), ...(completed > 0 && { completed }) }
   for (const timer of names.map(parseTimer)) if (timer) countSchedule(extras, now - timer.nextAt)
   return extras
-}
-
-async function countWorkers(session: Coordinator, queue: string): Promise<number> {
-  const names = await fetchChildren(session, joinPath(queue, RETRIES))
-  return names.filter((name) => queueOfWorker(pathIn(queue, RETRIES, name)) !== undefined).length
 }
 
 export async function countCompleted(session: Coordinator, queue: string): Promise<number> {

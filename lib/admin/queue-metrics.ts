@@ -19,7 +19,7 @@ const ITEMS = 'vivarium_queue_items'
 const OLDEST = 'vivarium_queue_oldest_item_seconds'
 /** These gauges have series only for the queues that have such data. */
 const EXTRAS = [
-  ['workers', 'vivarium_queue_workers', 'Processes that have a worker for a queue.'],
+  ['workers', 'vivarium_queue_workers', 'Workers of a queue.'],
   ['completed', 'vivarium_queue_completed_jobs', 'Completed jobs that a queue keeps.'],
   ['schedules', 'vivarium_queue_schedules', 'Stored schedules of a queue.'],
   ['overdue', 'vivarium_queue_overdue_schedules', 'Stored schedules whose job is over 10 s late.'],

@@ -10,12 +10,7 @@ import {
   parseTimer,
 } from '../recipes/queue/schedules/schedule-format.js'
 import { COMPLETED, PROGRESS, parseCompletedName } from '../recipes/queue/znodes/outcome-format.js'
-import {
-  RETRIES,
-  isKeepAliveOrRegistration,
-  itemOf,
-  parseItemName,
-} from '../recipes/queue/znodes/queue-format.js'
+import { itemOf, parseItemName } from '../recipes/queue/znodes/queue-format.js'
 
 /** The name of a completed job starts with its id or a time in ms, unlike a version such as 1.2. */
 const ID_OR_TIME = /^(?:id=|\d{12})/
@@ -36,11 +31,6 @@ export function queueOfProgress(path: string): string | undefined {
     PROGRESS,
     (name) => name.includes('@') && parseItemName(itemOf(name)) !== undefined,
   )
-}
-
-/** @returns `undefined` unless the path is that of a consumer registration. */
-export function queueOfWorker(path: string): string | undefined {
-  return queueAbove(path, RETRIES, () => isKeepAliveOrRegistration(path))
 }
 
 /** @returns `undefined` unless the path is that of a stored schedule's timer. */

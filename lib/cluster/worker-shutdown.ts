@@ -213,6 +213,8 @@ export class WorkerShutdown {
     process.off('SIGTERM', this.onTerminate)
     // Node would exit before it calls a listener.
     if (hasHooks) setTimeout(() => undefined, SETTLE_MS_MAX)
+    // A hook that takes the shutdown over may just close everything.
+    if (hasHooks) process.channel?.unref()
     process.kill(process.pid, 'SIGTERM')
   }
 

@@ -95,7 +95,7 @@ export async function overviewReport(session: Session, query: Query): Promise<Ov
       async (path) => {
         const name = givenNameOf(path)
         const stored = name === undefined ? path : nameOf(path)
-        if (!fitsFilter(stored) || !isReadable(session, path)) return
+        if (!fitsFilter(stored) || !isReadable(session, path, paths === found.queues)) return
         const [fields, ...problems] = (await describe(path)) ?? []
         if (fields === undefined) return
         total += 1
@@ -175,9 +175,10 @@ function troubledFirst(left: Row, right: Row): number {
   return right.problems.length - left.problems.length || compareText(left.path, right.path)
 }
 
-function isReadable(session: Session, path: string): boolean {
+/** @param mayBeMissing An empty queue that has a worker has no znode. */
+function isReadable(session: Session, path: string, mayBeMissing: boolean): boolean {
   try {
-    return session.existsSync(path) !== null
+    return session.existsSync(path) !== null || mayBeMissing
   } catch (error) {
     ignore(error, 'read a znode', READ_REFUSED)
     return false

@@ -1,6 +1,6 @@
 /**
- * Determines whether a queue is paused, and whether it lacks a worker. Not every worker is
- * registered, and a registered one may hang. So a missing worker must be inferred: an item has been
+ * Determines whether a queue is paused, and whether it lacks a worker. Not every worker has
+ * a znode, and one that has may hang. So a missing worker must be inferred: an item has been
  * available for `NO_WORKER_AFTER_MS`, no item is running, and the head of the queue has not changed
  * between the console's requests in that time.
  */

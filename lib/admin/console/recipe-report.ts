@@ -152,7 +152,9 @@ export async function recipesReport(
   const found = new Smallest<Found>(limit, mostWaitersFirst)
   let total = 0
   await inSlices(groups, async (group) => {
-    const data = dataOf(session, group.path)
+    // An empty queue that has a worker has no znode.
+    const isEmptyQueue = group.kind === 'queue' && !state.znodes.has(group.path)
+    const data = isEmptyQueue ? '' : dataOf(session, group.path)
     if (data === undefined) return
     const round = group.kind === 'doubleBarrier' ? roundOf(session, group.path) : []
     const contention = group.contention(state.znodes, data, round)

@@ -20,13 +20,8 @@ import {
 import type { ItemName } from '../../recipes/queue/znodes/queue-format.js'
 import type { ZnodeEntry } from '../../app/view/whole-state.js'
 import { CANCELLED } from '../../recipes/queue/znodes/outcome-format.js'
-import {
-  queueOfCompleted,
-  queueOfProgress,
-  queueOfSchedule,
-  queueOfTimer,
-  queueOfWorker,
-} from '../queue-paths.js'
+import { queueOfCompleted, queueOfProgress, queueOfSchedule, queueOfTimer } from '../queue-paths.js'
+import { queueOfWorker } from '../../recipes/queue/znodes/worker-format.js'
 import { ignore } from '../../app/api/ignored-errors.js'
 
 export type RecipeKind =

@@ -308,7 +308,7 @@ class Shutdown implements InstalledShutdown {
     })
     if ((await Promise.all(drains)).includes(false)) this.#hasFailed = true
     // A silent client must not use up the time of the cleanup. `ARRIVAL_MS` does not exceed
-    // `CLEANUP_MS_MIN`, so the longest shutdown stays the same.
+    // `CLEANUP_MS_MIN`, so this does not lengthen the longest shutdown.
     const hasWaited = [...this.#registrations].some(({ requests }) => requests.hasAwaitedArrival)
     const cleanupMs = Math.max(restMs() + (hasWaited ? ARRIVAL_MS : 0), CLEANUP_MS_MIN)
     log.debug('runs the cleanup for up to %d ms', cleanupMs)

@@ -52,6 +52,8 @@ export interface ResourceType {
   readonly noun: string
   /** The znode whose children are the resources of this type. */
   readonly parentPath: string
+  /** Lists the resources, if some have no such child. */
+  readonly fetchNames?: typeof fetchChildren
   /** A sentence for the user that explains why a correct name may have nothing stored. */
   readonly missingHint: string
   /** Returns the columns for the list of all names. */
@@ -91,7 +93,8 @@ export async function dispatch(
       flags,
       output,
     })
-    const children = (await fetchChildren(session, resourceType.parentPath)).toSorted()
+    const { fetchNames = fetchChildren, parentPath } = resourceType
+    const children = (await fetchNames(session, parentPath)).toSorted()
     const all = children.map((child) => resourceOf(nameIn(child), child))
     if (name === undefined) return listAll(resourceType, all, output)
     const wanted = resourceOf(name, znodeNameOf(name))

@@ -9,6 +9,7 @@ import { countCompleted, fetchExtras } from '../../admin/queue-extras.js'
 import { storedTextOf } from '../../admin/shown-text.js'
 import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { fetchQueueNames } from '../../recipes/queue/znodes/worker-format.js'
 import type { BulkOptions } from '../../recipes/queue/management/bulk-changes.js'
 import type { QueueCounts, QueueState } from '../../recipes/queue/index/item-scan.js'
 import { Queue } from '../../recipes/queue/queue.js'
@@ -35,6 +36,7 @@ type State = QueueState | 'completed'
 export const QUEUE: ResourceType = {
   noun: 'queue',
   parentPath: '/queues',
+  fetchNames: fetchQueueNames,
   missingHint: 'An empty queue without a worker stores nothing',
   summary,
   show,

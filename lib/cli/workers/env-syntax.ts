@@ -11,7 +11,8 @@ const END_OF_VALUE = /[^\S\n]*[#\n]/y
 /** A later line that sets a variable or is a comment. Base64 may end in `=`. */
 const OTHER_LINE = /\n[^\S\n]*(#|(export )?[\w.-]+ *=(?!=*$))/m
 /** Text after a closing quote that belongs to a shell script, a list or a comment. */
-const TRAILER = /^(?:[ \t]*(?:;[ \t]|[;,][ \t]*(?:#|$))|[ \t]+(?:;|\/\/|(?:export[ \t]+)?\w+=))/
+const TRAILER =
+  /^(?:[ \t]*(?:;[ \t]|[;,][ \t]*(?:#|$))|[ \t]+(?:;|\/\/)|[ \t;]+(?:export[ \t]|\w+=))/
 const IGNORED_TEXT = 'has text after the closing quote of its value, which is ignored'
 
 export interface ParsedEnv {

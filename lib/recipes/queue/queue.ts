@@ -141,8 +141,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   /** The path of the queue's znode. */
   readonly path: string
   /**
-   * If true, an idle consumer has znodes too. Only `open` sets it: elsewhere the path belongs to
-   * the program, which may create, list or delete it.
+   * If true, each consumer is shown to operators, which costs a znode. Only `open` sets it.
    *
    * @internal
    */

@@ -271,7 +271,6 @@ test('each item of a queue has its times, failures and error in both reports', a
     waiters: [entry(soon, { dueAt: T + 5000 }), entry(late, { dueAt: T + 9000 })],
     counts: { waiting: 0, running: 1, delayed: 3, dead: 1 },
     oldestAgeMs: 100,
-    workers: 1,
     dead: 1,
     deadLetters: [{ znode: letter, since: T + 100, attempts: 3, id: 'd', key: 'k', ...data }],
   })

@@ -339,7 +339,7 @@ test('each line of an env file gives its value, or a warning with its number', (
   const after = 'has text after the closing quote of its value, which is ignored'
   const rows: [text: string, value: string | undefined, warning?: string][] = [
     ['export A = b c # d', 'b c'],
-    ['A: b', 'b'],
+    ['A: b', undefined, `line 1 ${ignored}`],
     ['A=', ''],
     ['A="b\\nc" # d', 'b\nc'],
     ["A='b\\n#c'", 'b\\n#c'],

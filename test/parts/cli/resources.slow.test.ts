@@ -345,7 +345,8 @@ test.serial('the command removes stored schedules, and schedules that have stopp
 test.serial('`queue` lists an empty queue that has a worker', async (t) => {
   const { shared, json } = await service(t, '--dir')
   shared.queue('mails').work(() => undefined)
-  await eventually('it is registered', async () => !!(await shared.zk.exists('/queues/mails')))
+  const folder = '/zookeeper/workers/%2Fqueues%2Fmails'
+  await eventually('it is shown', async () => !!(await shared.zk.exists(folder))?.numChildren)
   t.deepEqual(await json('queue'), [
     { name: 'mails', waiting: 0, running: 0, delayed: 0, dead: 0, paused: false, workers: 1 },
   ])

@@ -33,7 +33,7 @@ test('a value keeps its text, and each doubtful line is named by its number', (t
     ['A="key\nQQ==\nend";\nB="x"\u00a0# why\nB: secret', ['key\nQQ==\nend', 'x'], [1, 5]],
     ["A=pass#word\nB=#none\nC=it's # why", ['pass', '', "it's"], [1]],
     ['A: 1\nB:2\nmy secret=3\nexport C=\n=secret', [''], [1, 2, 3, 5]],
-    ['A="a"; export X="x"\nB="b" Y="y"', ['a', 'b'], [1, 2]],
+    ['A="a"; export X="x"\nB="b" Y="y"\nC="c";Z="z"', ['a', 'b', 'c'], [1, 2, 3]],
     ['A="a" // why\nB="b" ; why\nC="1\n#2\n3";', ['a', 'b', '1\n#2\n3'], [1, 2, 3]],
     ['A="a", "b"\nB="C:\\dir\\";', ['a", "b', 'C:\\dir\\'], [2]],
   ] as const) {

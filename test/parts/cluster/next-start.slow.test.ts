@@ -188,7 +188,6 @@ test.serial('a hook of signal-exit can write, also with an archive', async (t) =
   const hook = `;(await import('signal-exit')).onExit(() => {
     shared.store('last').set('word', 1).then(() => shared.close()).then(() => {
       console.log('the hook has written')
-      process.exit()
     })
     return true
   })`
@@ -201,4 +200,5 @@ test.serial('a hook of signal-exit can write, also with an archive', async (t) =
   const primary = await start('--dir', data, '--dotenv', `${root}/env`)
   t.is((await run('reload')).code, 0)
   await primary.said('the hook has written')
+  t.notRegex(primary.stderr, /is killed/)
 })

@@ -2,15 +2,17 @@
 import test from 'ava'
 import { admin } from '../../../lib/admin/index.js'
 import { fetchExtras } from '../../../lib/admin/queue-extras.js'
-import { PERMS, acl, open } from '../../../lib/index.js'
+import { PERMS, acl, encodeName, open } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
+import { fetchQueueNames } from '../../../lib/recipes/queue/znodes/worker-format.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { ask } from '../admin/support.js'
 import { LIMIT_BYTES, oneVoter } from '../recipes/queue/small-state.js'
 import { inBoth } from './support.js'
 
 const MAILS = '/queues/mails'
+const WORKERS = '/zookeeper/workers'
 const idle = (): void => undefined
 
 async function txnsInAMinute(world: Ensemble, zk: Session): Promise<number> {
@@ -22,7 +24,7 @@ async function txnsInAMinute(world: Ensemble, zk: Session): Promise<number> {
 
 inBoth(test, 'a queue with idle workers is in the console and the metrics', async (t, scene) => {
   const { world, one, two, zk } = scene
-  for (const shared of [one, one, two]) shared.queue('mails').work(idle)
+  for (const shared of [one, two]) shared.queue('mails').work(idle)
   await world.advance(1000)
   t.deepEqual(await fetchExtras(two.zk, MAILS), { workers: 2 })
   const handler = admin(zk)
@@ -63,36 +65,56 @@ inBoth(test, 'a worker is visible after an expiry, and gone after its stop', asy
   await world.advance(1000)
   t.deepEqual(await fetchExtras(zk, MAILS), { workers: 1 })
   await worker.stop()
+  await world.advance(1000)
+  t.deepEqual([await fetchExtras(zk, MAILS), await fetchQueueNames(zk, '/queues')], [{}, []])
   await world.advance(120_000)
-  t.deepEqual(zk.getChildrenSync('/queues').children, [])
+  t.is(zk.existsSync(WORKERS), null)
 })
 
-inBoth(test, 'a worker that may not write does not keep trying to register', async (t, scene) => {
+inBoth(test, 'an idle worker has no znode among those of the program', async (t, scene) => {
+  const { world, one, zk } = scene
+  one.queue('a/b 100%').work(idle)
+  new Queue(zk, '/jobs').consume(idle, { attempts: 5 }).catch(idle)
+  await world.advance(10_000)
+  t.deepEqual(zk.getChildrenSync('/').children, ['zookeeper'])
+  t.deepEqual(zk.getChildrenSync(WORKERS).children, ['%2Fqueues%2Fa%252Fb 100%2525'])
+  t.deepEqual(await fetchQueueNames(one.zk, '/queues'), [encodeName('a/b 100%')])
+})
+
+test('a namespace lists only its own workers', async (t) => {
+  const { world, zk: first } = await oneVoter(t)
+  const zk = await first.replica.openSession({ resume: true })
+  const shop = zk.namespace('/shop')
+  ;(await open({ session: shop })).queue('mails').work(idle)
+  await world.advance(1000)
+  t.deepEqual(await fetchQueueNames(shop, '/queues'), ['mails'])
+  t.deepEqual(await fetchExtras(shop, MAILS), { workers: 1 })
+  t.deepEqual(await fetchQueueNames(zk, '/queues'), [])
+})
+
+inBoth(test, 'a worker that may not write does not keep trying', async (t, scene) => {
   const { world, one, zk, errors } = scene
-  await zk.create('/queues', '', { acl: acl.world(PERMS.READ) })
+  await zk.create(WORKERS, '', { acl: acl.world(PERMS.READ) })
   one.queue('mails').work(idle)
   await world.advance(1000)
   t.is(await txnsInAMinute(world, zk), 0)
   t.deepEqual(errors, [])
 })
 
-inBoth(test, 'the idle workers of one process have znodes in 100 queues', async (t, scene) => {
+inBoth(test, 'a worker does not reveal a name that an ACL hides', async (t, scene) => {
+  const { world, one, zk } = scene
+  await zk.create('/queues', '', { acl: acl.world(PERMS.CREATE | PERMS.ADMIN) })
+  await one.zk.sync('/')
+  one.queue('mails').work(idle)
+  await world.advance(1000)
+  t.is(zk.existsSync(WORKERS), null)
+})
+
+inBoth(test, 'one process shows at most 100 workers', async (t, scene) => {
   const { world, one, zk } = scene
   for (let user = 0; user < 120; user++) one.queue(`user-${user}`).work(idle)
   await world.advance(10_000)
-  t.is(zk.getChildrenSync('/queues').children.length, 100)
-})
-
-inBoth(test, 'an idle worker uses no quota, and no path of a recipe', async (t, scene) => {
-  const { world, one, zk } = scene
-  await zk.create('/queues', '')
-  await zk.setQuota('/queues', { count: 10 })
-  await one.zk.sync('/')
-  one.queue('mails').work(idle)
-  new Queue(zk, '/jobs').consume(idle, { attempts: 5 }).catch(idle)
-  await world.advance(10_000)
-  t.deepEqual(zk.getChildrenSync('/queues').children, [])
-  t.is(zk.existsSync('/jobs'), null)
+  t.is(zk.getChildrenSync(WORKERS).children.length, 100)
 })
 
 test('an idle worker takes no space in a state that is nearly full', async (t) => {
@@ -101,5 +123,5 @@ test('an idle worker takes no space in a state that is nearly full', async (t) =
   await zk.create('/large', Buffer.alloc(0.8 * LIMIT_BYTES))
   ;(await open({ session: zk })).queue('mails').work(idle)
   await world.advance(10_000)
-  t.is(zk.existsSync('/queues'), null)
+  t.is(zk.existsSync(WORKERS), null)
 })

@@ -140,7 +140,7 @@ inBoth(
     )
     t.deepEqual(await idsOf(queue.withResults().list('completed')), ['d', 'f'])
     await world.advance(30_000)
-    t.deepEqual(zk.getChildrenSync('/queues/q').children, ['retries'])
+    t.is(zk.existsSync('/queues/q'), null)
   },
 )
 

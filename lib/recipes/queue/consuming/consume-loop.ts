@@ -84,7 +84,7 @@ export interface ConsumePlan extends Job {
   readonly results: ResultWriter | undefined
   /** Puts the jobs of the queue's schedules until the returned function is called. */
   readonly runSchedules: (index: QueueIndex) => () => void
-  /** True if the session is registered even while no item has failed (presence.ts). */
+  /** True if the call has a znode that shows it to operators (presence.ts). */
   readonly showsPresence: boolean
   /** True if the call continues in a new session after an expiry. */
   readonly resumes: boolean
@@ -179,8 +179,8 @@ export class ConsumeLoop {
         String(session.id),
         this.#plan.concurrency,
       )
-    const lookup = rules && index.lookUpQuota()
-    if (this.#plan.showsPresence) void lookup?.then(() => showPresence(index, ending.signal))
+    if (rules) void index.lookUpQuota()
+    if (this.#plan.showsPresence) void showPresence(session, queue, ending.signal)
     const { onEnd } = this.#waiter
     if (keepDead) trimDeadLetters(session, queue, keepDead, ending.signal).catch(onEnd)
     if (keepCompleted) trimCompleted(session, queue, keepCompleted, ending.signal).catch(onEnd)

@@ -7,14 +7,12 @@
  * uses its own after its own failure. So while the queue has failed items, each consuming session
  * announces its delay in the name of an ephemeral, its *registration*. A registration with a
  * version above 0 also says that some failed items have no error record, so that a listing of names
- * does not reveal them. A worker of `open` is registered at other times too
- * (consuming/presence.ts).
+ * does not reveal them.
  *
  * A session in which an item has failed waits a little longer than the others, so that the attempts
  * rotate among processes.
  */
 import { assert } from '../../../core/base/assert.js'
-import { codeOf } from '../../../core/base/kind.js'
 import { SlotHeap } from '../../../core/base/slot-heap.js'
 import { joinPath } from '../../../core/protocol/path.js'
 import { implicitParentOptions } from '../../../core/protocol/retention.js'
@@ -97,9 +95,6 @@ export class RetryScheduler {
   /** The name of this session's registration. */
   #registration: string | undefined
   #registrationTimer: TimerHandle
-  #staysRegistered = false
-  /** True if the registration says that error records are missing. That cannot be undone. */
-  #isFlagged = false
   #hasMissingErrors = false
   #isMakingFolder = false
 
@@ -112,19 +107,6 @@ export class RetryScheduler {
 
   get failedCount(): number {
     return this.#failed
-  }
-
-  get staysRegistered(): boolean {
-    return this.#staysRegistered
-  }
-
-  /**
-   * Keeps the session registered without failed items too, until its last consumer ends or the
-   * registration is refused.
-   */
-  stayRegistered(): void {
-    this.#staysRegistered = true
-    this.#register()
   }
 
   /** @returns The function to call when the consumer has ended. */
@@ -162,9 +144,6 @@ export class RetryScheduler {
    *   overtake the registration.
    */
   onOwnFailure(entry: IndexEntry, version: number, delayMs: number, write: Write): void {
-    // The failure could overtake an idle session's registration that is still on its way.
-    const isAwaited = this.#staysRegistered && !this.registrations.has(this.#registration ?? '')
-    if (isAwaited && this.#failed === 0) this.#unregister()
     this.#makeFolder(write)
     const retry = this.#retryOf(entry, write)
     retry.ownVersion = version
@@ -222,7 +201,6 @@ export class RetryScheduler {
 
   close(): void {
     this.#timer.cancel()
-    this.#staysRegistered = false
     this.#unregister()
   }
 
@@ -296,7 +274,6 @@ export class RetryScheduler {
   #changeOwn(change: () => void): void {
     const beforeMs = Math.max(...this.#ownMs)
     change()
-    this.#staysRegistered &&= this.#ownMs.length > 0
     if (Math.max(...this.#ownMs) === beforeMs) return
     this.#unregister()
     this.#register()
@@ -315,12 +292,11 @@ export class RetryScheduler {
    */
   #register(write?: Write): void {
     const session = this.#session
-    if (this.#registration !== undefined || this.#ownMs.length === 0) return
-    if ((this.#failed === 0 && !this.#staysRegistered) || session.endReason !== undefined) return
+    if (this.#registration !== undefined || this.#failed === 0 || this.#ownMs.length === 0) return
+    if (session.endReason !== undefined) return
     const name = newRegistrationName(session, Math.max(...this.#ownMs))
     const path = pathIn(this.#queue, RETRIES, name)
     this.#registration = name
-    this.#isFlagged = false
     const ops = [op.create(path, '', { ephemeral: true })]
     void (write?.(ops) ?? multiInFolders(session, ops, true))
       .then(([made]) => {
@@ -329,19 +305,10 @@ export class RetryScheduler {
         if (this.#hasMissingErrors) this.#flagMissingErrors()
         return this.#schedule()
       })
-      .catch((error: unknown) => this.#onRefusal(name, error))
+      .catch(ignoring('register a retry delay', INTERRUPTED))
       .then(() => {
         if (this.#registration === name) this.#review(name)
       })
-  }
-
-  /** An idle session does not ask again, because a refused write is a txn too. */
-  #onRefusal(name: string, error: unknown): void {
-    ignore(error, 'register a retry delay', 'NO_AUTH', 'QUOTA_EXCEEDED', INTERRUPTED)
-    const mayExist: readonly unknown[] = ['NODE_EXISTS', ...INTERRUPTED]
-    if (this.#registration !== name || mayExist.includes(codeOf(error))) return
-    this.#staysRegistered = false
-    if (this.#failed === 0) this.#registration = undefined
   }
 
   /**
@@ -362,7 +329,6 @@ export class RetryScheduler {
   #flagMissingErrors(): void {
     this.#hasMissingErrors = true
     if (this.#registration === undefined) return
-    this.#isFlagged = true
     const path = pathIn(this.#queue, RETRIES, this.#registration)
     flagMissingErrors(this.#session, path).catch(
       ignoring('flag missing error records', 'NO_NODE', INTERRUPTED),
@@ -371,8 +337,7 @@ export class RetryScheduler {
 
   #review(name: string): void {
     this.#registrationTimer = this.#session.clock.setTimer(REGISTRATION_CHECK_MS, () => {
-      const isNeeded = this.#failed > 0 || (this.#staysRegistered && !this.#isFlagged)
-      if (isNeeded && this.registrations.has(name)) return this.#review(name)
+      if (this.#failed > 0 && this.registrations.has(name)) return this.#review(name)
       this.#unregister()
       this.#register()
     })

@@ -21,7 +21,7 @@
  * - An *error record* stores the item's last error.
  * - A *backoff override* replaces the computed retry delay for one version of the item.
  * - A *consumer registration* (`delay-…`) is an ephemeral whose name announces a consumer's
- *   `retryDelay` while the queue has failed items. A worker of `open` has one while it is idle too.
+ *   `retryDelay` while the queue has failed items.
  * - A *keep-alive node* (`anchor-…`) is a producer's ephemeral that keeps the folder `temporary`
  *   from being deleted during its puts.
  * - A *dead letter* is an item that has failed permanently.
