@@ -159,7 +159,7 @@ for (const call of [
       'a',
       service('a').replace("if (url === '/job')", `if (url === '/close') void ${call}\n$&`),
     )
-    await start('--dir', data)
+    await start('--dir', data, '--strict-ports')
     await request(port, '/close')
     await eventually('a sick worker', async () => (await run('workers')).code === 1, HANG_MS)
     t.is((await run('reload')).code, 0)
