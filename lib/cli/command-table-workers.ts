@@ -93,7 +93,7 @@ RESTARTS does not count reloads. A hung worker is replaced only with --hang-time
 The exit code is 1 if a worker is sick: it has been blocked or without a leader for 10 s, has closed
 its channel, or its last port without taking jobs, is not ready after a crash or --ready-timeout,
 was restarted with other data or three times in five minutes, or has exceeded --max-memory. With
-vivarium start --strict-ports, any lost port counts. The exit code is 3 while no program has started.`,
+vivarium start --strict-ports, any lost port counts. It is 3 while no program has started.`,
     options: CONTROL,
     positionals: [0, 0],
     run: async (flags, _positionals, output) =>

@@ -121,6 +121,8 @@ export function recipeZnodeOf(path: string, znode: ZnodeEntry): RecipeZnode | un
     queueOfWorker(path) ??
     queueOfSchedule(path, znode.data)
   if (ownQueue !== undefined) return { kind: 'queue', path: ownQueue }
+  // A client's receipts (lib/client/session/receipts.ts) look like simple locks.
+  if (znode.owner !== 0 && path.includes('/vivarium-receipt-')) return undefined
   const slash = path.lastIndexOf('/')
   if (path.startsWith('store-', slash + 1) || path.startsWith('limits-', slash + 1)) {
     const kind = parseZnodeName(path.slice(slash + 1))?.kind

@@ -32,6 +32,8 @@ test('the name, the owner and the data of a znode tell its recipe', (t) => {
     ['/a/topic-messages', 0, 'topic /a'],
     ['/topic-messages', 0, 'topic /'],
     ['/q/dead/item-x', 0, ''],
+    ['/zookeeper/vivarium-receipt-1a-0', 7, ''],
+    ['/zookeeper/workers/%2Fqueues%2Fa%252F/7-1', 7, 'queue /queues/a%2F'],
   ]
   for (const [path, owner, expected, text] of rows) {
     const data = text === undefined ? undefined : Buffer.from(text)
