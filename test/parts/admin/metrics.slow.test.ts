@@ -11,6 +11,7 @@ import { admin } from '../../../lib/admin/index.js'
 import type { MembersReport } from '../../../lib/admin/console/member-report.js'
 import type { SessionsReport } from '../../../lib/admin/console/session-report.js'
 import { startWorkers } from '../../../lib/cluster/index.js'
+import { stoppedAmong } from '../../../lib/cluster/stopped-processes.js'
 import { join } from '../../../lib/index.js'
 import type { Status } from '../../../lib/index.js'
 import { ensemble } from '../../../lib/testing/index.js'
@@ -88,6 +89,8 @@ test('every way to scrape workers counts each member once, also a hosted leader'
   const index = statuses.findIndex(({ adopted }) => adopted.length === 0)
   const { pid = NaN } = workers.status()[index] ?? {}
   process.kill(pid, 'SIGSTOP')
+  // The other threads go on until the one that got the signal is scheduled.
+  await eventually('the worker is stopped', () => stoppedAmong([pid]).length > 0)
   const body = await scrape(port + 2 - index, '/metrics?scope=directory').finally(() => {
     process.kill(pid, 'SIGCONT')
   })
