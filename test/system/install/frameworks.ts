@@ -107,7 +107,7 @@ export async function checkFrameworks(node: string, tarball: string): Promise<vo
   writeFileSync(join(dir, 'package.json'), '{ "private": true, "type": "module" }')
   const env = { PATH: `${dirname(node)}${delimiter}${process.env['PATH']}` }
   await said({ cwd: dir, env }, 'npm', 'install', '--ignore-scripts', tarball, ...PACKAGES)
-  lendAddon(dir)
+  if (node === process.execPath) lendAddon(dir)
   const app = new Application(dir, node)
   for (const name of FILES.keys()) app.write(name)
   const version = await app.run('--version')

@@ -59,7 +59,7 @@ export async function checkKeyv(node: string, tarball: string): Promise<void> {
   // npm chooses the addon for the Node that runs it.
   const env = { PATH: `${dirname(node)}${delimiter}${process.env['PATH']}` }
   await said({ cwd: dir, env }, 'npm', 'install', '--ignore-scripts', ...packages)
-  lendAddon(dir)
+  if (node === process.execPath) lendAddon(dir)
   for (const [name, root, text] of [
     ["Keyv 5: Keyv's suite for storage adapters", 'five', KEYV_SUITE],
     ['Keyv 6', 'six', KEYV_6],

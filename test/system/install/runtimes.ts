@@ -7,6 +7,7 @@ import {
   mkdtempSync,
   readFileSync,
   readdirSync,
+  rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
@@ -14,7 +15,7 @@ import { basename, delimiter, dirname, join } from 'node:path'
 import { rootPath } from '../../support.js'
 import { PROGRAMS as MANUAL_PROGRAMS, RECIPE_PROGRAMS, patternOf } from '../examples/manual.js'
 import { expectProgress } from '../../progress.js'
-import { NEEDS_ADDON, lendAddon } from './addon.js'
+import { NEEDS_ADDON } from './addon.js'
 import { Command, base, project, row, said } from './commands.js'
 import type { Place } from './commands.js'
 import { MODULE_PARTS, REJECTION_IN_SHUTDOWN } from './programs.js'
@@ -83,8 +84,13 @@ async function checkMixed(dir: string, node: string): Promise<void> {
       /ended with 1$[^]*^cleaned up$/m,
     )
   }
-  if (NEEDS_ADDON) others.push([process.execPath])
-  lendAddon(dir)
+  if (NEEDS_ADDON) {
+    others.push([process.execPath])
+    // A current Node does not install the package that this one needs.
+    const sqlite = 'node_modules/better-sqlite3'
+    rmSync(join(dir, sqlite), { recursive: true, force: true })
+    symlinkSync(rootPath(sqlite), join(dir, sqlite))
+  }
   for (const other of others) {
     const [version] = (await said(dir, other[0], '--version')).match(/\d+\.\d+\.\d+/) ?? []
     const name = `${basename(other[0])} ${version}, in one directory with the last Node`
