@@ -68,3 +68,15 @@ serial('writes on the link apply once, if the leader is paused and then killed',
     [1, 2, 3, 4, 5, 6, 7, 8, 9, 10],
   )
 })
+
+serial('the metrics count the requests that wait on the link', async (t) => {
+  const { voter, zk, write } = await observing(t)
+  await write()
+  await eventually('nothing is pending', () => zk.replica.metrics()['requestsPending'] === 0)
+  voter.stop()
+  const writes = Array.from({ length: 5 }, () => zk.setData('/a', 'x'))
+  await eventually('five are pending', () => zk.replica.metrics()['requestsPending']! >= 5)
+  t.is(zk.replica.status().route, 'direct')
+  await voter.kill()
+  await Promise.all(writes)
+})
