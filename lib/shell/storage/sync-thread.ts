@@ -2,7 +2,8 @@
  * Syncs files in a thread of its own, which starts with the first call and ends when it is idle.
  * `fs.fsync` would wait in libuv's pool behind the application's hashes, lookups and file calls.
  */
-import { fsyncSync } from 'node:fs'
+import { fsync, fsyncSync } from 'node:fs'
+import { promisify } from 'node:util'
 import { Worker } from 'node:worker_threads'
 import { ignore } from '../logging/ignored-errors.js'
 import { clearTimeout, setTimeout } from '../time/real-time.js'
@@ -75,6 +76,8 @@ let thread: SyncThread | undefined
  * on the number of threads.
  */
 export async function syncInBackground(file: number): Promise<void> {
+  // In Deno, a file descriptor is valid only in the thread that has opened it.
+  if (process.versions['deno'] !== undefined) return promisify(fsync)(file)
   if (thread?.hasEnded !== false) thread = tryToStart()
   if ((await thread?.sync(file)) !== true) fsyncSync(file)
 }

@@ -80,6 +80,18 @@ gracefulShutdown(await open('./rejection'), {
 process.kill(process.pid, 'SIGTERM')
 `
 
+/** Writes until the replica syncs in the background, and then once more. */
+export const SLOW_DISK: string = `
+import { mkdtempSync, writeFileSync } from 'node:fs'
+import { join } from 'vivarium'
+const zk = await join({ dir: mkdtempSync('slow-'), electionTimeout: 30_000 })
+writeFileSync(process.env.SYNC_IS_SLOW_WHILE, '500\\n')
+while (zk.replica.metrics().diskSlow !== 1) await zk.setData('/', '')
+await zk.setData('/', '')
+console.log(zk.replica.metrics().diskRetries ?? 0, 'retries')
+await zk.close()
+`
+
 /**
  * Loads each adapter by `import` and by `require`, and prints its exports or the code of its error.
  */

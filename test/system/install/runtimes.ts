@@ -14,11 +14,12 @@ import {
 import { basename, delimiter, dirname, join } from 'node:path'
 import { rootPath } from '../../support.js'
 import { PROGRAMS as MANUAL_PROGRAMS, RECIPE_PROGRAMS, patternOf } from '../examples/manual.js'
+import { compileShim } from '../faults/shim.js'
 import { expectProgress } from '../../progress.js'
 import { NEEDS_ADDON } from './addon.js'
 import { Command, base, project, row, said } from './commands.js'
 import type { Place } from './commands.js'
-import { MODULE_PARTS, REJECTION_IN_SHUTDOWN } from './programs.js'
+import { MODULE_PARTS, REJECTION_IN_SHUTDOWN, SLOW_DISK } from './programs.js'
 
 /** The start of a command line that runs a program. */
 export type Runtime = readonly [string, ...string[]]
@@ -75,6 +76,8 @@ async function checkMixed(dir: string, node: string): Promise<void> {
     [binaryIn(join(runtimes, 'node_modules/@deno'), 'deno'), 'run', '--allow-all'],
   ]
   writeFileSync(join(dir, 'rejection.mjs'), REJECTION_IN_SHUTDOWN)
+  writeFileSync(join(dir, 'slow-disk.mjs'), SLOW_DISK)
+  const shim = compileShim(runtimes)
   for (const other of others) {
     const name = basename(other[0])
     await row(`${name}: the manual's programs`, () => runManual(dir, other), /^ran$/)
@@ -83,6 +86,9 @@ async function checkMixed(dir: string, node: string): Promise<void> {
       () => said({ cwd: dir, env: RUNTIME_ENV }, ...other, 'rejection.mjs'),
       /ended with 1$[^]*^cleaned up$/m,
     )
+    const env = { ...RUNTIME_ENV, LD_PRELOAD: shim, SYNC_IS_SLOW_WHILE: join(runtimes, name) }
+    const write = (): Promise<string> => said({ cwd: dir, env }, ...other, 'slow-disk.mjs')
+    if (shim !== undefined) await row(`${name}: writes to a slow disk`, write, /^0 retries$/)
   }
   if (NEEDS_ADDON) {
     others.push([process.execPath])
