@@ -6,6 +6,7 @@ import { PERMS, acl, encodeName, open } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
 import { Queue } from '../../../lib/recipes/index.js'
 import { fetchQueueNames } from '../../../lib/recipes/queue/znodes/worker-format.js'
+import { ensemble } from '../../../lib/testing/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { ask } from '../admin/support.js'
 import { LIMIT_BYTES, oneVoter } from '../recipes/queue/small-state.js'
@@ -124,4 +125,18 @@ test('an idle worker takes no space in a state that is nearly full', async (t) =
   ;(await open({ session: zk })).queue('mails').work(idle)
   await world.advance(10_000)
   t.is(zk.existsSync(WORKERS), null)
+})
+
+test('a worker that starts on a backlog needs no empty txns for its tokens', async (t) => {
+  await using world = await ensemble()
+  const zk = await world.join(1)
+  await using shared = await open({ session: zk })
+  const queue = shared.queue('mails')
+  for (let made = 0; made < 200; made++) await queue.put(made)
+  const before = zk.replica.status().lastZxid
+  const tokens = new Set<number>()
+  queue.work((_, { token }) => void tokens.add(token), { concurrency: 20 })
+  await world.advance(1000)
+  t.is(tokens.size, 200)
+  t.true(zk.replica.status().lastZxid - before < 100)
 })

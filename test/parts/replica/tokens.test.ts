@@ -1,7 +1,7 @@
 import test from 'ava'
 import { Tokens } from '../../../lib/core/replica/leader/tokens.js'
 
-const EPHEMERAL = { kind: 'create', owner: 1 }
+const EPHEMERAL = { kind: 'create', path: '/lock', owner: 1 }
 
 function batch(wanted: number, writesTokens?: true): never {
   const parts = { sizes: [1, 1, 1, 1], firstChoice: 0, wanted, writesTokens }

@@ -8,7 +8,10 @@
  */
 import type { Parts, Request } from '../../protocol/request.js'
 import type { Zxid } from '../../protocol/zxid.js'
+import { WORKERS_PATH } from '../../tree/system-nodes.js'
 import type { OperationTxn, Txn, TxnBody } from '../../tree/txn.js'
+
+const TOKENLESS = `${WORKERS_PATH}/`
 
 export class Tokens {
   /** The greatest token so far. */
@@ -52,8 +55,10 @@ function partsOf(request: Request): Parts | undefined {
     : undefined
 }
 
+/** Counts the new ephemerals that have a token. */
 function ephemeralsOf(body: TxnBody | OperationTxn): number {
-  if (body.kind !== 'multi') return body.kind === 'create' && body.owner !== 0 ? 1 : 0
+  if (body.kind === 'create') return Number(body.owner !== 0 && !body.path.startsWith(TOKENLESS))
+  if (body.kind !== 'multi') return 0
   let count = 0
   for (const operation of body.operations) count += ephemeralsOf(operation)
   return count

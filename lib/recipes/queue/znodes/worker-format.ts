@@ -6,21 +6,19 @@
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { ignoring, READ_REFUSED } from '../../../app/api/ignored-errors.js'
 import { nameOf, parentOf } from '../../../core/protocol/path.js'
+import { WORKERS_PATH } from '../../../core/tree/system-nodes.js'
 import { fetchChildren, fetchStat } from '../../common/reads.js'
-
-/** An absolute path outside any namespace (chroot). */
-const WORKERS = '/zookeeper/workers'
 
 /** Returns the parent of a queue's workers, as a path of `session.whole`. */
 export function workersFolderOf({ scope }: Coordinator, queue: string): string {
-  return `${WORKERS}/${scope.toTreePath(queue).replaceAll('%', '%25').replaceAll('/', '%2F')}`
+  return `${WORKERS_PATH}/${scope.toTreePath(queue).replaceAll('%', '%25').replaceAll('/', '%2F')}`
 }
 
 /** Both paths are of the whole tree. @returns `undefined` unless the path is that of a worker. */
 export function queueOfWorker(path: string): string | undefined {
-  if (!path.startsWith(`${WORKERS}/%2F`)) return undefined
+  if (!path.startsWith(`${WORKERS_PATH}/%2F`)) return undefined
   const folder = parentOf(path)
-  if (parentOf(folder) !== WORKERS) return undefined
+  if (parentOf(folder) !== WORKERS_PATH) return undefined
   return nameOf(folder).replaceAll('%2F', '/').replaceAll('%25', '%')
 }
 
@@ -39,7 +37,9 @@ export async function fetchQueueNames(
 ): Promise<readonly string[]> {
   const [stored, folders = []] = await Promise.all([
     fetchChildren(session, parent, signal),
-    fetchChildren(session.whole, WORKERS, signal).catch(ignoring('list workers', READ_REFUSED)),
+    fetchChildren(session.whole, WORKERS_PATH, signal).catch(
+      ignoring('list workers', READ_REFUSED),
+    ),
   ])
   const prefix = `${nameOf(workersFolderOf(session, parent))}%2F`
   const names = new Set(stored)
