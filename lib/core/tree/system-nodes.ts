@@ -11,12 +11,6 @@ import type { ZnodeRecord } from './record.js'
 /** The parent of all quotas; see quotas.ts. */
 export const QUOTA_PATH = '/zookeeper/quota'
 
-/**
- * The parent of the ephemerals that only tell operators who is present. They are no locks, so they
- * have no fencing token. A tree does not start with this znode.
- */
-export const WORKERS_PATH = '/zookeeper/workers'
-
 /** Everybody may read the configuration, and no client may write it (ZOOKEEPER-2014). */
 const READ_ONLY: readonly Acl[] = Object.freeze([
   Object.freeze({ perms: PERMS.READ, scheme: 'world', id: 'anyone' }),

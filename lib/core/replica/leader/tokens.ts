@@ -7,8 +7,8 @@
  * puts. If too few are spare, the leader first proposes empty txns, because the log has no gaps.
  */
 import type { Parts, Request } from '../../protocol/request.js'
+import { WORKERS_PATH } from '../../protocol/workers-path.js'
 import type { Zxid } from '../../protocol/zxid.js'
-import { WORKERS_PATH } from '../../tree/system-nodes.js'
 import type { OperationTxn, Txn, TxnBody } from '../../tree/txn.js'
 
 const TOKENLESS = `${WORKERS_PATH}/`

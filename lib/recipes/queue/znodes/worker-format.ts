@@ -6,7 +6,7 @@
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { ignoring, READ_REFUSED } from '../../../app/api/ignored-errors.js'
 import { nameOf, parentOf } from '../../../core/protocol/path.js'
-import { WORKERS_PATH } from '../../../core/tree/system-nodes.js'
+import { WORKERS_PATH } from '../../../core/protocol/workers-path.js'
 import { fetchChildren, fetchStat } from '../../common/reads.js'
 
 /** Returns the parent of a queue's workers, as a path of `session.whole`. */
