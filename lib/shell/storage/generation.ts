@@ -10,7 +10,7 @@
  * file beside it, `N.db.witness`, stores the newest generation with an acknowledged write. A
  * database with that generation is complete.
  */
-import { closeSync, fdatasyncSync, writeSync } from 'node:fs'
+import { closeSync, fdatasyncSync, fstatSync, ftruncateSync, writeSync } from 'node:fs'
 import type Database from 'better-sqlite3'
 import { openSync, readText } from '../platform/files.js'
 import { checksumOfRow } from './checksum.js'
@@ -79,23 +79,28 @@ export class AckedGeneration {
     this.#file = openSync(ackedGenerationPathOf(path), 'r+')
   }
 
-  /**
-   * Returns once the value is on the disk. Overwrites the file in place, so that it is never
-   * shorter than before.
-   */
+  /** Returns once the value is on the disk. */
   write(generation: number): void {
-    writeSync(this.#file, textOf(generation), 0, 'latin1')
+    this.#overwrite(generation)
     fdatasyncSync(this.#file)
   }
 
   /** Like `write`, but the thread does not wait for the disk. */
   writeInBackground(generation: number): Promise<void> {
-    writeSync(this.#file, textOf(generation), 0, 'latin1')
+    this.#overwrite(generation)
     return syncInBackground(this.#file)
   }
 
   close(): void {
     closeSync(this.#file)
+  }
+
+  /** Writes in place, so that a crash cannot leave the file empty. */
+  #overwrite(generation: number): void {
+    // Deno ignores the position 0 for a string. So releases up to 0.7.0 left further lines there.
+    const bytes = Buffer.from(textOf(generation), 'latin1')
+    writeSync(this.#file, bytes, 0, bytes.length, 0)
+    if (fstatSync(this.#file).size > bytes.length) ftruncateSync(this.#file, bytes.length)
   }
 }
 

@@ -1,6 +1,6 @@
 /** Transactions whose fsync does not block the thread. */
 import { execFileSync } from 'node:child_process'
-import { closeSync, fstatSync, openSync, readFileSync, statSync } from 'node:fs'
+import { appendFileSync, closeSync, fstatSync, openSync, readFileSync, statSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -14,6 +14,7 @@ import {
   append,
   copyFiles,
   metaOf,
+  opened,
   sqliteIn,
   tailOf,
   temporaryDirectory,
@@ -61,6 +62,15 @@ test('a sync does not wait for the thread pool of the application', async (t) =>
   for (const reader of await Promise.all(readers)) await reader.close()
   closeSync(writer)
   t.true(isSynced)
+})
+
+test('an opening removes the further lines that 0.7.0 on Deno left in the witness', (t) => {
+  const dir = temporaryDirectory(t)
+  const path = join(dir, '1.db.witness')
+  opened(sqliteIn(dir))
+  appendFileSync(path, readFileSync(path))
+  t.is(opened(sqliteIn(dir)).damage, undefined)
+  t.regex(readFileSync(path, 'latin1'), /^\d{16} [\da-f]{8}\n$/)
 })
 
 test('the witness names a new WAL only after its first transaction is synced', async (t) => {

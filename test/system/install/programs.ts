@@ -82,13 +82,15 @@ process.kill(process.pid, 'SIGTERM')
 
 /** Writes until the replica syncs in the background, and then once more. */
 export const SLOW_DISK: string = `
-import { mkdtempSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'vivarium'
-const zk = await join({ dir: mkdtempSync('slow-'), electionTimeout: 30_000 })
+const dir = mkdtempSync('slow-')
+const zk = await join({ dir, electionTimeout: 30_000 })
 writeFileSync(process.env.SYNC_IS_SLOW_WHILE, '500\\n')
 while (zk.replica.metrics().diskSlow !== 1) await zk.setData('/', '')
 await zk.setData('/', '')
-console.log(zk.replica.metrics().diskRetries ?? 0, 'retries')
+const witness = readFileSync(dir + '/1.db.witness')
+console.log(zk.replica.metrics().diskRetries ?? 0, 'retries,', witness.length, 'bytes')
 await zk.close()
 `
 

@@ -88,7 +88,8 @@ async function checkMixed(dir: string, node: string): Promise<void> {
     )
     const env = { ...RUNTIME_ENV, LD_PRELOAD: shim, SYNC_IS_SLOW_WHILE: join(runtimes, name) }
     const write = (): Promise<string> => said({ cwd: dir, env }, ...other, 'slow-disk.mjs')
-    if (shim !== undefined) await row(`${name}: writes to a slow disk`, write, /^0 retries$/)
+    if (shim !== undefined)
+      await row(`${name}: writes to a slow disk`, write, /^0 retries, 26 bytes$/)
   }
   if (NEEDS_ADDON) {
     others.push([process.execPath])
