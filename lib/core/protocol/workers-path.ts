@@ -1,7 +1,15 @@
-/** The one path of a recipe that the leader knows. */
-
 /**
- * The parent of the ephemerals that only tell operators who is present. They are no locks, so they
- * have no fencing token. A tree does not start with this znode.
+ * The ephemerals that only tell operators which workers a queue has. They are no locks, so the
+ * leader gives them no fencing token.
  */
+import { parentOf } from './path.js'
+
+/** Has a child for each queue, named by its escaped path. A tree does not start with this znode. */
 export const WORKERS_PATH = '/zookeeper/workers'
+
+const PREFIX = `${WORKERS_PATH}/%2F`
+
+/** @param path A path of the whole tree. */
+export function isWorkerPath(path: string): boolean {
+  return path.startsWith(PREFIX) && parentOf(parentOf(path)) === WORKERS_PATH
+}

@@ -25,6 +25,16 @@ test('a batch takes its tokens from the zxids that no ephemeral has', (t) => {
   t.is(tokens.next, 113)
 })
 
+test('only the znode of a worker has no token', (t) => {
+  const paths = ['%2Fmails/1-0', 'mails/locks/1', '%2Fmails/locks/1', 'locks/1', '%2Fmails']
+  const next = paths.map((path) => {
+    const tokens = new Tokens(100)
+    tokens.proposed(110, txn({ ...EPHEMERAL, path: `/zookeeper/workers/${path}` }), undefined)
+    return tokens.next
+  })
+  t.deepEqual(next, [100, 111, 111, 111, 111])
+})
+
 test('a consumer of 0.7.0 gets the zxids right before its txn', (t) => {
   const tokens = new Tokens(100)
   t.deepEqual(

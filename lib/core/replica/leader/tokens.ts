@@ -1,17 +1,16 @@
 /**
  * Gives each applied choice of a multi a fencing token of its own (`Parts` in protocol/request.ts).
  *
- * The token of any other ephemeral is its czxid. So that all tokens are unique and grow in the
- * order of the log, a choice gets a zxid that comes after the last token, and not after its own
- * txn. Txns without an ephemeral leave such zxids spare: a backlog of n jobs leaves those of its n
- * puts. If too few are spare, the leader first proposes empty txns, because the log has no gaps.
+ * The token of any other ephemeral is its czxid, except that a queue's worker has none. So that all
+ * tokens are unique and grow in the order of the log, a choice gets a zxid that comes after the
+ * last token, and not after its own txn. Txns without a token leave such zxids spare: a backlog of
+ * n jobs leaves those of its n puts. If too few are spare, the leader first proposes empty txns,
+ * because the log has no gaps.
  */
 import type { Parts, Request } from '../../protocol/request.js'
-import { WORKERS_PATH } from '../../protocol/workers-path.js'
+import { isWorkerPath } from '../../protocol/workers-path.js'
 import type { Zxid } from '../../protocol/zxid.js'
 import type { OperationTxn, Txn, TxnBody } from '../../tree/txn.js'
-
-const TOKENLESS = `${WORKERS_PATH}/`
 
 export class Tokens {
   /** The greatest token so far. */
@@ -57,7 +56,7 @@ function partsOf(request: Request): Parts | undefined {
 
 /** Counts the new ephemerals that have a token. */
 function ephemeralsOf(body: TxnBody | OperationTxn): number {
-  if (body.kind === 'create') return Number(body.owner !== 0 && !body.path.startsWith(TOKENLESS))
+  if (body.kind === 'create') return Number(body.owner !== 0 && !isWorkerPath(body.path))
   if (body.kind !== 'multi') return 0
   let count = 0
   for (const operation of body.operations) count += ephemeralsOf(operation)

@@ -6,7 +6,7 @@
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { ignoring, READ_REFUSED } from '../../../app/api/ignored-errors.js'
 import { nameOf, parentOf } from '../../../core/protocol/path.js'
-import { WORKERS_PATH } from '../../../core/protocol/workers-path.js'
+import { WORKERS_PATH, isWorkerPath } from '../../../core/protocol/workers-path.js'
 import { fetchChildren, fetchStat } from '../../common/reads.js'
 
 /** Returns the parent of a queue's workers, as a path of `session.whole`. */
@@ -16,10 +16,8 @@ export function workersFolderOf({ scope }: Coordinator, queue: string): string {
 
 /** Both paths are of the whole tree. @returns `undefined` unless the path is that of a worker. */
 export function queueOfWorker(path: string): string | undefined {
-  if (!path.startsWith(`${WORKERS_PATH}/%2F`)) return undefined
-  const folder = parentOf(path)
-  if (parentOf(folder) !== WORKERS_PATH) return undefined
-  return nameOf(folder).replaceAll('%2F', '/').replaceAll('%25', '%')
+  if (!isWorkerPath(path)) return undefined
+  return nameOf(parentOf(path)).replaceAll('%2F', '/').replaceAll('%25', '%')
 }
 
 export async function countWorkers(session: Coordinator, queue: string): Promise<number> {
