@@ -35,5 +35,11 @@ export function fileIdentityOf(path: string): FileIdentity | undefined {
 export function isAt(path: string, identity: FileIdentity | undefined): boolean {
   const found = fileIdentityOf(path)
   if (found === undefined || found.inode !== identity?.inode) return false
-  return (found.created ?? identity.created) === (identity.created ?? found.created)
+  if (found.created === undefined || identity.created === undefined) return true
+  return millisecondsOf(found.created) === millisecondsOf(identity.created)
+}
+
+/** Deno reports whole milliseconds, and a process of another runtime may have stored the time. */
+function millisecondsOf(nanoseconds: string): string {
+  return nanoseconds.slice(0, -6)
 }

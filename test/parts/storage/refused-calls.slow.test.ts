@@ -145,9 +145,10 @@ test('a refusal names the file or directory whose permissions explain it', (t) =
 })
 
 test('a file is recognized by its inode, and by its time of creation where both know it', (t) => {
-  let stat = (): object => ({ ino: 1n, birthtimeNs: 2n, ctimeNs: 3n })
+  let stat = (): object => ({ ino: 1n, birthtimeNs: 2_999_999n, ctimeNs: 3_000_000n })
   intercept(t, 'statSync', () => stat())
-  const known = [{ inode: '1', created: '2' }, { inode: '1' }, { inode: '1', created: '9' }]
+  // The first is the same time as Deno reports it.
+  const known = ['2000000', undefined, '3000000'].map((created) => ({ inode: '1', created }))
   const matches = () => [...known, { inode: '9' }, undefined].map((each) => isAt('a', each))
   t.deepEqual(matches(), [true, true, false, false, false])
   stat = () => ({ ino: 1n, birthtimeNs: 3n, ctimeNs: 3n })
