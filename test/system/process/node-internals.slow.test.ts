@@ -66,15 +66,17 @@ const LISTENER = `
 import cluster from 'node:cluster'
 import { subscribe } from 'node:diagnostics_channel'
 import { createServer } from 'node:net'
-subscribe('tracing:net.server.listen:asyncEnd', ({ server }) => setImmediate(() => {
-  console.log(cluster.worker.state, server.address()?.address)
-  cluster.worker.disconnect()
-}))
 if (cluster.isPrimary) cluster.fork()
-else createServer().listen(0, '127.0.0.1')`
+else {
+  subscribe('tracing:net.server.listen:asyncEnd', ({ server }) => setImmediate(() => {
+    console.log(cluster.worker.state, server.address()?.address)
+    cluster.worker.disconnect()
+  }))
+  createServer().listen(0, '127.0.0.1')
+}`
 
 test('a worker has its state and its address one immediate after it has listened', async (t) => {
   const file = join(temporaryDirectory(t), 'listener.mjs')
   writeFileSync(file, LISTENER)
-  await t.notThrowsAsync(Child.start(t, file, []).said('listening 127.0.0.1'))
+  t.like(await Child.start(t, file, []).end(), { code: 0, stdout: 'listening 127.0.0.1\n' })
 })
