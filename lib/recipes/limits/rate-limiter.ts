@@ -288,6 +288,7 @@ export class RateLimiter {
   #keys(): SharedKeys {
     if (this.#shared?.isOpen !== true) {
       this.#shared = SharedKeys.of(this.#session, this.path, 'limits')
+      this.#shared.expectLocalReads()
       // A replica can `peek` without `ready`.
       this.#readerCount = this.#session.hasWholeTree ? this.#shared.addReader() : undefined
     }

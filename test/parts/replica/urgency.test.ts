@@ -55,21 +55,36 @@ const USES: readonly [string, boolean, (shared: Shared) => unknown][] = [
   ['a local read', true, (shared) => shared.store('s', { consistency: 'local' }).get('k')],
 ]
 
-for (const [name, isUrgent, use] of USES)
-  test(`a store’s writes ${isUrgent ? 'wake' : 'do not wake'} a process after ${name}`, async (t) => {
-    const pace = { batchMs: 600_000, observerMsMax: 600_000, diskMs: 600_000 }
-    const timing = { ...DEFAULT_REPLICA_TIMING, pace }
-    const story = await Story.begin(1, { observers: 1, timing })
-    const open = async (id: number) =>
-      new Shared(new OpenService(await story.open(id), SETTINGS), {})
-    const [writer, reader] = [(await open(1)).store('s'), await open(2)]
-    await story.settled(reader.store('s').set('k', 0))
-    await story.settled(Promise.resolve(use(reader)))
+/** A leader, and an observer that gets no txn in time unless it is urgent. */
+async function twoProcesses() {
+  const pace = { batchMs: 600_000, observerMsMax: 600_000, diskMs: 600_000 }
+  const timing = { ...DEFAULT_REPLICA_TIMING, pace }
+  const story = await Story.begin(1, { observers: 1, timing })
+  const open = async (id: number) => new Shared(new OpenService(await story.open(id), SETTINGS), {})
+  const wakesReader = async (write: (value: number) => Promise<unknown>) => {
     // A heartbeat reports the keys that are no longer used.
     await story.run(10_000)
-    for (let value = 0; value < 2 * BURST_EVENTS; value++)
-      await story.settled(writer.set('k', value))
+    for (let value = 0; value < 2 * BURST_EVENTS; value++) await story.settled(write(value))
     await story.run(20)
-    t.is(story.process(2).views[0]!.position === story.tree(1).lastZxid, isUrgent)
+    return story.process(2).views[0]!.position === story.tree(1).lastZxid
+  }
+  return { story, writer: await open(1), reader: await open(2), wakesReader }
+}
+
+for (const [name, isUrgent, use] of USES)
+  test(`a store’s writes ${isUrgent ? 'wake' : 'do not wake'} a process after ${name}`, async (t) => {
+    const { story, writer, reader, wakesReader } = await twoProcesses()
+    const store = writer.store('s')
+    await story.settled(reader.store('s').set('k', 0))
+    await story.settled(Promise.resolve(use(reader)))
+    t.is(await wakesReader((value) => store.set('k', value)), isUrgent)
     t.is(await story.settled(reader.store('s').get('k')), 2 * BURST_EVENTS - 1)
   })
+
+test('a limit’s writes wake a process that uses it', async (t) => {
+  const { story, writer, reader, wakesReader } = await twoProcesses()
+  const options = { limit: 1000, interval: 600_000 }
+  const limit = writer.limit('l', options)
+  await story.settled(reader.limit('l', options).consume('k'))
+  t.true(await wakesReader(() => limit.consume('k')))
+})

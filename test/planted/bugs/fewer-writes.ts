@@ -8,7 +8,7 @@ export const FEWER_WRITES: readonly Bug[] = [
   {
     name: 'local-reads-lag',
     description: 'a store with local reads waits for the next batch',
-    edits: [['recipes/store/shared-keys.js', 'syncsReads || this.#hasLocalReads', 'true']],
+    edits: [['recipes/store/store.js', 'this.#shared.expectLocalReads()', '{}']],
     checks: [URGENCY],
   },
   {
