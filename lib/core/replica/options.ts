@@ -45,6 +45,11 @@ export interface ReplicaOptions {
    */
   readonly areVotersSlots?: boolean | undefined
   /**
+   * See `ZabOptions.awaitsCommit`. It must be true for a voter that shares its tree with another
+   * voter. By default it is `areVotersSlots`, because only such voters can share a thread.
+   */
+  readonly awaitsCommit?: boolean | undefined
+  /**
    * Set if the replica finds its ensemble by itself. `voterIds` is then empty, unless its data
    * comes from another kind of ensemble.
    */
@@ -133,6 +138,6 @@ export function zabOptionsOf(options: ReplicaOptions, recovered: Recovered): Zab
     windowBytes: bounds.learnerWindowBytes,
     // Saving the round trip of COMMIT (zab/broadcast.ts) gains no time on one machine, and the
     // writer would get further ahead of the other processes.
-    awaitsCommit: options.areVotersSlots,
+    awaitsCommit: options.awaitsCommit ?? options.areVotersSlots,
   }
 }
