@@ -6,12 +6,7 @@ interface Known {
   readonly matches: (difference: Difference) => boolean
 }
 
-export const KNOWN: readonly Known[] = [
-  {
-    reason: 'on a client, a message no longer overtakes the event of an earlier write',
-    matches: ({ label, newer }) => label.endsWith('message usually overtakes') && newer === false,
-  },
-]
+export const KNOWN: readonly Known[] = []
 
 export function reasonFor(difference: Difference): string | undefined {
   return KNOWN.find(({ matches }) => matches(difference))?.reason

@@ -22,15 +22,18 @@ import {
   V0_4_0,
   V0_5_0,
   V0_6_0,
+  V0_7_0,
   test,
 } from './test.js'
 
-const SINCE_0_3_0: readonly Build[] = [V0_3_0, V0_4_0, V0_5_0, V0_6_0, LAST]
+const SINCE_0_3_0: readonly Build[] = [V0_3_0, V0_4_0, V0_5_0, V0_6_0, V0_7_0, LAST]
 const PAIRS: readonly (readonly [leader: Build, observer: Build])[] = [
   [V0_3_0, TODAY],
   [V0_4_0, TODAY],
   [TODAY, V0_3_0],
   [TODAY, V0_4_0],
+  [V0_7_0, TODAY],
+  [TODAY, V0_7_0],
   [LAST, TODAY],
   [TODAY, LAST],
 ]

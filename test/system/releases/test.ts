@@ -30,6 +30,8 @@ export const V0_4_0: Build = release('0.4.0')
 export const V0_5_0: Build = release('0.5.0')
 /** Its stored schedules have no option `overlap`. */
 export const V0_6_0: Build = release('0.6.0')
+/** It has no direct link, and its locks have no tokens or wills. */
+export const V0_7_0: Build = release('0.7.0')
 export const BEFORE_0_3_0: readonly Build[] = builds.slice(0, 3)
 
 /** The last release; where there is none no test uses it. */
