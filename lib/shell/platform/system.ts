@@ -8,6 +8,12 @@ export const IS_WINDOWS: boolean = process.platform === 'win32'
 /** Only Linux has /proc. It also has pid namespaces, so there a pid alone identifies no process. */
 export const HAS_PROC: boolean = process.platform === 'linux' || process.platform === 'android'
 
+/**
+ * Linux reports a failed write to the disk at the next fsync of every descriptor of the file. Other
+ * systems may tell only the first caller.
+ */
+export const REPORTS_SYNC_ERRORS_TO_ALL: boolean = HAS_PROC
+
 /** Windows has access lists instead, which a new file inherits from its directory. */
 export const HAS_FILE_MODES: boolean = !IS_WINDOWS
 

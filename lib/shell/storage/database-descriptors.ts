@@ -39,11 +39,6 @@ export class DatabaseDescriptors {
     return this.#files.length > 0
   }
 
-  /** The descriptor of the write-ahead log, while SQLite has the database open. */
-  get wal(): number | undefined {
-    return this.#files.find(({ suffix }) => suffix === WAL)?.descriptor
-  }
-
   /**
    * Call it each time SQLite has opened the database at `path`. If it throws, the former
    * descriptors stay.

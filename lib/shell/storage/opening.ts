@@ -39,6 +39,7 @@ import { Damage, damageOf, readContents } from './recovery.js'
 import type { Contents } from './recovery.js'
 import { StorageError } from './storage-error.js'
 import type { StorageIdentity } from './storage.js'
+import { CHANGED, rewriteLastCommit } from './wal-check.js'
 
 const log = createDebug('vivarium:storage')
 
@@ -139,8 +140,8 @@ function open(options: OpeningOptions, hadWal: boolean): Opened {
   let ackedGeneration: AckedGeneration | undefined
   try {
     // If SQLite reads a wrong byte in the WAL, it treats that place as the end, without an error.
-    if (walFramesOf(database) !== wal.frames)
-      throw new ReadError('two attempts to read its WAL found different contents')
+    if (walFramesOf(database) !== wal.frames) throw new ReadError(CHANGED)
+    rewriteLastCommit(walPathOf(path), wal.frames)
     markCleanIfComplete(database, hadWal, isWalUndated)
     const found = readContents(database, options.treeZxid)
     const isChanged =

@@ -1,7 +1,7 @@
 /**
  * Syncs files in a thread of its own, which starts with the first call and ends when it is idle.
  * `fs.fsync` would wait in libuv's pool behind the application's hashes, lookups and file calls.
- * Only Deno has to use it.
+ * Deno cannot use that thread, and so uses `fs.fsync`.
  */
 import { fsync, fsyncSync } from 'node:fs'
 import { promisify } from 'node:util'

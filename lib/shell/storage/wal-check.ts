@@ -1,5 +1,5 @@
 /**
- * Checks SQLite's write-ahead log before SQLite opens it.
+ * Checks SQLite's write-ahead log before SQLite opens it, and makes its last commit durable.
  *
  * When SQLite recovers a WAL, it silently stops at the first frame with a wrong checksum. That is
  * right for a transaction that was being written during a power failure. But after a flipped bit in
@@ -10,12 +10,11 @@
  *
  * A flipped bit in the very last transaction cannot be distinguished from an incomplete write.
  *
- * Call this only while the database is closed and its lock file is held: closing the file here
- * would drop the locks of this process on it. File format:
- * https://sqlite.org/fileformat2.html#walformat
+ * File format: https://sqlite.org/fileformat2.html#walformat
  */
-import { closeSync, readSync, statSync } from 'node:fs'
+import { closeSync, fsyncSync, readSync, statSync, writeSync } from 'node:fs'
 import { openSync } from '../platform/files.js'
+import { ReadError } from './disk-retries.js'
 
 const HEADER_BYTES = 32
 const FRAME_HEADER_BYTES = 24
@@ -44,11 +43,15 @@ export interface WalFinding {
   readonly damage: string | undefined
 }
 
+/** What a `ReadError` says if the WAL differs from its first reading. */
+export const CHANGED = 'two attempts to read its WAL found different contents'
+
 const EMPTY: WalFinding = { frames: 0, damage: undefined }
 
 /** Gets the page of each valid frame, in order. The buffer is reused after the call. */
 type OnPage = (number: number, page: Buffer, isCommit: boolean) => void
 
+/** No connection may be writing to the WAL. */
 export function checkWal(path: string, onPage?: OnPage): WalFinding {
   const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0
   if (size === 0) return EMPTY
@@ -58,6 +61,57 @@ export function checkWal(path: string, onPage?: OnPage): WalFinding {
   } finally {
     closeSync(file)
   }
+}
+
+export function frameOffsetOf(index: number, pageBytes: number): number {
+  return HEADER_BYTES + index * (FRAME_HEADER_BYTES + pageBytes)
+}
+
+/**
+ * Writes the last transaction of a WAL again, and syncs it. If its first sync has failed, Linux may
+ * have it only in the cache, and no later sync would write it. A checkpoint must not copy such
+ * frames, because they can vanish before it ends (wal-sync.ts).
+ *
+ * The caller must hold SQLite's lock on the database.
+ *
+ * @param frames  The number of valid frames, up to the last commit.
+ * @throws ReadError if a frame is no longer valid. Only verified frames are written.
+ */
+export function rewriteLastCommit(path: string, frames: number): void {
+  if (frames === 0) return
+  const file = openSync(path, 'r+')
+  try {
+    const headerBytes = Buffer.alloc(HEADER_BYTES)
+    readSync(file, headerBytes, 0, HEADER_BYTES, 0)
+    const header = readHeader(headerBytes)
+    if (header === undefined) throw new ReadError(CHANGED)
+    rewriteFrames(file, header, frames)
+    fsyncSync(file)
+  } finally {
+    closeSync(file)
+  }
+}
+
+function rewriteFrames(file: number, header: WalHeader, frames: number): void {
+  const frame = Buffer.alloc(FRAME_HEADER_BYTES + header.pageBytes)
+  const read = (index: number): Buffer => {
+    const at = frameOffsetOf(index, header.pageBytes)
+    if (readSync(file, frame, 0, frame.length, at) < frame.length) throw new ReadError(CHANGED)
+    return frame
+  }
+  let first = frames - 1
+  while (first > 0 && !isCommit(read(first - 1), header)) first -= 1
+  const checksum = first === 0 ? header.checksum : checksumIn(frame)
+  for (let index = first; index < frames; index++) {
+    if (!continues(read(index), header, checksum)) throw new ReadError(CHANGED)
+    const at = frameOffsetOf(index, header.pageBytes)
+    for (let done = 0; done < frame.length;)
+      done += writeSync(file, frame, done, frame.length - done, at + done)
+  }
+}
+
+function checksumIn(frame: Buffer): Checksum {
+  return { first: frame.readUInt32BE(16), second: frame.readUInt32BE(20) }
 }
 
 function checkFile(file: number, size: number, onPage?: OnPage): WalFinding {

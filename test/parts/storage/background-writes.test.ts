@@ -1,6 +1,6 @@
 /** Transactions whose fsync does not block the thread. */
 import { execFileSync } from 'node:child_process'
-import { appendFileSync, closeSync, fstatSync, openSync, readFileSync, statSync } from 'node:fs'
+import { appendFileSync, closeSync, openSync, readFileSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -8,8 +8,7 @@ import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { makeZxid } from '../../../lib/core/protocol/zxid.js'
 import type { Write } from '../../../lib/core/replica/effect.js'
-import { CAN_DELETE_OPEN_FILES } from '../../../lib/shell/platform/system.js'
-import { DatabaseDescriptors } from '../../../lib/shell/storage/database-descriptors.js'
+import { REPORTS_SYNC_ERRORS_TO_ALL } from '../../../lib/shell/platform/system.js'
 import {
   append,
   copyFiles,
@@ -23,20 +22,16 @@ import {
   zxidsOf,
 } from './support.js'
 
-const test = CAN_DELETE_OPEN_FILES ? ava.serial : ava.skip
+const test = REPORTS_SYNC_ERRORS_TO_ALL ? ava.serial : ava.skip
 
 function start(t: ExecutionContext) {
   const dir = temporaryDirectory(t)
-  const descriptors = new DatabaseDescriptors()
-  const storage = sqliteIn(dir, { descriptors })
+  const storage = sqliteIn(dir)
   const recovered = storage.open()
-  t.teardown(() => {
-    storage.close()
-    descriptors.close()
-  })
+  t.teardown(() => storage.close())
   const write = (...writes: Write[]) =>
     storage.writeInBackground(writes) ?? t.fail('it was refused')
-  return { dir, storage, descriptors, recovered, write }
+  return { dir, storage, recovered, write }
 }
 
 function zxidsIn(dir: string): number[] {
@@ -91,7 +86,7 @@ test('a second transaction cannot begin before the first is synced', async (t) =
   const { write } = start(t)
   const synced = write(append(1, 1, 1))
   t.throws(() => write(append(1, 2, 2)), { message: /must be on the disk before the next/ })
-  await synced
+  await t.throwsAsync(synced, { code: 'STORAGE' })
 })
 
 test('a last write and a close during the sync lose nothing', async (t) => {
@@ -127,9 +122,4 @@ test('old snapshots and trimmed txns are deleted without maintenance', async (t)
     sizes.push(storage.bytes)
   }
   t.is(sizes.at(-1), sizes[3])
-})
-
-test('the file that is synced in the background is the write-ahead log', (t) => {
-  const { dir, descriptors } = start(t)
-  t.is(fstatSync(descriptors.wal!).ino, statSync(join(dir, '1.db-wal')).ino)
 })
