@@ -5,6 +5,7 @@
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
+import { assert } from '../../core/base/assert.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { PROTOCOL_VERSION } from '../../core/protocol/member.js'
 import type { DialDirectly, DirectConnection } from '../../core/replica/direct-link.js'
@@ -56,6 +57,8 @@ class DirectSocket implements DirectConnection {
   }
 
   send(batch: DirectBatch): void {
+    assert(this.#answer === undefined, 'a batch must follow the answer to the query')
+    assert(this.#events !== undefined, 'a closed link must get no batch')
     const frame = DIRECT_BATCHES.encode([batch])
     if (batch.requests.length > 0) this.#journal.batches.append(frame)
     this.#socket.write(frame)

@@ -6,6 +6,7 @@
  * another. Before the route changes to the replica, the replica gets those of the link, and the
  * leader ignores the ones that it has seen.
  */
+import { assert } from '../../core/base/assert.js'
 import { Fifo } from '../../core/base/fifo.js'
 import { DIRECT_BATCH_BYTES_MAX } from '../../core/base/limits.js'
 import type { Request, SessionRequest } from '../../core/protocol/request.js'
@@ -57,13 +58,26 @@ export class DirectRoute implements Pick<ViewPort, 'send'> {
     this.#options = options
   }
 
+  /** @throws InvariantError, with which the View's `Outbox` stops the replica. */
   send(outputs: readonly ViewOutput[]): void {
+    this.#send(outputs)
+    const isOnLink = this.#onLink.length > 0
+    assert(!isOnLink || this.#atReplica.length === 0, 'unsettled requests must be on one route')
+    assert(
+      this.isOpen || (!isOnLink && this.#round === undefined),
+      'only an open link may have unanswered requests or syncs',
+    )
+  }
+
+  #send(outputs: readonly ViewOutput[]): void {
     let requests = NO_REQUESTS
     let round: number | undefined
     const others: ViewOutput[] = []
     for (const output of outputs) {
-      if (output.kind === 'requests') requests = output.requests
-      else if (output.kind === 'sync') round = output.round
+      if (output.kind === 'requests') {
+        assert(requests === NO_REQUESTS, 'the requests of a flush must be in one output')
+        requests = output.requests
+      } else if (output.kind === 'sync') round = output.round
       else others.push(output)
     }
     if (requests.length === 0 && round === undefined) return this.#toReplica(outputs)

@@ -28,7 +28,10 @@ export type DirectReply =
   | { readonly kind: 'txns'; readonly entries: readonly Entry<Txn>[] }
   | { readonly kind: 'synced'; readonly round: number; readonly zxid: Zxid }
 
-/** The View's end of a link. None of its methods throws, or calls an event before it returns. */
+/**
+ * The View's end of a link. None of its methods throws for a fault of the link, or calls an event
+ * before it returns.
+ */
 export interface DirectConnection {
   /** False while earlier bytes have not left this thread. */
   readonly isWritable: boolean

@@ -2,6 +2,7 @@
 import { randomInt } from 'node:crypto'
 import type { Socket } from 'node:net'
 import createDebug from 'debug'
+import { assert } from '../../core/base/assert.js'
 import { DIRECT_QUEUE_BYTES_MAX } from '../../core/base/limits.js'
 import type { DirectLinkId, DirectReply } from '../../core/replica/direct-link.js'
 import type { Input } from '../../core/replica/input.js'
@@ -45,6 +46,7 @@ export class DirectSockets {
   }
 
   send(id: DirectLinkId, replies: readonly DirectReply[]): void {
+    assert(replies.length > 0, 'a View must not be woken without a reply')
     const socket = this.#sockets.get(id)
     if (socket === undefined) return this.#enqueue({ kind: 'directDown', id })
     const frame = DIRECT_REPLIES.encode(replies)

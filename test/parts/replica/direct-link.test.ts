@@ -1,6 +1,7 @@
 /** The View of an observer talks to the leader directly (docs/internals/direct-link.md). */
 import test from 'ava'
 import type { Session } from '../../../lib/app/session/session.js'
+import { assert } from '../../../lib/core/base/assert.js'
 import { BURST_EVENTS } from '../../../lib/core/base/throttle.js'
 import type { DirectBatch } from '../../../lib/core/replica/direct-link.js'
 import { DEFAULT_REPLICA_TIMING } from '../../../lib/core/replica/options.js'
@@ -191,6 +192,18 @@ test('a blocked thread delays neither its write nor its replica, if the leader d
   view.actor.resume()
   t.is(await story.settled(created), '/b')
   await scene.write(3)
+})
+
+test('a broken invariant of the link fails the session, and throws to no caller', async (t) => {
+  const scene = await Scene.begin()
+  const failures: string[] = []
+  scene.story.world.listener.failed = (what) => void failures.push(what)
+  scene.link.send = () => assert(false, 'planted')
+  const failure = scene.zk.setData('/a', 'x').catch((error: unknown) => error)
+  t.true((await scene.story.settled(failure)) instanceof Error)
+  t.deepEqual(failures, ['view failure'])
+  t.is(scene.zk.state, 'failed')
+  t.is(scene.view.view.status().error?.message, 'planted')
 })
 
 test('a replica that closes stores the writes that have resolved in its View', async (t) => {

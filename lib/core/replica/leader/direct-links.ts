@@ -3,6 +3,7 @@
  * View waits for, with those before them. The View's replica still gets every txn, in batches, and
  * passes it on. So this class may give up on any link at any time.
  */
+import { assert } from '../../base/assert.js'
 import { DIRECT_BATCH_BYTES_MAX } from '../../base/limits.js'
 import type { Zxid } from '../../protocol/zxid.js'
 import type { Txn } from '../../tree/txn.js'
@@ -55,7 +56,10 @@ export class DirectLink {
     // The log may have been trimmed while a sync waited for a commit. The replica's next batch has
     // the txns then.
     if (upTo > this.#sent && this.#sent >= history.base) {
-      this.#replies.unshift({ kind: 'txns', entries: history.between(this.#sent, upTo) })
+      const entries = history.between(this.#sent, upTo)
+      const last = entries.at(-1)?.zxid ?? 0
+      assert(last <= history.committed, 'a direct link must carry only committed txns')
+      this.#replies.unshift({ kind: 'txns', entries })
       this.#sent = upTo
     }
     if (this.#replies.length === 0) return undefined
@@ -86,12 +90,16 @@ export class DirectLinks {
 
   /** Only a member opens a link, so whoever may merely connect gains no way to write. */
   open(id: DirectLinkId, learner: LinkNumber): void {
+    assert(!this.#byId.has(id), 'a direct link must belong to one learner')
+    assert(!this.#byLearner.has(learner), 'a learner must have at most one direct link')
     const link = new DirectLink(id, learner, this.#history)
     this.#byId.set(id, link)
     this.#byLearner.set(learner, link)
   }
 
-  close({ id, learner }: DirectLink): void {
+  close(link: DirectLink): void {
+    const { id, learner } = link
+    assert(this.#byLearner.get(learner) === link, 'only an open direct link may be closed')
     this.#byId.delete(id)
     this.#byLearner.delete(learner)
     this.#emit({ kind: 'closeDirect', id })
