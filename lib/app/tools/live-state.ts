@@ -4,7 +4,7 @@
  * because access to the directory gives access to all data.
  */
 import { realpathSync } from 'node:fs'
-import { statusOf } from './write-backup.js'
+import { newestFirst, statusOf } from './write-backup.js'
 import { sizeOf } from '../../shell/directory/ensemble-file.js'
 import { LiveDirectory } from './query-client.js'
 import type { Patience } from './query-client.js'
@@ -57,7 +57,7 @@ export async function openLiveState(
     return found.filter((status) => status !== undefined)
   }
   const usable = (await statuses()).filter((status) => id === undefined || status.id === id)
-  const [best] = usable.sort((a, b) => (b.state?.zxid ?? -1) - (a.state?.zxid ?? -1))
+  const [best] = usable.sort(newestFirst)
   const client = replicas.find((each) => each.id === best?.id)
   if (client === undefined) {
     live.close()

@@ -117,14 +117,20 @@ async function choose(
   seen: Zxid,
 ): Promise<QueryClient | undefined> {
   const { id } = options
-  const found = await Promise.all(
-    clients.map(async (client) => ({ client, status: await statusOf(client) })),
-  )
+  const askAll = (): Promise<{ client: QueryClient; status: StatusAnswer | undefined }[]> =>
+    Promise.all(clients.map(async (client) => ({ client, status: await statusOf(client) })))
+  const first = await askAll()
+  const silent = clients.filter(({ silence }) => silence !== undefined)
+  // A replica of 0.8.0 counts the txns of its View only once it has given up its leader.
+  const found = silent.length === 0 ? first : await askAll()
   const newest = Math.max(seen, ...found.map(({ status }) => status?.lastCommitted ?? 0))
   const usable = found.filter(({ client }) => id === undefined || client.id === id)
-  const [best] = usable.sort((a, b) => rankOf(b.status) - rankOf(a.status))
+  usable.sort((a, b) => rankOf(b.status) - rankOf(a.status))
+  // If the leader is silent, the replicas that lag may never catch up.
+  if (silent.length > 0) usable.sort((a, b) => newestFirst(a.status, b.status))
+  const [best] = usable
   if (best === undefined) return undefined
-  checkHasState(dir, best.client.id, await catchUp(best.client, newest, options))
+  checkHasState(dir, best.client.id, await catchUp(best.client, newest, silent, options))
   return best.client
 }
 
@@ -132,6 +138,7 @@ async function choose(
 async function catchUp(
   client: QueryClient,
   newest: Zxid,
+  silent: readonly QueryClient[],
   { timeout = TIMEOUT_MS_DEFAULT, onWait, signal }: BackupOptions,
 ): Promise<Zxid> {
   const since = performance.now()
@@ -142,7 +149,8 @@ async function catchUp(
     const waitedMs = performance.now() - since
     if (client.silence !== undefined || waitedMs > timeout) {
       const late = `replica ${client.id} did not catch up with the other replicas within ${timeout} ms`
-      const message = `${client.silence?.reason ?? late}, so no backup was made`
+      const reasons = [...silent.map(({ silence }) => silence?.reason), late]
+      const message = `${client.silence?.reason ?? reasons.join('; ')}, so no backup was made`
       throw new ZooKeeperError('CONNECTION_LOSS', message)
     }
     if (!isReported && waitedMs > REPORT_AFTER_MS) {
@@ -166,6 +174,13 @@ export async function statusOf(client: QueryClient): Promise<StatusAnswer | unde
     ignore(error, 'ask a replica for its status', 'CONNECTION_LOSS')
     return undefined
   }
+}
+
+/** Orders statuses by the newest txn that a read of their replica returns. */
+export function newestFirst(a: StatusAnswer | undefined, b: StatusAnswer | undefined): number {
+  const zxidOf = (status: StatusAnswer | undefined): Zxid =>
+    status?.state === undefined ? -1 : Math.max(status.state.zxid, status.lastCommitted)
+  return zxidOf(b) - zxidOf(a) || (b?.state?.zxid ?? -1) - (a?.state?.zxid ?? -1)
 }
 
 /**

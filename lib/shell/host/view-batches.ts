@@ -4,6 +4,9 @@
  */
 import type { FsyncTrace, ViewInput } from '../../core/replica/view-message.js'
 
+/** The number of the main thread's View, which is attached first. */
+export const MAIN_VIEW = 0
+
 /**
  * Each backup attaches as a View, numbered from this value. Lower numbers belong to threads of the
  * application.

@@ -4,8 +4,12 @@
  * application blocks its thread. Writing them wakes nobody.
  */
 import { Buffer } from 'node:buffer'
+import { assert } from '../../core/base/assert.js'
 import { DIRECT_JOURNAL_BYTES } from '../../core/base/limits.js'
+import type { Zxid } from '../../core/protocol/zxid.js'
 import type { Input } from '../../core/replica/input.js'
+import type { Txn } from '../../core/tree/txn.js'
+import type { Entry } from '../../core/zab/entry.js'
 import { DIRECT_BATCHES, DIRECT_REPLIES } from './direct.js'
 
 /** The lengths of the last four generations, and the number of the current one. */
@@ -51,8 +55,11 @@ class FrameRing {
   read(): Buffer {
     for (;;) {
       const generation = Atomics.load(this.#head, GENERATION)
-      const framesOf = (one: number): Uint8Array =>
-        this.#halves[one & 1]!.subarray(0, Atomics.load(this.#head, one & 3))
+      const framesOf = (one: number): Uint8Array => {
+        const [half, length] = [this.#halves[one & 1]!, Atomics.load(this.#head, one & 3)]
+        assert(length <= half.length, 'the frames of a journal must fit into their half')
+        return half.subarray(0, length)
+      }
       const frames = Buffer.concat([framesOf(generation - 1), framesOf(generation)])
       if (Atomics.load(this.#head, GENERATION) === generation) return frames
     }
@@ -72,6 +79,7 @@ export class DirectJournal {
   readonly batches: FrameRing
   readonly replies: FrameRing
   #readAt: string
+  #last = { position: '', zxid: 0 }
 
   /** @param bytes Each direction keeps at least this many bytes of frames. A multiple of 4. */
   static create(bytes: number = DIRECT_JOURNAL_BYTES): DirectJournal {
@@ -86,18 +94,32 @@ export class DirectJournal {
     this.#readAt = '0 0 0 0'
   }
 
+  /** The newest txn that the View has got over a link; 0 if the journal has none. */
+  get lastZxid(): Zxid {
+    const { position } = this.replies
+    if (position !== this.#last.position) {
+      const zxid = this.#entries().reduce((last, entry) => Math.max(last, entry.zxid), 0)
+      this.#last = { position, zxid }
+    }
+    return this.#last.zxid
+  }
+
   /** Returns the input for the replica of that View; `undefined` if nothing is new. */
   take(view: number): Input | undefined {
     const position = `${this.batches.position} ${this.replies.position}`
     if (position === this.#readAt) return undefined
     this.#readAt = position
     const batches = DIRECT_BATCHES.decoder()(this.batches.read())
-    const replies = DIRECT_REPLIES.decoder()(this.replies.read())
     return {
       kind: 'directJournal',
       view,
       requests: batches.flatMap(({ requests }) => requests),
-      entries: replies.flatMap((reply) => (reply.kind === 'txns' ? reply.entries : [])),
+      entries: this.#entries(),
     }
+  }
+
+  #entries(): Entry<Txn>[] {
+    const replies = DIRECT_REPLIES.decoder()(this.replies.read())
+    return replies.flatMap((reply) => (reply.kind === 'txns' ? reply.entries : []))
   }
 }

@@ -1,9 +1,10 @@
 /** The direct link with real processes. The test's own process is the observer. */
-import { rmSync } from 'node:fs'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join as pathOf } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import { join } from 'vivarium'
 import { backup, restore } from 'vivarium/admin'
+import { openLiveState } from '../../../lib/app/tools/live-state.js'
 import { eventually, temporaryDirectory } from '../../support.js'
 import { onUnix as test } from '../../systems.js'
 import { Remote } from '../remote.js'
@@ -79,4 +80,58 @@ serial('the metrics count the requests that wait on the link', async (t) => {
   t.is(zk.replica.status().route, 'direct')
   await voter.kill()
   await Promise.all(writes)
+})
+
+/**
+ * A voter and two observers, whose replicas get frequent writes only once a minute. Nobody notices
+ * within a test that the voter is suspended.
+ */
+async function pacedSlowly(t: ExecutionContext) {
+  const dir = temporaryDirectory(t)
+  const pace = { batchMs: 60_000, observerMsMax: 60_000, diskMs: 200 }
+  const start = (): Promise<Remote> =>
+    Remote.join(t, { dir, electionTimeout: 60_000 }, { internals: { timing: { pace } } })
+  const [voter, bystander, observer] = [await start(), await start(), await start()]
+  await voter.call('create', '/a', '')
+  /** Suspends the voter while no other replica has the last write, and returns its zxid. */
+  const suspendAfterWrites = async (): Promise<number> => {
+    for (;;) {
+      for (let made = 0; made < 100; made++) await observer.call('setData', '/a', 'earlier')
+      const { mzxid } = await observer.call('setData', '/a', 'last')
+      voter.stop()
+      const live = (await openLiveState(dir, undefined, WAIT))!
+      const statuses = await live.statuses().finally(() => live.close())
+      if (statuses.length === 2 && statuses.every(({ state }) => state!.zxid < mzxid)) return mzxid
+      voter.continue()
+    }
+  }
+  const file = pathOf(temporaryDirectory(t), 'backup')
+  return { dir, file, voter, bystander, observer, suspendAfterWrites }
+}
+
+const WAIT = { timeout: 1000 }
+
+serial('no backup or read lacks a write that a blocked observer has resolved', async (t) => {
+  const { dir, file, voter, bystander, observer, suspendAfterWrites } = await pacedSlowly(t)
+  const resolved = await suspendAfterWrites()
+  const gate = pathOf(temporaryDirectory(t), 'gate')
+  const blocked = observer.call('blockUntil', gate)
+  await eventually('the observer is blocked', () => existsSync(`${gate}.begun`))
+  const live = (await openLiveState(dir, undefined, WAIT))!
+  t.teardown(() => live.close())
+  t.is(live.id, observer.id)
+  const refused = { code: 'CONNECTION_LOSS' }
+  await Promise.all([
+    t.throwsAsync(live.znode('/a'), refused),
+    t.throwsAsync(backup(dir, file, { ...WAIT, id: bystander.id }), refused),
+    t.throwsAsync(backup(dir, file, WAIT), { ...refused, message: /replica 1 .* no answer/ }),
+  ])
+  t.false(existsSync(file))
+
+  // Without a leader, the replica takes the txns from its View.
+  const made = backup(dir, file, { id: observer.id })
+  await voter.kill()
+  t.true((await made).zxid >= resolved)
+  writeFileSync(gate, '')
+  await blocked
 })
