@@ -41,6 +41,7 @@ const RUNS = {
     'system/interop/failover-run.js',
   ],
   faults: ['real processes with full and failing disks', 'system/faults/run.js'],
+  sweep: ['makes each system call of each phase fail', 'system/sweep/run.js'],
   members: ['adds, removes and kills members while all write', 'system/members/run.js'],
   discover: [
     'identical instances in network namespaces are scaled, replaced and killed',

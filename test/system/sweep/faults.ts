@@ -1,0 +1,111 @@
+/** The faults of the sweep: which call fails, with which error, and for how long. */
+import { constants } from 'node:os'
+
+/**
+ * The errors that the manual pages give for a lack of resources, a missing permission and a bad
+ * disk. The names of the calls are those of shim.c, where `create` is `open` with `O_CREAT`.
+ * With `EIO-cached`, the bytes of the failed sync stay readable for a while.
+ */
+const ERRORS: Readonly<Record<string, readonly string[]>> = {
+  open: ['EMFILE', 'EACCES', 'EIO', 'ENOMEM'],
+  create: ['ENOSPC', 'EMFILE', 'EACCES', 'EROFS'],
+  read: ['EIO'],
+  write: ['ENOSPC', 'EIO', 'EDQUOT'],
+  sync: ['EIO', 'EIO-cached', 'ENOSPC'],
+  truncate: ['EIO', 'EPERM'],
+  close: ['EIO', 'ENOSPC'],
+  stat: ['EIO', 'EACCES', 'ENOMEM'],
+  statfs: ['EIO', 'EACCES', 'ENOMEM'],
+  access: ['EIO', 'EACCES', 'ENOMEM'],
+  readlink: ['EIO', 'EACCES', 'ENOMEM'],
+  list: ['EMFILE', 'EACCES', 'EIO', 'ENOMEM'],
+  mkdir: ['ENOSPC', 'EACCES', 'EROFS'],
+  rmdir: ['EACCES', 'EROFS'],
+  rename: ['ENOSPC', 'EACCES', 'EIO'],
+  link: ['ENOSPC', 'EPERM', 'EIO'],
+  unlink: ['EIO', 'EACCES', 'EROFS'],
+  chmod: ['EPERM', 'EIO'],
+  chown: ['EPERM', 'EIO'],
+  lock: ['ENOLCK'],
+  socket: ['EMFILE', 'ENOBUFS', 'EACCES'],
+  bind: ['EACCES', 'ENOMEM'],
+  listen: ['EADDRINUSE'],
+  connect: ['EACCES', 'EAGAIN', 'EADDRNOTAVAIL'],
+  accept: ['EMFILE', 'ENOBUFS', 'EPERM'],
+  send: ['ENOBUFS', 'ENOMEM'],
+  receive: ['ENOMEM'],
+  getifaddrs: ['EMFILE', 'ENOMEM'],
+  epoll_create: ['EMFILE', 'ENOMEM'],
+  thread: ['EAGAIN'],
+}
+
+export const LASTING_MS = 2000
+/** Up to this number, each call of a kind fails in some trial. Then the numbers grow by half. */
+const DENSE_CALLS = 6
+
+export interface Fault {
+  readonly call: string
+  /** The name of the file, with `N` for numbers, or the family of the socket, or `-`. */
+  readonly target: string
+  readonly nth: number
+  readonly error: string
+  /** `once`, or `lasting` for two seconds. */
+  readonly duration: string
+}
+
+export function errnoNameOf({ error }: Fault): string {
+  return error.replace('-cached', '')
+}
+
+/** The command that makes shim.c count the calls, and inject the fault if there is one. */
+export function commandOf(fault: Fault | undefined): string {
+  if (fault === undefined) return 'count - - 0 0 0 0'
+  const errno = constants.errno[errnoNameOf(fault) as keyof typeof constants.errno]
+  const durationMs = fault.duration === 'lasting' ? LASTING_MS : 0
+  const isCached = Number(fault.error.endsWith('-cached'))
+  return `count ${fault.call} ${fault.target} ${fault.nth} ${errno} ${durationMs} ${isCached}`
+}
+
+/**
+ * Returns the faults for a run that has made these calls, each as `CALL TARGET`.
+ *
+ * @param isExhaustive  If false, long series of one kind of call are thinned out, and the errors of
+ *   a call take turns. A sync always gets all its errors.
+ */
+export function faultsOf(calls: readonly string[], isExhaustive: boolean): Fault[] {
+  const faults: Fault[] = []
+  for (const [index, kind] of [...new Set(calls)].toSorted().entries()) {
+    const [call = '', target = ''] = kind.split(' ')
+    // No disk is behind /proc.
+    const errors = ERRORS[call]!.filter((error) => error !== 'EIO' || !target.startsWith('proc/'))
+    const count = calls.filter((each) => each === kind).length
+    for (const [turn, nth] of numbersUpTo(count, isExhaustive ? count : DENSE_CALLS).entries())
+      for (const [shift, duration] of ['once', 'lasting'].entries()) {
+        const next = errors[(index + turn + shift) % errors.length]!
+        for (const error of isExhaustive || call === 'sync' ? errors : [next])
+          faults.push({ call, target, nth, error, duration })
+      }
+  }
+  return faults
+}
+
+function numbersUpTo(last: number, dense: number): number[] {
+  const numbers: number[] = []
+  for (let nth = 1; nth < last; nth = nth < dense ? nth + 1 : Math.ceil(nth * 1.5))
+    numbers.push(nth)
+  return [...numbers, last]
+}
+
+/** SQLite does not pass on the error of the system. These of its own codes say as much. */
+const SQLITE_CODES: Readonly<Record<string, RegExp>> = {
+  EIO: /SQLITE_IOERR/,
+  ENOSPC: /SQLITE_FULL/,
+  ENOLCK: /SQLITE_IOERR_(RD|CHECKRESERVED)?LOCK/,
+}
+
+/** True if a `Rejection` with this message has a code, and names the injected error. */
+export function namesCause(message: string, fault: Fault): boolean {
+  const name = errnoNameOf(fault)
+  if (/rejects with undefined/.test(message)) return false
+  return message.includes(name) || SQLITE_CODES[name]?.test(message) === true
+}

@@ -1,0 +1,211 @@
+/**
+ * One trial: the subject goes through a phase while a fault strikes. Afterwards these must hold:
+ *
+ * - Its process lives, and no call hangs.
+ * - Only a start, a backup and `close` may reject, with a code, and the error names the cause.
+ * - When the fault has ended, the replica takes writes again by itself.
+ * - It has no more files, sockets and watches than without the fault, and none after `close`.
+ * - Its database is intact and has every resolved write, also after the bytes of failed syncs have
+ *   left the cache. A backup that has resolved is intact. The next start finds everything.
+ */
+import { basename, join } from 'node:path'
+import { inspectDirectory } from '../../../lib/app/tools/inspect.js'
+import { eventually, pause } from '../../support.js'
+import { LASTING_MS, commandOf, namesCause } from './faults.js'
+import type { Fault } from './faults.js'
+import { OLD_NAMES } from './lane.js'
+import type { Lane, Layout } from './lane.js'
+import { Rejection } from './member.js'
+import type { Member } from './member.js'
+import { PHASES } from './phases.js'
+import type { Phase, PhaseName } from './phases.js'
+
+export const DISKS = ['quick', 'slow'] as const
+/** From 100 ms on, a replica syncs in the background. */
+const SLOW_SYNC_MS = 105
+
+export interface Scene {
+  readonly layout: Layout
+  readonly disk: (typeof DISKS)[number]
+  readonly phase: PhaseName
+}
+
+export interface Outcome {
+  /** The calls of the phase, each as `CALL TARGET`. One that has failed begins with `!`. */
+  readonly calls: readonly string[]
+  /** The files and sockets that the subject had open after the phase. */
+  readonly held: readonly string[]
+  readonly violation: string | undefined
+  /** What the subject has printed. */
+  readonly output: string
+}
+
+export class Trial {
+  readonly lane: Lane
+  readonly layout: Layout
+  readonly disk: Scene['disk']
+  readonly #phase: Phase
+  readonly #fault: Fault | undefined
+  readonly #resolved: string[]
+  /** An error that misses its cause. It is reported last, so that it hides nothing worse. */
+  #poorError: string | undefined
+  #peerJoined: Promise<void> | undefined
+  #isJoined = false
+  #writes = 0
+  #lastZxid = 0
+  #backup: { readonly file: string; readonly zxid: number } | undefined
+  #held: readonly string[] = []
+
+  /** Without a fault, the trial only lists the calls of the phase. */
+  constructor(lane: Lane, { layout, disk, phase }: Scene, fault?: Fault) {
+    this.lane = lane
+    this.layout = layout
+    this.disk = disk
+    this.#phase = PHASES[phase]
+    this.#fault = fault
+    this.#resolved = this.#phase.isEmpty ? [] : [...OLD_NAMES]
+  }
+
+  /** @param usuallyHeld  `held` of the same trial without a fault. */
+  async run(usuallyHeld?: readonly string[]): Promise<Outcome> {
+    const { lane } = this
+    let violation: string | undefined
+    try {
+      await lane.prepare(this.layout, !this.#phase.isEmpty)
+      await this.#run(usuallyHeld)
+      violation = this.#poorError
+    } catch (error) {
+      violation = (error as Error).message
+      await lane.kill()
+    }
+    return { calls: lane.calls, held: this.#held, violation, output: lane.subject.output }
+  }
+
+  async join(member: Member): Promise<void> {
+    await member.call('join', this.lane.optionsOf(this.layout, member === this.lane.peer ? 2 : 1))
+    if (member === this.lane.subject) this.#isJoined = true
+  }
+
+  async write(member: Member = this.lane.subject): Promise<void> {
+    const name = `new-${(this.#writes += 1)}`
+    const zxid = await member.call('create', name)
+    this.#lastZxid = Math.max(this.#lastZxid, zxid)
+    this.#resolved.push(name)
+  }
+
+  async backUp(): Promise<void> {
+    const backup = { file: join(this.lane.root, 'state.backup'), zxid: this.#lastZxid }
+    if (await this.mayReject(this.lane.subject.call('backup', backup.file))) this.#backup = backup
+  }
+
+  async close(): Promise<void> {
+    this.#isJoined = false
+    await this.mayReject(this.lane.subject.call('close'))
+  }
+
+  /** Returns false if the call has rejected because of the fault. */
+  async mayReject(call: Promise<unknown>): Promise<boolean> {
+    try {
+      await call
+      return true
+    } catch (error) {
+      if (!(error instanceof Rejection) || this.#fault === undefined) throw error
+      if (!namesCause(error.message, this.#fault))
+        this.#poorError = `the error lacks a code or its cause: ${error.message}`
+      return false
+    }
+  }
+
+  hasCalled(pattern: RegExp): boolean {
+    return this.lane.calls.some((call) => pattern.test(call))
+  }
+
+  async #run(usuallyHeld: readonly string[] | undefined): Promise<void> {
+    const { subject, neighbour, peer } = this.lane
+    await subject.call('shim', 'reset')
+    const idle = await subject.call('descriptors')
+    await this.#goThroughPhase()
+    if (!this.#isJoined) await this.join(subject)
+    await this.#peerJoined
+    await this.write()
+    await this.#checkRunning(usuallyHeld)
+
+    await neighbour.leave()
+    await subject.call('shim', 'evict')
+    await this.write()
+    await subject.call('close')
+    await subject.call('shim', 'reset')
+    await this.#expectAtMost('after close', idle, (all) => all)
+    await this.#checkFiles()
+    await this.join(subject)
+    const found = new Set(await subject.call('names'))
+    const lost = this.#resolved.filter((name) => !found.has(name))
+    if (lost.length > 0) throw new Error(`${lost.length} resolved writes are lost: ${lost[0]} …`)
+    await subject.leave()
+    // Without the subject, no leader can end the peer's session.
+    await peer.leave(1)
+  }
+
+  async #goThroughPhase(): Promise<void> {
+    const { subject, peer } = this.lane
+    // The peer's start ends only when the other voter runs. `#run` awaits it.
+    if (this.layout === 'listed') this.#peerJoined = this.join(peer)
+    this.#peerJoined?.catch(() => undefined)
+    await this.#phase.before?.(this)
+    if (this.#phase.before !== undefined) await this.#peerJoined
+    if (this.disk === 'slow') await subject.call('shim', `slow ${SLOW_SYNC_MS}`)
+    if (this.#isJoined) await this.write()
+    await subject.call('shim', commandOf(this.#fault))
+    await this.#phase.during(this)
+    await subject.call('shim', 'stop')
+    if (this.#fault?.duration === 'lasting' && this.hasCalled(/^!/)) await pause(LASTING_MS)
+    if (this.#fault === undefined && !this.hasCalled(this.#phase.makes))
+      throw new Error(`the phase has made no call like ${this.#phase.makes}`)
+    await subject.call('shim', 'slow 0')
+  }
+
+  async #checkRunning(usuallyHeld: readonly string[] | undefined): Promise<void> {
+    const { subject } = this.lane
+    const { failure, watches } = await subject.call('status')
+    if (failure !== undefined) throw new Error(`the session has ended with ${failure}`)
+    if (watches > 0) throw new Error(`${watches} watches are left`)
+    // Links that no write needs may come a moment later.
+    if (usuallyHeld === undefined) await pause(500)
+    else await this.#expectAtMost('after the fault', usuallyHeld, filesAndSockets)
+    this.#held = filesAndSockets(await subject.call('descriptors'))
+  }
+
+  async #expectAtMost(
+    when: string,
+    usual: readonly string[],
+    select: (all: string[]) => string[],
+  ): Promise<void> {
+    let open: string[] = []
+    const isFew = async (): Promise<boolean> =>
+      (open = select(await this.lane.subject.call('descriptors'))).length <= usual.length
+    await eventually(when, isFew, this.lane.hangMs).catch(() => {
+      const added = open.filter((name) => !usual.some((one) => basename(one) === basename(name)))
+      const names = added.map((name) => basename(name)).join(' ')
+      throw new Error(`${when}, ${open.length - usual.length} more descriptors are open: ${names}`)
+    })
+  }
+
+  /** Reads the voter's own files, because after a start the peer could hide a loss. */
+  async #checkFiles(): Promise<void> {
+    const { dir } = this.lane.optionsOf(this.layout)
+    for (const { id, held, damage, checks, log } of await inspectDirectory(dir, { id: 1 })) {
+      const problem = held ?? damage ?? checks?.find((check) => check.problem)?.problem
+      if (problem !== undefined) throw new Error(`database ${id} is not intact: ${problem}`)
+      if ((log?.last ?? log?.base ?? 0) < this.#lastZxid)
+        throw new Error(`database ${id} lacks resolved writes`)
+    }
+    if (this.#backup === undefined) return
+    if ((await this.lane.subject.call('checkBackup', this.#backup.file)) < this.#backup.zxid)
+      throw new Error('the backup lacks resolved writes')
+  }
+}
+
+/** Leaves out the descriptors of event loops, because the thread for syncs starts on demand. */
+function filesAndSockets(descriptors: string[]): string[] {
+  return descriptors.filter((name) => !/^(pipe:|anon_inode:\[event|\/dev\/null$|\/$)/.test(name))
+}
