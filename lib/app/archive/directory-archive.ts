@@ -4,11 +4,14 @@
  */
 import { randomUUID } from 'node:crypto'
 import { constants } from 'node:fs'
-import { join } from 'node:path'
+import type { Stats } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { wallMs } from '../../shell/time/real-time.js'
 import { retryWhileBusyAsync } from '../../shell/platform/files.js'
-import { ignoring } from '../api/ignored-errors.js'
+import { isOnlyName } from '../../shell/platform/file-owner.js'
+import type { Owner } from '../../shell/platform/file-owner.js'
+import { ignore, ignoring } from '../api/ignored-errors.js'
 import type { Archive } from './archive.js'
 import { FileCalls } from './file-calls.js'
 import type { FileCall } from './file-calls.js'
@@ -17,14 +20,22 @@ const UNFINISHED = /^\.[\da-f-]{36}\.unfinished$/
 /** An unfinished file of this age belongs to a process that has died. */
 const ABANDONED_MS = 3_600_000
 const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS', 'EISDIR']
+const GROUP_OR_OTHERS_WRITE = 0o022
 const CHUNK_BYTES = 256 * 1024
 const CREATE_SYNCED = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_SYNC
 
 export class DirectoryArchive implements Archive {
   readonly #dir: string
   readonly #calls: FileCalls
+  readonly #owner: () => Owner | undefined
 
-  constructor(dir: string, calls: FileCalls = new FileCalls()) {
+  /** @param owner Returns the user to whom root gives its files in the data directory, if any. */
+  constructor(
+    dir: string,
+    calls: FileCalls = new FileCalls(),
+    owner: () => Owner | undefined = () => undefined,
+  ) {
+    this.#owner = owner
     this.#dir = dir
     this.#calls = calls
   }
@@ -53,7 +64,7 @@ export class DirectoryArchive implements Archive {
     const call = await this.#calls.begin(signal)
     const unfinished = join(this.#dir, `.${randomUUID()}.unfinished`)
     try {
-      await write(call, unfinished, data)
+      await write(call, unfinished, data, this.#owner)
       if (!(await this.#publish(call, unfinished, name))) return false
     } finally {
       await remove(call, unfinished)
@@ -102,15 +113,54 @@ async function* chunksOf(call: FileCall, path: string): AsyncGenerator<Uint8Arra
   }
 }
 
-async function write(call: FileCall, path: string, data: Blob): Promise<void> {
+async function write(
+  call: FileCall,
+  path: string,
+  data: Blob,
+  owner: () => Owner | undefined,
+): Promise<void> {
   // Node's permission model disables `fs.fsync`, so each write is synced then.
   const canSync = Reflect.get(process, 'permission') === undefined
   const file = await call<number>('open', path, canSync ? 'wx' : CREATE_SYNCED, 0o640)
   try {
+    await give(call, path, file, owner).catch(
+      ignoring("give a file to the data directory's user", 'EPERM', 'EINVAL', 'ENOTSUP'),
+    )
     for await (const chunk of data.stream()) await call('writeFile', file, chunk)
     if (canSync) await call('fsync', file)
   } finally {
     await call('close', file)
+  }
+}
+
+/**
+ * Gives root's new file to the service's user, who could otherwise not read it. That happens only
+ * in a directory that is not root's alone (shell/platform/file-owner.ts has the reasons).
+ */
+async function give(
+  call: FileCall,
+  path: string,
+  file: number,
+  findOwner: () => Owner | undefined,
+): Promise<void> {
+  const owner = findOwner()
+  if (owner === undefined) return
+  const descriptor = await call<number>('open', dirname(path), 'r')
+  try {
+    const { uid, mode } = await call<Stats>('fstat', descriptor)
+    if (uid !== owner.uid && (mode & GROUP_OR_OTHERS_WRITE) === 0) return
+    const found = await call<Stats>('lstat', `/proc/self/fd/${descriptor}/${basename(path)}`).catch(
+      (error: unknown) => {
+        ignore(error, 'name a directory by its descriptor', 'ENOENT', 'ERR_ACCESS_DENIED')
+        return call<Stats>('lstat', path)
+      },
+    )
+    const created = await call<Stats>('fstat', file)
+    // A group that the file has inherited from the directory stays.
+    if (isOnlyName(found, created))
+      await call('fchown', file, owner.uid, created.gid === 0 ? owner.gid : created.gid)
+  } finally {
+    await call('close', descriptor)
   }
 }
 

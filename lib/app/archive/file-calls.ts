@@ -17,8 +17,11 @@ import { ignore } from '../api/ignored-errors.js'
 
 type Name =
   | 'close'
+  | 'fchown'
+  | 'fstat'
   | 'fsync'
   | 'link'
+  | 'lstat'
   | 'open'
   | 'read'
   | 'readdir'
@@ -70,7 +73,7 @@ process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'))
 process.on('message', ({ id, name, args }) => {
   const done = (error, value, buffer) => process.send(
     error ? { id, error: { message: error.message, code: error.code } }
-      : { id, value: name === 'read' ? buffer.subarray(0, value) : name === 'stat' ? { ...value } : value },
+      : { id, value: name === 'read' ? buffer.subarray(0, value) : name.endsWith('stat') ? { ...value } : value },
     () => {})
   try {
     if (name === 'read') fs.read(args[0], Buffer.alloc(args[1]), done)

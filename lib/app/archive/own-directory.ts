@@ -4,10 +4,12 @@
  */
 import { Buffer } from 'node:buffer'
 import { randomUUID } from 'node:crypto'
-import { constants, open, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { constants, open, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { shellQuote } from '../../core/base/shell-quote.js'
 import { retryWhileBusyAsync } from '../../shell/platform/files.js'
+import { checkLink } from '../../shell/storage/foreign-links.js'
+import { giveFile } from '../../shell/platform/file-owner.js'
 import { recordedSource } from '../tools/restore-record.js'
 import { ignore, ignoring } from '../api/ignored-errors.js'
 import type { DirectoryRef } from './moving-directory.js'
@@ -45,7 +47,14 @@ export async function readJson(path: string): Promise<object | undefined> {
 export async function writeJson(path: string, value: object): Promise<boolean> {
   const unfinished = `${path}.${randomUUID()}`
   try {
-    await writeFile(unfinished, `${JSON.stringify(value)}\n`, { flush: true })
+    const file = await open(unfinished, 'wx')
+    try {
+      giveFile(unfinished, file.fd)
+      await file.writeFile(`${JSON.stringify(value)}\n`)
+      await file.sync()
+    } finally {
+      await file.close()
+    }
     await retryWhileBusyAsync(() => rename(unfinished, path))
     return true
   } catch (error) {
@@ -62,6 +71,7 @@ export async function writeJson(path: string, value: object): Promise<boolean> {
  */
 export async function overwriteJson(path: string, value: object): Promise<boolean> {
   try {
+    checkLink(path)
     const file = await open(path, constants.O_WRONLY | constants.O_NOFOLLOW)
     try {
       const text = Buffer.from(`${JSON.stringify(value)}\n`)

@@ -15,6 +15,7 @@ import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
 import type { ThreadOptions } from '../../shell/thread/thread-options.js'
 import { readBackup } from '../../shell/storage/backup-file.js'
+import { ownerFor } from '../../shell/platform/file-owner.js'
 import { SlotLock, isLocked } from '../../shell/storage/slot-lock.js'
 import { clearInterval, setInterval, setTimeout } from '../../shell/time/real-time.js'
 import { systemClock } from '../../shell/time/system-clock.js'
@@ -32,6 +33,7 @@ import type { ArchiveReport } from './archive-report.js'
 import { DirectoryArchive } from './directory-archive.js'
 import { fingerprintsOf } from './fingerprint.js'
 import { inWorkFolder } from './work-folder.js'
+import { FileCalls } from './file-calls.js'
 import { Founder } from './founder.js'
 import type { Download } from './founder.js'
 import { writeLastBackup } from './last-backup.js'
@@ -106,7 +108,10 @@ export class ReplicaArchive {
     { dir, ensemble, secret, otherSecrets, autoRestore }: Member,
   ) {
     const instance = ensemble.kind === 'instance' ? ensemble : undefined
-    this.#archive = typeof given === 'string' ? new DirectoryArchive(given) : given
+    this.#archive =
+      typeof given === 'string'
+        ? new DirectoryArchive(given, new FileCalls(), () => ownerFor(this.#dir.path))
+        : given
     this.#dir = new MovingDirectory(dir)
     this.#service = instance?.service
     this.#fingerprints = fingerprintsOf(secret, otherSecrets)

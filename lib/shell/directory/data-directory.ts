@@ -2,10 +2,13 @@
  * Creates the directory of `join` if it is missing, and checks which other users may write to it.
  */
 import {
-  chmodSync,
-  chownSync,
+  closeSync,
+  constants,
   existsSync,
+  fchmodSync,
+  fchownSync,
   mkdirSync,
+  openSync,
   readdirSync,
   realpathSync,
   statSync,
@@ -15,6 +18,8 @@ import { dirname, join, resolve } from 'node:path'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { accessErrorOf } from '../storage/file-access.js'
+import { giveDirectory } from '../platform/file-owner.js'
+import { HAS_FILE_MODES } from '../platform/system.js'
 import { UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 import { keepOutOfGit } from './gitignore.js'
 
@@ -47,14 +52,25 @@ export function makeDirectory(dir: string): string {
 
 /**
  * Creates a deleted directory again, with its former group and mode, so that the same users can
- * share it.
+ * share it. Root also restores its owner.
  */
-export function recreateDirectory(dir: string, { gid, mode }: Pick<Stats, 'gid' | 'mode'>): void {
+export function recreateDirectory(
+  dir: string,
+  { uid, gid, mode }: Pick<Stats, 'uid' | 'gid' | 'mode'>,
+): void {
   if (existsSync(dir)) return
   makeWithParents(dir, PRIVATE)
+  if (!HAS_FILE_MODES) return
   try {
-    chownSync(dir, -1, gid)
-    chmodSync(dir, mode & 0o7777)
+    // The owner of the parent could replace the new directory by a link.
+    const created = openSync(dir, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW)
+    try {
+      fchownSync(created, -1, gid)
+      fchmodSync(created, mode & 0o7777)
+      giveDirectory(dir, created, uid)
+    } finally {
+      closeSync(created)
+    }
   } catch (error) {
     // This user is not in that group, or another user's process has just created the directory.
     ignore(error, 'restore the group of a directory', UNWRITABLE, 'EINVAL')

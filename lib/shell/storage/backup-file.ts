@@ -30,7 +30,7 @@ import {
 } from './backup-format.js'
 import type { BackupEnd, BackupPart, FrameHeader } from './backup-format.js'
 import { FORMAT_VERSION } from './database-file.js'
-import { openNewFile } from './file-access.js'
+import { openOwnFile } from './file-access.js'
 import { StorageError, storageErrorOf } from './storage-error.js'
 
 const writeAsync = promisify(write)
@@ -73,7 +73,7 @@ export class BackupWriter {
     this.#temporary = temporaryNameOf(path)
     try {
       checkReplaceable(path)
-      this.#file = openNewFile(this.#temporary)
+      this.#file = openOwnFile(this.#temporary)
     } catch (error) {
       throw storageErrorOf(path, error)
     }
@@ -211,7 +211,7 @@ export function writeBackupSync(path: string, parts: Iterable<BackupPart>): Writ
   let [bytes, end]: [number, BackupEnd] = [0, { zxid: 0, digest: 0 }]
   try {
     checkReplaceable(path)
-    const file = openNewFile(temporary)
+    const file = openOwnFile(temporary)
     try {
       appendFileSync(file, MAGIC)
       bytes = MAGIC.length

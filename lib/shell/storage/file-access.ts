@@ -14,9 +14,11 @@ import {
   statSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
+import { giveFile, isRoot, leftByRootAdvice } from '../platform/file-owner.js'
 import { linkSync, openSync, rmSync } from '../platform/files.js'
 import { HAS_FILE_MODES } from '../platform/system.js'
 import { UNWRITABLE, ignore } from '../logging/ignored-errors.js'
+import { checkLink, openAsRoot } from './foreign-links.js'
 import { StorageError, codeOf } from './storage-error.js'
 
 const GROUP_WRITES = 0o020
@@ -26,8 +28,24 @@ const REFUSED = /^(EACCES|EPERM|EROFS)$/
 export const PERMISSIONS_ADVICE =
   "With Node's --permission, a replica needs --allow-worker and --allow-addons, and --allow-fs-read and --allow-fs-write for its directory"
 
-/** Creates a file and opens it for writing. Its mode does not depend on the umask. */
+/**
+ * Creates a file of a data directory, and opens it for writing. Root gives it to the directory's
+ * user (../platform/file-owner.ts).
+ */
 export function openNewFile(path: string): number {
+  const file = openOwnFile(path)
+  try {
+    giveFile(path, file)
+    return file
+  } catch (error) {
+    closeSync(file)
+    rmSync(path, { force: true })
+    throw error
+  }
+}
+
+/** Creates a file of this user, and opens it for writing. Its mode does not depend on the umask. */
+export function openOwnFile(path: string): number {
   const file = openSync(path, 'wx', 0o600)
   if (!HAS_FILE_MODES) return file
   try {
@@ -45,9 +63,12 @@ export function openNewFile(path: string): number {
  *
  * The file is created under a temporary name, closed, and then linked to `path`. Closing it after
  * the link could drop a POSIX lock that this process has taken on it meanwhile (slot-lock.ts).
- * Errors are ignored here: SQLite will meet and report them.
+ * Errors of the file system are ignored here: SQLite will meet and report them.
+ *
+ * @throws StorageError if root must not follow a link at `path`.
  */
 export function createFile(path: string): void {
+  checkLink(path)
   if (existsSync(path)) return
   const own = `${path}.${randomBytes(4).toString('hex')}`
   try {
@@ -63,6 +84,11 @@ export function createFile(path: string): void {
   }
 }
 
+/** Opens an existing file for reading and writing. Throws like `createFile`. */
+export function openExistingFile(path: string): number {
+  return isRoot() ? openAsRoot(path) : openSync(path, 'r+')
+}
+
 /**
  * Returns the id of the file's group if that group may write to the file; otherwise `undefined`.
  */
@@ -76,6 +102,7 @@ export function groupOf(path: string): number | undefined {
  *   report an I/O error.
  */
 export function checkWritable(path: string): void {
+  checkLink(path)
   try {
     closeSync(openSync(path, 'r+'))
   } catch (error) {
@@ -142,7 +169,7 @@ function demand(what: string, path: string): string {
   const bits = (mode & 0o7777).toString(8).padStart(4, '0')
   return (
     `user ${process.geteuid?.()} (groups ${groups}) must be allowed to ${what} ${path}, ` +
-    `which belongs to user ${uid} (group ${gid}) and has mode ${bits}`
+    `which belongs to user ${uid} (group ${gid}) and has mode ${bits}${leftByRootAdvice(path)}`
   )
 }
 

@@ -12,9 +12,9 @@
  */
 import { closeSync, fdatasyncSync, fstatSync, ftruncateSync, writeSync } from 'node:fs'
 import type Database from 'better-sqlite3'
-import { openSync, readText } from '../platform/files.js'
+import { readText } from '../platform/files.js'
 import { checksumOfRow } from './checksum.js'
-import { createFile } from './file-access.js'
+import { accessErrorOf, createFile, openExistingFile } from './file-access.js'
 import type { MetaRow } from './meta-row.js'
 import type { Position } from './position-row.js'
 import { syncInBackground } from './sync-thread.js'
@@ -61,7 +61,7 @@ function readAckedGeneration(path: string): number | undefined {
     text = readText(ackedGenerationPathOf(path))
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw error
+    throw accessErrorOf(ackedGenerationPathOf(path), error) ?? error
   }
   const generation = Number(text.slice(0, DIGITS))
   return text === textOf(generation) ? generation : undefined
@@ -76,7 +76,7 @@ export class AckedGeneration {
 
   constructor(path: string) {
     createFile(ackedGenerationPathOf(path))
-    this.#file = openSync(ackedGenerationPathOf(path), 'r+')
+    this.#file = openExistingFile(ackedGenerationPathOf(path))
   }
 
   /** Returns once the value is on the disk. */

@@ -8,6 +8,7 @@
 import { existsSync } from 'node:fs'
 import type Database from 'better-sqlite3'
 import { whileOpen } from '../platform/files.js'
+import { accessErrorOf } from './file-access.js'
 import { connect } from './sqlite.js'
 import { StorageError, codeOf, storageErrorOf } from './storage-error.js'
 
@@ -45,7 +46,7 @@ function acquire(lockPath: string): Database.Database {
   } catch (error) {
     database?.close()
     if (codeOf(error).startsWith('SQLITE_BUSY')) throw taken(lockPath, error)
-    throw storageErrorOf(lockPath, error)
+    throw accessErrorOf(lockPath, error) ?? storageErrorOf(lockPath, error)
   }
 }
 

@@ -21,6 +21,7 @@ import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { retryWhileBusy, linkSync, renameSync, rmSync } from '../platform/files.js'
 import { isSocketFile, probeSocket, showsListener } from '../platform/sockets.js'
 import { HAS_FILE_MODES } from '../platform/system.js'
+import { leftByRootAdvice, withNewSocket } from '../platform/file-owner.js'
 import { checkSocketPath } from './address.js'
 import { TransportError } from './transport-error.js'
 
@@ -83,7 +84,11 @@ export async function clearSocketPath(path: string): Promise<void> {
   if (code === 'ENOENT') return
   if (code === 'ECONNREFUSED') return removeStale(path, found)
   if (showsListener(code)) throw taken(path)
-  throw new TransportError('LISTEN_FAILED', `${path} exists, and connecting to it failed: ${code}`)
+  const advice = code === 'EACCES' ? leftByRootAdvice(path) : ''
+  throw new TransportError(
+    'LISTEN_FAILED',
+    `${path} exists, and connecting to it failed: ${code}${advice}`,
+  )
 }
 
 /** The file of a listening Unix socket, at the path that peers connect to. */
@@ -93,15 +98,18 @@ export class SocketFile {
 
   /**
    * Gives the socket at `temporary` its real name. Only the socket's owner and the members of
-   * `group`, if given, can connect.
+   * `group`, if given, can connect. Root gives it to the directory's user (platform/file-owner.ts).
    *
    * @throws TransportError `SLOT_TAKEN` if another listener has taken `path` first.
    * @throws TransportError `LISTEN_FAILED` for any other error of the file system.
    */
   constructor(temporary: string, path: string, group: number | undefined) {
     try {
-      if (HAS_FILE_MODES) restrict(temporary, dirname(path), group)
-      giveName(temporary, path)
+      withNewSocket(temporary, (socket, giveSocket) => {
+        if (HAS_FILE_MODES) restrict(socket, dirname(path), group)
+        giveSocket()
+        giveName(socket, path)
+      })
       this.#own = lstatSync(path)
     } catch (cause) {
       if (codeOf(cause) === 'EEXIST') throw taken(path)
