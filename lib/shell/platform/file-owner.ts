@@ -80,11 +80,12 @@ export function withNewSocket(
     return use(temporary, () => undefined)
   inDirectory(dirname(temporary), fs.constants.O_NOFOLLOW, (folder) => {
     const socket = join(folder, basename(temporary))
-    if (!fs.lstatSync(socket).isSocket()) throw new Error(`${temporary} was replaced`)
+    const found = fs.lstatSync(socket)
+    if (found.isSymbolicLink() || found.nlink > 1) throw new Error(`${temporary} was replaced`)
     use(socket, () => {
       try {
         const owner = isOnlyRoots(fs.statSync(folder)) ? ownerFor(`${folder}/..`) : undefined
-        if (owner === undefined) return
+        if (owner === undefined || !found.isSocket()) return
         give(socket, fs.lstatSync(socket), owner, (user, gid) => fs.lchownSync(socket, user, gid))
       } catch (error) {
         keepAfter(error)
