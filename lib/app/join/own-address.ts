@@ -40,6 +40,7 @@ export async function resolveOwnAddress(
     kind: 'instance',
     listen: tcpUrlOf({ host: listen.host || all, port: listen.port }),
     address: tcpUrlOf(address),
+    isAddressDerived: given === undefined,
   }
 }
 

@@ -32,6 +32,8 @@ export interface InstanceEnsemble {
   readonly listen: string
   /** The address at which others reach the main slot. */
   readonly address: string
+  /** True if `address` was derived from `discover`, because no option names it. */
+  readonly isAddressDerived?: boolean
   readonly zone: string
   readonly size: number
   readonly founders: number

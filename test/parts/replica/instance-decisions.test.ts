@@ -85,6 +85,7 @@ test('an empty instance says why it founds no ensemble', (t) => {
       founders: [],
       isAgreed: false,
       waitingFor,
+      ...(waitingFor.startsWith('an ensemble to join') && { lacksInstances: true }),
     })
 })
 

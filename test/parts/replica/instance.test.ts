@@ -310,3 +310,77 @@ test('a served instance dials the stored addresses, unless an unlinked voter has
   const proposal = { kind: 'proposal', entries: listAt(zxid, 'new') }
   t.deepEqual(dialledAfter(proposal, { kind: 'commit', zxid }), ['tcp://new:2', 'tcp://new:3'])
 })
+
+/** A listed instance without data, with that service name. */
+function stranger(id: number, service: string, changes = {}): NodeDescriptor {
+  const empty = { clusterId: '', hasData: false, voter: false, founders: [] }
+  return neighbour(new Disk(new Random(1)), id, { ...empty, service, isNamed: true, ...changes })
+}
+
+function warningsOf(host: Host, pattern: RegExp): string[] {
+  return host
+    .take('warn', 'text')
+    .map(String)
+    .filter((text) => pattern.test(text))
+}
+
+test('an instance that lacks founders names the other service names, but not in its status', (t) => {
+  for (const founders of [0, 3]) {
+    const listed = { a: stranger(2, 'shop'), b: stranger(3, 'shop') }
+    const host = new Host({ founders, isNamed: true }, undefined, listed)
+    host.runTo(1999)
+    t.deepEqual(host.take('warn'), [])
+    host.runTo(60_000)
+    t.deepEqual(
+      warningsOf(host, /./).map((text) => text.replace(/^\d+,/, '')),
+      [
+        'the listed instance at host2 (without data) does not count, because it has the name "shop", and this one has the name "s" (the option `name`, or VIVARIUM_NAME). If both belong to one service, give all its instances the same name',
+      ],
+    )
+    t.notRegex(host.replica.status?.waitingFor ?? 'shop', /shop/)
+  }
+})
+
+test('a service that has enough instances is silent about another service in its list', (t) => {
+  const host = new Host({ isNamed: true }, undefined, { a: stranger(2, 'shop', { hasData: true }) })
+  host.runTo(20_000)
+  t.is(host.replica.status?.role, 'leading')
+  t.deepEqual(warningsOf(host, /shop/), [])
+})
+
+test('the advice on another name never stops an instance with data for an empty one', (t) => {
+  const listed = { a: stranger(2, 'shop'), b: stranger(3, 'shop', { hasData: true }) }
+  const empty = new Host({ founders: 3, isNamed: true }, undefined, listed)
+  const renamed = new Host({ isNamed: true }, survivor(), listed)
+  for (const host of [empty, renamed]) host.runTo(20_000)
+  t.regex(warningsOf(empty, /shop/).join(), /host3 \(with data\).*keep the instances with data/)
+  t.regex(warningsOf(renamed, /shop/).join(), /undo the change of the name, and keep all data$/)
+})
+
+test('the names and addresses of other services are escaped, shortened and limited in number', (t) => {
+  const text = `\u001B[2J\u009B\u202E\n${'x'.repeat(1000)}`
+  const strangers = [2, 3, 4, 5].map((id) => [id, stranger(id, id + text, { address: text })])
+  const host = new Host({ founders: 3, isNamed: true }, undefined, Object.fromEntries(strangers))
+  host.runTo(5000)
+  const warnings = warningsOf(host, /does not count/)
+  t.is(warnings.length, 3)
+  for (const warning of warnings) {
+    t.notRegex(warning, /[\p{Cc}\u202E]/u)
+    t.true(warning.length < 1000)
+  }
+})
+
+test('an instance warns of a derived loopback address once it meets one of another machine', (t) => {
+  for (const [address, isAddressDerived, other, count] of [
+    ['tcp://127.0.1.1:1', true, 'tcp://10.0.0.2:1', 1],
+    ['tcp://[::1]:1', true, 'tcp://two:1', 1],
+    ['tcp://127.0.1.1:1', false, 'tcp://10.0.0.2:1', 0],
+    ['tcp://127.0.1.1:1', true, 'tcp://127.0.0.1:2', 0],
+    ['tcp://10.0.0.1:1', true, 'tcp://10.0.0.2:1', 0],
+  ] as const) {
+    const listed = { a: stranger(2, 's', { address: other }) }
+    const host = new Host({ founders: 3, address, isAddressDerived }, undefined, listed)
+    host.runTo(5000)
+    t.is(warningsOf(host, /advertises the loopback address/).length, count, address + other)
+  }
+})

@@ -101,6 +101,25 @@ test('another spelling in discover founds nothing, and the name in its warning j
   t.truthy(await named.exists('/kept'))
 })
 
+test('instances with different names tell each other, and found an ensemble with one name', async (t) => {
+  const service = new Service(t)
+  const options = await Promise.all(
+    ['shop', 'store'].map((name) => service.options(name, { name, founders: 2 })),
+  )
+  const warnings = ['shop', 'store'].map((name) =>
+    warned(t, new RegExp(`does not count, because it has the name "${name}"`)),
+  )
+  const stop = new AbortController()
+  t.teardown(() => stop.abort())
+  const first = service.join(options[0]!)
+  const second = codeOf(join({ ...options[1]!, signal: stop.signal }))
+  await Promise.all(warnings.map((warning) => warning()))
+  stop.abort()
+  await second
+  const [a, b] = await Promise.all([first, service.join({ ...options[1]!, name: 'shop' })])
+  await t.notThrowsAsync(votersAre(a, [a, b]))
+})
+
 test('the last instance warns of the only copy, and its directory brings the data back', async (t) => {
   const service = new Service(t)
   const last = await service.start('a', ALONE)

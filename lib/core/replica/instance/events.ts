@@ -13,6 +13,8 @@ export interface InstanceOptions {
   readonly isNamed?: boolean | undefined
   /** The address at which others dial and probe this replica. */
   readonly address: string
+  /** True if `address` was derived from `discover`, because no option names it. */
+  readonly isAddressDerived?: boolean | undefined
   /**
    * The failure domain, such as an availability zone. The leader spreads the voters over zones.
    * Empty if there is none.

@@ -25,6 +25,8 @@ export interface Proposal {
    */
   readonly isAgreed: boolean
   readonly waitingFor: string
+  /** True if all listed instances have answered, and too few of them belong to this service. */
+  readonly lacksInstances?: boolean
 }
 
 export class Founding {
@@ -65,15 +67,17 @@ export class Founding {
     const uncertainty = roster.uncertainty(now, STEADY_MS)
     if (least === 0) {
       const founders = this.onlyRestores && uncertainty === undefined ? [this.#id] : []
-      return { ...waiting('an ensemble to join: it has found none, and `founders` is 0'), founders }
+      const proposal = waiting('an ensemble to join: it has found none, and `founders` is 0')
+      return { ...proposal, founders, ...(uncertainty === undefined && { lacksInstances: true }) }
     }
     if (uncertainty !== undefined) return waiting(uncertainty)
     const empty = descriptors.filter(({ founders }) => founders !== undefined)
     const ids = [...empty.map(({ id }) => id), ...(this.isAllowed ? [this.#id] : [])]
     if (ids.length < least) {
-      return waiting(
+      const proposal = waiting(
         `an ensemble to join, or ${least} empty instances to found one (there are ${ids.length}; the option \`founders\` sets that number, or VIVARIUM_FOUNDERS for \`open\`)`,
       )
+      return { ...proposal, lacksInstances: true }
     }
     const founders = ids.sort((a, b) => a - b).slice(0, size)
     const agreeing = empty.filter((descriptor) => {

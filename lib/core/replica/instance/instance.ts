@@ -34,7 +34,14 @@ import { Founding, STEADY_MS, leadersIn } from './founding.js'
 import type { Proposal } from './founding.js'
 import { Leave } from './leave.js'
 import { continues, revivalOf } from './lineage.js'
-import { missingIn, peersOf, nameWarningOf, warningOf } from './neighbors.js'
+import {
+  loopbackWarningOf,
+  missingIn,
+  nameWarningOf,
+  peersOf,
+  uncountedWarningsOf,
+  warningOf,
+} from './neighbors.js'
 import { Revival, revive } from './revival.js'
 import { Roster } from './roster.js'
 import type { Pace } from './roster.js'
@@ -180,8 +187,10 @@ export class Instance {
         return this.#roster.onListed(now.mono, input.addresses, input.failure)
       case 'descriptor':
         this.#roster.onDescriptor(now.mono, input.address, input.descriptor, input.failure)
-        if (loaded !== undefined && input.descriptor?.service === this.#options.service)
-          this.#warn(now, warningOf(this.descriptorOf(loaded), input.descriptor))
+        if (loaded === undefined || input.descriptor?.service !== this.#options.service) return
+        this.#warn(now, warningOf(this.descriptorOf(loaded), input.descriptor))
+        if (this.#options.isAddressDerived === true)
+          this.#warn(now, loopbackWarningOf(this.descriptorOf(loaded), input.descriptor))
         return
       case 'probed':
         return this.#roster.onProbed(now.mono, input.address, input.incarnationKey)
@@ -351,6 +360,9 @@ export class Instance {
     if (!own.hasData || !zab.isBound || isAlone)
       this.#leave.end(own.hasData && own.voter && !descriptors.some(({ hasData }) => hasData))
     this.#warn(now, nameWarningOf(own, this.#roster.otherServices))
+    if (own.hasData ? isAlone : this.#proposal?.lacksInstances === true) {
+      for (const each of uncountedWarningsOf(own, this.#roster.otherNames)) this.#warn(now, each)
+    }
     if (this.#hiddenUntil !== undefined) return
     if (own.hasData) this.#revival.see(now.mono, own, descriptors, zab.voterIds)
     if (!(zab.role instanceof Looking)) return

@@ -102,10 +102,15 @@ export class Roster {
 
   /** The descriptors of the listed instances that have data under another service name. */
   get otherServices(): NodeDescriptor[] {
+    return this.otherNames.filter(({ hasData }) => hasData)
+  }
+
+  /** The descriptors of the listed instances with another service name, even without data. */
+  get otherNames(): NodeDescriptor[] {
     const descriptors = [...this.#listed].flatMap(
       (address) => this.#entries.get(address)?.descriptor ?? [],
     )
-    return descriptors.filter(({ service, hasData }) => hasData && service !== this.#service)
+    return descriptors.filter(({ service }) => service !== this.#service)
   }
 
   /**
