@@ -3,6 +3,7 @@ import createDebug from 'debug'
 import cluster from 'node:cluster'
 import { createServer } from 'node:net'
 import type { AddressInfo, Server, Socket } from 'node:net'
+import { warnOfLoopbackServer } from '../app/join/loopback-warning.js'
 import { countGateway } from '../app/view/gateway-count.js'
 import type { ReplicaHandle, Session } from '../app/session/session.js'
 import type { Clock, TimerHandle } from '../app/session/lifecycle/port.js'
@@ -121,6 +122,7 @@ export class Gateway {
     const bound = this.#server.address() as AddressInfo
     this.#address = bound.address
     this.#port = bound.port
+    warnOfLoopbackServer('the gateway', host, bound.address)
     this.#server.on('error', (error) => log('listening: %s', error.message))
     this.#sweepLater()
     log('listening on %s:%d', bound.address, bound.port)

@@ -4,6 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { admin } from '../../admin/admin.js'
 import type { AdminOptions } from '../../admin/admin.js'
+import { warnOfLoopbackServer } from '../../app/join/loopback-warning.js'
 import type { Session } from '../../app/session/session.js'
 
 export interface AdminPlan extends Pick<AdminOptions, 'token' | 'write'> {
@@ -28,8 +29,10 @@ export async function openAdmin(session: Session, plan: AdminPlan): Promise<Admi
     handler.close()
     throw error
   }
+  const bound = server.address() as AddressInfo
+  warnOfLoopbackServer('the admin server', host, bound.address)
   return {
-    port: (server.address() as AddressInfo).port,
+    port: bound.port,
     close: () => {
       handler.close()
       server.close()
