@@ -10,6 +10,7 @@ import { fetchQueueNames } from '../recipes/queue/znodes/worker-format.js'
 import { abortable } from '../recipes/common/requests.js'
 import { withTimeout } from '../recipes/common/timeouts.js'
 import { fetchCounts, fetchOldestAgeMs } from '../recipes/queue/index/item-scan.js'
+import { expiryMetricsOf } from '../app/api/expiry-watch.js'
 import { READ_REFUSED, ignoring } from '../app/api/ignored-errors.js'
 import { JSON_TYPE } from './answer.js'
 import { refusedClient } from './guard.js'
@@ -55,7 +56,10 @@ export function clientPages(session: Coordinator, token: string | undefined): Pa
         ]).finally(() => (reading = undefined))
         const [summary, schedules = []] = await reading
         const withPaths = refusedClient(request, token) === undefined
-        const metrics = { established: Number(session.state === 'connected') }
+        const metrics = {
+          established: Number(session.state === 'connected'),
+          ...expiryMetricsOf(session.origin.tlsExpiryMs?.()),
+        }
         return metricsAnswer([
           ...metricsLines([{ metrics, jobs: jobs.figures() }], withPaths),
           ...(summary === undefined ? [] : queueLines(summary, withPaths)),

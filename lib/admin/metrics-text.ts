@@ -108,6 +108,11 @@ const METRICS: Readonly<Record<string, readonly [name: string, kind: Kind, help:
   archiveAgeMs: ['archive_age_seconds', 'gauge', 'Age of the newest backup in the archive.'],
   archiveLagMs: ['archive_lag_seconds', 'gauge', 'Time since the archive had every write.'],
   archiveFailures: ['archive_failures_total', 'counter', 'Times that the archive has failed.'],
+  tlsExpiryMs: [
+    'tls_expiry_timestamp_seconds',
+    'gauge',
+    'Unix time at which the first needed certificate or revocation list expires.',
+  ],
   answers: ['member_answers', 'gauge', '0 if the process of this member lives and is silent.'],
 }
 

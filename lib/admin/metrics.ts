@@ -170,13 +170,13 @@ export class Metrics {
   #writeNote(): void {
     if (this.#notes === undefined) return
     const { ownSessions: sessions, watches, ephemerals } = this.#replica.status()
-    const archive = Object.entries(this.#replica.metrics()).filter(([key]) =>
-      key.startsWith('archive'),
+    const local = Object.entries(this.#replica.metrics()).filter(([key]) =>
+      /^(archive|tls)/.test(key),
     )
     this.#notes.write({
       endpoints: this.#endpoints.all,
       instance: process.env['NODE_APP_INSTANCE'],
-      metrics: { sessions, watches, ephemerals, ...Object.fromEntries(archive) },
+      metrics: { sessions, watches, ephemerals, ...Object.fromEntries(local) },
       histograms: this.#durations.histograms(),
       jobs: this.#jobs.figures(),
     } satisfies Note)

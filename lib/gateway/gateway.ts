@@ -7,7 +7,7 @@ import { warnOfLoopbackServer } from '../app/join/loopback-warning.js'
 import { countGateway } from '../app/view/gateway-count.js'
 import type { ReplicaHandle, Session } from '../app/session/session.js'
 import type { Clock, TimerHandle } from '../app/session/lifecycle/port.js'
-import { remoteSessions } from '../app/view/gateway-sessions.js'
+import { remoteSessions, viewOf } from '../app/view/gateway-sessions.js'
 import type { RemoteSessions } from '../app/view/gateway-port.js'
 import { Acceptor } from '../shell/tls/acceptor.js'
 import { Credentials } from '../shell/tls/credentials.js'
@@ -23,6 +23,7 @@ import type { CheckedOptions, GatewayOptions } from './options.js'
 import { snapshotOf } from './report.js'
 import type { ConnectionReport, GatewayReport } from './report.js'
 import { badArguments } from '../app/api/arguments.js'
+import { ExpiryWatch } from '../app/api/expiry-watch.js'
 import { serviceOf } from '../app/session/service.js'
 import type { SharedSource } from '../app/session/service.js'
 
@@ -36,6 +37,7 @@ export class Gateway {
   readonly #sessions: RemoteSessions
   readonly #options: CheckedOptions
   readonly #server: Server
+  readonly #credentials: Credentials | undefined
   readonly #acceptor: Acceptor | undefined
   readonly #connections = new Set<Connection>()
   readonly #perAddress = new Map<string, number>()
@@ -45,6 +47,7 @@ export class Gateway {
   readonly #startedAt: number
   readonly #host: ConnectionHost
   readonly #onClose: (() => void) | undefined
+  #unwatch: (() => void) | undefined
   #address = ''
   #port = 0
   #sweeper: TimerHandle
@@ -71,6 +74,7 @@ export class Gateway {
       refused: (reason) => this.#count(reason),
       closed: (connection) => this.#connections.delete(connection),
     }
+    this.#credentials = options.tls && new Credentials(options.tls)
     this.#acceptor = this.#createAcceptor()
     this.#server = createServer({ noDelay: true }, (socket) => this.#accept(socket))
   }
@@ -128,6 +132,11 @@ export class Gateway {
     log('listening on %s:%d', bound.address, bound.port)
   }
 
+  /** @internal Called only by `serve`. The watch has the credentials until the gateway closes. */
+  watchExpiry(watch: ExpiryWatch | undefined): void {
+    this.#unwatch = this.#credentials && watch?.add(this.#credentials)
+  }
+
   /**
    * @internal Called only by the command `vivarium` and by simulated clients, which need no port.
    */
@@ -154,6 +163,7 @@ export class Gateway {
 
   async #close(): Promise<void> {
     this.#onClose?.()
+    this.#unwatch?.()
     const ended = new Promise<void>((resolve) => {
       this.#server.close(() => resolve())
     })
@@ -185,10 +195,9 @@ export class Gateway {
   }
 
   #createAcceptor(): Acceptor | undefined {
-    const { tls } = this.#options
-    if (tls === undefined) return undefined
+    if (this.#credentials === undefined) return undefined
     return new Acceptor(
-      new Credentials(tls),
+      this.#credentials,
       { timeoutMs: HANDSHAKE_MS_MAX, pendingMax: Infinity, explains: false },
       {
         accepted: (socket) => this.#connect(socket),
@@ -359,7 +368,9 @@ async function serveReplica(replica: ReplicaHandle, options?: GatewayOptions): P
   const sessions = remoteSessions(replica)
   const uncount = countGateway(replica)
   try {
-    return await serveSessions(sessions, options, uncount)
+    const gateway = await serveSessions(sessions, options, uncount)
+    gateway.watchExpiry(viewOf(replica)?.context.of(ExpiryWatch))
+    return gateway
   } catch (error) {
     uncount()
     throw error

@@ -71,6 +71,8 @@ export interface Network {
     isWaiting: () => boolean,
   ): void
   dial(target: Target, listener: ChannelListener): Channel
+  /** When the TLS credentials expire, in ms since 1970. */
+  tlsExpiryMs?(): number | undefined
 }
 
 /**

@@ -7,6 +7,8 @@ import { checkServerIdentity, connect } from 'node:tls'
 import type { PeerCertificate, SecureContextOptions, TLSSocket } from 'node:tls'
 import { reasonOf } from '../../core/base/kind.js'
 import { badArguments } from '../../app/api/arguments.js'
+import { ExpiryWatch } from '../../app/api/expiry-watch.js'
+import type { Expiring } from '../../app/api/expiry-watch.js'
 import { checkClientTls, Credentials } from '../../shell/tls/credentials.js'
 import { hasWildcardFor } from '../../shell/tls/objections.js'
 import { channelOf, TCP } from './network.js'
@@ -21,12 +23,22 @@ export function credentialsOf(tls: unknown): Credentials {
   }
 }
 
-/** `context` is read for each connection, so renewed files take effect. */
-export function secureNetwork(credentials: { readonly context: SecureContextOptions }): Network {
+/**
+ * `context` is read for each connection, so renewed files take effect.
+ *
+ * @param expiring  The credentials whose expiry to warn of, for as long as a socket uses them.
+ */
+export function secureNetwork(
+  credentials: { readonly context: SecureContextOptions },
+  expiring?: Expiring,
+): Network {
+  const watch = new ExpiryWatch()
   return {
+    tlsExpiryMs: () => expiring?.expiryMs,
     resolve: (host, done, isWaiting) => TCP.resolve(host, done, isWaiting),
     dial: (target, listener) => {
       const socket = openSecureSocket(target, credentials.context, () => listener.onOpen())
+      if (expiring !== undefined) socket.once('close', watch.add(expiring))
       return channelOf(socket, listener)
     },
   }

@@ -162,6 +162,7 @@ export class Client extends Coordinator {
       requestBytesMax,
       isZooKeeper: () => !this.#host.isAtGateway,
       position: nextPosition,
+      tlsExpiryMs: () => this.#host.settings.network.tlsExpiryMs?.(),
     }
   }
 

@@ -182,7 +182,8 @@ export async function connectIn(
 export async function networkOf(tls: unknown): Promise<Network> {
   if (tls === undefined || tls === false) return TCP
   const { credentialsOf, secureNetwork } = await import('../link/secure-network.js')
-  return secureNetwork(credentialsOf(tls))
+  const credentials = credentialsOf(tls)
+  return secureNetwork(credentials, credentials)
 }
 
 function credentialOf(given: unknown): Credential {

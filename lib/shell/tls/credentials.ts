@@ -9,8 +9,10 @@ import { resolve } from 'node:path'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { isBytes, reasonOf } from '../../core/base/kind.js'
 import type { OptionSet } from '../../core/base/option-set.js'
+import { ignore } from '../logging/ignored-errors.js'
 import { performance, wallMs } from '../time/real-time.js'
 import { nextChangeOf, trustAnchors } from './authorities.js'
+import { expiryWarningOf, validitiesOf, type Validity } from './expiry.js'
 
 /**
  * The certificate, key and trusted authorities for TLS 1.2 or 1.3, between members or between a
@@ -23,6 +25,9 @@ import { nextChangeOf, trustAnchors } from './authorities.js'
  * Changed files are read again, at the latest for the first connection one second later, so
  * certificates can be renewed without a restart. If the new files cannot be used, a warning is
  * emitted and the former ones stay in use. Open connections are not checked again.
+ *
+ * A warning is emitted each day in the last twelfth of a certificate's lifetime, but at most 30
+ * days before it expires. The same holds for its authorities and for revocation lists.
  */
 export interface TlsOptions {
   /**
@@ -97,7 +102,11 @@ const NAMES: OptionSet<TlsOptions> = {
 const CHECK_EVERY_MS = 1000
 
 /** The content of the files. */
-type Loaded = SecureContextOptions & { readonly ca: string[] | undefined }
+type Loaded = SecureContextOptions & {
+  readonly cert: string | undefined
+  readonly ca: string[] | undefined
+  readonly crl: string[] | undefined
+}
 
 interface Prepared {
   readonly loaded: Loaded
@@ -168,6 +177,8 @@ export class Credentials {
    */
   #warnedStamp: string | undefined
   #checkedAtMs: number = performance.now()
+  /** The cache of `#currentValidities`. */
+  #validities: readonly Validity[] | undefined
 
   /** @throws Error if a file cannot be used. */
   constructor(tls: CheckedSide, commonHost?: string) {
@@ -191,13 +202,46 @@ export class Credentials {
    * validity.
    */
   get context(): SecureContextOptions {
-    const now = performance.now()
-    if (now - this.#checkedAtMs >= CHECK_EVERY_MS) {
-      this.#checkedAtMs = now
-      this.#reload()
-      if (wallMs() >= this.#prepared.untilMs) this.#prepared = prepared(this.#prepared.loaded)
-    }
+    this.#refresh()
     return this.#prepared.context
+  }
+
+  /**
+   * When the first of the needed certificates and revocation lists expires, in ms since 1970;
+   * `Infinity` if there is none.
+   */
+  get expiryMs(): number {
+    return Math.min(...this.#currentValidities().map(({ untilMs }) => untilMs))
+  }
+
+  /** Returns a warning for each needed certificate or list that expires soon, or has expired. */
+  expiryWarnings(): string[] {
+    return this.#currentValidities().flatMap((validity) => {
+      const given = this.#tls[validity.part] ?? ''
+      const place = isPem(given) ? `the option 'tls.${validity.part}'` : given
+      return expiryWarningOf(validity, place, wallMs()) ?? []
+    })
+  }
+
+  #currentValidities(): readonly Validity[] {
+    this.#refresh()
+    const { cert, ca = [], crl = [] } = this.#prepared.loaded
+    try {
+      this.#validities ??= validitiesOf({ cert: blocksOf('cert', cert) ?? [], ca, crl })
+    } catch (error) {
+      // OpenSSL skips some blocks that Node.js cannot parse. The credentials work all the same.
+      ignore(error, 'read the validity of the certificates')
+      this.#validities = []
+    }
+    return this.#validities
+  }
+
+  #refresh(): void {
+    const now = performance.now()
+    if (now - this.#checkedAtMs < CHECK_EVERY_MS) return
+    this.#checkedAtMs = now
+    this.#reload()
+    if (wallMs() >= this.#prepared.untilMs) this.#prepared = prepared(this.#prepared.loaded)
   }
 
   /**
@@ -210,6 +254,7 @@ export class Credentials {
     try {
       this.#prepared = prepared(load(this.#tls))
       this.#stamp = stamp
+      this.#validities = undefined
     } catch (error) {
       // There is one warning per change. The next check tries these files again, because the cause
       // may disappear without a change of the files.

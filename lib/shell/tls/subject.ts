@@ -5,6 +5,7 @@
  */
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
+import { elementsOf, inside, type Element } from './der.js'
 import { IDENTITY_UNITS_MAX } from '../../core/base/limits.js'
 import { certificateOf } from './objections.js'
 
@@ -31,13 +32,6 @@ const BMP_STRING = 0x1e
 const BYTE_STRINGS: readonly number[] = [0x13, 0x14, 0x16, 0x1b]
 /** The subject follows the serial number, the algorithm, the issuer and the validity. */
 const SUBJECT_AT = 4
-
-interface Element {
-  readonly tag: number
-  readonly content: Buffer
-  /** The tag, the length and the content. */
-  readonly bytes: Buffer
-}
 
 /**
  * The identity that the certificate of the other side proves; none without a verified one that fits
@@ -108,24 +102,4 @@ function identifierOf(content: Buffer): string {
   const [both = 0n, ...rest] = numbers
   const first = both < 80n ? both / 40n : 2n
   return [first, both - 40n * first, ...rest].join('.')
-}
-
-function inside(element: Element | undefined): Element[] {
-  return element === undefined ? [] : elementsOf(element.content)
-}
-
-/** Splits DER into its elements. Returns none if a length is invalid. */
-function elementsOf(bytes: Buffer): Element[] {
-  const elements: Element[] = []
-  for (let at = 0; at < bytes.length;) {
-    const [tag = 0, first = 0x80] = bytes.subarray(at, at + 2)
-    const digits = first < 0x80 ? 0 : first - 0x80
-    const start = at + 2 + digits
-    if (first === 0x80 || digits > 4 || start > bytes.length) return []
-    const end = start + (digits === 0 ? first : bytes.readUIntBE(at + 2, digits))
-    if (end > bytes.length) return []
-    elements.push({ tag, content: bytes.subarray(start, end), bytes: bytes.subarray(at, end) })
-    at = end
-  }
-  return elements
 }

@@ -21,7 +21,8 @@ const COUNTERS = `requests forwardsSent forwardsReceived resubmissions syncRound
 const GAUGES = `requestsPending epoch established leading connected:members_connected
   lagTxnsMax:lag_txns views fsyncMsMax:fsync_seconds_max diskSlow databaseBytes logBytes logEntries
   sessions ensembleSessions watches znodes ephemerals treeBytesLimit:tree_limit_bytes treeBytes
-  archiveAgeMs:archive_age_seconds archiveLagMs:archive_lag_seconds answers:member_answers`
+  archiveAgeMs:archive_age_seconds archiveLagMs:archive_lag_seconds answers:member_answers
+  tlsExpiryMs:tls_expiry_timestamp_seconds`
 
 /** Removes the prefix of the names, and the description if it is a sentence. */
 function bare(lines: readonly string[]): string[] {

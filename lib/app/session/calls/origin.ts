@@ -78,4 +78,6 @@ export interface Origin<S = unknown> extends SessionOpener<S> {
    * position at which a session was opened.
    */
   position(): number
+  /** @internal For a client with TLS: when its credentials expire, in ms since 1970. */
+  tlsExpiryMs?(): number | undefined
 }
