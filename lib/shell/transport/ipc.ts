@@ -13,6 +13,7 @@
  */
 import { createRequire } from 'node:module'
 import { Server, type Socket } from 'node:net'
+import os from 'node:os'
 import type * as NodeIpc from 'node-ipc'
 import { assert } from '../../core/base/assert.js'
 import { lookUp } from '../dns/lookups.js'
@@ -31,7 +32,9 @@ import { TransportError, realPathsIn } from './transport-error.js'
 
 // This loads the CommonJS file, which contains all dependencies. The ES module would load packages
 // whose versions are not fixed if a package manager ignores the bundled ones.
-const { IPCModule }: typeof NodeIpc = createRequire(import.meta.url)('node-ipc')
+const { IPCModule }: typeof NodeIpc = withoutInterfaces(() =>
+  createRequire(import.meta.url)('node-ipc'),
+)
 
 /** The name of the client in a node-ipc instance. Each instance here has only one client. */
 const PEER = 'peer'
@@ -200,7 +203,7 @@ function listenExclusively(server: Server, address: Address): void {
  * use it.
  */
 function createIpc(): NodeIpc.IPCModule {
-  const ipc = new IPCModule()
+  const ipc = withoutInterfaces(() => new IPCModule())
   ipc.config.rawBuffer = true
   ipc.config.silent = true
   ipc.config.logger = (): void => undefined
@@ -212,6 +215,22 @@ function createIpc(): NodeIpc.IPCModule {
   // default host is not set either: that setting does not work for IPv6, so each call passes a
   // host.
   return ipc
+}
+
+/**
+ * Each instance of node-ipc, also the one that it creates while it loads, lists the network
+ * interfaces and makes no use of the result. That call throws if the process has no free
+ * descriptor, or may not open a netlink socket. So it is replaced while `create` runs. No other
+ * code can see that: `create` is synchronous, and each thread has its own `os` object.
+ */
+function withoutInterfaces<T>(create: () => T): T {
+  const { networkInterfaces } = os
+  Reflect.set(os, 'networkInterfaces', () => ({}))
+  try {
+    return create()
+  } finally {
+    Reflect.set(os, 'networkInterfaces', networkInterfaces)
+  }
 }
 
 function prepare(socket: Socket, address: Address): void {
