@@ -11,6 +11,7 @@ import { join } from 'node:path'
 import { codeOf } from '../core/base/kind.js'
 import { makeDirectory } from '../shell/directory/data-directory.js'
 import { SharedDirectory } from '../shell/directory/shared-directory.js'
+import { HOST_FAULTS, ignoring } from '../app/api/ignored-errors.js'
 import { connectErrorOf, connectTo, newEndpoint } from '../shell/platform/sockets.js'
 import { groupOf } from '../shell/storage/file-access.js'
 import {
@@ -41,6 +42,8 @@ export async function listenForControl(
     const endpoint = newEndpoint(temporary)
     server.on('connection', (socket) => endpoint.onAccepted(socket, () => onConnection(socket)))
     await once(server.listen(endpoint.name), 'listening')
+    // Without a listener, a failed accept would end the primary.
+    server.on('error', ignoring('accept a connection', HOST_FAULTS))
     const { path, file } = await takeName(temporary, directory.shortName)
     return {
       isMissing: () => !existsSync(path) && existsSync(dir),

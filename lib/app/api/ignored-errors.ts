@@ -2,10 +2,12 @@
 import type { ErrorName } from '../../shell/logging/ignored-errors.js'
 
 export {
+  HOST_FAULTS,
   UNREADABLE,
   handledElsewhere,
   ignore,
   ignoring,
+  isOneOf,
 } from '../../shell/logging/ignored-errors.js'
 export type { Expected } from '../../shell/logging/ignored-errors.js'
 

@@ -2,7 +2,7 @@
  * The option `autoRestore`: fills the empty directory of one machine from its archive, before a
  * replica starts there.
  */
-import { existsSync, readdirSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { throwIfAborted } from '../api/abort.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -15,6 +15,7 @@ import { warn } from '../api/warning.js'
 import { restoreAs } from '../tools/restore.js'
 import { toZooKeeperError } from '../tools/write-backup.js'
 import type { Founder } from './founder.js'
+import { exists } from '../../shell/platform/presence.js'
 
 const POLL_MS = 500
 const WARN_AFTER_MS = 3000
@@ -72,5 +73,5 @@ function needsData(dir: string, download: string): boolean {
   const hasData = readdirSync(dir).some(
     (name) => /^\d+\.db/.test(name) || RESCUED_BACKUP.test(name),
   )
-  return incompleteIn(dir).length > 0 ? existsSync(download) : !hasData
+  return incompleteIn(dir).length > 0 ? exists(download) : !hasData
 }

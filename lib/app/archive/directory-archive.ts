@@ -11,7 +11,7 @@ import { wallMs } from '../../shell/time/real-time.js'
 import { retryWhileBusyAsync } from '../../shell/platform/files.js'
 import { isOnlyName } from '../../shell/platform/file-owner.js'
 import type { Owner } from '../../shell/platform/file-owner.js'
-import { ignore, ignoring } from '../api/ignored-errors.js'
+import { HOST_FAULTS, ignore, ignoring, isOneOf } from '../api/ignored-errors.js'
 import type { Archive } from './archive.js'
 import { FileCalls } from './file-calls.js'
 import type { FileCall } from './file-calls.js'
@@ -70,11 +70,15 @@ export class DirectoryArchive implements Archive {
       await remove(call, unfinished)
     }
     const directory = await call<number>('open', this.#dir, 'r')
-    // Some network file systems cannot sync a directory, and need not.
-    await call('fsync', directory).catch(
-      ignoring("sync the archive's directory", 'EINVAL', 'ENOTSUP', 'EPERM', signal),
-    )
-    await call('close', directory)
+    try {
+      await call('fsync', directory)
+    } catch (error) {
+      if (isOneOf(error, HOST_FAULTS, 'ENOSPC', 'EDQUOT')) throw error
+      // Some network file systems cannot sync a directory, and need not.
+      ignore(error, "sync the archive's directory", 'EINVAL', 'ENOTSUP', 'EPERM', signal)
+    } finally {
+      await call('close', directory)
+    }
     return true
   }
 

@@ -42,14 +42,11 @@ interface Answer {
 }
 
 interface Executor {
-  /** True if the executor accepts no further calls. Its file descriptors are closed then. */
-  readonly hasEnded: boolean
   /**
    * Starts a call, and passes its result to `done`. The returned function *abandons* the call:
    * nobody waits for it any more.
    */
   send(name: Name, args: unknown[], done: (answer: Answer) => void): () => void
-  end(): void
 }
 
 /**
@@ -83,7 +80,9 @@ process.on('message', ({ id, name, args }) => {
 process.send({}, () => {})`
 
 export class FileCalls {
-  #executor: Executor | undefined
+  #child: ChildExecutor | undefined
+  /** There is only one, so that calls that hang block only one thread of this process. */
+  readonly #inProcess = new InProcessExecutor()
   readonly #canSpawn: boolean
 
   constructor(canSpawn: boolean = NODE.test(basename(process.execPath))) {
@@ -117,21 +116,21 @@ export class FileCalls {
 
   /** Kills the child process. A later call starts another one. */
   close(): void {
-    this.#executor?.end()
+    this.#child?.end()
   }
 
   async #running(): Promise<Executor> {
+    if (!this.#canSpawn) return this.#inProcess
     try {
-      if (this.#executor?.hasEnded !== false)
-        this.#executor = this.#canSpawn ? new ChildExecutor() : new InProcessExecutor()
-      const executor = this.#executor
-      if (executor instanceof ChildExecutor) await executor.started
-      return executor
+      if (this.#child?.hasEnded !== false) this.#child = new ChildExecutor()
+      const child = this.#child
+      await child.started
+      return child
     } catch (error) {
-      // The child could not be started, because of Node's permission model or a limit on processes.
+      // The child could not be started, because of Node's permission model or a limit on processes
+      // or descriptors. The next call tries again.
       ignore(error, "start the archive's child process", 'ERR_ACCESS_DENIED')
-      if (this.#executor instanceof InProcessExecutor) return this.#executor
-      return (this.#executor = new InProcessExecutor())
+      return this.#inProcess
     }
   }
 }
@@ -139,6 +138,7 @@ export class FileCalls {
 class ChildExecutor implements Executor {
   /** Rejects if the child cannot run. */
   readonly started: Promise<void>
+  /** True if the child accepts no further calls. Its file descriptors are closed then. */
   hasEnded = false
   readonly #child: ChildProcess
   readonly #waiting = new Map<number, (answer: Answer) => void>()
@@ -214,7 +214,6 @@ class ChildExecutor implements Executor {
 }
 
 class InProcessExecutor implements Executor {
-  readonly hasEnded = false
   /** The pending calls, in order. Only the first call is running. */
   readonly #queue = new Set<() => void>()
 
@@ -238,8 +237,6 @@ class InProcessExecutor implements Executor {
       if (run !== this.#first && name !== 'close' && name !== 'rm') this.#queue.delete(run)
     }
   }
-
-  end(): void {}
 
   get #first(): (() => void) | undefined {
     return this.#queue.values().next().value

@@ -11,7 +11,7 @@ import { retryWhileBusyAsync } from '../../shell/platform/files.js'
 import { checkLink } from '../../shell/storage/foreign-links.js'
 import { giveFile } from '../../shell/platform/file-owner.js'
 import { recordedSource } from '../tools/restore-record.js'
-import { ignore, ignoring } from '../api/ignored-errors.js'
+import { HOST_FAULTS, ignore, ignoring, isOneOf } from '../api/ignored-errors.js'
 import type { DirectoryRef } from './moving-directory.js'
 import type { OwnDirectory, ArchivingState } from './archive-env.js'
 
@@ -33,11 +33,14 @@ export function ownDirectory(dir: DirectoryRef, archive: string | undefined): Ow
   }
 }
 
-/** Resolves with `undefined` if the file is missing or damaged. */
+/**
+ * Resolves with `undefined` if the file is missing or damaged. Rejects after a fault of the host.
+ */
 export async function readJson(path: string): Promise<object | undefined> {
   try {
     return { ...(JSON.parse(await readFile(path, 'utf8')) as object) }
   } catch (error) {
+    if (isOneOf(error, HOST_FAULTS)) throw error
     ignore(error, 'read a local file about the archive', 'ENOENT', 'SyntaxError')
     return undefined
   }

@@ -11,7 +11,8 @@ import { COUNTER_MAX, epochOf, makeZxid } from '../../core/protocol/zxid.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import { revivalOf } from '../../core/replica/instance/lineage.js'
 import { familyOf } from '../tools/restore-record.js'
-import { Log } from '../api/log.js'
+import { handledElsewhere } from '../api/ignored-errors.js'
+import { Log, errorName } from '../api/log.js'
 import { isBeyond, lacks } from './ancestry.js'
 import type { Ancestry } from './ancestry.js'
 import { TakeoverRefusal } from './non-owner-backups.js'
@@ -69,6 +70,8 @@ interface Foreign {
   readonly activity: ArchivedFile
 }
 
+type Change = (known: ArchivingState) => ArchivingState
+
 export class Ownership {
   readonly #directory: OwnDirectory
   #leadership: Leadership | undefined
@@ -81,6 +84,8 @@ export class Ownership {
    */
   #generation = 0
   #updating: Promise<unknown> = Promise.resolve()
+  /** The changes of `#record` that wait because the file could not be read, oldest first. */
+  readonly #deferred: (readonly [clusterId: string, change: Change])[] = []
 
   constructor(directory: OwnDirectory) {
     this.#directory = directory
@@ -100,11 +105,11 @@ export class Ownership {
     const before = this.#leadership
     this.#leadership = leadership
     if (!hasAllVoters && before?.hasAllVoters !== false)
-      void this.#update(clusterId, ({ firstSeen }) => ({ clusterId, firstSeen }))
+      this.#record(clusterId, ({ firstSeen }) => ({ clusterId, firstSeen }))
     if (isSameTerm(before, leadership)) return
     this.#isChecked = false
     if (beginning === undefined || !hasAllVoters) return
-    void this.#update(clusterId, (known) => ({ ...known, unchecked: known.unchecked ?? beginning }))
+    this.#record(clusterId, (known) => ({ ...known, unchecked: known.unchecked ?? beginning }))
   }
 
   /**
@@ -321,20 +326,35 @@ export class Ownership {
    * Changes the directory's `ArchivingState`, and resolves with the result. Updates are serialized.
    * The file is read each time, because other processes share it.
    */
-  #update(
-    clusterId: string,
-    change: (known: ArchivingState) => ArchivingState = (known) => known,
-  ): Promise<ArchivingState> {
-    const updating = this.#updating.then(async () => {
-      const stored = await this.#directory.read()
-      const known = stored?.clusterId === clusterId ? stored : { clusterId }
-      const changed = change(known)
-      if (JSON.stringify(changed) !== JSON.stringify(known)) await this.#directory.write(changed)
-      return changed
-    })
-    this.#updating = updating
+  #update(clusterId: string, change: Change = (known) => known): Promise<ArchivingState> {
+    const updating = this.#updating.then(() => this.#apply(clusterId, change))
+    this.#updating = updating.catch(handledElsewhere)
     return updating
   }
+
+  /** Like `#update`, for a change that no caller repeats. If it fails, the next update makes it. */
+  #record(clusterId: string, change: Change): void {
+    this.#updating = this.#updating
+      .then(() => this.#apply(clusterId, change))
+      .catch((error: unknown) => {
+        log.debug('the leadership will be recorded later: %s', errorName(error))
+        this.#deferred.push([clusterId, change])
+      })
+  }
+
+  async #apply(clusterId: string, change: Change): Promise<ArchivingState> {
+    const stored = await this.#directory.read()
+    let state = stored
+    for (const [id, earlier] of this.#deferred.splice(0)) state = earlier(stateOf(id, state))
+    const changed = change(stateOf(clusterId, state))
+    if (JSON.stringify(changed) !== JSON.stringify(stateOf(clusterId, stored)))
+      await this.#directory.write(changed)
+    return changed
+  }
+}
+
+function stateOf(clusterId: string, stored: ArchivingState | undefined): ArchivingState {
+  return stored?.clusterId === clusterId ? stored : { clusterId }
 }
 
 /**

@@ -21,6 +21,7 @@ import { clearInterval, setInterval, setTimeout } from '../../shell/time/real-ti
 import { systemClock } from '../../shell/time/system-clock.js'
 import { warn } from '../api/warning.js'
 import { CallerContext } from '../api/caller-context.js'
+import { exists } from '../../shell/platform/presence.js'
 import { handledElsewhere, ignore } from '../api/ignored-errors.js'
 import { errorName, Log } from '../api/log.js'
 import type { Status } from '../session/handle.js'
@@ -263,7 +264,7 @@ export class ReplicaArchive {
       // The process that saves must find this one's leadership in the directory.
       await this.#ownership.written
       const localVoters =
-        this.#served?.voters.filter((id) => existsSync(join(this.#dir.path, `${id}.db`))) ?? []
+        this.#served?.voters.filter((id) => exists(join(this.#dir.path, `${id}.db`))) ?? []
       this.#willSave?.release()
       const others = readdirSync(this.#dir.path).filter((name) => WILL_SAVE.test(name))
       if (localVoters.length === 0) return log.debug('no last save: this directory has no voter')

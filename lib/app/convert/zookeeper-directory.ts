@@ -2,7 +2,7 @@
  * Recovers the state of Apache ZooKeeper from its `version-2` folders: the newest intact snapshot,
  * and the logs after it.
  */
-import { existsSync, readdirSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Long } from '../../shell/jute/long.js'
 import { counterOf, follows } from '../../core/protocol/zxid.js'
@@ -13,6 +13,7 @@ import { readLog } from './log-file.js'
 import { readSnapshot } from './snapshot-file.js'
 import type { Snapshot } from './snapshot-file.js'
 import type { ZooKeeperTree } from './zookeeper-tree.js'
+import { exists } from '../../shell/platform/presence.js'
 
 export interface Source {
   /** ZooKeeper's `dataDir`, or the folder `version-2` in it. */
@@ -73,7 +74,7 @@ export function recoverTree(source: Source, addWarning: (text: string) => void):
 
 function folderIn(dir: string): string {
   const inner = join(dir, 'version-2')
-  return existsSync(inner) ? inner : dir
+  return exists(inner) ? inner : dir
 }
 
 /** Lists the files whose names match `pattern`, oldest first. */

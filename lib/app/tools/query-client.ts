@@ -14,7 +14,13 @@ import { querySocketNameOf } from '../../shell/directory/query-message.js'
 import type { Answer, Query } from '../../shell/directory/query-message.js'
 import { SharedDirectory } from '../../shell/directory/shared-directory.js'
 import { holderOf } from '../../shell/directory/slot-holder.js'
-import { connectTo, connectErrorOf } from '../../shell/platform/sockets.js'
+import { probeError } from '../../shell/directory/probe.js'
+import {
+  connectTo,
+  connectErrorOf,
+  showsListener,
+  showsNoListener,
+} from '../../shell/platform/sockets.js'
 
 /**
  * How long to wait for an answer. The time is long because a replica cannot answer while it writes
@@ -49,17 +55,31 @@ export class LiveDirectory {
     this.replicas = clients
   }
 
-  /** @param dir An absolute path without symbolic links. */
+  /**
+   * @param dir An absolute path without symbolic links.
+   * @throws ZooKeeperError STORAGE if it is unknown whether a replica runs.
+   */
   static async open(dir: string, waitOptions: Patience = {}): Promise<LiveDirectory> {
     const directory = new SharedDirectory(dir)
     const clients: QueryClient[] = []
-    const ids = readdirSync(dir).map((name) => Number(/^(\d+)\.look$/.exec(name)?.[1]))
-    for (const id of ids.filter(Number.isInteger).sort((a, b) => a - b)) {
-      const path = join(directory.shortName, querySocketNameOf(id))
-      const socket = await opened(path)
-      if (socket !== undefined) clients.push(new QueryClient(dir, id, path, socket, waitOptions))
+    const live = new LiveDirectory(directory, clients)
+    try {
+      const ids = readdirSync(dir).map((name) => Number(/^(\d+)\.look$/.exec(name)?.[1]))
+      for (const id of ids.filter(Number.isInteger).sort((a, b) => a - b)) {
+        const path = join(directory.shortName, querySocketNameOf(id))
+        const socket = connectTo(path)
+        const refusal = await connectErrorOf(socket)
+        if (showsNoListener(refusal)) continue
+        if (!showsListener(refusal)) throw probeError(join(dir, querySocketNameOf(id)), refusal)
+        const client = new QueryClient(dir, id, path, socket, waitOptions)
+        if (refusal !== undefined) client.onRefused(refusal)
+        clients.push(client)
+      }
+      return live
+    } catch (error) {
+      live.close()
+      throw error
     }
-    return new LiveDirectory(directory, clients)
   }
 
   close(): void {
@@ -118,9 +138,11 @@ export class QueryClient {
    *   the backup.
    */
   async *backup(): AsyncGenerator<Uint8Array> {
-    const socket = await opened(this.#path)
-    if (socket === undefined)
+    const socket = connectTo(this.#path)
+    const refusal = await connectErrorOf(socket)
+    if (showsNoListener(refusal))
       throw this.#lost('the replica has ended before the backup could start')
+    if (refusal !== undefined) throw this.#lost(`connecting failed with ${refusal}`)
     socket.setTimeout(this.#timeoutMs, () => socket.destroy(this.#lost(this.#silent())))
     socket.write(`${JSON.stringify({ ask: 'backup' } satisfies Query)}\n`)
     let head: Buffer | undefined = Buffer.alloc(0)
@@ -141,6 +163,14 @@ export class QueryClient {
 
   close(): void {
     this.#socket.destroy()
+  }
+
+  /** Records that the replica runs but accepts no connection, as when its backlog is full. */
+  onRefused(code: string): void {
+    const { pid, text } = this.#holder()
+    const reason = `connecting failed with ${code} (${text})`
+    this.silence = { id: this.id, pid, reason: this.#lost(reason).message }
+    this.#fail(reason)
   }
 
   /** Restarts the timeout and the timer for `onWait`, if a query is waiting for its answer. */
@@ -197,10 +227,4 @@ export class QueryClient {
   #lost(reason: string): ZooKeeperError {
     return new ZooKeeperError('CONNECTION_LOSS', `replica ${this.id} in ${this.#dir}: ${reason}`)
   }
-}
-
-/** @returns `undefined` if no process listens. */
-async function opened(path: string): Promise<Socket | undefined> {
-  const socket = connectTo(path)
-  return (await connectErrorOf(socket)) === undefined ? socket : undefined
 }

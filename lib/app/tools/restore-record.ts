@@ -14,7 +14,8 @@ import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
 import { RESTORE_RECORD } from '../../shell/directory/settings-files.js'
 import { openNewFile } from '../../shell/storage/file-access.js'
 import { readText, rmSync } from '../../shell/platform/files.js'
-import { ignore } from '../api/ignored-errors.js'
+import { unreadable } from '../../shell/platform/presence.js'
+import { HOST_FAULTS, ignore, isOneOf } from '../api/ignored-errors.js'
 
 const RECORD_BYTES_MAX = 1000
 const ID_DIGITS = 32
@@ -51,6 +52,7 @@ export function recordedSource(dir: string, clusterId: string): Source | undefin
     const record = JSON.parse(readText(join(dir, RESTORE_RECORD))) as Record<string, unknown>
     return record['clusterId'] === clusterId ? (record['source'] as Source | undefined) : undefined
   } catch (error) {
+    if (isOneOf(error, HOST_FAULTS)) throw error
     ignore(error, 'read the record of a restore', 'ENOENT')
     return undefined
   }
@@ -79,6 +81,7 @@ function entriesOf(dir: string): string[] {
   try {
     return readdirSync(dir).map((name) => join(dir, name))
   } catch (error) {
+    if (isOneOf(error, HOST_FAULTS)) throw unreadable(dir, error)
     // This user may not list the directory.
     ignore(error, 'list a directory nearby', 'EACCES', 'EPERM', 'ENOENT')
     return []
@@ -93,6 +96,7 @@ function epochIn(path: string, family: string): Epoch {
     const isRelated = typeof clusterId === 'string' && familyOf(clusterId) === family
     return isRelated && Number.isSafeInteger(epoch) ? Number(epoch) : 0
   } catch (error) {
+    if (isOneOf(error, HOST_FAULTS)) throw unreadable(path, error)
     // The file belongs to another program or user.
     ignore(
       error,

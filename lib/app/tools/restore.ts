@@ -1,5 +1,5 @@
 /** Makes the databases of a new ensemble from a backup. */
-import { existsSync, readdirSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { throwIfAborted } from '../api/abort.js'
 import { SNAPSHOT_SLICE_BYTES } from '../../core/base/limits.js'
@@ -32,6 +32,7 @@ import type { Unchecked } from '../session/compatible-types.js'
 import { INSTANCE_ID_MIN } from '../../core/protocol/descriptor.js'
 import { isInstance } from '../../shell/directory/instance-file.js'
 import { rmSync } from '../../shell/platform/files.js'
+import { exists } from '../../shell/platform/presence.js'
 
 /** The number of snapshot slices in one transaction. */
 const SLICES_PER_WRITE = 16
@@ -110,7 +111,7 @@ export async function restoreBackup(
   options: RestoreOptions,
   survivor?: Survivor,
 ): Promise<Restored> {
-  if (existsSync(dir)) checkEmpty(makeDirectory(dir))
+  if (exists(dir)) checkEmpty(makeDirectory(dir))
   const { restoration, ...checked } = await load(file, options)
   const real = makeDirectory(dir)
   const release = claimDirectory(real)
@@ -294,7 +295,7 @@ async function fill(
  * disk is full.
  */
 function checkWalMerged(path: string): void {
-  if (!existsSync(walPathOf(path))) return
+  if (!exists(walPathOf(path))) return
   throw new ZooKeeperError(
     'STORAGE',
     `the restored database ${path} could not be written completely: make room on its disk, then restore again`,

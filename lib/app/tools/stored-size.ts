@@ -1,7 +1,7 @@
 /** Tells whether a command can start the stopped ensemble of a directory, and with which size. */
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { checkComplete, sizeOf } from '../../shell/directory/ensemble-file.js'
+import { exists } from '../../shell/platform/presence.js'
 
 /**
  * Returns the number of voters; `undefined` unless the directory is shared and has the first
@@ -11,5 +11,5 @@ import { checkComplete, sizeOf } from '../../shell/directory/ensemble-file.js'
  */
 export function storedSizeOf(dir: string): number | undefined {
   checkComplete(dir)
-  return existsSync(join(dir, '1.db')) ? sizeOf(dir) : undefined
+  return exists(join(dir, '1.db')) ? sizeOf(dir) : undefined
 }

@@ -3,13 +3,13 @@
  * data comes from a `LiveState`: connections to the replicas that are running in a directory. A
  * replica is *silent* if its process exists but does not answer.
  */
-import { existsSync } from 'node:fs'
 import { openLiveState } from '../../app/tools/live-state.js'
 import type { LiveState, LiveStatus } from '../../app/tools/live-state.js'
 import { EXIT, Failure } from '../failure.js'
 import { table } from '../table.js'
 import type { WaitOptions } from '../timeouts.js'
 import { hexText } from '../znode-text.js'
+import { exists } from '../../shell/platform/presence.js'
 
 export interface MemberState {
   /** The id of the member, or the address of a server. */
@@ -45,7 +45,7 @@ const MODES = {
  *   answers in time.
  */
 export async function connectToReplicas(dir: string, wait: WaitOptions): Promise<LiveState> {
-  const live = existsSync(dir) ? await openLiveState(dir, undefined, wait) : undefined
+  const live = exists(dir) ? await openLiveState(dir, undefined, wait) : undefined
   if (live !== undefined) return live
   const message = `no replica runs in ${dir} (vivarium inspect reads the files of stopped ones)`
   throw new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)

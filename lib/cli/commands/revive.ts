@@ -3,7 +3,6 @@
  * permanently lost. *Instances* are identical processes that discover each other and choose their
  * voters by themselves. The work is done in app/tools/revive.ts.
  */
-import { existsSync } from 'node:fs'
 import { revive } from '../../app/tools/revive.js'
 import type { Flags } from '../command.js'
 import { dataDirectoryOf } from '../data-directory.js'
@@ -11,10 +10,11 @@ import { EXIT, Failure, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import type { Output } from '../output.js'
 import { DIRECTORY_TIMEOUT_MS, waitOptionsOf } from '../timeouts.js'
+import { exists } from '../../shell/platform/presence.js'
 
 export async function reviveInstance(flags: Flags, output: Output): Promise<ExitCode> {
   const dir = dataDirectoryOf(flags, output)
-  if (!existsSync(dir))
+  if (!exists(dir))
     throw usageFailure(
       `revive needs the directory of a running instance, but ${dir} does not exist`,
     )

@@ -2,7 +2,6 @@
  * The `ZnodeReader` for `--dir`. If a replica is running in the directory, it is queried. Otherwise
  * the database of a stopped replica is read, whose newest txns may never have been committed.
  */
-import { existsSync } from 'node:fs'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { checkHasState } from '../../app/tools/inspect.js'
 import { readState } from '../../app/tools/read-state.js'
@@ -13,6 +12,7 @@ import type { Output } from '../output.js'
 import type { WaitOptions } from '../timeouts.js'
 import type { ZnodeReader } from './znode-reader.js'
 import { hexText } from '../znode-text.js'
+import { exists } from '../../shell/platform/presence.js'
 
 export async function openDirectory(
   dir: string,
@@ -22,9 +22,7 @@ export async function openDirectory(
 ): Promise<ZnodeReader> {
   const id = idText === undefined ? undefined : parseInteger('--id', idText)
   // If the directory is missing, `readState` reports that.
-  const live = existsSync(dir)
-    ? await openLiveState(dir, id, wait).catch(throwSlotTaken)
-    : undefined
+  const live = exists(dir) ? await openLiveState(dir, id, wait).catch(throwSlotTaken) : undefined
   if (live !== undefined) {
     return {
       stat: async (of) => (await live.children(of)).stat,

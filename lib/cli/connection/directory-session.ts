@@ -10,7 +10,6 @@
  * instead take a voter's *slot* (a replica id with its files) that no process holds. A *visitor*
  * never does that.
  */
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { CONFIG_PATH, votersIn } from '../../core/protocol/voter-list.js'
 import { joinWith } from '../../app/join/join.js'
@@ -30,6 +29,7 @@ import { joinOptionsFor } from '../directory-join-options.js'
 import { DIRECTORY_TIMEOUT_MS, NOTE_AFTER_MS, waitOptionsOf } from '../timeouts.js'
 import type { WaitOptions } from '../timeouts.js'
 import { archiveOptionsIn } from '../serve/environment.js'
+import { exists } from '../../shell/platform/presence.js'
 
 const CHECK_MS = 100
 
@@ -78,11 +78,11 @@ export async function joinOrStart(dir: string, flags: Flags): Promise<Session> {
   const wait = waitOptionsOf(flags, DIRECTORY_TIMEOUT_MS)
   const { archive } = archiveOptionsIn(process.env)
   // The leader saves the backups, and this process may lead while the service runs.
-  if (archive === undefined && existsSync(join(dir, 'archiving-state.json')))
+  if (archive === undefined && exists(join(dir, 'archiving-state.json')))
     throw usageFailure(
       `the service in ${dir} saves to an archive, so --start-replica needs VIVARIUM_ARCHIVE, which is not set`,
     )
-  const live = existsSync(dir) ? await openLiveState(dir, undefined, wait) : undefined
+  const live = exists(dir) ? await openLiveState(dir, undefined, wait) : undefined
   if (live !== undefined) return joinRunningService(dir, live, flags, false, { archive })
   // In a mistyped directory, `join` would found a new ensemble, whose locks exclude nobody.
   const size = storedSizeOf(dir)

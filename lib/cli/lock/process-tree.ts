@@ -5,7 +5,7 @@
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { codeOf } from '../../core/base/kind.js'
-import { UNREADABLE, ignore } from '../../app/api/ignored-errors.js'
+import { UNREADABLE, ignore, isOneOf } from '../../app/api/ignored-errors.js'
 
 interface ProcessRow {
   readonly pid: number
@@ -66,7 +66,7 @@ function send(pid: number, signal: NodeJS.Signals | 0): boolean {
   }
 }
 
-/** @returns `undefined` without /proc, or if it belongs to another pid namespace. */
+/** @returns `undefined` if /proc cannot be read, or if it belongs to another pid namespace. */
 function livingProcesses(): readonly ProcessRow[] | undefined {
   try {
     if (Number(readlinkSync('/proc/self')) !== process.pid) return undefined
@@ -83,8 +83,8 @@ function rowsOf(pid: string): readonly ProcessRow[] {
   try {
     text = readFileSync(`/proc/${pid}/stat`, 'latin1')
   } catch (error) {
-    ignore(error, 'read the state of a process', UNREADABLE)
-    return []
+    if (isOneOf(error, UNREADABLE)) return []
+    throw error
   }
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
   // Skip zombies. The thread count is checked too, because a process also has the state Z if only

@@ -4,7 +4,6 @@
  * replica), of the gateway (the server for ZooKeeper's clients) and of the admin HTTP server, and
  * warnings for the user. This file reads configuration files, but opens no replica or socket.
  */
-import { existsSync } from 'node:fs'
 import { join as joinPaths } from 'node:path'
 import { FRAME_BYTES_LIMIT } from '../../gateway/bounds.js'
 import type { GatewayOptions } from '../../gateway/options.js'
@@ -33,6 +32,7 @@ import type { TlsFlags } from './tls-flags.js'
 import { notesOnZooKeeperFiles } from '../zookeeper-files.js'
 import { parseZooCfg } from './zoo-cfg.js'
 import type { ZooCfg } from './zoo-cfg.js'
+import { exists } from '../../shell/platform/presence.js'
 
 export interface ServePlan {
   readonly join: JoinOptions
@@ -230,7 +230,7 @@ function checkExclusions({ dataDir, servers }: ZooCfg, flags: ServeFlags): void 
 /** Finds this member's `server.N` line, by the file `myid` in the data directory or by `--id`. */
 function ownServer({ dataDir, servers }: ZooCfg, given: string | undefined): ServerLine {
   const path = joinPaths(dataDir, 'myid')
-  const isGiven = given !== undefined && !existsSync(path)
+  const isGiven = given !== undefined && !exists(path)
   const text = isGiven ? given : readText(path).trim()
   if (text !== (given ?? text))
     throw usageFailure(`--id ${given} contradicts the id ${text} in ${path}`)

@@ -42,21 +42,25 @@ export async function serveControl(
 ): Promise<void> {
   const onConnection = (socket: Socket): void => void answer(socket.unref(), service, output)
   const { supervisor } = service.workers
+  /** The directory whose failure has been reported. */
+  let noted: string | undefined
   while (!signal.aborted) {
     const dir = service.dir()
-    const { isStarting } = supervisor
     let control: ControlSocket | undefined
     try {
       if (dir !== undefined) control = await listenForControl(dir, onConnection)
+      noted = undefined
     } catch (error) {
-      if (!isStarting) output.note(`reload and scale cannot reach this process: ${reasonOf(error)}`)
+      if (!supervisor.isStarting && noted !== dir) {
+        noted = dir
+        output.note(`reload and scale cannot reach this process: ${reasonOf(error)}`)
+      }
     }
-    const isOutdated = (): boolean =>
-      service.dir() !== dir || (control?.isMissing() ?? isStarting !== supervisor.isStarting)
-    while (!signal.aborted && !isOutdated()) {
+    // Without a socket, each check makes a new attempt.
+    do {
       const ms = supervisor.isStarting ? START_CHECK_MS : CHECK_MS
       await delay(ms, undefined, { signal }).catch(ignoring('wait for a change', 'ABORT_ERR'))
-    }
+    } while (!signal.aborted && service.dir() === dir && control?.isMissing() === false)
     control?.close()
   }
 }

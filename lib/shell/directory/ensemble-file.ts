@@ -12,18 +12,19 @@
  * accepts. So no replica opens the directory then.
  */
 import { createHash, randomBytes } from 'node:crypto'
-import { closeSync, existsSync, readdirSync, statSync, writeFileSync } from 'node:fs'
+import { closeSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
-import { openNewFile } from '../storage/file-access.js'
+import { accessErrorOf, openNewFile } from '../storage/file-access.js'
 import { isLocked } from '../storage/slot-lock.js'
 import { StorageError } from '../storage/storage-error.js'
 import { linkSync, readText, renameSync, rmSync, syncDirectory } from '../platform/files.js'
-import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
+import { ABSENT, ignore, isOneOf } from '../logging/ignored-errors.js'
 import { fitsSocketPath } from './shared-directory.js'
+import { exists, unreadable } from '../platform/presence.js'
 
 export const ENSEMBLE_FILE = 'ensemble.json'
 const VERSION = 1
@@ -134,8 +135,8 @@ function incompleteMarkerIn(dir: string): Record<string, unknown> {
     return value['version'] === INCOMPLETE_VERSION ? value : {}
   } catch (error) {
     // There is no such file, or it is damaged. `read` reports the damage.
-    ignore(error, 'read the ensemble file', UNREADABLE, 'DAMAGED')
-    return {}
+    if (isOneOf(error, ABSENT, 'DAMAGED')) return {}
+    throw readErrorOf(dir, error)
   }
 }
 
@@ -191,7 +192,7 @@ export function reconcileEnsembleFile(dir: string, size: number): string | undef
 }
 
 export function isShared(dir: string): boolean {
-  return existsSync(join(dir, ENSEMBLE_FILE))
+  return exists(join(dir, ENSEMBLE_FILE))
 }
 
 /** Deletes `ensemble.json`. No process may be sharing the directory. */
@@ -260,8 +261,8 @@ export function externalSocketDirOf(dir: string): string | undefined {
   } catch (error) {
     // `ensemble.json` is damaged or too new. The caller can still detect running replicas by their
     // lock files.
-    ignore(error, 'read the ensemble file', UNREADABLE, 'DAMAGED', 'NEWER_FORMAT')
-    return undefined
+    if (isOneOf(error, ABSENT, 'DAMAGED', 'NEWER_FORMAT')) return undefined
+    throw isOneOf(error, 'STORAGE') ? error : readErrorOf(dir, error)
   }
 }
 
@@ -273,7 +274,7 @@ export function externalSocketDirOf(dir: string): string | undefined {
 function externalSocketDirIn(dir: string, file: EnsembleFile | undefined): string | undefined {
   if (file === undefined || file.inside) return undefined
   const { sockets } = file
-  return basename(sockets) === hashedNameOf(dir) && existsSync(sockets) ? sockets : undefined
+  return basename(sockets) === hashedNameOf(dir) && exists(sockets) ? sockets : undefined
 }
 
 /** Returns the directory in which an earlier release would create the sockets. */
@@ -384,6 +385,13 @@ function parse(path: string, text: string): Record<string, unknown> {
     ignore(error, 'parse the ensemble file', 'SyntaxError')
   }
   throw damaged(path, text)
+}
+
+function readErrorOf(dir: string, cause: unknown): ZooKeeperError {
+  const path = join(dir, ENSEMBLE_FILE)
+  const refusal = accessErrorOf(path, cause)
+  if (refusal === undefined) return unreadable(path, cause)
+  return new ZooKeeperError('STORAGE', refusal.message, { cause })
 }
 
 function damaged(path: string, text: string): StorageError {

@@ -4,7 +4,7 @@
  * directory creates the file.
  */
 import { randomInt } from 'node:crypto'
-import { existsSync, readdirSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { INSTANCE_BLOCK_IDS, INSTANCE_ID_MIN } from '../../core/protocol/descriptor.js'
@@ -12,6 +12,7 @@ import { StorageError } from '../storage/storage-error.js'
 import { linkSync, readText, rmSync, syncDirectory } from '../platform/files.js'
 import { ignore } from '../logging/ignored-errors.js'
 import { writeJson } from './ensemble-file.js'
+import { exists } from '../platform/presence.js'
 
 export const INSTANCE_FILE = 'vivarium-instance.json'
 const VERSION = 1
@@ -27,7 +28,7 @@ export interface InstanceIds {
 }
 
 export function isInstance(dir: string): boolean {
-  return existsSync(join(dir, INSTANCE_FILE))
+  return exists(join(dir, INSTANCE_FILE))
 }
 
 /**

@@ -10,24 +10,44 @@
  *   namespace. The file is deleted before the socket is closed. So only the exit of the process
  *   leaves a file without a listener.
  */
-import { existsSync, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
+import { setTimeout } from '../time/real-time.js'
 import { groupOf } from '../storage/file-access.js'
+import { ListenRetry } from '../transport/listen-retry.js'
 import { SocketFile, removeTemporary, temporaryName } from '../transport/socket-file.js'
 import { probeSocket, newEndpoint } from '../platform/sockets.js'
 import { UNREADABLE, UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 import { isAnswered } from './probe.js'
 import { SharedDirectory } from './shared-directory.js'
+import { exists } from '../platform/presence.js'
 
 /**
  * Listens on the slot's liveness socket, and returns a function that closes it. After an error, the
- * replica works without the socket.
+ * replica works without the socket until a further attempt succeeds.
  */
 export function openLivenessSocket(dir: string, id: number): () => void {
+  const retry = new ListenRetry()
+  let close: (() => void) | undefined
+  const listen = (): void => {
+    close?.()
+    close = tryToListen(dir, id, (error) => close && retry.after(error, listen))
+  }
+  listen()
+  return () => {
+    retry.cancel()
+    close?.()
+    close = undefined
+  }
+}
+
+/** @param onError Called after this function has returned. */
+function tryToListen(dir: string, id: number, onError: (error: unknown) => void): () => void {
   const server = createServer((socket) => socket.destroy()).unref()
   let directory: SharedDirectory | undefined
   let file: SocketFile | undefined
+  let listenError: unknown
   try {
     directory = new SharedDirectory(dir)
     const path = pathIn(directory, id)
@@ -37,7 +57,7 @@ export function openLivenessSocket(dir: string, id: number): () => void {
     try {
       // Without `exclusive`, the primary process of `node:cluster` would own the socket.
       server
-        .on('error', () => undefined)
+        .on('error', (error) => (listenError = error))
         .listen({ path: newEndpoint(temporary).name, exclusive: true })
       file = new SocketFile(temporary, path, groupOf(join(dir, `${id}.lock`)))
     } finally {
@@ -46,6 +66,8 @@ export function openLivenessSocket(dir: string, id: number): () => void {
   } catch (error) {
     // The disk is full, or its file system does not support sockets.
     ignore(error, 'create a liveness socket', UNWRITABLE, 'LISTEN_FAILED')
+    // If `listen` has failed, Node.js reports the real cause in the next tick.
+    setTimeout(() => onError(listenError ?? error), 0).unref()
   }
   resetLastStat(dir)
   return () => {
@@ -75,9 +97,9 @@ function resetLastStat(dir: string): void {
   }
 }
 
-/** True if a process listens on the socket of that slot. */
+/** True if a process listens on the socket of that slot. Throws like `isAnswered`. */
 export async function hasLivenessListener(dir: string, id: number): Promise<boolean> {
-  if (!existsSync(join(dir, `${id}.life`))) return false
+  if (!exists(join(dir, `${id}.life`))) return false
   const directory = new SharedDirectory(dir)
   return isAnswered(`unix:${pathIn(directory, id)}`).finally(() => directory.close())
 }

@@ -7,14 +7,19 @@
  * then opened the database, it would reset the write-ahead log, and acknowledged writes of the
  * owner would be lost.
  */
-import { existsSync } from 'node:fs'
 import { connect } from 'node:net'
 import { basename, dirname } from 'node:path'
+import { codeOf } from '../../core/base/kind.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { HOST_FAULTS, isOneOf } from '../logging/ignored-errors.js'
 import { socketNamesOf } from '../platform/processes.js'
-import { probeSocket, showsListener } from '../platform/sockets.js'
+import { probeSocket, showsListener, showsNoListener } from '../platform/sockets.js'
 import { HIDES_FULL_BACKLOGS } from '../platform/system.js'
+import { accessErrorOf } from '../storage/file-access.js'
 import { parseAddress } from '../transport/address.js'
+import { realPathsIn } from '../transport/transport-error.js'
 import { holderOf } from './slot-holder.js'
+import { exists } from '../platform/presence.js'
 
 /**
  * The timeout of the probe. A local process answers at once. A wrong address must not delay the
@@ -23,13 +28,15 @@ import { holderOf } from './slot-holder.js'
 const ANSWER_MS_MAX = 500
 
 /**
- * True if a process listens at the address; false if not, or if unclear. Rejects only for an
- * invalid address.
+ * True if a process listens at the address. A TCP address that cannot be reached counts as free.
+ *
+ * @throws ZooKeeperError STORAGE if this process cannot ask, as without a free descriptor.
+ * @throws TransportError if the address is invalid.
  */
 export async function isAnswered(listen: string): Promise<boolean> {
   const address = parseAddress(listen)
-  if (address.kind === 'unix') return existsSync(address.path) && hasListener(address.path)
-  return new Promise((resolve) => {
+  if (address.kind === 'unix') return exists(address.path) && hasListener(address.path)
+  return new Promise((resolve, reject) => {
     const socket = connect(address.port, address.host)
     let isTaken = false
     socket.setTimeout(ANSWER_MS_MAX, () => socket.destroy())
@@ -38,6 +45,7 @@ export async function isAnswered(listen: string): Promise<boolean> {
       socket.destroy()
     })
     socket.once('error', (error) => {
+      if (isOneOf(error, HOST_FAULTS)) reject(probeError(listen, codeOf(error)))
       // EAGAIN: the listen backlog is full, so there is a listener.
       isTaken = 'code' in error && error.code === 'EAGAIN'
     })
@@ -47,9 +55,17 @@ export async function isAnswered(listen: string): Promise<boolean> {
 
 async function hasListener(path: string): Promise<boolean> {
   const refusal = await probeSocket(path)
-  return refusal === 'ECONNREFUSED' && HIDES_FULL_BACKLOGS
-    ? isHolderBusy(path)
-    : showsListener(refusal)
+  if (showsListener(refusal)) return true
+  if (!showsNoListener(refusal)) throw probeError(realPathsIn(path), refusal)
+  return refusal === 'ECONNREFUSED' && HIDES_FULL_BACKLOGS && isHolderBusy(path)
+}
+
+/** Returns the error for a connection that has failed with `code`, which proves nothing. */
+export function probeError(address: string, code: string | undefined): ZooKeeperError {
+  const cause = Object.assign(new Error(`connecting failed with ${code}`), { code })
+  const reason = (accessErrorOf(address, cause) ?? cause).message
+  const message = `cannot tell whether a process listens on ${address}: ${reason}`
+  return new ZooKeeperError('STORAGE', message, { cause })
 }
 
 /**

@@ -6,7 +6,7 @@ import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { linkSync, readText, renameSync } from '../platform/files.js'
-import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
+import { UNREADABLE, isOneOf } from '../logging/ignored-errors.js'
 import { ENSEMBLE_FILE, writeText } from './ensemble-file.js'
 import { GITIGNORE, isOwnGitignore } from './gitignore.js'
 import { INSTANCE_FILE } from './instance-file.js'
@@ -48,7 +48,9 @@ export class SettingsFiles {
       if (version === undefined || version === this.#copies.get(name)?.version) continue
       const text = readIfPossible(join(dir, name))
       const isOwn = name !== GITIGNORE || isOwnGitignore(text ?? '')
-      this.#copies.set(name, { version, text: isOwn ? text : undefined })
+      // A file that could not be read is read again at the next call.
+      const read = text === undefined ? '' : version
+      this.#copies.set(name, { version: read, text: isOwn ? text : undefined })
     }
   }
 
@@ -87,7 +89,7 @@ function readIfPossible(path: string): string | undefined {
     return readText(path)
   } catch (error) {
     // The file was just deleted, or belongs to another user.
-    ignore(error, 'read a settings file', UNREADABLE)
-    return undefined
+    if (isOneOf(error, UNREADABLE)) return undefined
+    throw error
   }
 }

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { readText, renameSync } from '../platform/files.js'
 import { fileIdentityOf, isAt } from '../storage/file-identity.js'
 import type { FileIdentity } from '../storage/file-identity.js'
-import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
+import { UNREADABLE, isOneOf } from '../logging/ignored-errors.js'
 import { writeJson } from './ensemble-file.js'
 
 interface RescueRecord {
@@ -68,7 +68,7 @@ function readRecord(path: string): RescueRecord | undefined {
     return JSON.parse(readText(`${path}.rescued`)) as RescueRecord
   } catch (error) {
     // Without a readable record, the database is unknown.
-    ignore(error, 'read the record of a rescue', UNREADABLE, 'SyntaxError')
-    return undefined
+    if (isOneOf(error, UNREADABLE, 'SyntaxError')) return undefined
+    throw error
   }
 }

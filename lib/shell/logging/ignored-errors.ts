@@ -22,10 +22,12 @@ export type ErrorName =
 /** A signal stands for its reason, once it is aborted. */
 export type Expected = ErrorName | readonly ErrorName[] | AbortSignal | undefined
 
+/** The errors that prove that a file does not exist. */
+export const ABSENT: readonly ErrorName[] = ['ENOENT', 'ENOTDIR']
+
 /** The errors for a file that is gone, also from /proc, or that this process may not read. */
 export const UNREADABLE: readonly ErrorName[] = [
-  'ENOENT',
-  'ENOTDIR',
+  ...ABSENT,
   'ESRCH',
   'EACCES',
   'EPERM',
@@ -42,9 +44,17 @@ export const UNWRITABLE: readonly ErrorName[] = [
   'ENOSYS',
 ]
 
+/** The errors of a host that lacks a resource or cannot read its disk. They answer no question. */
+export const HOST_FAULTS: readonly ErrorName[] = ['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS', 'EIO']
+
+/** For code that takes some errors for an answer, and must throw the others. */
+export function isOneOf(error: unknown, ...expected: Expected[]): boolean {
+  return expected.some((one) => matches(error, one))
+}
+
 /** @param action What was tried, as in "could not *delete a lock*". */
 export function ignore(error: unknown, action: string, ...expected: Expected[]): undefined {
-  if (!log.isEnabled || expected.some((one) => matches(error, one))) return
+  if (!log.isEnabled || isOneOf(error, ...expected)) return
   log.debug('could not %s: %s%s', action, errorName(error), placeOf(error))
 }
 

@@ -110,7 +110,15 @@ export function connectErrorOf(socket: Socket): Promise<string | undefined> {
  */
 export function showsListener(refusal: string | undefined): boolean {
   if (refusal === undefined || refusal === 'EAGAIN') return true
-  return !HAS_UNIX_SOCKETS && refusal !== 'ENOENT' && refusal !== 'ECONNREFUSED'
+  return !HAS_UNIX_SOCKETS && !showsNoListener(refusal)
+}
+
+/**
+ * True if that result proves that no process listens. Any other error, such as EMFILE or EACCES,
+ * proves nothing. macOS reports ENOTSOCK for another kind of file, and Linux ECONNREFUSED.
+ */
+export function showsNoListener(refusal: string | undefined): boolean {
+  return refusal === 'ENOENT' || refusal === 'ECONNREFUSED' || refusal === 'ENOTSOCK'
 }
 
 /**

@@ -11,7 +11,6 @@
  * A process that changes the number of voters also hosts the free slots that the change needs.
  */
 import { randomInt } from 'node:crypto'
-import { existsSync } from 'node:fs'
 import createDebug from 'debug'
 import { codeOf } from '../../core/base/kind.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
@@ -23,6 +22,7 @@ import { lentSlots } from '../directory/lent-slots.js'
 import type { Slots } from '../directory/slots.js'
 import type { ThreadOptions } from './thread-options.js'
 import { isTaken } from './open-slot.js'
+import { exists } from '../platform/presence.js'
 
 const log = createDebug('vivarium:adoption')
 
@@ -360,7 +360,7 @@ export class Adoption {
       if (!this.#isLocal(id)) return false
       // A process that already votes adopts only slots that have a database. Slots that were never
       // used are left for processes that have yet to start.
-      const isOrphan = ownVotes === 0 || existsSync(this.#slots.slot(id).path)
+      const isOrphan = ownVotes === 0 || exists(this.#slots.slot(id).path)
       const waitedMs = now - (this.#freeSince.get(id) ?? now)
       return isOrphan && waitedMs >= requiredMs && now >= (this.#notBefore.get(id) ?? 0)
     })

@@ -8,20 +8,25 @@
  * shut down. The file `left` says that the hand-over is done, so that the other processes do not
  * wait for another one.
  */
-import { existsSync, readdirSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import createDebug from 'debug'
 import type { Slots } from '../directory/slots.js'
+import { ABSENT, isOneOf } from '../logging/ignored-errors.js'
 import type { Host } from '../host/host.js'
 import { createFile } from '../storage/file-access.js'
 import { SlotLock, isLocked } from '../storage/slot-lock.js'
 import { rmSync } from '../platform/files.js'
 import type { Adoption } from './adoption.js'
+import { exists } from '../platform/presence.js'
 
 const log = createDebug('vivarium:adoption')
 
 const CHECK_MS = 20
+const RETRY_MS = 500
+/** If the checks keep failing for this time, the process may exit without a hand-over. */
+const FAILING_MS_MAX = 5000
 
 export class Departure {
   /** False while this process must keep running for a hand-over. */
@@ -54,11 +59,19 @@ export class Departure {
   onServed(): void {
     if (this.#isServed || this.#isLeaving) return
     this.#isServed = true
+    this.#stay()
+  }
+
+  /** Until this has succeeded, the others take this process for one that leaves. */
+  #stay(): void {
+    if (this.#isLeaving) return
     try {
+      this.stays.release()
       this.stays.acquire()
       rmSync(this.#leftPath, { force: true })
     } catch (error) {
-      log('the others will take this process for one that leaves: %o', error)
+      log('cannot record that this process stays: %o', error)
+      setTimeout(() => this.#stay(), RETRY_MS).unref()
     }
   }
 
@@ -75,9 +88,7 @@ export class Departure {
         this.isFree = true
         resolve()
       }
-      void this.#watch(free)
-        .catch((error: unknown) => log('the hand-over has failed: %o', error))
-        .then(free)
+      void this.#watch(free).then(free)
     })
   }
 
@@ -87,27 +98,41 @@ export class Departure {
     this.stays.release()
   }
 
+  /** Never rejects. A check that has failed is repeated, unless the directory is gone. */
   async #watch(free: () => void): Promise<void> {
+    let checkedAt = performance.now()
     for (; !this.#isOver; await delay(CHECK_MS)) {
-      const main =
-        this.#ownId === this.#mainId ? this.#host.instance : this.#adoption?.hosted(this.#mainId)
-      const isLast = !doesAnyStay(this.#slots.dir)
-      // While the main slot votes, the last jobs of this process may need it. A process that never
-      // had a leader has no jobs.
-      const isVoter = this.#host.status?.voters.includes(this.#mainId) === true
-      const isNeeded = isLast && isVoter && this.#isServed
-      this.#adoption?.pause(!isNeeded)
-      const mustHandOver = isLast && main !== undefined
-      if ((isNeeded || mustHandOver) && !existsSync(this.#leftPath)) this.isFree = false
-      else free()
-      if (!mustHandOver) continue
-      await main.leave()
-      if (this.#isOver) return
-      createFile(this.#leftPath)
-      // A process that has arrived during the hand-over will need a hand-over of its own.
-      if (doesAnyStay(this.#slots.dir)) rmSync(this.#leftPath, { force: true })
-      return
+      try {
+        if (await this.#check(free)) return
+        checkedAt = performance.now()
+      } catch (error) {
+        log('the hand-over has failed: %o', error)
+        if (isOneOf(error, ABSENT)) return
+        if (performance.now() - checkedAt >= FAILING_MS_MAX) free()
+      }
     }
+  }
+
+  /** Hands the vote over if that is due. Resolves with true if it has done so. */
+  async #check(free: () => void): Promise<boolean> {
+    const main =
+      this.#ownId === this.#mainId ? this.#host.instance : this.#adoption?.hosted(this.#mainId)
+    const isLast = !doesAnyStay(this.#slots.dir)
+    // While the main slot votes, the last jobs of this process may need it. A process that never
+    // had a leader has no jobs.
+    const isVoter = this.#host.status?.voters.includes(this.#mainId) === true
+    const isNeeded = isLast && isVoter && this.#isServed
+    this.#adoption?.pause(!isNeeded)
+    const mustHandOver = isLast && main !== undefined
+    if ((isNeeded || mustHandOver) && !exists(this.#leftPath)) this.isFree = false
+    else free()
+    if (!mustHandOver) return false
+    await main.leave()
+    if (this.#isOver) return true
+    createFile(this.#leftPath)
+    // A process that has arrived during the hand-over will need a hand-over of its own.
+    if (doesAnyStay(this.#slots.dir)) rmSync(this.#leftPath, { force: true })
+    return true
   }
 
   get #leftPath(): string {

@@ -70,14 +70,16 @@ export async function openReplica(
   const events =
     ensemble.kind === 'listed' && wasShared ? unsharing(dir, ensemble.id, given) : given
   const slots = slotsOf(options, wasShared)
+  let opened: OpenedSlot | undefined
   try {
-    const opened =
+    opened =
       hosted === undefined
         ? await openAnySlot(options, slots, events)
         : await openSlot(options, slots, slots.slot(hosted.id), events)
     if (wasShared && ensemble.kind === 'instance') unshare(dir)
     return { ...opened, slots }
   } catch (error) {
+    await opened?.host.close()
     slots.close()
     if (ensemble.kind === 'instance' && isShared(dir) && !hasLiveProcess(dir))
       removeInstanceFile(dir)

@@ -306,3 +306,20 @@ test('a service that saves beside `first.backup` says that the file no longer co
   site.stored.set('first.backup', 'old')
   t.regex((await new Machine(site).run(false)).warnings.join(), /did not restore first\.backup/)
 })
+
+test('a leadership is recorded later if the file about the archive cannot be read now', async (t) => {
+  const written: ArchivingState[] = []
+  const errors = [new Error('EMFILE')]
+  const ownership = new Ownership({
+    read: async () => (errors.length > 0 ? Promise.reject(errors.pop()) : written.at(-1)),
+    write: async (state) => void written.push(state),
+    sourceOf: () => undefined,
+    restoreCommand: () => '',
+  })
+  for (const epoch of [1, 2]) {
+    const beginning = { leader: 1, base: makeZxid(epoch, 0) }
+    ownership.onServed({ clusterId: CLUSTER, epoch, epochEnds: [], beginning, hasAllVoters: true })
+    await ownership.written
+  }
+  t.deepEqual(written, [{ clusterId: CLUSTER, unchecked: { leader: 1, base: makeZxid(1, 0) } }])
+})

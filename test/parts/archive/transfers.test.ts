@@ -206,8 +206,9 @@ test.serial(
       ]
       calls.close()
       t.deepEqual(await (await calls.begin(signal))('readdir', dir), [])
+      // The cause may have passed, so each operation tries to start a child.
       await calls.begin(signal)
-      t.is(children.length, nodes.includes(name) ? 1 : 0, name)
+      t.is(children.length, nodes.includes(name) ? 2 : 0, name)
       for (const { options } of children)
         t.like(options, {
           cwd: dir,

@@ -1,9 +1,11 @@
 // When a process of an instance may end.
-import { existsSync, writeFileSync } from 'node:fs'
+import fs, { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { replaceExport } from './virtual-time.js'
 import { Departure } from '../../../lib/shell/thread/departure.js'
+import { errorWith } from '../../fake-process.js'
 import { temporaryDirectory } from '../../support.js'
 
 const MAIN_ID = 1
@@ -52,4 +54,16 @@ test('a worker waits for the hand-over of the main slot only if a leader has ser
     void departure.leave()
     t.is(departure.isFree, !established)
   }
+})
+
+test.serial('the vote is handed over although a listing of the directory has failed', async (t) => {
+  const dir = temporaryDirectory(t)
+  const { readdirSync } = fs
+  const errors = [errorWith('EMFILE')]
+  replaceExport(t, fs, 'readdirSync', (...args: Parameters<typeof readdirSync>) => {
+    if (errors.length > 0) throw errors.pop()
+    return readdirSync(...args)
+  })
+  await departureOf(t, dir, MAIN_ID, { instance: { leave: async () => {} } }).leave()
+  t.true(existsSync(join(dir, 'left')))
 })
