@@ -15,6 +15,7 @@
 import { closeSync, fsyncSync, readSync, statSync, writeSync } from 'node:fs'
 import { openSync } from '../platform/files.js'
 import { ReadError } from './disk-retries.js'
+import { openExistingFile } from './file-access.js'
 
 const HEADER_BYTES = 32
 const FRAME_HEADER_BYTES = 24
@@ -79,7 +80,7 @@ export function frameOffsetOf(index: number, pageBytes: number): number {
  */
 export function rewriteLastCommit(path: string, frames: number): void {
   if (frames === 0) return
-  const file = openSync(path, 'r+')
+  const file = openExistingFile(path)
   try {
     const headerBytes = Buffer.alloc(HEADER_BYTES)
     readSync(file, headerBytes, 0, HEADER_BYTES, 0)

@@ -20,6 +20,7 @@
 import { closeSync, fsyncSync, ftruncateSync } from 'node:fs'
 import { assert } from '../../core/base/assert.js'
 import { openSync } from '../platform/files.js'
+import { openExistingFile } from './file-access.js'
 import { syncInBackground } from './sync-thread.js'
 
 export class WalSync {
@@ -34,7 +35,7 @@ export class WalSync {
 
   /** SQLite must have the WAL open. It has no locks on that file, so `close` drops none. */
   constructor(walPath: string) {
-    this.#file = openSync(walPath, 'r+')
+    this.#file = openExistingFile(walPath)
     try {
       this.#backgroundFile = openSync(walPath, 'r')
     } catch (error) {
