@@ -27,7 +27,8 @@ import {
 } from './schedule-format.js'
 import type { StoredSchedule } from './schedule-format.js'
 import type { Definition, QueueSchedule } from './schedule-options.js'
-import { fetchSharedNow, firstTime } from './schedule-times.js'
+import { fetchSharedNow, firstPosition, firstTime } from './schedule-times.js'
+import type { Position } from './schedule-times.js'
 
 /** A worker's multi has the data twice, and must fit into one request of any kind of session. */
 const DATA_BYTES_MAX = 256 * 1024
@@ -61,28 +62,30 @@ export async function storeSchedule(
   for (const warning of cron?.warnings ?? [])
     warnOnce(`the schedule ${describe(id)} of ${queue}: ${warning}`, warning)
   let reading: { readonly revision: string | undefined; readonly now: number } | undefined
-  const fetchFirstTime = async (old: StoredSchedule | undefined): Promise<number> => {
+  const fetchFirst = async (old: StoredSchedule | undefined): Promise<Position> => {
     // Refuses an expression without a further time before the write that reads the clock.
     firstTime(definition, session.clock.wall())
-    // If only workers have written since the last attempt, `lastAt` covers their jobs.
+    // If only workers have written since the last attempt, `settled` covers their jobs.
     if (old === undefined || reading?.revision !== old.revision) {
       const now = await abortable(fetchSharedNow(session, queue), signal)
       reading = { revision: old?.revision, now }
     }
-    return firstTime(definition, Math.max(reading.now, old?.lastAt ?? 0))
+    return firstPosition(definition, old, reading.now)
   }
   const isChanged = await change(target, id, async (found) => {
     const old = found?.schedule
     const keepsTimes =
       old && isSame(old.definition.when, when) && old.definition.timeZone === timeZone
     // Up to 0.7.0, a date that names its zone may have been stored with another time.
-    const nextAt = keepsTimes ? (cron?.date ?? old.nextAt) : await fetchFirstTime(old)
+    const { nextAt, settled } = keepsTimes
+      ? { nextAt: cron?.date ?? old.nextAt, settled: old.settled }
+      : await fetchFirst(old)
     const isStored = old?.nextAt === nextAt && isSame(old.definition, definition)
     if (isStored && found?.hasTimer === true && old.data.equals(data)) return undefined
     const lastAt = old?.lastAt
     const revision = newRevision(session, definition)
     const skipped = definition.overlap === false ? old?.skipped : undefined
-    const schedule = { definition, data, isTemporary, revision, nextAt, lastAt, skipped }
+    const schedule = { definition, data, isTemporary, revision, nextAt, lastAt, skipped, settled }
     return scheduleWrites(queue, schedule, found ? 'setData' : 'create')
   })
   logQueue(session, queue, "schedule '%s' %s", id, isChanged ? 'was stored' : 'is unchanged')

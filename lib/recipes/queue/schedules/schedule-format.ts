@@ -15,6 +15,7 @@ import type { Op } from '../../../app/api/op.js'
 import { shortName } from '../../../app/api/short-name.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
 import { dateOf } from '../../common/date.js'
+import type { Range } from '../../jobs/settled-times.js'
 import { parseObject, pathIn } from '../znodes/queue-format.js'
 import { checkDefinition } from './schedule-options.js'
 import type { Definition, QueueSchedule } from './schedule-options.js'
@@ -37,13 +38,15 @@ export interface StoredSchedule {
   readonly data: Buffer
   /** The queue's option `temporary`, for the jobs. */
   readonly isTemporary: boolean
-  /** Unique for each call that has changed the schedule. */
+  /** Unique for each call that has changed the schedule, and each time that it was set back. */
   readonly revision: string
   /** This field and the next are in ms since 1970. */
   readonly nextAt: number
   readonly lastAt: number | undefined
   /** The number of times that `overlap: false` has skipped; `undefined` before the first. */
   readonly skipped: number | undefined
+  /** See schedule-times.ts. Releases up to 0.8.0 do not store it, and their workers drop it. */
+  readonly settled?: readonly Range[] | undefined
 }
 
 export function newRevision(session: Coordinator, { overlap }: Definition): string {
@@ -97,6 +100,7 @@ export function parseSchedule(record: Buffer): StoredSchedule | undefined {
       nextAt,
       lastAt,
       skipped,
+      settled: areRanges(fields.settled) ? fields.settled : undefined,
     }
   } catch (error) {
     return ignore(error, 'parse a schedule', 'BAD_ARGUMENTS')
@@ -113,6 +117,12 @@ export function listedSchedule({
   const last = lastAt === undefined ? undefined : dateOf(lastAt)
   const listed = { ...definition, value: data, data, nextAt: dateOf(nextAt), lastAt: last }
   return definition.overlap === false ? { ...listed, skipped } : listed
+}
+
+function areRanges(ranges: unknown): ranges is readonly Range[] {
+  const isRange = (range: unknown): boolean =>
+    Array.isArray(range) && range.length === 2 && range.every(isTime) && range[0]! <= range[1]!
+  return Array.isArray(ranges) && ranges.every(isRange)
 }
 
 function isTime(time: unknown): time is number {

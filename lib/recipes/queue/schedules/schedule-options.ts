@@ -104,7 +104,7 @@ export interface QueueSchedule<Value = Buffer> {
   readonly retryDelay: number | undefined
   /** The next time. It is in the past while no worker can put the job. */
   readonly nextAt: Date
-  /** The latest time that has got a job; `undefined` before the first. */
+  /** The time of the last job that was put; `undefined` before the first. */
   readonly lastAt: Date | undefined
 }
 

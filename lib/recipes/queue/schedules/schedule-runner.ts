@@ -2,6 +2,9 @@
  * Watches the timers of a queue's schedules while a session has workers, and puts the jobs that are
  * due. All such sessions do that, so the death of one delays nothing. Each goes through the due
  * timers in an order of its own, and leaves out those that the others have replaced meanwhile.
+ *
+ * A timer that is far away may come from a clock that was ahead. So each such timer is *examined*
+ * once (schedule-rewind.ts), and again when the leader's clock turns out to be set back.
  */
 import { explain } from '../../../core/base/explanation.js'
 import { codeOf } from '../../../core/base/kind.js'
@@ -15,13 +18,15 @@ import { errorName } from '../../../app/api/log.js'
 import { warnOnce } from '../../../app/api/warning.js'
 import { Users, perPath } from '../../common/per-path.js'
 import { fetchStat } from '../../common/reads.js'
-import { DueTimer } from '../index/due-timer.js'
+import { LATE_MS_MAX } from '../../jobs/schedule.js'
+import { DueTimer, TICK_MS } from '../index/due-timer.js'
 import { watchFolders } from '../index/folder-watcher.js'
 import type { FolderWatcher } from '../index/folder-watcher.js'
 import type { QueueIndex } from '../index/queue-index.js'
 import { logQueue } from '../queue-log.js'
 import { RACE_CODES } from '../znodes/queue-format.js'
 import { TIMERS, parseTimer } from './schedule-format.js'
+import { rewindIfAhead } from './schedule-rewind.js'
 import { fetchNow } from './schedule-times.js'
 import { putScheduled } from './scheduled-put.js'
 import type { Readings } from './schedule-times.js'
@@ -58,6 +63,7 @@ class ScheduleRunner {
   readonly #index: QueueIndex
   readonly #byName = new Map<string, Timer>()
   readonly #inOrder = new SlotHeap<Timer>((left, right) => left.dueAt - right.dueAt)
+  readonly #unexamined = new Set<Timer>()
   readonly #alarm: DueTimer
   readonly #random: Random
   /** `undefined` after the watch has failed. */
@@ -65,8 +71,16 @@ class ScheduleRunner {
   /** See `Readings`. */
   #since: number | undefined
   #isBusy = false
-  /** Nothing is tried before this time, by the clock of `#alarm`. */
+  /** The last reading of the leader's clock. */
+  #lastReading = 0
+  /** The latest time for which a schedule waits because the clock was set back. */
+  #waitsUntil = 0
+  /** This process's wall clock minus its monotonic clock, at the last reading. */
+  #wallOffsetMs = -Infinity
+  /** Nothing is tried before this time, by the monotonic clock. */
   #restsUntil = -Infinity
+  /** Like `#restsUntil`, but only for examinations, whose failure must not delay the jobs. */
+  #examinesAt = -Infinity
 
   constructor(index: QueueIndex, forget: () => void) {
     const { session } = index
@@ -109,21 +123,40 @@ class ScheduleRunner {
 
   #onName(name: string, isThere: boolean): void {
     const known = this.#byName.get(name)
-    if (known) this.#inOrder.delete(known)
+    if (known) {
+      this.#inOrder.delete(known)
+      this.#unexamined.delete(known)
+    }
     const dueAt = isThere ? parseTimer(name)?.nextAt : undefined
     if (dueAt === undefined) return void this.#byName.delete(name)
     const timer = { name, dueAt, order: this.#random.next(), slot: -1 }
     this.#byName.set(name, timer)
     this.#inOrder.add(timer)
+    if (this.#since === undefined || dueAt > this.#alarm.now + LATE_MS_MAX)
+      this.#unexamined.add(timer)
   }
 
-  /** The first timer makes the runner read the leader's clock, because its own may be behind. */
-  get #wakeAt(): number {
-    if (this.#watcher === undefined) return this.#restsUntil
+  /**
+   * The first timer makes the runner read the leader's clock, because its own may be behind. So
+   * does a step back of its own clock, because the leader's has probably made the same. While
+   * a schedule waits, the clock is read regularly, because it may be set forward again.
+   */
+  get #readAt(): number {
+    const { clock } = this.#index.session
     const { first } = this.#inOrder
-    return first
-      ? Math.max(this.#since === undefined ? 0 : first.dueAt, this.#restsUntil)
-      : Infinity
+    if (first === undefined) return Infinity
+    const isSetBack = clock.wall() - clock.mono() < this.#wallOffsetMs - LATE_MS_MAX
+    if (this.#since === undefined || isSetBack) return 0
+    const againAt = this.#lastReading + TICK_MS
+    return againAt < this.#waitsUntil ? Math.min(againAt, first.dueAt) : first.dueAt
+  }
+
+  get #waitMs(): number {
+    const mono = this.#index.session.clock.mono()
+    const restMs = this.#restsUntil - mono
+    if (this.#watcher === undefined) return restMs
+    const examineMs = this.#unexamined.size > 0 ? this.#examinesAt - mono : Infinity
+    return Math.max(Math.min(this.#readAt - this.#alarm.now, examineMs), restMs)
   }
 
   get #mayPut(): boolean {
@@ -131,22 +164,25 @@ class ScheduleRunner {
   }
 
   #setAlarm(): void {
-    if (this.#isBusy || this.users.isOver || this.#wakeAt === Infinity) this.#alarm.cancel()
-    else this.#alarm.fireBy(this.#wakeAt)
+    const waitMs = this.#isBusy || this.users.isOver ? Infinity : this.#waitMs
+    if (waitMs === Infinity) this.#alarm.cancel()
+    else this.#alarm.fireBy(this.#alarm.now + waitMs)
   }
 
   #rest(durationMs: number): void {
-    this.#restsUntil = this.#alarm.now + durationMs
+    this.#restsUntil = this.#index.session.clock.mono() + durationMs
   }
 
   async #wake(): Promise<void> {
-    if (this.#wakeAt > this.#alarm.now) return this.#setAlarm()
+    if (this.#waitMs > 0) return this.#setAlarm()
     this.#restsUntil = -Infinity
     this.#isBusy = true
     try {
       if (this.#watcher === undefined) this.#watch()
-      else if (this.#mayPut) await this.#putDue()
-      else {
+      else if (this.#mayPut) {
+        if (this.#readAt <= this.#alarm.now) await this.#putDue()
+        await this.#examineSome()
+      } else {
         this.#since = undefined
         this.#rest(PAUSED_MS)
       }
@@ -158,19 +194,37 @@ class ScheduleRunner {
     this.#setAlarm()
   }
 
-  async #putDue(): Promise<void> {
+  /** Reads the leader's clock, and corrects the estimate. */
+  async #readClock(): Promise<Readings> {
     const { session, queue } = this.#index
-    const begunAt = session.clock.mono()
+    const { clock } = session
+    const [begunAt, expected] = [clock.mono(), this.#alarm.now]
     const now = await fetchNow(session, queue)
-    const elapsedMs = (): number => session.clock.mono() - begunAt
-    this.#alarm.correct(now + Math.max(elapsedMs() - LAG_MS_MAX, 0))
-    const readings = { now, since: (this.#since ??= now) }
+    this.#alarm.correct(now + Math.max(clock.mono() - begunAt - LAG_MS_MAX, 0))
+    this.#wallOffsetMs = clock.wall() - clock.mono()
+    this.#lastReading = now
+    this.#since = Math.min(this.#since ?? now, now)
+    if (now < expected - LATE_MS_MAX) {
+      this.#waitsUntil = 0
+      // This also forgets the times of further attempts, which were by the former clock.
+      for (const name of Array.from(this.#byName.keys())) this.#onName(name, true)
+    }
+    return { now, since: this.#since }
+  }
+
+  async #putDue(): Promise<void> {
+    const { clock } = this.#index.session
+    const begunAt = clock.mono()
+    const elapsedMs = (): number => clock.mono() - begunAt
+    const readings = await this.#readClock()
+    const { now } = readings
+    const retryAt = (): number => now + elapsedMs() + RETRY_MS
     let due: Timer[] = []
     while ((this.#inOrder.first?.dueAt ?? Infinity) <= now) due.push(this.#inOrder.shift()!)
     due.sort((left, right) => left.order - right.order)
     while (due.length > 0 && this.#mayPut) {
       const results = await Promise.all(
-        due.splice(0, BATCH_MAX).map((one) => this.#put(one, readings)),
+        due.splice(0, BATCH_MAX).map((one) => this.#put(one, readings, retryAt)),
       )
       due = due.filter((timer) => this.#has(timer))
       // Then the cause is probably common to all schedules, such as a full state.
@@ -182,7 +236,7 @@ class ScheduleRunner {
   }
 
   /** Resolves with false after an error other than a lost race. */
-  async #put(timer: Timer, readings: Readings): Promise<boolean> {
+  async #put(timer: Timer, readings: Readings, retryAt: () => number): Promise<boolean> {
     try {
       await putScheduled(this.#index.session, this.#index.queue, timer.name, readings)
       return true
@@ -192,9 +246,35 @@ class ScheduleRunner {
       return false
     } finally {
       // Only the watch removes a timer, so none is lost whatever the outcome was.
-      timer.dueAt = this.#alarm.now + RETRY_MS
+      timer.dueAt = retryAt()
       if (this.#has(timer)) this.#inOrder.add(timer)
     }
+  }
+
+  /** Examines one batch, so that due timers need not wait for all. */
+  async #examineSome(): Promise<void> {
+    const { session, queue } = this.#index
+    if (session.clock.mono() < this.#examinesAt || !this.#mayPut) return
+    const estimate = this.#alarm.now
+    const batch: Timer[] = []
+    for (const timer of this.#unexamined) {
+      this.#unexamined.delete(timer)
+      if (timer.dueAt > estimate + LATE_MS_MAX && batch.push(timer) === BATCH_MAX) break
+    }
+    let reading: Promise<number> | undefined
+    const read = (): Promise<number> => (reading ??= this.#readClock().then(({ now }) => now))
+    const examine = async (timer: Timer): Promise<void> => {
+      try {
+        const waitsUntil = await rewindIfAhead(session, queue, timer.name, estimate, read)
+        this.#waitsUntil = Math.max(this.#waitsUntil, waitsUntil ?? 0)
+      } catch (error) {
+        if (RACE_CODES.includes(codeOf(error))) return
+        this.#report(error, `check the next time of schedule '${parseTimer(timer.name)!.record}'`)
+        if (this.#has(timer)) this.#unexamined.add(timer)
+        this.#examinesAt = session.clock.mono() + RETRY_MS
+      }
+    }
+    await Promise.all(batch.map(examine))
   }
 
   #has(timer: Timer): boolean {

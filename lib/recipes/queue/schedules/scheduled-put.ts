@@ -57,11 +57,11 @@ export async function putScheduled(
     const isMissing = (await fetchStat(session, current)) === null
     return removeStray(session, timer, isMissing ? [check, op.create(current, '')] : [])
   }
-  const { time: due, nextAt } = dueTimes(schedule, readings)
+  const { time: due, nextAt, settled } = dueTimes(schedule, readings)
   const isSkipped = due !== undefined && (await waitsForLastJob(session, queue, schedule))
   const time = isSkipped ? undefined : due
   const skipped = isSkipped ? (schedule.skipped ?? 0) + 1 : schedule.skipped
-  const next = { ...schedule, nextAt, lastAt: time ?? schedule.lastAt, skipped }
+  const next = { ...schedule, nextAt, lastAt: time ?? schedule.lastAt, skipped, settled }
   const writes = nextAt === Infinity ? [op.delete(path)] : scheduleWrites(queue, next, 'setData')
   const advance = [check, op.delete(timer), ...writes]
   const job =

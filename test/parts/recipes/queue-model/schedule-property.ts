@@ -1,6 +1,7 @@
 /**
  * The property `queue-schedules`. Every session is a worker, and changes schedules that all share.
- * The clocks differ, and jump so that times are missed. The txns must fit schedule-model.ts.
+ * The clocks differ, and jump in both directions. With some seeds, one clock or all are wrong by a
+ * year for a while. The txns must fit schedule-model.ts, and no schedule may stay a year ahead.
  * The jobs of the schedule `slow` take long, fail, or are requeued.
  *
  * A test cannot read the txns of Apache ZooKeeper. There it checks the results of calls, and that
@@ -21,6 +22,9 @@ const QUEUE = '/scheduled/jobs'
 const STEADY = { every: 1000 }
 const TIMES = [STEADY, { every: 1300 }, cronOf(1), cronOf(2)]
 const SKEW_MS = 3000
+const JUMPS_MS = [4000, 70_000, 170_000, -4000, -4000, -70_000]
+const START_MS = 1_700_000_000_000
+const YEAR_MS = 365 * 86_400_000
 
 export const queueSchedulesProperty: Property<Coordinator> = {
   name: 'queue-schedules',
@@ -36,13 +40,15 @@ class SchedulesSubject implements Subject<Coordinator> {
   readonly #ran = new Map<string, string>()
   #users = 0
   readonly #sessions = new Set<unknown>()
+  /** The error of each clock that is wrong by a year. */
+  readonly #errorsMs = new Map<{ wallOffset: number }, number>()
+  #isOver = false
 
   constructor(trial: Trial) {
     this.#trial = trial
     if (trial.ensemble === undefined) return
     const { machines, listener } = insideOf(trial.ensemble).world
-    for (const machine of machines)
-      machine.wallOffset = 1_700_000_000_000 + trial.dice.integer(SKEW_MS)
+    for (const machine of machines) machine.wallOffset = START_MS + trial.dice.integer(SKEW_MS)
     const applied = listener.applied.bind(listener)
     let lastZxid = 0
     listener.applied = (process, after, entry) => {
@@ -51,9 +57,23 @@ class SchedulesSubject implements Subject<Coordinator> {
       lastZxid = entry.zxid
       const violation = this.#replay.read(entry.txn)
       if (violation !== undefined) trial.fail(violation)
-      const jumpMs = trial.dice.chance(0.002) ? trial.dice.pick([4000, 70_000, 170_000]) : 0
+      if (this.#isOver) return
+      const { dice, seed } = trial
+      const jumpMs = dice.chance(0.003) ? dice.pick(JUMPS_MS) : 0
       for (const machine of machines) machine.wallOffset += jumpMs
+      if (seed % 3 === 0 || !dice.chance(0.01)) return
+      if (this.#errorsMs.size > 0) return this.#correctClocks()
+      const errorMs = dice.pick([YEAR_MS, YEAR_MS, -YEAR_MS])
+      for (const machine of dice.chance(0.5) ? machines : [dice.pick(machines)]) {
+        machine.wallOffset += errorMs
+        this.#errorsMs.set(machine, errorMs)
+      }
     }
+  }
+
+  #correctClocks(): void {
+    for (const [machine, errorMs] of this.#errorsMs) machine.wallOffset -= errorMs
+    this.#errorsMs.clear()
   }
 
   async use(user: User<Coordinator>): Promise<void> {
@@ -137,7 +157,19 @@ class SchedulesSubject implements Subject<Coordinator> {
 
   async finish(sessions: readonly Coordinator[], advance: (ms: number) => Promise<void>) {
     const queue = new Queue(sessions.at(-1)!, QUEUE)
-    for (const { id } of await queue.schedules()) await queue.unschedule(id)
+    this.#isOver = true
+    this.#correctClocks()
+    const { ensemble } = this.#trial
+    this.#replay.forgetStarts()
+    if (ensemble) await this.#workDuring(new Queue(sessions.at(-1)!, QUEUE), () => advance(2000))
+    for (const { id, nextAt } of await queue.schedules()) {
+      if (ensemble && Number(nextAt) > START_MS + YEAR_MS / 2)
+        this.#trial.fail(`${id} waits until ${nextAt.toISOString()}`)
+      await queue.unschedule(id)
+    }
+    // This ends the delays that have begun while a clock was ahead.
+    for (const machine of ensemble ? insideOf(ensemble).world.machines : [])
+      machine.wallOffset += 2 * YEAR_MS
     await this.#workDuring(queue, async () => {
       for (
         let round = 0;

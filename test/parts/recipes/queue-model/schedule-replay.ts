@@ -4,8 +4,8 @@ import { nameOf } from '../../../../lib/core/protocol/path.js'
 import type { Txn } from '../../../../lib/core/tree/txn.js'
 import { parseSchedule } from '../../../../lib/recipes/queue/schedules/schedule-format.js'
 import { idAndKeyOf, parseItemName } from '../../../../lib/recipes/queue/znodes/queue-format.js'
-import { advance, define } from './schedule-model.js'
-import type { Schedule } from './schedule-model.js'
+import { advance, define, rewind } from './schedule-model.js'
+import type { Schedule, Settled } from './schedule-model.js'
 
 export class ScheduleReplay {
   /** The ids of all jobs that were put. */
@@ -16,8 +16,13 @@ export class ScheduleReplay {
     'skipped times': 0,
     'prevented overlaps': 0,
     'renamed jobs': 0,
+    'rewound schedules': 0,
   }
   readonly #schedules = new Map<string, Schedule>()
+  /** The stored ranges. `#times` checks that they are right. */
+  readonly #settled = new Map<string, Settled>()
+  /** The times that have got a job since the schedule was created. */
+  readonly #times = new Map<string, Set<number | undefined>>()
   readonly #revisions = new Set<string>()
   /** The readings of the leader's clock. No other time may decide anything. */
   readonly #readings: { readonly session: unknown; readonly now: number }[] = []
@@ -27,6 +32,11 @@ export class ScheduleReplay {
 
   /** For each job's id, the number of readings before it left the queue; until then `Infinity`. */
   readonly #ends = new Map<string | undefined, number>()
+
+  /** Call it before a session starts a second worker. */
+  forgetStarts(): void {
+    this.#starts.clear()
+  }
 
   /** Returns a violation in words. */
   read({ body, time, origin }: Txn): string | undefined {
@@ -49,30 +59,45 @@ export class ScheduleReplay {
     const jobs = created.filter(({ id }) => !deleted.has(id))
     this.counts['renamed jobs'] += created.length - jobs.length
     if (record === undefined) return jobs[0] && `${jobs[0].id} was put in a txn of its own`
-    const { definition, data, nextAt, lastAt, skipped = 0, revision } = parseSchedule(record)!
+    const { definition, data, nextAt, lastAt, skipped = 0, ...stored } = parseSchedule(record)!
     const { id, when, missed, overlap = true } = definition
     const wanted = { when, missed, overlap, value: String(data) }
     const [old, next] = [this.#schedules.get(id), { ...wanted, nextAt, lastAt, skipped }]
-    const isCall = !this.#revisions.has(revision)
-    this.#revisions.add(revision)
+    const isCall = !this.#revisions.has(stored.revision)
+    this.#revisions.add(stored.revision)
+    const settled = old ? this.#settled.get(id)! : []
+    this.#settled.set(id, stored.settled!)
+    if (old === undefined) this.#times.set(id, new Set())
     this.#schedules.set(id, next)
     const starts =
       this.#starts.get(origin?.session) ??
       this.#readings.flatMap(({ session, now }) => (session === origin?.session ? now : []))
     if (!isCall) this.#starts.set(origin?.session, starts)
     const end = this.#ends.get(jobId(id, old?.lastAt ?? 0)) ?? 0
+    const own = this.#readings.flatMap(({ session, now }, at) =>
+      session === origin?.session ? { now, at } : [],
+    )
+    // A worker whose reading is before its start counts as started then.
+    const sinces = [...starts]
+    let latest = -Infinity
+    for (const { now } of own) {
+      if (now < latest) sinces.push(now)
+      latest = Math.max(latest, now)
+    }
+    const isRewound =
+      isCall && old && own.some(({ now }) => isDeepStrictEqual(next, rewind(old, settled, now)))
     // A job that ends between the worker's reading and its txn may count as finished or not.
-    const fits = this.#readings.some(({ session, now }, at) =>
-      isCall
-        ? isDeepStrictEqual(next, define(old, wanted, now))
-        : old &&
-          session === origin?.session &&
-          starts.some((since) =>
+    const fits = isCall
+      ? isRewound ||
+        this.#readings.some(({ now }) => isDeepStrictEqual(next, define(old, settled, wanted, now)))
+      : old &&
+        own.findLast(({ now, at }) =>
+          sinces.some((since) =>
             [at < end, end === Infinity].some((isUnfinished) =>
-              isDeepStrictEqual(next, advance(old, now, since, isUnfinished)),
+              isDeepStrictEqual(next, advance(old, settled, now, since, isUnfinished)),
             ),
           ),
-    )
+        )
     const change = `${id} from ${JSON.stringify(old)} to ${JSON.stringify(next)} at ${time}`
     if (!fits || isDeepStrictEqual(old, next))
       return `a ${isCall ? 'call' : 'worker'} has changed ${change}`
@@ -81,8 +106,12 @@ export class ScheduleReplay {
     const isThere = jobs.length === 0 && this.#ends.get(expected[0]?.id) === Infinity
     if (!isThere && !isDeepStrictEqual(jobs, expected))
       return `${JSON.stringify(jobs)} came with ${change}`
+    const times = this.#times.get(id)!
+    if (expected.length > 0 && times.has(lastAt)) return `a time has two jobs after ${change}`
+    times.add(lastAt)
     for (const job of expected) this.jobs.add(job.id)
-    if (!isCall && lastAt === old?.nextAt) this.counts['scheduled jobs'] += 1
+    if (isRewound) this.counts['rewound schedules'] += 1
+    else if (!isCall && lastAt === old?.nextAt) this.counts['scheduled jobs'] += 1
     else if (!isCall && skipped !== old?.skipped) this.counts['prevented overlaps'] += 1
     else if (!isCall) this.counts[jobs.length > 0 ? 'missed times' : 'skipped times'] += 1
     return undefined
