@@ -16,15 +16,16 @@ import type { Op } from '../../../app/api/op.js'
 import { INTERRUPTED, SESSION_ENDED, ignoring } from '../../../app/api/ignored-errors.js'
 import { errorName } from '../../../app/api/log.js'
 import type { Coordinator } from '../../../app/session/coordinator.js'
-import { warn } from '../../../app/api/warning.js'
+import { warn, warnOnce } from '../../../app/api/warning.js'
 import type { Results } from '../../common/batches.js'
+import { timeText } from '../../common/date.js'
 import { rewrite } from '../../common/multis.js'
 import { perPath } from '../../common/per-path.js'
 import { fetchZnode, isThere, unlessGone } from '../../common/reads.js'
 import { inSlices } from '../../common/slices.js'
 import { withReserve } from '../../common/reserve.js'
 import { sleep } from '../../common/wait-for.js'
-import { DueTimer, TICK_MS } from './due-timer.js'
+import { DueTimer, TICK_MS, isInFuture } from './due-timer.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import { itemCreation, itemPath, parseItemName } from '../znodes/queue-format.js'
 import type { ItemStat, ItemName } from '../znodes/queue-format.js'
@@ -49,7 +50,8 @@ const LOOKUPS_MAX = 1000
 interface Delayed extends Slotted {
   readonly name: string
   readonly czxid: number
-  /** In ms since 1970, by the leader's clock. */
+  /** This field and the next are in ms since 1970, by the leader's clock. */
+  readonly ctime: number
   readonly dueAt: number
 }
 
@@ -121,7 +123,7 @@ class DelayScheduler {
     const known = this.#byName.get(name)
     if (known?.czxid === czxid) return
     if (known !== undefined) this.#inOrder.delete(known)
-    const delayed = { name, czxid, dueAt: ctime + delayMs, slot: -1 }
+    const delayed = { name, czxid, ctime, dueAt: ctime + delayMs, slot: -1 }
     this.#byName.set(name, delayed)
     this.#inOrder.add(delayed)
     if (needsLookup && ++this.#lookups >= LOOKUPS_MAX)
@@ -213,12 +215,25 @@ class DelayScheduler {
       this.delete(first.name)
       first = this.#inOrder.first
     }
-    if (first === undefined || first.dueAt > this.#timer.now) return undefined
+    if (first === undefined) return undefined
+    // A clock that was set back is read at each tick, because it may be set forward again.
+    const estimate = this.#timer.now
+    if (first.dueAt > estimate && !isInFuture(first.ctime, estimate)) return undefined
     const result = (await this.#write(first, (path, data) => [op.setData(path, data)]))?.[1]
     const now = result?.kind === 'setData' ? result.stat.mtime : undefined
     if (now === undefined) this.delete(first.name)
     else this.#timer.correct(now)
+    if (now !== undefined && isInFuture(first.ctime, now)) this.#warnOfClock(first, now)
     return now
+  }
+
+  /**
+   * The item keeps its time, because the clock may be wrong now and not then. A delay that began
+   * anew by such a clock would end early when the clock is corrected.
+   */
+  #warnOfClock({ dueAt }: Delayed, now: number): void {
+    const message = `a delayed job of ${this.#queue} waits until ${timeText(dueAt)}, because the leader's clock was set back after the job was put. That clock now shows ${timeText(now)}`
+    warnOnce(message, `a delayed job of ${this.#queue} waits for the clock`)
   }
 
   async #replaceUntil(now: number): Promise<void> {

@@ -10,6 +10,14 @@ import { withoutContext } from '../../../app/api/caller-context.js'
 /** The timer fires at least this often, and so notices a step of the clock. */
 export const TICK_MS = 30_000
 
+/** The clocks of two leaders may differ by this much without counting as wrong. */
+const SKEW_MS_MAX = 60_000
+
+/** True if a timestamp of a leader shows that the clock was set back since. */
+export function isInFuture(timestamp: number, now: number): boolean {
+  return timestamp > now + SKEW_MS_MAX
+}
+
 export class DueTimer {
   readonly #clock: Clock
   readonly #onFire: () => void

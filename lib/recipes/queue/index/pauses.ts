@@ -1,7 +1,8 @@
 /**
  * Pauses a queue, until `resume` or for a duration. Each kind of pause is a znode of its own, so
  * neither ends the other. A timed pause is deleted when it is over by the leader's clock: by the
- * process that has asked for it, and by every consumer.
+ * process that has asked for it, and by every consumer. If that clock was set back since the pause
+ * began, each of them counts the duration from the moment when it has first seen the pause.
  */
 import { codeOf } from '../../../core/base/kind.js'
 import { checkSameZnode, op } from '../../../app/api/op.js'
@@ -24,7 +25,7 @@ import {
   pathIn,
   pauseEndOf,
 } from '../znodes/queue-format.js'
-import { TICK_MS } from './due-timer.js'
+import { TICK_MS, isInFuture } from './due-timer.js'
 import { logQueue } from '../queue-log.js'
 
 const RETRY_MS = 1000
@@ -41,6 +42,14 @@ class LastPause {
   constructor(session: Coordinator, forget: () => void) {
     this.calls = new Users(session, forget)
   }
+}
+
+interface TimedPause {
+  readonly czxid: number
+  readonly version: number
+  readonly durationMs: number
+  /** `undefined` if the leader's clock was set back since the pause began. */
+  readonly restMs: number | undefined
 }
 
 /** A session's wait for the end of a timed pause. */
@@ -86,7 +95,7 @@ export async function fetchIsPaused(session: Coordinator, queue: string): Promis
     fetchStat(session, pathIn(queue, LOCKS, PAUSED)),
     fetchTimedPause(session, queue),
   ])
-  return stat !== null || (timed?.restMs ?? 0) > 0
+  return stat !== null || (timed?.restMs ?? timed?.durationMs ?? 0) > 0
 }
 
 /**
@@ -103,20 +112,22 @@ export function awaitPauseEnd(session: Coordinator, queue: string, isShown?: () 
   const { signal } = timer.stopping
   const forget = perPath(session, PauseTimer).set(queue, timer, kind)
   const path = pathIn(queue, LOCKS, PAUSED_FOR)
-  let loggedVersion: number | undefined
+  let seen: (TimedPause & { readonly mono: number }) | undefined
   /** Returns the time until the next check; `undefined` if none is needed. */
   const endIfOver = async (): Promise<number | undefined> => {
     const pause = await fetchTimedPause(session, queue)
     if (pause === undefined) return isShown?.() === true ? RETRY_MS : undefined
-    if (pause.restMs > 0 && pause.version !== loggedVersion)
-      logQueue(session, queue, 'the pause ends in %d ms', pause.restMs)
-    loggedVersion = pause.version
-    if (pause.restMs <= 0)
+    const mono = session.clock.mono()
+    const isNew = seen?.czxid !== pause.czxid || seen.version !== pause.version
+    if (isNew) seen = { ...pause, mono }
+    const { restMs = seen!.mono + pause.durationMs - mono } = pause
+    if (restMs > 0 && isNew) logQueue(session, queue, 'the pause ends in %d ms', restMs)
+    if (restMs <= 0)
       await write(session, queue, [
         checkSameZnode(path, pause.czxid),
         op.delete(path, pause.version),
       ])
-    return Math.max(pause.restMs, 1)
+    return Math.max(restMs, 1)
   }
   const retryLater = (error: unknown): number => {
     ignore(error, 'end the pause of a queue', INTERRUPTED)
@@ -149,15 +160,17 @@ async function pauseFor(
   while (!(await write(session, queue, [op.create(path, data)], signal))) {
     const pause = await abortable(fetchTimedPause(session, queue), signal)
     if (pause === undefined) continue
-    const ops = [checkSameZnode(path, pause.czxid), op.setData(path, data, pause.version)]
-    if (pause.restMs >= durationMs || (await write(session, queue, ops, signal))) return
+    if (pause.restMs !== undefined && pause.restMs >= durationMs) return
+    const longest = String(Math.ceil(Math.max(durationMs, pause.restMs ?? pause.durationMs)))
+    const ops = [checkSameZnode(path, pause.czxid), op.setData(path, longest, pause.version)]
+    if (await write(session, queue, ops, signal)) return
   }
 }
 
 async function fetchTimedPause(
   session: Coordinator,
   queue: string,
-): Promise<{ czxid: number; version: number; restMs: number } | undefined> {
+): Promise<TimedPause | undefined> {
   const path = pathIn(queue, LOCKS, PAUSED_FOR)
   const found = await fetchZnode(session, path)
   if (found === undefined) return undefined
@@ -169,7 +182,9 @@ async function fetchTimedPause(
   })
   if (now === undefined) return undefined
   const { czxid, version, mtime } = found.stat
-  return { czxid, version, restMs: pauseEndOf(found.data, mtime) - now }
+  const end = pauseEndOf(found.data, mtime)
+  const restMs = isInFuture(mtime, now) ? undefined : end - now
+  return { czxid, version, durationMs: end - mtime, restMs }
 }
 
 /** @returns false if another process was faster. */

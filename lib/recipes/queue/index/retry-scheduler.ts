@@ -25,7 +25,7 @@ import type { Write } from '../../common/batches.js'
 import { deleteOwn } from '../../common/contender-znodes.js'
 import { peekStat } from '../../common/reads.js'
 import { SLICE_SIZE } from '../../common/slices.js'
-import { DueTimer } from './due-timer.js'
+import { DueTimer, isInFuture } from './due-timer.js'
 import type { IndexEntry, Retry } from './index-entry.js'
 import { multiInFolders } from '../znodes/queue-folders.js'
 import {
@@ -170,6 +170,7 @@ export class RetryScheduler {
     if (retry === undefined) return false
     this.#waiting.delete(retry)
     const { now } = this.#timer
+    if (isInFuture(retry.failedAt, now)) retry.failedAt = now
     retry.waitMs = Math.ceil(this.#waitMsOf(retry, now))
     if (retry.waitMs === 0 || takenAtOf(retry) <= now) return false
     this.#waiting.add(retry)
@@ -185,12 +186,16 @@ export class RetryScheduler {
 
   /**
    * Tells whether a locked item may run. `lockedAt` is the lock's `ctime`, so the leader's clock
-   * decides.
+   * decides. If that clock was set back since the failure, the backoff counts from the moment when
+   * this session has noticed that, so it is never shorter.
    */
   isDue({ retry }: IndexEntry, { mtime }: ItemStat, lockedAt: number): boolean {
-    if (retry === undefined || Math.max(lockedAt - mtime, 0) >= this.#backoffMsOf(retry))
-      return true
+    if (retry === undefined) return true
+    const failedAt = isInFuture(mtime, lockedAt) ? retry.failedAt : mtime
+    if (Math.max(lockedAt - failedAt, 0) >= this.#backoffMsOf(retry)) return true
+    const isSetBack = isInFuture(this.#timer.now, lockedAt)
     this.#timer.correct(lockedAt)
+    if (isSetBack && this.#waiting.size > 0) this.#listener.onShorter()
     return false
   }
 

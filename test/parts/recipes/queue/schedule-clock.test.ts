@@ -2,23 +2,15 @@
 import test from 'ava'
 import type { Coordinator, Session } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
-import { insideOf } from '../../../../lib/testing/ensemble.js'
-import type { Ensemble } from '../../../../lib/testing/index.js'
 import { warningsLike } from '../../../support.js'
 import { simulated } from '../../client/simulated.js'
 import { stepClock } from '../support.js'
 import { oneVoter, permit } from './small-state.js'
-import { HOUR_MS, withVoters } from './support.js'
+import { HOUR_MS, YEAR_MS, stepServers, withVoters } from './support.js'
 
 const inBoth = withVoters(1)
 const DAY_MS = 24 * HOUR_MS
-const YEAR_MS = 365 * DAY_MS
 const SECONDLY = { interval: { every: 1000 }, cron: '* * * * * *' }
-
-/** Leaves the clocks of clients alone. */
-function stepServers(world: Ensemble, ms: number): void {
-  for (const machine of insideOf(world).world.machines) machine.wallOffset += ms
-}
 
 /** Starts a worker, and returns the growing list of its jobs' ids. */
 function work(queue: Queue<Coordinator>): string[] {

@@ -4,10 +4,12 @@ import type { ExecutionContext } from 'ava'
 import type { Coordinator, Session } from '../../../../lib/index.js'
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { QueueState } from '../../../../lib/recipes/index.js'
+import { insideOf } from '../../../../lib/testing/ensemble.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'
 import { simulated } from '../../client/simulated.js'
 
 export const HOUR_MS = 3_600_000
+export const YEAR_MS: number = 365 * 24 * HOUR_MS
 
 interface Scene {
   readonly world: Ensemble
@@ -35,6 +37,11 @@ export function inBoth(
 /** Returns `inBoth` for an ensemble with that many voters. */
 export function withVoters(size: number): typeof inBoth {
   return (title, run) => inBoth(title, run, size)
+}
+
+/** Sets the wall clocks of all replicas, and leaves those of clients alone. */
+export function stepServers(world: Ensemble, ms: number): void {
+  for (const machine of insideOf(world).world.machines) machine.wallOffset += ms
 }
 
 export async function valuesIn(

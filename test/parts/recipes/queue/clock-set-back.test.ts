@@ -1,0 +1,70 @@
+// Pauses, retries and delays that have begun before the leader's clock was set back.
+import test from 'ava'
+import type { Coordinator } from '../../../../lib/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import { warningsLike } from '../../../support.js'
+import { simulated } from '../../client/simulated.js'
+import { YEAR_MS, stepServers, withVoters } from './support.js'
+
+const inBoth = withVoters(1)
+
+inBoth('a timed pause lasts its duration although the clock is set back', async (t, scene) => {
+  const { world, queue } = scene
+  stepServers(world, YEAR_MS)
+  await queue.pause({ duration: 3000 })
+  stepServers(world, -YEAR_MS)
+  await world.advance(2900)
+  t.true(await queue.isPaused())
+  await world.advance(500)
+  t.false(await queue.isPaused())
+})
+
+inBoth('a second pause after a step back gives the longer of both durations', async (t, scene) => {
+  const { world, queue, worker } = scene
+  for (const [firstMs, secondMs] of [
+    [1000, 3000],
+    [3000, 1000],
+  ]) {
+    await queue.pause({ duration: firstMs })
+    stepServers(world, -YEAR_MS)
+    await worker.pause({ duration: secondMs })
+    await world.advance(2900)
+    t.true(await queue.isPaused())
+    await world.advance(500)
+    t.false(await queue.isPaused())
+  }
+})
+
+inBoth('retries wait for at most two backoffs when the clock is set back', async (t, scene) => {
+  const { world, queue, worker } = scene
+  const runs: string[] = []
+  const failOnce = (data: Buffer): void => {
+    if (runs.push(String(data)) <= 2) throw new Error('no luck')
+  }
+  stepServers(world, YEAR_MS)
+  await queue.put('soon', { retryDelay: 1000 })
+  await queue.put('later', { retryDelay: 3000 })
+  void worker.consume(failOnce, { attempts: 2, onError: () => undefined })
+  await world.advance(500)
+  stepServers(world, -YEAR_MS)
+  await world.advance(2400)
+  t.deepEqual(runs, ['soon', 'later', 'soon'])
+  await world.advance(1500)
+  t.deepEqual(runs, ['soon', 'later', 'soon', 'later'])
+})
+
+test('a delay keeps its time when the clock is set back, and the producer warns', async (t) => {
+  const { world, client } = await simulated(t, { size: 1 })
+  const warnings = warningsLike(t, /\/late-delay/)
+  const queue = new Queue<Coordinator>(client, '/late-delay')
+  await queue.put('', { id: 'a', delay: 1000 })
+  await queue.put('', { id: 'b', delay: 1000 })
+  stepServers(world, -YEAR_MS)
+  await world.advance(3000)
+  t.true(await queue.runNow('a'))
+  t.regex((await queue.get('b'))!.path, /-after-1000-/)
+  stepServers(world, YEAR_MS)
+  await world.advance(30_000)
+  t.notRegex((await queue.get('b'))!.path, /-after-1000-/)
+  t.regex((await warnings()).join(), /^a delayed job of \S+ waits until [^,]+, because/)
+})
