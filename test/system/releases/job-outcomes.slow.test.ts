@@ -174,7 +174,7 @@ test('a worker of 0.6.0 ignores overlap: false and resets the count, but keeps t
     await today.call('stop')
   }
 
-  // Without the option, both versions store and return the same.
+  // Without the option, both versions store and return the same, except for the settled times.
   const records = []
   for (const worker of [old, today]) {
     await worker.call('schedule', 'plain', '0 0 29 2 *', 'plain')
@@ -182,7 +182,7 @@ test('a worker of 0.6.0 ignores overlap: false and resets the count, but keeps t
     records.push((await worker.call<string>('record', 'plain')).replace(/"\d+-\d+"/, 'revision'))
     await worker.call('unschedule', 'plain')
   }
-  t.is(records[0], records[1])
+  t.is(records[1]!.replace(/,"settled":\[\[\d+,\d+\]\]/, ''), records[0]!)
 
   t.is(await old.call('schedule', ...tick, { overlap: false }), 'BAD_ARGUMENTS')
   await today.call('schedule', ...tick, { overlap: false })
