@@ -19,7 +19,10 @@ export const DIRECT_LINK: readonly Bug[] = [
   {
     name: 'link-overtakes',
     description: 'a View uses its link while its replica still has unsettled requests',
-    edits: [['app/view/direct-route.js', '&& this.#atReplica.length === 0', '']],
+    edits: [
+      ['app/view/direct-route.js', '&& this.#atReplica.length === 0', ''],
+      ['app/view/direct-route.js', '!isOnLink || this.#atReplica.length === 0', 'true'],
+    ],
     checks: [STORIES],
   },
   {
