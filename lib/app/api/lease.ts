@@ -7,9 +7,9 @@
  * clock of this thread, the leader has not expired the session yet. The lease ends earlier than
  * that by a margin.
  *
- * The machine may be suspended, and the monotonic clock may stand still meanwhile. The lease
- * detects a suspension when the wall clock has advanced further than the monotonic clock, by more
- * than the margin. The lease is then void until the next confirmation.
+ * The machine may be suspended, and the monotonic clock may stand still meanwhile. So the lease
+ * ends when its time has passed on the monotonic clock or on the wall clock. A step forward of the
+ * wall clock thus counts as that much time. The wall clock must never go back (`SteadyWall`).
  */
 import { assert } from '../../core/base/assert.js'
 import { SESSION_TIMEOUT_MS_LIMIT } from '../../core/base/limits.js'
@@ -45,21 +45,18 @@ export function warnOfShortSession(timeoutMs: number, settings: FailoverSettings
 }
 
 export class Lease {
-  readonly #timeoutMs: number
-  readonly #marginMs: number
+  readonly #lengthMs: number
   #untilMono = -Infinity
-  /** Wall clock minus monotonic clock when the latest confirmed heartbeat was sent. */
-  #offset = 0
+  #untilWall = -Infinity
 
   constructor(timeoutMs: number) {
     assert(timeoutMs > 0, 'a session timeout must be positive')
-    this.#timeoutMs = timeoutMs
-    this.#marginMs = leaseMarginMs(timeoutMs)
+    this.#lengthMs = timeoutMs - leaseMarginMs(timeoutMs)
   }
 
   /**
-   * Monotonic time in ms at which the lease ends unless it is confirmed again; −Infinity before the
-   * first confirmation.
+   * Monotonic time in ms at which the lease ends at the latest, unless it is confirmed again;
+   * −Infinity before the first confirmation.
    */
   get until(): number {
     return this.#untilMono
@@ -70,14 +67,17 @@ export class Lease {
    * Confirmations of older heartbeats have no effect.
    */
   confirm(sent: Moment): void {
-    const until = sent.mono + this.#timeoutMs - this.#marginMs
-    if (until <= this.#untilMono) return
-    this.#untilMono = until
-    this.#offset = sent.wall - sent.mono
+    this.#untilMono = Math.max(this.#untilMono, sent.mono + this.#lengthMs)
+    this.#untilWall = Math.max(this.#untilWall, sent.wall + this.#lengthMs)
   }
 
   alive(mono: number, wall: number): boolean {
-    return mono < this.#untilMono && wall - mono - this.#offset <= this.#marginMs
+    return mono < this.#untilMono && wall < this.#untilWall
+  }
+
+  /** Like `until`, but earlier by what the wall clock has gained up to the given moment. */
+  endSeenAt(mono: number, wall: number): number {
+    return Math.min(this.#untilMono, mono + (this.#untilWall - wall))
   }
 }
 

@@ -109,9 +109,9 @@ export class RemoteCore implements ViewSession, RemoteSession {
   }
 
   get leaseAgeMs(): number {
-    const { clock } = this.#host
+    const { blocks } = this.#host
     // The monotonic clock stands still while the machine is suspended.
-    return Math.max(clock.mono() - this.#confirmed.mono, clock.wall() - this.#confirmed.wall)
+    return Math.max(blocks.mono() - this.#confirmed.mono, blocks.wall() - this.#confirmed.wall)
   }
 
   get stateLimitBytes(): number {

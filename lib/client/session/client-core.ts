@@ -4,6 +4,7 @@
  * inherited `id` only orders the sessions of this thread; the id that the ensemble knows is
  * `sessionId`.
  */
+import { heartbeatIntervalMs } from '../../core/base/time-budget.js'
 import type { OutcomeResult } from '../../core/protocol/request.js'
 import type { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { rejection } from '../../app/api/deferred.js'
@@ -260,7 +261,9 @@ export class ClientCore extends SessionCore implements HostedSession {
     if (this.#leaseTimer !== undefined) clock.clearTimer(this.#leaseTimer)
     this.#leaseTimer = undefined
     if (leftMs <= 0) return
-    this.#leaseTimer = clock.setTimer(leftMs, () => {
+    // No timer counts a sleep of the machine, so the clocks are read as often as on a replica.
+    const delayMs = Math.min(leftMs, Math.ceil(heartbeatIntervalMs(this.timeoutMs)))
+    this.#leaseTimer = clock.setTimer(delayMs, () => {
       this.#leaseTimer = undefined
       this.#watchLease()
       this.#review()

@@ -18,6 +18,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { LeaderElection } from '../locks/leader-election.js'
 import type { Leadership } from '../locks/leader-election.js'
 import { longRunning } from '../common/call-lifecycle.js'
+import { keepUntilRelease } from '../common/ownership.js'
 import { usingName } from './duplicate-names.js'
 
 const log = new Log('schedule')
@@ -86,9 +87,10 @@ export type SingletonJob<T, S extends Coordinator = DefaultSession> = (
  * - The job rejects while the process owns it: the singleton rejects with that error, and the next
  *   process runs the job.
  * - The process loses ownership: the job's signal is aborted. Once the job has ended, with any
- *   result, this process stands by again. So two runs of one process never overlap. If a job
- *   ignores its signal, it may overlap with that of another process. Then only `token`
- *   distinguishes them.
+ *   result, this process stands by again. So two runs of one process never overlap. While its
+ *   session lives, no other process starts before the job has ended. After an expiry, a job that
+ *   ignores its signal may overlap with that of another process. Then only `token` distinguishes
+ *   them.
  * - The session ends: when the job has ended, the singleton rejects with `SESSION_EXPIRED` (unless
  *   it resumes), `SESSION_CLOSED` or `REPLICA_FAILED`.
  *
@@ -193,7 +195,9 @@ export async function runWhenElected<T>(
       .catch((error: unknown) => {
         throw stop.aborted ? stop.reason : error
       })
-    const outcome = stop.aborted ? undefined : await run(path, leadership, job, stop)
+    // After a loss between the election and this code, another process may have started the job.
+    const mayRun = !stop.aborted && leadership.isLeader
+    const outcome = mayRun ? await run(path, leadership, job, stop) : undefined
     // `resign` is not awaited, because without a quorum it stays pending. Its delete is still sent
     // before all later requests of the session.
     leadership.resign().catch(ignoring('resign from a job'))
@@ -218,7 +222,7 @@ async function run<T>(
   const stops = [leadership.signal, signal].map((one) =>
     onAbort(one, () => ending.abort(one.reason)),
   )
-  if (!leadership.isLeader) ending.abort(leadership.signal.reason)
+  keepUntilRelease(leadership)
   const { term: token, session } = leadership
   const ownership = {
     token,

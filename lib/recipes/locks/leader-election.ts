@@ -292,7 +292,7 @@ function leadership<S extends Coordinator>(
     isResigning = ownership.held
     return (resigning ??= ownership.release().then(() => view.refresh?.()))
   }
-  return {
+  return ownership.wrapIn({
     term: ownership.token,
     get isLeader() {
       return ownership.held
@@ -301,7 +301,7 @@ function leadership<S extends Coordinator>(
     signal: ending.signal,
     resign,
     [Symbol.asyncDispose]: resign,
-  }
+  })
 }
 
 function isSame(

@@ -102,7 +102,9 @@ export class ReadWriteLock<S extends AnySession<S> = DefaultSession> implements 
     const writing = waitQueueAlgorithm({ path, label: LABEL.writer, rule: READ_WRITE_RULE })
     this.read = new LockBase(session, path, reading, plainHandle<S>)
     this.write = new LockBase(session, path, writing, (ownership, adopt) =>
-      writeHandle(plainHandle<S>(ownership), () => downgrade<S>(path, ownership, adopt)),
+      ownership.wrapIn(
+        writeHandle(plainHandle<S>(ownership), () => downgrade<S>(path, ownership, adopt)),
+      ),
     )
   }
 

@@ -58,3 +58,26 @@ test('a wall clock that jumps forward ends the lease until the next confirmation
   t.true(session.alive)
   t.true(replica.tree.sessions.has(session.id))
 })
+
+test('a step forward takes its own length from the lease, and a step back gives nothing', async (t) => {
+  const scene = await openScene()
+  const { session, clock } = scene
+  await live(scene, 2000)
+  for (const ms of [-60_000, 4000, -4000, 4000]) {
+    clock.offset += ms
+    t.true(session.alive, `after a step of ${ms} ms`)
+  }
+  clock.offset += 1010
+  t.false(session.alive)
+})
+
+test('a step back does not hide a sleep between a heartbeat and its confirmation', async (t) => {
+  const { session, clock, replica } = await openScene()
+  clock.advance(2000)
+  await tick()
+  clock.offset -= 60_000
+  t.true(session.alive)
+  clock.offset += TIMEOUT
+  replica.confirm([session.id])
+  t.false(session.alive)
+})

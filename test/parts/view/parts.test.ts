@@ -51,7 +51,9 @@ test('a remote session may have 16 MiB of watches at a time, however many it has
 
 test('a remote session is renewed after each sign of life, until the leader has confirmed that', (t) => {
   const clock = new VirtualClock()
-  const session = new RemoteCore({ clock } as never, 1000, Buffer.of(), { auth: [] } as never)
+  const session = new RemoteCore({ blocks: clock } as never, 1000, Buffer.of(), {
+    auth: [],
+  } as never)
   const now = (): { mono: number; wall: number } => ({ mono: clock.mono(), wall: clock.wall() })
   const first = now()
   t.deepEqual(

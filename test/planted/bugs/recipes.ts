@@ -11,6 +11,18 @@ export const RECIPES: readonly Bug[] = [
     checks: [{ kind: 'recipe', name: 'lock', seed: 1 }],
   },
   {
+    name: 'lost-lock-given-away',
+    description: 'a lost lock is released while its function still runs',
+    edits: [['recipes/common/ownership.js', 'this.#keepsZnode = true', '']],
+    checks: [{ kind: 'recipe', name: 'functions', seed: 3 }],
+  },
+  {
+    name: 'lost-job-stays-locked',
+    description: 'a job that has lost its lock does not unlock its item when it ends',
+    edits: [['recipes/queue/dequeuing/queue-item.js', 'this.#ownership.stopKeeping()', '']],
+    checks: [{ kind: 'test', name: 'parts/recipes/clock-steps' }],
+  },
+  {
     name: 'shared-release-lost',
     description: 'releases that share a write leave their znodes',
     edits: [['recipes/common/contender-znodes.js', '[op.delete(path)]', '[op.check(path)]']],

@@ -192,4 +192,34 @@ export const SESSIONS: readonly Bug[] = [
     ],
     checks: [{ kind: 'simulator', seed: 2 }],
   },
+  {
+    name: 'sleep-ignored',
+    description: 'a lease does not count the time in which the machine has slept',
+    edits: [['app/api/lease.js', ' && wall < this.#untilWall', '']],
+    checks: [
+      { kind: 'simulator', needs: ['wallJump', 'pauseView'], seed: 2271 },
+      { kind: 'recipe', name: 'lock', seed: 1 },
+    ],
+  },
+  {
+    name: 'step-ends-lease',
+    description: 'a step of the wall clock that is longer than the margin ends a lease',
+    edits: [
+      [
+        'app/api/lease.js',
+        'wall < this.#untilWall',
+        'wall - mono - (this.#untilWall - this.#untilMono) <= this.#lengthMs / 9',
+      ],
+    ],
+    checks: [
+      { kind: 'simulator', needs: ['wallJump'], seed: 42 },
+      { kind: 'recipe', name: 'functions', seed: 1 },
+    ],
+  },
+  {
+    name: 'step-back-hides-sleep',
+    description: 'a step back of the wall clock cancels a later sleep',
+    edits: [['app/session/lifecycle/steady-wall.js', 'this.#backMs -= gainMs', '']],
+    checks: [{ kind: 'test', name: 'parts/view/long-life' }],
+  },
 ]

@@ -38,6 +38,8 @@ export class ClientMachine implements Clock, Network {
   onWrite: ((direction: 'up' | 'down', bytes: Uint8Array) => void) | undefined
   /** The time by which this machine's wall clock is ahead. */
   wallOffsetMs = 0
+  /** The time for which this machine's monotonic clock has stood still. */
+  sleptMs = 0
   readonly #gateways: Gateways
   readonly #scheduler: Scheduler
   readonly #dice: Random
@@ -144,7 +146,7 @@ export class ClientMachine implements Clock, Network {
   }
 
   mono(): number {
-    return this.#scheduler.now + this.#offsetMs
+    return this.#scheduler.now + this.#offsetMs - this.sleptMs
   }
 
   wall(): number {

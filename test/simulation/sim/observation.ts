@@ -223,6 +223,14 @@ export type Observation =
   | { readonly kind: 'jumping'; readonly view: number; readonly from: Zxid; readonly to: Zxid }
   /** The ensemble has ended that session. `alive` is the value that its owner sees. */
   | { readonly kind: 'lease'; readonly session: SessionId; readonly alive: boolean }
+  /** The owner's wall clock has stepped by `ms` when the session's lease had `leftMs` left. */
+  | {
+      readonly kind: 'wallStep'
+      readonly session: SessionId
+      readonly ms: number
+      readonly leftMs: number
+      readonly alive: boolean
+    }
   /** The owner of a session is gone. Its requests are never settled. */
   | { readonly kind: 'abandoned'; readonly session: number }
   /** A session ended, as its owner was told while its View stood at `position`. */

@@ -2,10 +2,13 @@
  * Detects that the event loop was blocked or the process was paused, so that a warning can name the
  * cause of a session's expiry. It wraps a clock and measures how late that clock's timers fire, so
  * it needs no timer of its own. A *block* is such a period.
+ *
+ * Leases are measured by this clock, so its wall clock never goes back.
  */
 import { warn } from '../../api/warning.js'
 import { Log } from '../../api/log.js'
 import type { Clock, TimerHandle } from './port.js'
+import { SteadyWall } from './steady-wall.js'
 
 const log = new Log('session')
 
@@ -26,6 +29,7 @@ interface Block {
 
 export class BlockMeter implements Clock {
   readonly #clock: Clock
+  readonly #wall = new SteadyWall()
   readonly #timers = new Set<Timer>()
   /** When the thread was last known to run. */
   #runMono: number
@@ -44,7 +48,7 @@ export class BlockMeter implements Clock {
   }
 
   wall(): number {
-    return this.#clock.wall()
+    return this.#wall.at(this.#clock.mono(), this.#clock.wall())
   }
 
   setTimer(delayMs: number, fire: () => void): TimerHandle {

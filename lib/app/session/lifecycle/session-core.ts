@@ -204,12 +204,12 @@ export class SessionCore implements ViewSession, WatchOwner {
 
   /** True if a blocked thread is the reason why the lease has ended. */
   get wasBlocked(): boolean {
-    return !this.#hasLease && this.#host.blocks.hasEndedLease(this.timeoutMs, this.leaseUntil)
+    return !this.#hasLease && this.#host.blocks.hasEndedLease(this.timeoutMs, this.lease.until)
   }
 
   get #hasLease(): boolean {
-    const { clock, isGone } = this.#host
-    return this.#id !== 0 && !isGone && this.lease.alive(clock.mono(), clock.wall())
+    const { blocks, isGone } = this.#host
+    return this.#id !== 0 && !isGone && this.lease.alive(blocks.mono(), blocks.wall())
   }
 
   get #isConnected(): boolean {
@@ -248,7 +248,8 @@ export class SessionCore implements ViewSession, WatchOwner {
   }
 
   get leaseUntil(): number {
-    return this.lease.until
+    const { blocks } = this.#host
+    return this.lease.endSeenAt(blocks.mono(), blocks.wall())
   }
 
   /**
@@ -435,7 +436,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     this.#ended = this.#closing === undefined ? why : 'closed'
     this.#refusal = this.#ended === 'closed' ? CLOSED : refusal
     this.syncRefusal = this.#refusal
-    if (this.#ended === 'expired') this.#host.blocks.onExpiry(this.timeoutMs, this.leaseUntil)
+    if (this.#ended === 'expired') this.#host.blocks.onExpiry(this.timeoutMs, this.lease.until)
     if (this.#ended === 'expired' && this.#hooks !== undefined)
       this.#handOverRequests(this.#hooks, pendingError)
     this.#reportLapse()

@@ -525,8 +525,10 @@ export class ConsumeLoop {
     const { late, rules, resumes } = this.#plan
     this.#index.free.onRun(item.place.claim.entry)
     if (log.isEnabled) logJob(item.place.claim, 'starts attempt %d', item.attempt)
+    item.keepLock()
     try {
       const result = await callJob(this.#plan, item)
+      item.stopKeepingLock()
       const complete = this.#plan.results?.prepare(item, result) ?? withoutRecord
       if (log.isEnabled) logJob(item.place.claim, 'has finished attempt %d', item.attempt)
       this.#index.retries.onOwnSuccess()
@@ -536,6 +538,7 @@ export class ConsumeLoop {
       if (lapse === 'noticeable') await this.#unlessEnding(late.onFailure(item.place))
       return complete
     } catch (error) {
+      item.stopKeepingLock()
       if (log.isEnabled)
         logJob(item.place.claim, 'has failed in attempt %d: %s', item.attempt, errorName(error))
       if (item.wasCancelled()) return { error }

@@ -133,7 +133,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
             : 'the session has ended or is cut off',
         )
       removeDeliveryRecord(place)
-      claim.release()
+      this.#ownership.afterKeeping(() => claim.release())
       this.#endJob()
     })
     if (claim.index.has(claim.entry)) claim.index.onRemoval.set(claim.entry, this.#onRemoval)
@@ -222,7 +222,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
 
   /**
    * Aborted when the item's lock is lost, for example with the session. Another process may then
-   * run the item.
+   * run the item. But a job of `consume` whose session survives keeps others out until it has
+   * ended.
    */
   get lost(): AbortSignal {
     this.#hasSignal = true
@@ -278,6 +279,16 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   /** Makes the signals abort in the present async context. Used only by `Queue`. @internal */
   keepContext(): void {
     this.#ownership.keepContext()
+  }
+
+  /** Makes a loss leave the lock until `stopKeepingLock`. Used only by `Queue`. @internal */
+  keepLock(): void {
+    this.#ownership.keepUntilRelease()
+  }
+
+  /** Unlocks the item if it was lost since `keepLock`. Used only by `Queue`. @internal */
+  stopKeepingLock(): void {
+    this.#ownership.stopKeeping()
   }
 
   /** Calls `callback` when the item is lost. Used only by `Queue`. @internal */

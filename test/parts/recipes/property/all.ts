@@ -7,6 +7,7 @@ import type { Property } from './frame.js'
 import { COORDINATION_PROPERTIES } from './coordination.js'
 import { foundation } from './foundation.js'
 import { evictionProperty, fullRetriesProperty } from './full-state.js'
+import { functionsProperty } from './functions.js'
 import { KEY_PROPERTIES } from './keys.js'
 import { LIVE_PROPERTIES } from './live.js'
 import { LOCK_PROPERTIES } from './locks.js'
@@ -24,6 +25,7 @@ export const PROPERTIES: readonly Property[] = [
   ...KEY_PROPERTIES,
   ...ANSWER_PROPERTIES,
   foundation,
+  functionsProperty,
   nextSession,
   queueProperty,
   queueIdsProperty,

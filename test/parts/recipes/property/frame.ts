@@ -8,7 +8,7 @@
  * no znode and no watch.
  *
  * A recipe is described by a `Property`. faults.ts causes the faults. clients.ts adds processes
- * that are no replicas.
+ * that are no replicas, and clocks.ts the faults of clocks.
  */
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import { Random } from '../../../../lib/core/base/random.js'
@@ -20,6 +20,7 @@ import { startEnsemble } from '../../../../lib/testing/ensemble.js'
 import { checkEnsembleOptions } from '../../../../lib/testing/ensemble-options.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'
 import { Clients, FIRST_CLIENT } from './clients.js'
+import { Clocks } from './clocks.js'
 import { Faults } from './faults.js'
 
 // The faults make recipes warn of lost locks and failed replicas all the time.
@@ -37,6 +38,8 @@ export interface Property<Kind extends Coordinator = Session> {
   readonly stateLimitBytes?: number
   /** True if the recipe runs on clients. Two seeds of three then mix replicas and clients. */
   readonly clients?: boolean
+  /** True if wall clocks step and machines sleep. */
+  readonly clocks?: boolean
   /**
    * An operator deletes these subtrees now and then. There are also lulls, in which they clean
    * themselves up.
@@ -266,6 +269,8 @@ class Run implements Trial {
   readonly #world: Ensemble
   readonly #options: Options
   readonly #clients: Clients
+  /** `undefined` without faults of clocks, and when the faults are over. */
+  #clocks: Clocks | undefined
   readonly #subject: Subject<Coordinator>
   readonly #users = new Set<User<Coordinator>>()
   readonly #acting = new Set<Promise<void>>()
@@ -286,6 +291,8 @@ class Run implements Trial {
     this.hasClients = options.clients
     const count = options.clients ? Math.max(2, world.size) : 0
     this.#clients = new Clients(world, count, dice.fork('clients'), this.faults.counts)
+    if (property.clocks === true)
+      this.#clocks = new Clocks(this, dice.fork('clocks'), this.faults.counts)
     this.#paths = property.paths ?? []
     this.#shortLived = dice.fork('lives').chance(0.5) ? this.#clients.ids.at(-1) : undefined
     this.#subject = property.start(this)
@@ -343,6 +350,7 @@ class Run implements Trial {
       restarted: (id) => this.#live(id),
     })
     this.#shortLived = undefined
+    this.#clocks = undefined
     await this.#world.until(() => this.#check() || areClientsHealed)
     if (this.violation === undefined) await this.#goOn()
     if (this.violation === undefined) await this.#rest()
@@ -355,7 +363,13 @@ class Run implements Trial {
    */
   async #tick(): Promise<void> {
     try {
-      for (;;) await this.#world.advance(TICK_MS)
+      for (;;) {
+        await this.#world.advance(TICK_MS)
+        this.#clocks?.tick(
+          TICK_MS,
+          [...this.#users].filter((user) => !user.isOver),
+        )
+      }
     } catch {
       // The world was closed or has failed. Calls that wait in it report that.
     }

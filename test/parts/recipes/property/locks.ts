@@ -116,6 +116,7 @@ function lockProperty(
   return {
     name,
     clients: true,
+    clocks: true,
     start: (trial): Subject => {
       const holders = new Holders(trial, together)
       return {
@@ -232,6 +233,7 @@ async function requestOnce(
 const webLocks: Property = {
   name: 'locks',
   clients: true,
+  clocks: true,
   start: (trial) => {
     const names = ['', '/'].map((name) => ({ name, holders: new Holders(trial) }))
     return {
@@ -254,6 +256,7 @@ const webLocks: Property = {
 const readWriteLock: Property = {
   name: 'read-write-lock',
   clients: true,
+  clocks: true,
   start: (trial) => {
     const holders = new Holders(trial)
     return {
@@ -296,6 +299,7 @@ async function downgradeOnce(user: User, lock: ReadWriteLock, holders: Holders):
 const leaderElection: Property = {
   name: 'leader-election',
   clients: true,
+  clocks: true,
   start: (trial) => {
     const holders = new Holders(trial)
     return {
@@ -331,6 +335,7 @@ function asHandle(leadership: Leadership): LockHandle {
 const singletonProperty: Property = {
   name: 'singleton',
   clients: true,
+  clocks: true,
   start: (trial) => {
     const holders = new Holders(trial)
     return {
@@ -382,6 +387,7 @@ async function runSingleton(user: User, holders: Holders): Promise<void> {
 const lockPerKey: Property = {
   name: 'lock-per-key',
   clients: true,
+  clocks: true,
   start: (trial): Subject => {
     const all: Holders[] = []
     const useKey = async (user: User, key: number): Promise<void> => {

@@ -13,6 +13,7 @@ const PATH = '/shards/job'
 export const shardsProperty: Property<Coordinator> = {
   name: 'shards',
   clients: true,
+  clocks: true,
   start: (trial) => {
     const running = new Map<ShardRun<Coordinator>, User<Coordinator>>()
     const newest = new Map<number, number>()

@@ -22,7 +22,13 @@ function pauseViewFor(context: FaultContext, view: ViewHost | undefined, ms: num
   const order = context.random.pick(ORDERS)
   if (view === undefined || view.actor.isPaused) return false
   view.actor.pause()
-  context.after(ms, () => view.resume(order))
+  // In runs with faults of clocks, every second pause is a sleep of the machine.
+  const { faults } = context.experiment.options
+  const isSleep = Number.isFinite(faults.wallJump) && context.random.chance(0.5)
+  context.after(ms, () => {
+    if (isSleep) view.slept(ms)
+    view.resume(order)
+  })
   return true
 }
 

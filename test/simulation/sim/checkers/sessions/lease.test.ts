@@ -10,3 +10,11 @@ test('the checker rejects an ended session that its owner still considers alive'
   isGreen(t, make, believes(false))
   isRed(t, make, believes(true))
 })
+
+test('the checker rejects a lease that a shorter step of the wall clock has ended', (t) => {
+  const step = { kind: 'wallStep', session: 1, leftMs: 500, alive: false } as const
+  isGreen(t, make, { ...step, ms: 500 })
+  isGreen(t, make, { ...step, ms: 400, alive: true })
+  isRed(t, make, { ...step, ms: 400 })
+  isRed(t, make, { ...step, ms: -1000 })
+})

@@ -1,0 +1,145 @@
+/**
+ * All recipes that run a function for an owner: while the function runs and its session lives, no
+ * function starts that it excludes. The functions ignore their signals, and clocks step.
+ */
+import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import {
+  Lock,
+  Locks,
+  Queue,
+  ReadWriteLock,
+  Semaphore,
+  SimpleLock,
+  schedule,
+  shards,
+  singleton,
+} from '../../../../lib/recipes/index.js'
+import type { LockHandle } from '../../../../lib/recipes/index.js'
+import type { Property, Trial, User } from './frame.js'
+
+const RUN_MS_MAX = 1500
+/** An unused queue keeps its watches for less than this time. */
+const IDLE_MS = 15_000
+const PERMITS = 2
+const JOB_IDS = ['a', 'b']
+
+type Owner = Pick<LockHandle<Coordinator>, 'held' | 'session'>
+
+/** Runs for a while as an owner of `name`, of which there may be `permits` at a time. */
+export type Work = (name: string, owner: Owner, permits?: number) => Promise<void>
+
+/** Uses a recipe once, or until the signal is aborted. */
+type Use = (session: Coordinator, work: Work, signal: AbortSignal) => Promise<unknown>
+
+export const USES: readonly Use[] = [
+  (session, work, signal) =>
+    new Lock(session, '/lock').with((lock) => work('lock', lock), { signal }),
+  (session, work, signal) =>
+    new SimpleLock(session, '/simple/lock').with((lock) => work('simple lock', lock), { signal }),
+  (session, work, signal) =>
+    new ReadWriteLock(session, '/both').write.with((lock) => work('write lock', lock), { signal }),
+  (session, work, signal) =>
+    new Semaphore(session, '/semaphore', PERMITS).with(
+      (permit) => work('semaphore', permit, PERMITS),
+      { signal },
+    ),
+  async (session, work, signal) => {
+    let lost: AbortSignal | undefined
+    const requesting = new Locks(session, '/web').request('name', { signal }, (lock) => {
+      lost = lock.lost
+      return work('web lock', lock)
+    })
+    await requesting.catch((error: unknown) => {
+      if (error !== lost?.reason) throw error
+    })
+  },
+  (session, work, signal) =>
+    singleton(session, 'job', (_, run) => work('singleton', run), { signal }),
+  (session, work, signal) =>
+    schedule(session, 'job', '* * * * * *', (_, run) => work('schedule', run), { signal }),
+  (session, work, signal) =>
+    shards(session, 'job', 2, (_, run) => work(`shard ${run.shard}`, run), { signal }),
+  (session, work, signal) =>
+    new Queue(session, '/queue').consume((_, item) => work(`job ${item.id}`, item), { signal }),
+]
+
+class Functions {
+  readonly counts = { 'ran on after a loss': 0 }
+  readonly #trial: Trial
+  readonly #running = new Map<Owner, string>()
+  /** The owners whose functions were running when one too many started. */
+  readonly #overtaken: { readonly name: string; readonly owners: readonly Owner[] }[] = []
+
+  constructor(trial: Trial) {
+    this.#trial = trial
+  }
+
+  async run(user: User<Coordinator>, name: string, owner: Owner, permits = 1): Promise<void> {
+    const others = [...this.#running].flatMap(([other, its]) => (its === name ? [other] : []))
+    if (owner.held && others.filter(({ held }) => held).length >= permits)
+      this.#trial.fail(`${name} is held too often at one instant`)
+    for (const owners of choices(others, permits)) this.#overtaken.push({ name, owners })
+    this.#running.set(owner, name)
+    user.achieved += 1
+    await user.sleep(user.dice.integer(RUN_MS_MAX)).catch(() => undefined)
+    this.#running.delete(owner)
+    if (!owner.held && owner.session!.alive) this.counts['ran on after a loss'] += 1
+  }
+
+  /** A session that is alive now has also lived when its function was overtaken. */
+  violation(): string | undefined {
+    const found = this.#overtaken.find(({ owners }) =>
+      owners.every(({ session }) => session!.alive),
+    )
+    return found && `${found.name} was entered while a function of a living session ran`
+  }
+}
+
+/** Returns all ways to choose `count` of the things. */
+function choices<T>(things: readonly T[], count: number): T[][] {
+  if (count === 0) return [[]]
+  return things.flatMap((first, at) =>
+    choices(things.slice(at + 1), count - 1).map((rest) => [first, ...rest]),
+  )
+}
+
+export const functionsProperty: Property<Coordinator> = {
+  name: 'functions',
+  clients: true,
+  clocks: true,
+  start: (trial) => {
+    const functions = new Functions(trial)
+    return {
+      isUnfair: true,
+      counts: functions.counts,
+      use: async (user) => {
+        const ending = new AbortController()
+        const work: Work = (name, owner, permits) => functions.run(user, name, owner, permits)
+        const repeat = async (use: Use): Promise<void> => {
+          while (user.goesOn()) await use(user.session, work, ending.signal)
+        }
+        const ended = Promise.allSettled(USES.map(repeat))
+        const queue = new Queue(user.session, '/queue')
+        try {
+          while (user.goesOn()) {
+            await user.unlessExpired(queue.put('', { id: user.dice.pick(JOB_IDS) }))
+            await user.sleep(500)
+          }
+        } finally {
+          ending.abort('enough')
+          await ended
+        }
+        for (const result of await ended)
+          if (result.status === 'rejected' && result.reason !== 'enough') throw result.reason
+      },
+      violation: () => functions.violation(),
+      finish: (_, advance) => advance(IDLE_MS),
+      leftover: (session) => {
+        const folders = ['/lock', '/simple', '/both', '/semaphore', '/web/name', '/singletons/job']
+        return [...folders, '/schedules/job/turns', '/shards/job/owners'].find(
+          (path) => (session.existsSync(path)?.numChildren ?? 0) > 0,
+        )
+      },
+    }
+  },
+}
