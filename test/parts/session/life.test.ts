@@ -100,9 +100,11 @@ test('a lapse that was not noticed is reported as `suspended` before a confirmat
   t.true(session.alive)
 })
 
-test('a session is not alive after the wall clock has jumped ahead of the monotonic clock', async (t) => {
+test('a session is not alive after the wall clock has jumped past the end of its lease', async (t) => {
   const { clock, replica, session } = await openScene()
-  clock.offset += MARGIN + 1
+  clock.offset += session.timeout - MARGIN - 1
+  t.true(session.alive)
+  clock.offset += 1
   t.false(session.alive)
   clock.advance(2000)
   await tick()
