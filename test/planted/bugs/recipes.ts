@@ -70,7 +70,7 @@ export const RECIPES: readonly Bug[] = [
     name: 'job-not-told',
     description: 'the job’s signal is not aborted when leadership is lost',
     edits: [['recipes/jobs/singleton.js', '[leadership.signal, signal]', '[signal]']],
-    checks: [{ kind: 'recipe', name: 'singleton', seed: 3 }],
+    checks: [{ kind: 'recipe', name: 'singleton', seed: 15 }],
   },
   {
     name: 'backlog-ignored',

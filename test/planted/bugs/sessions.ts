@@ -198,7 +198,7 @@ export const SESSIONS: readonly Bug[] = [
     edits: [['app/api/lease.js', ' && wall < this.#untilWall', '']],
     checks: [
       { kind: 'simulator', needs: ['wallJump', 'pauseView'], seed: 2271 },
-      { kind: 'recipe', name: 'lock', seed: 1 },
+      { kind: 'recipe', name: 'lock', seed: 6 },
     ],
   },
   {
