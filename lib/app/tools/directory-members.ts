@@ -9,7 +9,7 @@ import type { PostedNote } from '../../shell/thread/application-note.js'
 import type { QueryClient } from './query-client.js'
 import type { StatusAnswer } from '../../shell/directory/query-message.js'
 import { onAbort } from '../api/abort.js'
-import { ignore, ignoring } from '../api/ignored-errors.js'
+import { HOST_FAULTS, ignore, ignoring } from '../api/ignored-errors.js'
 import { directoryOf } from './backup.js'
 import type { ReplicaHandle } from '../session/session.js'
 
@@ -67,6 +67,9 @@ export interface NoteWriter {
 export function openNoteWriter(replica: ReplicaHandle): NoteWriter | undefined {
   const dir = directoryOf(replica)
   if (dir === undefined) return undefined
+  // Node 20 never repeats an import that has failed, so the code of `askDirectory` is loaded now,
+  // and not at a request that may find no free descriptor.
+  import('./query-client.js').catch(ignoring('load the code for queries', HOST_FAULTS))
   const channel = openNoteChannel(dir.opened, replica.status().id)
   const writer = randomUUID()
   let isOpen = true

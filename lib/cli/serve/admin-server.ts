@@ -6,6 +6,7 @@ import { admin } from '../../admin/admin.js'
 import type { AdminOptions } from '../../admin/admin.js'
 import { warnOfLoopbackServer } from '../../app/join/loopback-warning.js'
 import type { Session } from '../../app/session/session.js'
+import { HOST_FAULTS, ignoring } from '../../app/api/ignored-errors.js'
 
 export interface AdminPlan extends Pick<AdminOptions, 'token' | 'write'> {
   readonly port: number
@@ -29,6 +30,8 @@ export async function openAdmin(session: Session, plan: AdminPlan): Promise<Admi
     handler.close()
     throw error
   }
+  // Without a listener, a failed accept would end the process.
+  server.on('error', ignoring('accept a connection', HOST_FAULTS))
   const bound = server.address() as AddressInfo
   warnOfLoopbackServer('the admin server', host, bound.address)
   return {
