@@ -5,6 +5,7 @@ import { networkInterfaces } from 'node:os'
 import { throwIfAborted } from '../api/abort.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { isWildcardHost } from '../../core/protocol/wildcard.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { InstanceEnsemble } from '../../shell/directory/slots.js'
 import { clearInterval, setInterval, setTimeout } from '../../shell/time/real-time.js'
 import { Deferred } from '../api/deferred.js'
@@ -87,15 +88,23 @@ async function awaitOwnHost(
  * address of the route to a listed address, then the machine's only external address.
  *
  * @param all  The addresses from `discover`; `undefined` if the lookup has failed.
+ * @param given  The addresses of this machine. Default: those of its network interfaces.
+ * @throws ZooKeeperError BAD_ARGUMENTS if the interfaces cannot be listed, and no route helps.
  */
 export async function ownHostBy(
   all: readonly HostPort[] | undefined,
-  own: readonly OwnAddress[] = Object.values(networkInterfaces()).flatMap((each) => each ?? []),
+  given?: readonly OwnAddress[],
 ): Promise<string | undefined> {
   // Many systems resolve their own name to a loopback address, which is of no use to other
   // machines.
   const outside = all?.filter(({ host }) => !isLoopback(host)) ?? []
   const listed = outside.length > 0 ? outside : (all ?? [])
+  let own: readonly OwnAddress[]
+  try {
+    own = given ?? Object.values(networkInterfaces()).flatMap((each) => each ?? [])
+  } catch (error) {
+    return ownHostByRoutes(listed, error)
+  }
   const found = listed.find(({ host }) => own.some(({ address }) => address === host))
   if (found !== undefined) return found.host
   const other = listed.find(({ host }) => isIP(host) !== 0)
@@ -105,6 +114,26 @@ export async function ownHostBy(
   // families count.
   const usable = all === undefined ? outer : outer.filter(({ address }) => isIP(address) === 4)
   return routed ?? (usable.length === 1 ? usable[0]?.address : undefined)
+}
+
+/**
+ * For a process that may not list the interfaces, which on Linux needs a netlink socket. The route
+ * to a local address has that address as its source.
+ */
+async function ownHostByRoutes(listed: readonly HostPort[], cause: unknown): Promise<string> {
+  let first: string | undefined
+  for (const each of listed.filter(({ host }) => isIP(host) !== 0)) {
+    const source = await sourceFor(each)
+    if (source === each.host) return source
+    first ??= source
+  }
+  if (first !== undefined) return first
+  throw new ZooKeeperError(
+    'BAD_ARGUMENTS',
+    `this instance cannot find its own address: \`discover\` lists no address with a route, and the network interfaces cannot be listed (${reasonOf(cause)}). ` +
+      'Name the address in the option `advertise`, or under systemd add AF_NETLINK to RestrictAddressFamilies',
+    { cause },
+  )
 }
 
 /**

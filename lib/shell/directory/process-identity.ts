@@ -57,23 +57,34 @@ export function isRunningHere(identity: ProcessIdentity): boolean {
  * systems than Linux.
  */
 export function isStopped(pid: number): boolean {
-  const stat = ownMachine() === undefined ? 'unknown' : statOf(pid)
+  const stat = ownPidNamespace() === undefined ? 'unknown' : statOf(pid)
   return typeof stat === 'object' && stat.state === 'T'
 }
 
 function ownMachine(): Pick<ProcessIdentity, 'bootId' | 'pidNamespace'> | undefined {
+  const pidNamespace = ownPidNamespace()
+  if (pidNamespace === undefined) return undefined
+  try {
+    return { bootId: readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim(), pidNamespace }
+  } catch (error) {
+    // /proc shows only processes, as with `ProcSubset=pid` of systemd.
+    ignore(error, 'read the boot id', UNREADABLE)
+    return undefined
+  }
+}
+
+/** Names the namespaces of this process. Other machines use the same names. */
+export function ownPidNamespace(): string | undefined {
   if (!HAS_PROC) return undefined
   try {
     // A /proc that was mounted for another pid namespace is unusable, because its pids mean other
     // processes.
     if (Number(readlinkSync('/proc/self')) !== process.pid) return undefined
-    const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()
     // The time namespace is included, because start times count from its boot time.
-    const namespaces = [readlinkSync('/proc/self/ns/pid'), timeNamespace()]
-    return { bootId, pidNamespace: namespaces.join(' ') }
+    return `${readlinkSync('/proc/self/ns/pid')} ${timeNamespace()}`
   } catch (error) {
     // Access to /proc is restricted.
-    ignore(error, 'read the boot id and the namespaces', UNREADABLE)
+    ignore(error, 'read the namespaces', UNREADABLE)
     return undefined
   }
 }

@@ -14,7 +14,7 @@ import { isKnownPid } from '../platform/processes.js'
 import { HAS_PROC } from '../platform/system.js'
 import { UNREADABLE, ignore } from '../logging/ignored-errors.js'
 import type { MemoryUse } from './memory-use.js'
-import { isGone, isStopped, ownProcess } from './process-identity.js'
+import { isGone, isStopped, ownPidNamespace, ownProcess } from './process-identity.js'
 import type { Slot } from './slots.js'
 
 const log = createDebug('vivarium:slots')
@@ -29,6 +29,8 @@ interface HolderFile extends MemoryUse {
   readonly host: string
   /** Only Linux provides it. */
   readonly identity?: ProcessIdentity | undefined
+  /** Replaces `identity` where /proc hides the boot id. */
+  readonly pidNamespace?: string | undefined
   /** Identifies the lock file. A copy of the directory has another one. */
   readonly lock?: string | undefined
   /** Set once the holder has opened the database. */
@@ -53,7 +55,9 @@ const UNKNOWN: Holder = { pid: undefined, name: 'a process with an unknown pid',
  */
 export function recordHolder(slot: HeldSlot, incarnationKey?: number, use?: MemoryUse): void {
   try {
-    const own = { pid: process.pid, host: hostname(), identity: ownProcess() }
+    const identity = ownProcess()
+    const pidNamespace = identity === undefined ? ownPidNamespace() : undefined
+    const own = { pid: process.pid, host: hostname(), identity, pidNamespace }
     const holder: HolderFile = { ...own, lock: lockOf(slot), incarnationKey, ...use }
     rmSync(pathOf(slot), { force: true })
     // The liveness socket of an earlier holder must not count as proof that this process has exited
@@ -113,7 +117,7 @@ export function holderOf(slot: HeldSlot): Holder {
     return { ...UNKNOWN, name }
   }
   if (identity === undefined ? !isKnownPid(pid) : isGone(identity)) return UNKNOWN
-  return { pid, name: `process ${pid}`, isStopped: identity !== undefined && isStopped(pid) }
+  return { pid, name: `process ${pid}`, isStopped: isStopped(pid) }
 }
 
 /**
@@ -137,12 +141,16 @@ function lockOf({ lockPath }: HeldSlot): string | undefined {
 }
 
 /** True if the holder's pid means the same process here. */
-function isVisible({ host, identity, lock }: HolderFile, slot: HeldSlot): boolean {
+function isVisible({ host, identity, pidNamespace, lock }: HolderFile, slot: HeldSlot): boolean {
   const own = ownProcess()
   if (own !== undefined && identity !== undefined)
     return own.bootId === identity.bootId && own.pidNamespace === identity.pidNamespace
-  // Other systems have no pid namespaces. On Linux, a process without /proc may be in any.
-  if (HAS_PROC) return false
+  // Other systems have no pid namespaces. On Linux, a process without /proc may be in any. Without
+  // a boot id, the host name stands for the machine.
+  if (HAS_PROC) {
+    const namespace = identity?.pidNamespace ?? pidNamespace
+    return namespace !== undefined && namespace === ownPidNamespace() && host === hostname()
+  }
   return (
     host === hostname() || (identity === undefined && lock !== undefined && lock === lockOf(slot))
   )
