@@ -39,7 +39,7 @@ import { Damage, damageOf, readContents } from './recovery.js'
 import type { Contents } from './recovery.js'
 import { StorageError } from './storage-error.js'
 import type { StorageIdentity } from './storage.js'
-import { CHANGED, rewriteLastCommit } from './wal-check.js'
+import { CHANGED, readLastCommit, rewriteLastCommit } from './wal-check.js'
 
 const log = createDebug('vivarium:storage')
 
@@ -136,12 +136,13 @@ function open(options: OpeningOptions, hadWal: boolean): Opened {
   if (mismatch !== undefined) throw new Damage(mismatch)
   // Like damage, this counts only if the next attempt finds it again.
   if (isWalStale) throw new Damage(STALE_WAL)
+  const lastCommit = readLastCommit(walPathOf(path), wal.frames)
   const database = openDatabase(path)
   let ackedGeneration: AckedGeneration | undefined
   try {
     // If SQLite reads a wrong byte in the WAL, it treats that place as the end, without an error.
     if (walFramesOf(database) !== wal.frames) throw new ReadError(CHANGED)
-    rewriteLastCommit(walPathOf(path), wal.frames)
+    if (lastCommit !== undefined) rewriteLastCommit(walPathOf(path), lastCommit)
     markCleanIfComplete(database, hadWal, isWalUndated)
     const found = readContents(database, options.treeZxid)
     const isChanged =

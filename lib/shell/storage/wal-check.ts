@@ -15,7 +15,6 @@
 import { closeSync, fsyncSync, readSync, statSync, writeSync } from 'node:fs'
 import { openSync } from '../platform/files.js'
 import { ReadError } from './disk-retries.js'
-import { openExistingFile } from './file-access.js'
 
 const HEADER_BYTES = 32
 const FRAME_HEADER_BYTES = 24
@@ -68,47 +67,67 @@ export function frameOffsetOf(index: number, pageBytes: number): number {
   return HEADER_BYTES + index * (FRAME_HEADER_BYTES + pageBytes)
 }
 
+/** The verified frames of a WAL's last transaction. */
+export interface LastCommit {
+  readonly headerBytes: Buffer
+  readonly offset: number
+  readonly frames: readonly Buffer[]
+}
+
 /**
- * Writes the last transaction of a WAL again, and syncs it. If its first sync has failed, Linux may
- * have it only in the cache, and no later sync would write it. A checkpoint must not copy such
- * frames, because they can vanish before it ends (wal-sync.ts).
+ * If the sync of the last transaction has failed, Linux may have it only in the cache, and no later
+ * sync would write it. It can then vanish at any moment, so a checkpoint must not rely on it
+ * (wal-sync.ts). Call this before SQLite recovers the WAL, and `rewriteLastCommit` afterwards.
  *
- * The caller must hold SQLite's lock on the database.
- *
- * @param frames  The number of valid frames, up to the last commit.
- * @throws ReadError if a frame is no longer valid. Only verified frames are written.
+ * @param frameCount  The number of valid frames, up to the last commit.
+ * @throws ReadError if a frame is no longer valid.
  */
-export function rewriteLastCommit(path: string, frames: number): void {
-  if (frames === 0) return
-  const file = openExistingFile(path)
+export function readLastCommit(path: string, frameCount: number): LastCommit | undefined {
+  if (frameCount === 0) return undefined
+  const file = openSync(path, 'r')
   try {
-    const headerBytes = Buffer.alloc(HEADER_BYTES)
-    readSync(file, headerBytes, 0, HEADER_BYTES, 0)
+    const headerBytes = readExactly(file, 0, HEADER_BYTES)
     const header = readHeader(headerBytes)
     if (header === undefined) throw new ReadError(CHANGED)
-    rewriteFrames(file, header, frames)
+    const offsetOf = (index: number): number => frameOffsetOf(index, header.pageBytes)
+    const headOf = (index: number): Buffer => readExactly(file, offsetOf(index), FRAME_HEADER_BYTES)
+    let first = frameCount - 1
+    while (first > 0 && !isCommit(headOf(first - 1), header)) first -= 1
+    const checksum = first === 0 ? header.checksum : checksumIn(headOf(first - 1))
+    const frames = Array.from({ length: frameCount - first }, (_, at) =>
+      readExactly(file, offsetOf(first + at), FRAME_HEADER_BYTES + header.pageBytes),
+    )
+    if (!frames.every((frame) => continues(frame, header, checksum))) throw new ReadError(CHANGED)
+    return { headerBytes, offset: offsetOf(first), frames }
+  } finally {
+    closeSync(file)
+  }
+}
+
+/**
+ * Returns when the transaction is on the disk. The caller must hold SQLite's lock on the database.
+ *
+ * @throws ReadError if another process has begun a new WAL since `readLastCommit`.
+ */
+export function rewriteLastCommit(path: string, { headerBytes, offset, frames }: LastCommit): void {
+  const file = openSync(path, 'r+')
+  try {
+    if (!readExactly(file, 0, HEADER_BYTES).equals(headerBytes)) throw new ReadError(CHANGED)
+    for (const [index, frame] of frames.entries()) {
+      const at = offset + index * frame.length
+      for (let done = 0; done < frame.length;)
+        done += writeSync(file, frame, done, frame.length - done, at + done)
+    }
     fsyncSync(file)
   } finally {
     closeSync(file)
   }
 }
 
-function rewriteFrames(file: number, header: WalHeader, frames: number): void {
-  const frame = Buffer.alloc(FRAME_HEADER_BYTES + header.pageBytes)
-  const read = (index: number): Buffer => {
-    const at = frameOffsetOf(index, header.pageBytes)
-    if (readSync(file, frame, 0, frame.length, at) < frame.length) throw new ReadError(CHANGED)
-    return frame
-  }
-  let first = frames - 1
-  while (first > 0 && !isCommit(read(first - 1), header)) first -= 1
-  const checksum = first === 0 ? header.checksum : checksumIn(frame)
-  for (let index = first; index < frames; index++) {
-    if (!continues(read(index), header, checksum)) throw new ReadError(CHANGED)
-    const at = frameOffsetOf(index, header.pageBytes)
-    for (let done = 0; done < frame.length;)
-      done += writeSync(file, frame, done, frame.length - done, at + done)
-  }
+function readExactly(file: number, at: number, length: number): Buffer {
+  const bytes = Buffer.allocUnsafe(length)
+  if (readSync(file, bytes, 0, length, at) < length) throw new ReadError(CHANGED)
+  return bytes
 }
 
 function checksumIn(frame: Buffer): Checksum {

@@ -167,3 +167,21 @@ test('an opening does not write a frame back that it has misread', async (t) => 
   opensWith(t, dir, SYNCED + 3)
   t.true(readings > 2)
 })
+
+test('a last commit that vanishes after the recovery of SQLite harms no other', async (t) => {
+  const { dir, before } = await killed(t)
+  const wal = join(dir, '1.db-wal')
+  const real = fs.openSync as (...args: unknown[]) => number
+  let hasVanished = false
+  t.teardown(syncBuiltinESMExports)
+  replace(t, fs, 'openSync', (path: string, flags: unknown, ...rest: unknown[]) => {
+    if (path === wal && flags === 'r+' && !hasVanished) {
+      hasVanished = true
+      fs.writeFileSync(wal, fs.readFileSync(wal).fill(0, before), { flag: 'r+' })
+    }
+    return real(path, flags, ...rest)
+  })
+  syncBuiltinESMExports()
+  opensWith(t, dir, SYNCED + 3)
+  t.true(hasVanished)
+})
