@@ -9,6 +9,7 @@
  */
 import { closeSync, fstatSync, fsyncSync, mkdtempSync, readSync, writeSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 import { openSync, renameSync, rmSync, syncDirectory } from '../platform/files.js'
 import { backupPartsOf } from './database-backup.js'
 import { writeBackupSync } from './backup-file.js'
@@ -62,7 +63,14 @@ export class DatabaseDescriptors {
   }
 
   close(): void {
-    for (const { descriptor } of this.#files.splice(0)) closeSync(descriptor)
+    for (const { descriptor } of this.#files.splice(0)) {
+      try {
+        closeSync(descriptor)
+      } catch (error) {
+        // Nothing was written through this descriptor, and it is released even so.
+        ignore(error, 'close a file of a database', UNWRITABLE)
+      }
+    }
   }
 
   /**

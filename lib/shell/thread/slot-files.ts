@@ -263,8 +263,12 @@ export class SlotFiles {
     } catch (error) {
       log('the files cannot be checked: %o', error)
     }
-    // After a deletion, the pid file may be that of another process.
-    if (!isExit && isRecordedHolder(this.#slot)) eraseHolder(this.#slot)
+    try {
+      // After a deletion, the pid file may be that of another process.
+      if (!isExit && isRecordedHolder(this.#slot)) eraseHolder(this.#slot)
+    } catch (error) {
+      log('the pid file stays: %o', error)
+    }
     this.#database.close()
     this.#lock.release()
   }

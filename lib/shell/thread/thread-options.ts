@@ -176,3 +176,5 @@ export type FromThread =
   | { readonly kind: 'left' }
   /** `FLAG_GONE` is set, and the replica is about to release its slot. */
   | { readonly kind: 'gone' }
+  /** The databases are closed, but the thread may not end by itself. */
+  | { readonly kind: 'stuck' }

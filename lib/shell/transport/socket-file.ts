@@ -18,6 +18,7 @@ import { chmodSync, lchownSync, lstatSync, mkdtempSync, statSync } from 'node:fs
 import type { Stats } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
+import { UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 import { retryWhileBusy, linkSync, renameSync, rmSync } from '../platform/files.js'
 import { isSocketFile, probeSocket, showsListener } from '../platform/sockets.js'
 import { HAS_FILE_MODES } from '../platform/system.js'
@@ -58,9 +59,13 @@ export function temporaryName(path: string): string {
   }
 }
 
-/** Deletes the directory of a temporary name with its content. */
+/** Deletes the directory of a temporary name with its content. If that fails, it stays unused. */
 export function removeTemporary(name: string): void {
-  rmSync(dirname(name), { recursive: true, force: true })
+  try {
+    rmSync(dirname(name), { recursive: true, force: true })
+  } catch (error) {
+    ignore(error, 'delete the temporary name of a socket', UNWRITABLE)
+  }
 }
 
 /**
@@ -118,10 +123,17 @@ export class SocketFile {
     this.#path = path
   }
 
-  /** Deletes the file, unless another one has replaced it. */
+  /**
+   * Deletes the file, unless another one has replaced it. If that fails, the file stays as after a
+   * crash, and the next listener deletes it.
+   */
   release(): void {
-    const found = statOf(this.#path)
-    if (found !== undefined && isSameFile(found, this.#own)) rmSync(this.#path, { force: true })
+    try {
+      const found = statOf(this.#path)
+      if (found !== undefined && isSameFile(found, this.#own)) rmSync(this.#path, { force: true })
+    } catch (error) {
+      ignore(error, 'delete the file of a socket', UNWRITABLE, 'LISTEN_FAILED')
+    }
   }
 }
 
@@ -187,9 +199,13 @@ function removeStale(path: string, probed: Stats): void {
   } catch (cause) {
     if (codeOf(cause) === 'ENOENT') return
     if (cause instanceof TransportError) throw cause
-    throw new TransportError('LISTEN_FAILED', `the stale socket file ${path} cannot be removed`, {
-      cause,
-    })
+    throw new TransportError(
+      'LISTEN_FAILED',
+      `the stale socket file ${path} cannot be removed: ${reasonOf(cause)}`,
+      {
+        cause,
+      },
+    )
   } finally {
     removeTemporary(aside)
   }
@@ -217,7 +233,7 @@ function statOf(path: string): Stats | undefined {
   } catch (cause) {
     throw new TransportError(
       'LISTEN_FAILED',
-      `cannot listen on ${path}: lstat of that path failed`,
+      `cannot listen on ${path}: lstat of that path failed: ${reasonOf(cause)}`,
       { cause },
     )
   }

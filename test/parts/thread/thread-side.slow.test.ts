@@ -166,3 +166,18 @@ for (const hasArchive of [true, false]) {
     t.deepEqual(posted, [{ kind: 'warn', text }, GONE])
   })
 }
+
+test('a close that throws still releases the slot, and asks for the end of the thread', async (t) => {
+  const { side, adoption, posted, close, led, state } = scene(t, 'shared')
+  await side.open()
+  await led()
+  Object.assign(adoption, { close: () => Promise.reject(errorWith('EIO')) })
+  await close()
+  t.deepEqual(
+    [posted, state()],
+    [
+      [READY, GONE, { kind: 'stuck' }],
+      [1, 1, []],
+    ],
+  )
+})

@@ -17,7 +17,7 @@ const test = onUnix.serial
 
 function refuse(
   t: ExecutionContext,
-  call: 'chmodSync' | 'linkSync' | 'renameSync',
+  call: 'chmodSync' | 'linkSync' | 'renameSync' | 'rmSync',
   code: string,
 ): void {
   const real = fs[call]
@@ -121,18 +121,27 @@ test('a path that cannot be examined, cleared or restricted is refused with the 
   await listener.close()
   const failed = (message: string) => ({ code: 'LISTEN_FAILED', message })
   const long = join(dir, 'x'.repeat(300))
-  await t.throwsAsync(
-    clearSocketPath(long),
-    failed(`cannot listen on ${long}: lstat of that path failed`),
-  )
+  await t.throwsAsync(clearSocketPath(long), {
+    code: 'LISTEN_FAILED',
+    message: /^cannot listen on .*x: lstat of that path failed: ENAMETOOLONG/,
+  })
   refuse(t, 'renameSync', 'EIO')
   await t.throwsAsync(
     clearSocketPath(stale),
-    failed(`the stale socket file ${stale} cannot be removed`),
+    failed(`the stale socket file ${stale} cannot be removed: EIO: refused`),
   )
   refuse(t, 'chmodSync', 'EIO')
   await t.throwsAsync(
     listening(t, path),
     failed(`a socket cannot be created at ${path}: EIO: refused`),
   )
+})
+
+test('a listener opens and closes although no file can be deleted', async (t) => {
+  const path = join(temporaryDirectory(t), '1.sock')
+  refuse(t, 'rmSync', 'EROFS')
+  const listener = await listening(t, path)
+  t.true(await isAnswered(`unix:${path}`))
+  await listener.close()
+  t.false(await isAnswered(`unix:${path}`))
 })
