@@ -23,6 +23,7 @@ import { StorageError, codeOf } from './storage-error.js'
 
 const GROUP_WRITES = 0o020
 const STICKY = 0o1000
+const HOST_FAULTS = /^(ENOSPC|EDQUOT|ENOMEM|EIO)$/
 const REFUSED = /^(EACCES|EPERM|EROFS)$/
 
 export const PERMISSIONS_ADVICE =
@@ -63,8 +64,9 @@ export function openOwnFile(path: string): number {
  *
  * The file is created under a temporary name, closed, and then linked to `path`. Closing it after
  * the link could drop a POSIX lock that this process has taken on it meanwhile (slot-lock.ts).
- * Errors of the file system are ignored here: SQLite will meet and report them.
  *
+ * @throws The error of the system if no file can be created, or a resource or the disk fails.
+ *   SQLite would fail too, but does not tell the cause.
  * @throws StorageError if root must not follow a link at `path`.
  */
 export function createFile(path: string): void {
@@ -78,9 +80,21 @@ export function createFile(path: string): void {
   } catch (error) {
     // Either another process created the file first, or the file system has no modes or hard links.
     // In the second case SQLite creates the file.
+    const isFinal =
+      (error as NodeJS.ErrnoException).syscall === 'open' || HOST_FAULTS.test(codeOf(error))
+    if (isFinal && !existsSync(path)) throw error
     ignore(error, 'create a file for SQLite', 'EEXIST', UNWRITABLE)
   } finally {
-    rmSync(own, { force: true })
+    removeIfPossible(own)
+  }
+}
+
+/** A file that stays is empty, and nothing reads it. */
+function removeIfPossible(path: string): void {
+  try {
+    rmSync(path, { force: true })
+  } catch (error) {
+    ignore(error, 'delete a temporary name', UNWRITABLE)
   }
 }
 

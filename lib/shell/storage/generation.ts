@@ -10,11 +10,11 @@
  * file beside it, `N.db.witness`, stores the newest generation with an acknowledged write. A
  * database with that generation is complete.
  */
-import { closeSync, fdatasyncSync, fstatSync, ftruncateSync, writeSync } from 'node:fs'
+import { closeSync, existsSync, fdatasyncSync, fstatSync, ftruncateSync, writeSync } from 'node:fs'
 import type Database from 'better-sqlite3'
 import { readText } from '../platform/files.js'
 import { checksumOfRow } from './checksum.js'
-import { accessErrorOf, createFile, openExistingFile } from './file-access.js'
+import { accessErrorOf, createFile, openExistingFile, openNewFile } from './file-access.js'
 import type { MetaRow } from './meta-row.js'
 import type { Position } from './position-row.js'
 import { syncInBackground } from './sync-thread.js'
@@ -75,8 +75,10 @@ export class AckedGeneration {
   readonly #file: number
 
   constructor(path: string) {
-    createFile(ackedGenerationPathOf(path))
-    this.#file = openExistingFile(ackedGenerationPathOf(path))
+    const witness = ackedGenerationPathOf(path)
+    createFile(witness)
+    // Without hard links or modes, `createFile` leaves the work to SQLite, which ignores this file.
+    this.#file = existsSync(witness) ? openExistingFile(witness) : openNewFile(witness)
   }
 
   /** Returns once the value is on the disk. */

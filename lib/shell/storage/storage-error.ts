@@ -1,5 +1,8 @@
 /** The error class of storage: the disk failed, or its data is not usable. */
-import { codeOf as optionalCodeOf, reasonOf } from '../../core/base/kind.js'
+import { closeSync, openSync } from 'node:fs'
+import { constants } from 'node:os'
+import { dirname } from 'node:path'
+import { codeOf as optionalCodeOf, isError, reasonOf } from '../../core/base/kind.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
 
 export type StorageErrorCode = Extract<
@@ -32,6 +35,8 @@ export class StorageError extends Error {
 export function storageErrorOf(path: string, error: unknown): StorageError {
   if (error instanceof StorageError) return error
   const reason = codeOf(error)
+  const lack = reason === 'SQLITE_CANTOPEN' ? lackOfDescriptorsIn(dirname(path)) : undefined
+  if (lack !== undefined) return storageErrorOf(path, lack)
   const text = reasonOf(error)
   if (reason === 'INSTALLATION') return new StorageError('INSTALLATION', text, error)
   if (reason.startsWith('SQLITE_BUSY') || reason.startsWith('SQLITE_LOCKED')) {
@@ -48,6 +53,16 @@ export function storageErrorOf(path: string, error: unknown): StorageError {
   )
 }
 
+/** SQLite does not tell why it cannot open a file. Returns the error if no descriptor is free. */
+function lackOfDescriptorsIn(dir: string): unknown {
+  try {
+    closeSync(openSync(dir, 'r'))
+    return undefined
+  } catch (error) {
+    return /^E[MN]FILE$/.test(codeOf(error)) ? error : undefined
+  }
+}
+
 function adviceOn(reason: string): string {
   if (/^(ENOSPC|EDQUOT|SQLITE_FULL)/.test(reason))
     return '; make room on its disk, but keep all files of this directory, then start again'
@@ -59,5 +74,7 @@ function adviceOn(reason: string): string {
 
 /** The error code of SQLite or the file system; '' if there is none. */
 export function codeOf(error: unknown): string {
+  // Node has no name for the error of an exceeded disk quota.
+  if (isError(error) && 'errno' in error && error.errno === -constants.errno.EDQUOT) return 'EDQUOT'
   return optionalCodeOf(error) ?? ''
 }

@@ -2,6 +2,7 @@
 import { errorWith, replace } from '../../fake-process.js'
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
+import { constants } from 'node:os'
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import type { ExecutionContext } from 'ava'
@@ -14,6 +15,7 @@ import { PERMISSIONS_ADVICE, accessErrorOf } from '../../../lib/shell/storage/fi
 import { fileIdentityOf, isAt } from '../../../lib/shell/storage/file-identity.js'
 import { whileUnowned } from '../../../lib/shell/storage/inspect-lock.js'
 import { SlotLock, isLocked } from '../../../lib/shell/storage/slot-lock.js'
+import { storageErrorOf } from '../../../lib/shell/storage/storage-error.js'
 import { syncInBackground } from '../../../lib/shell/storage/sync-thread.js'
 import { onUnix } from '../../systems.js'
 import { append, opened, sqliteIn, temporaryDirectory } from './support.js'
@@ -244,4 +246,28 @@ test('a background sync reports its error, and blocks only if its thread has end
   await syncInBackground(file).finally(undo[0])
   await syncInBackground(file)
   t.deepEqual(blocking, [file])
+})
+
+test('a file that cannot be created fails with the error of the system, not with one of SQLite', (t) => {
+  const dir = temporaryDirectory(t)
+  let code = ''
+  intercept(t, 'linkSync', () => fail(code))
+  code = 'ENOSPC'
+  t.throws(() => new SlotLock(join(dir, '1.lock')).acquire(), { message: /ENOSPC.*make room/ })
+  // A file system without hard links is no fault.
+  code = 'EPERM'
+  t.notThrows(() => opened(sqliteIn(dir)))
+})
+
+test('a lack of descriptors is named, although SQLite does not report it', (t) => {
+  const path = join(temporaryDirectory(t), '1.db')
+  const error = errorWith('SQLITE_CANTOPEN')
+  t.regex(storageErrorOf(path, error).message, /SQLITE_CANTOPEN/)
+  intercept(t, 'openSync', () => fail('EMFILE'))
+  t.regex(storageErrorOf(path, error).message, /EMFILE/)
+})
+
+test('an exceeded quota is named, although Node has no name for it', (t) => {
+  const error = Object.assign(errorWith('UNKNOWN'), { errno: -constants.errno.EDQUOT })
+  t.regex(storageErrorOf('1.db', error).message, /EDQUOT.*make room/)
 })
