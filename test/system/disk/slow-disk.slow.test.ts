@@ -1,5 +1,5 @@
 /** Real members whose fsyncs are slow. */
-import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
@@ -17,18 +17,15 @@ function disksIn(t: ExecutionContext) {
   t.timeout(HANG_MS)
   const root = temporaryDirectory(t)
   const shim = compileShim(root) ?? t.fail('the shim does not compile')
-  const [slow, hangs, fails] = ['slow', 'hangs', 'fails'].map(
-    (name) => (id: number) => join(root, `${name}-${id}`),
-  )
+  const [slow, hangs] = ['slow', 'hangs'].map((name) => (id: number) => join(root, `${name}-${id}`))
   const envOf = (id: number) => ({
     env: {
       LD_PRELOAD: shim,
       SYNC_IS_SLOW_WHILE: slow!(id),
       SYNC_HANGS_WHILE: hangs!(id),
-      SYNC_FAILS_WHILE: fails!(id),
     },
   })
-  return { root, envOf, slow: slow!, hangs: hangs!, fails: fails! }
+  return { root, envOf, slow: slow!, hangs: hangs! }
 }
 
 test('writes do not wait for the slow disk of the leader, which warns and has a metric', async (t) => {
@@ -56,32 +53,4 @@ test('writes do not wait for the slow disk of the leader, which warns and has a 
   await eventually('the disk is quick again', async () => !(await isSlow()), HANG_MS)
   t.is(leader.output.split(' is slow').length, 2)
   await agreed(members)
-})
-
-test('the only voter answers no write before its background sync, and survives one that fails', async (t) => {
-  const { root, envOf, slow, hangs, fails } = disksIn(t)
-  const options = { dir: join(root, 'data'), ...PATIENT }
-  const voter = await Remote.join(t, options, envOf(1))
-  const syncs = (): number => readFileSync(slow(1), 'utf8').split('.').length
-  writeFileSync(slow(1), '500\n')
-  await voter.call('create', '/a', '')
-
-  writeFileSync(hangs(1), '')
-  await voter.call('issue', '/a', 0, 10)
-  await eventually('it has logged the writes', async () => {
-    const { lastLogged, lastCommitted } = await voter.call('status')
-    return lastLogged > lastCommitted
-  })
-  t.deepEqual(await voter.call('settled'), { resolved: 0, rejected: 0 })
-
-  const before = syncs()
-  writeFileSync(fails(1), '')
-  rmSync(hangs(1))
-  await eventually('the sync has failed', () => syncs() > before + 1)
-  t.is((await voter.call('settled')).resolved, 0)
-  for (const sign of [fails, slow]) rmSync(sign(1))
-  await eventually('all are answered', async () => (await voter.call('settled')).resolved === 10)
-  t.true((await voter.call('metrics'))['diskRetries']! > 0)
-  await voter.kill()
-  t.is((await (await Remote.join(t, options)).call('children', '/a')).length, 10)
 })

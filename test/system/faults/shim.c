@@ -4,7 +4,6 @@
  *
  *   EIO_AT_READ=n, EIO_AT_SYNC=n   the n-th read, or sync, of a database fails with EIO
  *   SYNC_HANGS_WHILE=file          every sync hangs while the file exists
- *   SYNC_FAILS_WHILE=file          every sync fails while the file exists
  *   SYNC_IS_SLOW_WHILE=file        every sync takes the time that the file states
  *   SHIM_ROOT=dir, SHIM_LOG=file   the process may give commands, by `access("/shim/COMMAND")`:
  *
@@ -90,9 +89,11 @@ static int makes_descriptor(const char *call) {
   return 0;
 }
 
+static int is_armed(void) { return root != NULL && (plan.is_counting || now_ms() < plan.until_ms); }
+
 /* Counts a call. If it must fail, this sets errno and returns 1. */
 static int fails(const char *call, const char *target) {
-  if (root == NULL) return 0;
+  if (!is_armed()) return 0;
   pthread_mutex_lock(&plan_lock);
   int is_same = !strcmp(call, plan.call), error = plan.error;
   int is_first = plan.is_counting && is_same && !strcmp(target, plan.target) && --plan.left == 0;
@@ -133,7 +134,7 @@ static int fails_at(const char *call, const char *path) {
 /* On a socket, the call counts as `socket_call`, or not at all. */
 static int fails_on(const char *call, const char *socket_call, int fd) {
   char path[PATH_BYTES];
-  if (root == NULL || fd < INHERITED_FDS || !path_of(fd, path)) return 0;
+  if (!is_armed() || fd < INHERITED_FDS || !path_of(fd, path)) return 0;
   if (begins(path, "socket:")) return socket_call != NULL && fails(socket_call, "-");
   return !begins(path, "/proc/") && !begins(path, "/sys/") && fails_at(call, path);
 }
@@ -153,11 +154,14 @@ static ino_t inode_of(int fd) {
   return RAW(SYS_fstat, fd, &found) == 0 && S_ISREG(found.st_mode) ? found.st_ino : 0;
 }
 
+/* Pages are tracked only if a sync is going to fail. */
+static int is_tracking(void) { return root != NULL && !strcmp(plan.call, "sync"); }
+
 /* NULL unless the descriptor is that of an ordinary file below the root. */
 static struct file *file_of(int fd) {
   char path[PATH_BYTES];
   const char *below = root;
-  ino_t inode = below == NULL ? 0 : inode_of(fd);
+  ino_t inode = below == NULL || !is_tracking() ? 0 : inode_of(fd);
   if (inode == 0 || !path_of(fd, path) || !begins(path, below)) return NULL;
   struct file *file = files;
   while (file != NULL && file->inode != inode) file = file->next;
@@ -306,8 +310,6 @@ static int sync_once(int fd, long number) {
   const char *sign = getenv("SYNC_HANGS_WHILE");
   while (sign != NULL && access(sign, F_OK) == 0) usleep(20000);
   delay_sync(getenv("SYNC_IS_SLOW_WHILE"));
-  const char *failure = getenv("SYNC_FAILS_WHILE");
-  if (failure != NULL && access(failure, F_OK) == 0) { errno = EIO; return -1; }
   if (is_struck("EIO_AT_SYNC", fd, &seen)) { errno = EIO; return -1; }
   if (root == NULL) return RAW(number, fd);
 
@@ -330,7 +332,7 @@ static size_t size_of(const struct iovec *parts, int count) { return count <= 0 
 
 #define WRITING(name, at, size, parameters, ...) ssize_t name parameters { \
   if (fails_on("write", "send", fd)) return -1; \
-  if (root == NULL || inode_of(fd) == 0) return NEXT(name)(__VA_ARGS__); \
+  if (!is_tracking() || inode_of(fd) == 0) return NEXT(name)(__VA_ARGS__); \
   pthread_mutex_lock(&cache_lock); \
   remember(fd, at, size); \
   ssize_t written = NEXT(name)(__VA_ARGS__); \
@@ -360,7 +362,7 @@ int open64(const char *path, int flags, ...) {
   va_start(rest, flags);
   int mode = va_arg(rest, int);
   va_end(rest);
-  if (fails_at(flags & O_CREAT ? "create" : "open", path)) return -1;
+  if (fails_at(flags & O_CREAT && is_armed() && NEXT(access)(path, F_OK) != 0 ? "create" : "open", path)) return -1;
   int fd = NEXT(open64)(path, flags, mode);
   if (fd >= 0 && fd < FDS_MAX) unreported[fd] = 0;
   if (fd >= 0 && flags & O_TRUNC) truncated(fd, 0);

@@ -3,7 +3,7 @@ import { constants } from 'node:os'
 
 /**
  * The errors that the manual pages give for a lack of resources, a missing permission and a bad
- * disk. The names of the calls are those of shim.c, where `create` is `open` with `O_CREAT`.
+ * disk. The names of the calls are those of shim.c, where `create` is the `open` of a new file.
  * With `EIO-cached`, the bytes of the failed sync stay readable for a while.
  */
 const ERRORS: Readonly<Record<string, readonly string[]>> = {
@@ -96,16 +96,27 @@ function numbersUpTo(last: number, dense: number): number[] {
   return [...numbers, last]
 }
 
-/** SQLite does not pass on the error of the system. These of its own codes say as much. */
+/**
+ * SQLite does not pass on the error of the system, so its code for the failed call must do. It
+ * takes ENOLCK for a lock that another process holds.
+ */
 const SQLITE_CODES: Readonly<Record<string, RegExp>> = {
-  EIO: /SQLITE_IOERR/,
-  ENOSPC: /SQLITE_FULL/,
-  ENOLCK: /SQLITE_IOERR_(RD|CHECKRESERVED)?LOCK/,
+  open: /SQLITE_(CANTOPEN|READONLY)/,
+  create: /SQLITE_CANTOPEN/,
+  stat: /SQLITE_(CANTOPEN|IOERR)/,
+  read: /SQLITE_(IOERR|CORRUPT)/,
+  write: /SQLITE_(FULL|IOERR)/,
+  sync: /SQLITE_IOERR/,
+  truncate: /SQLITE_IOERR/,
+  unlink: /SQLITE_IOERR/,
+  lock: /SLOT_TAKEN|NO_SLOT/,
 }
 
 /** True if a `Rejection` with this message has a code, and names the injected error. */
 export function namesCause(message: string, fault: Fault): boolean {
-  const name = errnoNameOf(fault)
-  if (/rejects with undefined/.test(message)) return false
-  return message.includes(name) || SQLITE_CODES[name]?.test(message) === true
+  if (message.includes('rejects with undefined')) return false
+  if (message.includes(errnoNameOf(fault))) return true
+  // The library can find out by itself that descriptors are still lacking.
+  if (fault.error === 'EMFILE' && fault.duration === 'lasting') return false
+  return SQLITE_CODES[fault.call]?.test(message) === true
 }

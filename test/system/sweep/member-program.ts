@@ -56,15 +56,12 @@ const commands = {
     await Promise.all(Array.from({ length: megabytes }, () => session().setData('/', BALLAST)))
     await session().setData('/', '')
   },
-  async names(): Promise<string[]> {
-    await session().sync()
-    return session().getChildrenSync('/').children
-  },
   backup: async (file: string): Promise<number> => (await admin.backup(session(), file)).zxid,
   checkBackup: async (file: string): Promise<number> => (await admin.checkBackup(file)).zxid,
   status: () => ({
     failure: failure === undefined ? undefined : describe(failure),
     snapshots,
+    id: zk?.replica.status().id,
     watches: zk?.replica.status().watches ?? 0,
   }),
   /** What each open descriptor refers to. */

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import type { Answer, Commands, Request } from './member-program.js'
 
 const PROGRAM = new URL('member-program.js', import.meta.url)
-const OUTPUT_LENGTH_MAX = 4000
+const OUTPUT_LENGTH_MAX = 8000
 
 /** The library has rejected a call. The message has the codes and messages of all causes. */
 export class Rejection extends Error {}
@@ -79,7 +79,8 @@ export class Member {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     })
     child.stderr?.on('data', (bytes: Buffer) => {
-      if (process.env['DEBUG'] !== undefined) process.stderr.write(bytes)
+      if (this.#role !== 'subject' && process.env['DEBUG'] !== undefined)
+        process.stderr.write(bytes)
       this.output = (this.output + bytes.toString()).slice(-OUTPUT_LENGTH_MAX)
     })
     child.on('message', (answer: Answer) => this.#waiting.get(answer[0])?.(answer))

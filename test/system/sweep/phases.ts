@@ -36,8 +36,7 @@ export const PHASES = {
   checkpoint: {
     before: joinSubject,
     async during(trial) {
-      // On a slow disk, only a full WAL is moved into the database.
-      await trial.lane.subject.call('overwrite', trial.disk === 'slow' ? 35 : 3)
+      await trial.lane.subject.call('overwrite', 3)
       await eventually('a checkpoint', () => trial.hasCalled(/^sync N.db$|^!/), trial.lane.hangMs)
       await trial.write()
     },

@@ -85,7 +85,7 @@ async function runTrial(sweep: Sweep, name: string): Promise<void> {
   }
   if (positionals.length > 0) console.log(`${name}\n${around(calls).join(', ')}\n${output}`)
   if (violation !== undefined) console.log(`VIOLATION ${name} ${violation.replaceAll('\n', ' ')}`)
-  if (total.trials % 100 === 0) console.log(`${total.trials} trials, ${seconds()} s`)
+  if (total.trials % 50 === 0) console.log(`${total.trials} trials, ${seconds()} s`)
 }
 
 /** The calls around the first one that has failed. */

@@ -63,8 +63,8 @@ export class Sweep {
 
   async run(name: string): Promise<Outcome> {
     const [scene, fault] = parse(name)
-    const { held } = await this.#withoutFault(name.split(',', 3).join())
-    return this.#inLane((lane) => new Trial(lane, scene, fault).run(held))
+    const usual = await this.#withoutFault(name.split(',', 3).join())
+    return this.#inLane((lane) => new Trial(lane, scene, fault).run(usual))
   }
 
   async #withoutFault(scene: string): Promise<Outcome> {

@@ -6,10 +6,10 @@
  * - When the fault has ended, the replica takes writes again by itself.
  * - It has no more files, sockets and watches than without the fault, and none after `close`.
  * - Its database is intact and has every resolved write, also after the bytes of failed syncs have
- *   left the cache. A backup that has resolved is intact. The next start finds everything.
+ *   left the cache. A backup that has resolved is intact.
  */
 import { basename, join } from 'node:path'
-import { inspectDirectory } from '../../../lib/app/tools/inspect.js'
+import { recoverState } from '../../../lib/app/tools/inspect.js'
 import { eventually, pause } from '../../support.js'
 import { LASTING_MS, commandOf, namesCause } from './faults.js'
 import type { Fault } from './faults.js'
@@ -35,6 +35,8 @@ export interface Outcome {
   readonly calls: readonly string[]
   /** The files and sockets that the subject had open after the phase. */
   readonly held: readonly string[]
+  /** Its replica's id. If a fault has given it another slot, it also has other files open. */
+  readonly id: number | undefined
   readonly violation: string | undefined
   /** What the subject has printed. */
   readonly output: string
@@ -55,6 +57,7 @@ export class Trial {
   #lastZxid = 0
   #backup: { readonly file: string; readonly zxid: number } | undefined
   #held: readonly string[] = []
+  #id: number | undefined
 
   /** Without a fault, the trial only lists the calls of the phase. */
   constructor(lane: Lane, { layout, disk, phase }: Scene, fault?: Fault) {
@@ -66,19 +69,25 @@ export class Trial {
     this.#resolved = this.#phase.isEmpty ? [] : [...OLD_NAMES]
   }
 
-  /** @param usuallyHeld  `held` of the same trial without a fault. */
-  async run(usuallyHeld?: readonly string[]): Promise<Outcome> {
+  /** @param usual  The outcome of the same trial without a fault. */
+  async run(usual?: Outcome): Promise<Outcome> {
     const { lane } = this
     let violation: string | undefined
     try {
       await lane.prepare(this.layout, !this.#phase.isEmpty)
-      await this.#run(usuallyHeld)
+      await this.#run(usual)
       violation = this.#poorError
     } catch (error) {
       violation = (error as Error).message
       await lane.kill()
     }
-    return { calls: lane.calls, held: this.#held, violation, output: lane.subject.output }
+    return {
+      calls: lane.calls,
+      held: this.#held,
+      id: this.#id,
+      violation,
+      output: lane.subject.output,
+    }
   }
 
   async join(member: Member): Promise<void> {
@@ -120,7 +129,7 @@ export class Trial {
     return this.lane.calls.some((call) => pattern.test(call))
   }
 
-  async #run(usuallyHeld: readonly string[] | undefined): Promise<void> {
+  async #run(usual: Outcome | undefined): Promise<void> {
     const { subject, neighbour, peer } = this.lane
     await subject.call('shim', 'reset')
     const idle = await subject.call('descriptors')
@@ -128,7 +137,7 @@ export class Trial {
     if (!this.#isJoined) await this.join(subject)
     await this.#peerJoined
     await this.write()
-    await this.#checkRunning(usuallyHeld)
+    await this.#checkRunning(usual)
 
     await neighbour.leave()
     await subject.call('shim', 'evict')
@@ -137,11 +146,6 @@ export class Trial {
     await subject.call('shim', 'reset')
     await this.#expectAtMost('after close', idle, (all) => all)
     await this.#checkFiles()
-    await this.join(subject)
-    const found = new Set(await subject.call('names'))
-    const lost = this.#resolved.filter((name) => !found.has(name))
-    if (lost.length > 0) throw new Error(`${lost.length} resolved writes are lost: ${lost[0]} …`)
-    await subject.leave()
     // Without the subject, no leader can end the peer's session.
     await peer.leave(1)
   }
@@ -164,14 +168,16 @@ export class Trial {
     await subject.call('shim', 'slow 0')
   }
 
-  async #checkRunning(usuallyHeld: readonly string[] | undefined): Promise<void> {
+  async #checkRunning(usual: Outcome | undefined): Promise<void> {
     const { subject } = this.lane
-    const { failure, watches } = await subject.call('status')
+    const { failure, watches, id } = await subject.call('status')
     if (failure !== undefined) throw new Error(`the session has ended with ${failure}`)
     if (watches > 0) throw new Error(`${watches} watches are left`)
     // Links that no write needs may come a moment later.
-    if (usuallyHeld === undefined) await pause(500)
-    else await this.#expectAtMost('after the fault', usuallyHeld, filesAndSockets)
+    if (usual === undefined) await pause(500)
+    else if (id === usual.id)
+      await this.#expectAtMost('after the fault', usual.held, filesAndSockets)
+    this.#id = id
     this.#held = filesAndSockets(await subject.call('descriptors'))
   }
 
@@ -190,15 +196,11 @@ export class Trial {
     })
   }
 
-  /** Reads the voter's own files, because after a start the peer could hide a loss. */
+  /** Reads the voter's files as a start would. After a real start, the peer could hide a loss. */
   async #checkFiles(): Promise<void> {
-    const { dir } = this.lane.optionsOf(this.layout)
-    for (const { id, held, damage, checks, log } of await inspectDirectory(dir, { id: 1 })) {
-      const problem = held ?? damage ?? checks?.find((check) => check.problem)?.problem
-      if (problem !== undefined) throw new Error(`database ${id} is not intact: ${problem}`)
-      if ((log?.last ?? log?.base ?? 0) < this.#lastZxid)
-        throw new Error(`database ${id} lacks resolved writes`)
-    }
+    const { tree } = await recoverState(this.lane.optionsOf(this.layout).dir, 1)
+    const lost = this.#resolved.filter((name) => tree.get(`/${name}`) === undefined)
+    if (lost.length > 0) throw new Error(`${lost.length} resolved writes are lost: ${lost[0]} …`)
     if (this.#backup === undefined) return
     if ((await this.lane.subject.call('checkBackup', this.#backup.file)) < this.#backup.zxid)
       throw new Error('the backup lacks resolved writes')
