@@ -96,11 +96,14 @@ function numbersUpTo(last: number, dense: number): number[] {
   return [...numbers, last]
 }
 
+const CLOSED = /the replica stopped|CONNECTION_LOSS/
+
 /**
- * SQLite does not pass on the error of the system, so its code for the failed call must do. It
- * takes ENOLCK for a lock that another process holds.
+ * What an error must say where the library cannot learn the system's error. SQLite has only a code
+ * for the failed call, and takes ENOLCK for a lock that another process holds. better-sqlite3 takes
+ * any failed `access` for a missing directory. The other end of a socket sees only that it closes.
  */
-const SQLITE_CODES: Readonly<Record<string, RegExp>> = {
+const HIDDEN_CAUSES: Readonly<Record<string, RegExp>> = {
   open: /SQLITE_(CANTOPEN|READONLY)/,
   create: /SQLITE_CANTOPEN/,
   stat: /SQLITE_(CANTOPEN|IOERR)/,
@@ -110,6 +113,10 @@ const SQLITE_CODES: Readonly<Record<string, RegExp>> = {
   truncate: /SQLITE_IOERR/,
   unlink: /SQLITE_IOERR/,
   lock: /SLOT_TAKEN|NO_SLOT/,
+  access: /the directory does not exist/,
+  accept: CLOSED,
+  send: CLOSED,
+  receive: CLOSED,
 }
 
 /** True if a `Rejection` with this message has a code, and names the injected error. */
@@ -118,5 +125,5 @@ export function namesCause(message: string, fault: Fault): boolean {
   if (message.includes(errnoNameOf(fault))) return true
   // The library can find out by itself that descriptors are still lacking.
   if (fault.error === 'EMFILE' && fault.duration === 'lasting') return false
-  return SQLITE_CODES[fault.call]?.test(message) === true
+  return HIDDEN_CAUSES[fault.call]?.test(message) === true
 }

@@ -174,7 +174,7 @@ export class Trial {
     if (failure !== undefined) throw new Error(`the session has ended with ${failure}`)
     if (watches > 0) throw new Error(`${watches} watches are left`)
     // Links that no write needs may come a moment later.
-    if (usual === undefined) await pause(500)
+    if (usual === undefined) await pause(2 * LASTING_MS)
     else if (id === usual.id)
       await this.#expectAtMost('after the fault', usual.held, filesAndSockets)
     this.#id = id
