@@ -59,6 +59,24 @@ async function close({ host, slots }: OpenedReplica): Promise<void> {
   slots.close()
 }
 
+test('a slot can be taken over after any one call for a file has failed in an earlier attempt', async (t) => {
+  const place = new Directory(t)
+  const hosted = { hosted: { id: 1, adopter: 2 } }
+  await close(await open(place))
+  const names = ['access', 'chmod', 'link', 'lstat', 'mkdtemp', 'open', 'readdir', 'readFile']
+  const calls = [...names, 'rename', 'rm', 'rmdir', 'stat'].map((name) => `${name}Sync`)
+  const fault = failOnce(t, calls, 'EIO')
+  let trials = 0
+  for (let hasFailed = true; hasFailed; trials += 1) {
+    fault.countdown = trials
+    await open(place, hosted).then(close).catch(idle)
+    hasFailed = fault.countdown < 0
+    fault.countdown = -1
+    await t.notThrowsAsync(open(place, hosted).then(close), `after call ${trials} has failed`)
+  }
+  t.true(trials > 20)
+})
+
 test('a replica listens and dials although the network interfaces cannot be listed', async (t) => {
   const refuse = (): never => {
     throw errorWith('EMFILE')
