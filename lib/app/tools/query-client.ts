@@ -117,6 +117,11 @@ export class QueryClient {
     socket.once('close', () => this.#fail('the replica has closed the connection'))
   }
 
+  /** Why the connection has ended. No query gets an answer then. */
+  get failure(): ZooKeeperError | undefined {
+    return this.#failure
+  }
+
   /**
    * @throws ZooKeeperError CONNECTION_LOSS if the connection ends, or the replica stays silent or
    *   refuses.

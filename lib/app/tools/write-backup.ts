@@ -147,10 +147,11 @@ async function catchUp(
     const zxid = (await statusOf(client))?.state?.zxid ?? -1
     if (zxid >= newest) return zxid
     const waitedMs = performance.now() - since
-    if (client.silence !== undefined || waitedMs > timeout) {
+    const lost = client.silence?.reason ?? client.failure?.message
+    if (lost !== undefined || waitedMs > timeout) {
       const late = `replica ${client.id} did not catch up with the other replicas within ${timeout} ms`
       const reasons = [...silent.map(({ silence }) => silence?.reason), late]
-      const message = `${client.silence?.reason ?? reasons.join('; ')}, so no backup was made`
+      const message = `${lost ?? reasons.join('; ')}, so no backup was made`
       throw new ZooKeeperError('CONNECTION_LOSS', message)
     }
     if (!isReported && waitedMs > REPORT_AFTER_MS) {

@@ -7,6 +7,7 @@ import { isError } from '../../core/base/kind.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
 import { ERRNO } from '../../core/protocol/error-code.js'
 import { accessErrorOf } from '../storage/file-access.js'
+import { codeOf as systemCodeOf } from '../storage/storage-error.js'
 
 const BY_TRANSPORT_CODE: Readonly<Record<string, ErrorCode>> = {
   BAD_ADDRESS: 'BAD_ARGUMENTS',
@@ -31,6 +32,9 @@ export function openingFailureOf(error: unknown): OpeningFailure {
   if (!isError(error)) return { code: 'REPLICA_FAILED', reason: String(error) }
   if (nameOf(error) === 'ERR_WORKER_OUT_OF_MEMORY')
     return { code: 'REPLICA_FAILED', reason: outOfMemory() }
+  // Node's own message says only that the error is unknown.
+  if (systemCodeOf(error) === 'EDQUOT')
+    return { code: 'STORAGE', reason: `EDQUOT: ${error.message}` }
   const path = 'path' in error && typeof error.path === 'string' ? error.path : undefined
   const refusal = path === undefined ? undefined : accessErrorOf(path, error)
   return { code: codeOf(error), reason: (refusal ?? error).message }

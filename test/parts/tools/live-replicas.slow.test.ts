@@ -1,4 +1,6 @@
 // How the tools choose among the running replicas of a directory, which are stand-ins here.
+import { once } from 'node:events'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import { openLiveState } from '../../../lib/app/tools/live-state.js'
@@ -102,6 +104,17 @@ onUnix('a backup gives up on a replica that stays behind', async (t) => {
     code: 'CONNECTION_LOSS',
     message:
       'replica 1 did not catch up with the other replicas within 3000 ms, so no backup was made',
+  })
+})
+
+onUnix('a backup whose connection ends fails with that cause, and not as a timeout', async (t) => {
+  const dir = temporaryDirectory(t)
+  const server = createServer((socket) => socket.once('data', () => socket.end()))
+  t.teardown(() => server.close())
+  await once(server.listen(join(dir, '1.look')), 'listening')
+  await t.throwsAsync(backupDirectory(dir, join(dir, 'backup')), {
+    code: 'CONNECTION_LOSS',
+    message: `replica 1 in ${dir}: the replica has closed the connection, so no backup was made`,
   })
 })
 

@@ -12,6 +12,7 @@ const TRIALS = [
   'shared,quick,first-start,create,N.db.new.N,1,EMFILE,lasting',
   'shared,quick,first-start,link,N.db.witness,1,EPERM,once',
   'shared,quick,first-start,unlink,N.db-wal.N,1,EIO,lasting',
+  'shared,quick,first-start,write,ensemble.json.N,1,EDQUOT,once',
   'shared,quick,restart,epoll_create,-,1,EMFILE,once',
   'shared,quick,restart,thread,-,1,EAGAIN,once',
   'shared,quick,restart,read,N.db-wal,2,EIO,once',
