@@ -114,6 +114,7 @@ const HIDDEN_CAUSES: Readonly<Record<string, RegExp>> = {
   unlink: /SQLITE_IOERR/,
   lock: /SLOT_TAKEN|NO_SLOT/,
   access: /the directory does not exist/,
+  listen: /is in use/,
   accept: CLOSED,
   send: CLOSED,
   receive: CLOSED,
