@@ -45,13 +45,15 @@ export function warnOfShortSession(timeoutMs: number, settings: FailoverSettings
 }
 
 export class Lease {
+  readonly #marginMs: number
   readonly #lengthMs: number
   #untilMono = -Infinity
   #untilWall = -Infinity
 
   constructor(timeoutMs: number) {
     assert(timeoutMs > 0, 'a session timeout must be positive')
-    this.#lengthMs = timeoutMs - leaseMarginMs(timeoutMs)
+    this.#marginMs = leaseMarginMs(timeoutMs)
+    this.#lengthMs = timeoutMs - this.#marginMs
   }
 
   /**
@@ -73,6 +75,15 @@ export class Lease {
 
   alive(mono: number, wall: number): boolean {
     return mono < this.#untilMono && wall < this.#untilWall
+  }
+
+  /**
+   * True if the lease has ended on the wall clock alone. A gain within the margin does not count,
+   * because such a lease was about to end anyway.
+   */
+  isCutShort(mono: number, wall: number): boolean {
+    const gainMs = wall - this.#untilWall - (mono - this.#untilMono)
+    return mono < this.#untilMono && wall >= this.#untilWall && gainMs > this.#marginMs
   }
 
   /** Like `until`, but earlier by what the wall clock has gained up to the given moment. */

@@ -62,9 +62,9 @@ export interface ShardRun<S extends Coordinator = DefaultSession> extends Single
  * The function that {@link shards} calls for each shard that this process gets. It should work
  * until its signal is aborted.
  *
- * @param signal Aborted when the shard must move to another process, or is lost. Another process
- *   gets the shard when the job has ended, or when this process's session has. The signal is
- *   aborted before that.
+ * @param signal Aborted when the shard must move to another process, or is lost. In the first case
+ *   the other process gets the shard when the job has ended. In the second case the signal is
+ *   aborted before another process can have the shard.
  */
 export type ShardJob<S extends Coordinator = DefaultSession> = (
   signal: AbortSignal,

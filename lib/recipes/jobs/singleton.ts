@@ -87,10 +87,9 @@ export type SingletonJob<T, S extends Coordinator = DefaultSession> = (
  * - The job rejects while the process owns it: the singleton rejects with that error, and the next
  *   process runs the job.
  * - The process loses ownership: the job's signal is aborted. Once the job has ended, with any
- *   result, this process stands by again. So two runs of one process never overlap. While its
- *   session lives, no other process starts before the job has ended. After an expiry, a job that
- *   ignores its signal may overlap with that of another process. Then only `token` distinguishes
- *   them.
+ *   result, this process stands by again. So two runs of one process never overlap. If a job
+ *   ignores its signal, it may overlap with that of another process, unless a step of the clock
+ *   alone has caused the loss. Only `token` distinguishes jobs that overlap.
  * - The session ends: when the job has ended, the singleton rejects with `SESSION_EXPIRED` (unless
  *   it resumes), `SESSION_CLOSED` or `REPLICA_FAILED`.
  *

@@ -1,8 +1,9 @@
 /** What a step of the wall clock does to the owners of locks and jobs, on replicas and clients. */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { Lease } from '../../../lib/app/api/lease.js'
 import type { Coordinator } from '../../../lib/app/session/coordinator.js'
-import { Lock, Queue, Semaphore } from '../../../lib/recipes/index.js'
+import { Lock, Locks, Queue, Semaphore } from '../../../lib/recipes/index.js'
 import type { LockHandle } from '../../../lib/recipes/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { ClientMachine } from '../../simulation/clients/client-machine.js'
@@ -22,7 +23,6 @@ const NAMES = [
   'shard 1',
   'simple lock',
   'singleton',
-  'web lock',
   'write lock',
 ]
 
@@ -31,16 +31,27 @@ interface Rivals {
   readonly holder: Coordinator
   readonly rival: Coordinator
   readonly cutOff: () => unknown
+  /** Lets the holder's lease end on the monotonic clock, while no session can expire. */
+  readonly outage: (meanwhile?: () => void) => Promise<void>
 }
 
 async function rivals(t: ExecutionContext, kind: 'replica' | 'client'): Promise<Rivals> {
   const { world, sessions } = await scene(t)
   const [first, rival] = sessions
-  if (kind === 'replica') return { world, holder: first, rival, cutOff: () => world.partition([1]) }
+  const outage = async (meanwhile?: () => void): Promise<void> => {
+    await world.partition([1], [2], [3])
+    await world.advance(100)
+    meanwhile?.()
+    await world.advance(TIMEOUT_MS)
+    await world.heal()
+    await world.advance(TIMEOUT_MS)
+  }
+  if (kind === 'replica')
+    return { world, holder: first, rival, outage, cutOff: () => world.partition([1]) }
   const machine = new ClientMachine(new Gateways(world), 'holder')
   const holder = await machine.connect({ sessionTimeout: TIMEOUT_MS })
   t.teardown(() => holder.close({ timeout: 0 }))
-  return { world, holder, rival, cutOff: () => machine.isolate() }
+  return { world, holder, rival, outage, cutOff: () => machine.isolate() }
 }
 
 /** Starts all recipes. Their functions ignore their signals, and run until `end` is called. */
@@ -120,6 +131,63 @@ for (const kind of ['replica', 'client'] as const) {
     t.deepEqual(entered, paths)
   })
 
+  for (const [when, beforeMs, duringMs] of [
+    ['without a step', 0, 0],
+    ['with a short step', 0, 100],
+    ['with a long step', 0, HOUR_MS],
+    ['that follows a long step', HOUR_MS, 0],
+  ] as const)
+    test(`on a ${kind}, an outage ${when} frees the lock of a function that never ends`, async (t) => {
+      const { world, holder, rival, outage } = await rivals(t, kind)
+      await holder.create('/lock')
+      const handle = await holdForever(new Lock(holder, '/lock'))
+      let marking: Promise<unknown> | undefined
+      handle.lost.addEventListener('abort', () => void (marking = holder.patient.create('/after')))
+      stepClock(holder, beforeMs)
+      await world.advance(TIMEOUT_MS)
+      t.is(await new Lock(rival, '/lock').tryAcquire(), undefined)
+      await outage(() => stepClock(holder, duringMs))
+      await marking
+      await rival.sync('/')
+      t.deepEqual([holder.alive, handle.held], [true, false])
+      // Without a long step, the release precedes every request that follows the loss.
+      const [lock, after] = [await rival.exists('/lock'), await rival.exists('/after')]
+      t.is(lock!.pzxid < after!.czxid, beforeMs + duringMs < HOUR_MS)
+      t.truthy(await new Lock(rival, '/lock').tryAcquire())
+    })
+
+  test(`on a ${kind}, a step releases a lock of Locks, so a retry gets it again`, async (t) => {
+    const { world, holder } = await rivals(t, kind)
+    const granted: { readonly held: boolean }[] = []
+    const request = (): Promise<unknown> =>
+      new Locks(holder, '/web').request('leader', (lock) => new Promise(() => granted.push(lock)))
+    request()
+      .catch(request)
+      .catch(() => undefined)
+    await world.advance(100)
+    stepClock(holder, HOUR_MS)
+    await world.advance(TIMEOUT_MS)
+    t.deepEqual(
+      granted.map(({ held }) => held),
+      [false, true],
+    )
+  })
+
+  test(`on a ${kind}, 'with' settles if its lock is lost between the grant and the call`, async (t) => {
+    const { world, holder } = await rivals(t, kind)
+    const outcomeAfter = async (fault: (lock: Lock<Coordinator>) => unknown): Promise<unknown> => {
+      const second = new Lock(holder, '/second')
+      // Both locks are granted by one write, so the first function runs before the second.
+      const first = new Lock(holder, '/first').with(() => void fault(second))
+      const outcome = second.with(({ held }) => held).catch((error: Error) => error.name)
+      await Promise.allSettled([first, world.advance(TIMEOUT_MS)])
+      return outcome
+    }
+    t.is(await outcomeAfter(() => stepClock(holder, HOUR_MS)), true)
+    t.is(await outcomeAfter((lock) => lock[Symbol.asyncDispose]()), 'AbortError')
+    t.is(await outcomeAfter(() => holder.close()), 'ZooKeeperError')
+  })
+
   test(`on a ${kind} that is cut off, a step forward brings the abort forward by as much`, async (t) => {
     const { world, holder, cutOff } = await rivals(t, kind)
     const { lost } = await new Lock(holder, '/lock').acquire()
@@ -133,3 +201,39 @@ for (const kind of ['replica', 'client'] as const) {
     t.true(lost.aborted)
   })
 }
+
+test('steps at the gateways cost a client no lock, and let nobody in if its own clock steps too', async (t) => {
+  const { world, sessions } = await scene(t)
+  const machine = new ClientMachine(new Gateways(world), 'holder')
+  const holder = await machine.connect({ sessionTimeout: TIMEOUT_MS })
+  t.teardown(() => holder.close({ timeout: 0 }))
+  const handle = await holdForever(new Lock(holder, '/lock'))
+  for (const stepping of [sessions, [...sessions, holder]]) {
+    t.true(handle.held)
+    for (const session of stepping) stepClock(session, HOUR_MS)
+    await world.advance(2 * TIMEOUT_MS)
+    t.is(await new Lock(sessions[0], '/lock').tryAcquire(), undefined)
+  }
+  t.false(handle.held)
+})
+
+test('a step back during a sleep does not keep a lock held', async (t) => {
+  const { world } = await scene(t)
+  const machine = new ClientMachine(new Gateways(world), 'holder')
+  const holder = await machine.connect({ sessionTimeout: TIMEOUT_MS })
+  t.teardown(() => holder.close({ timeout: 0 }))
+  const handle = await new Lock(holder, '/lock').acquire()
+  machine.pause()
+  await world.advance(10_000)
+  machine.sleptMs += 10_000
+  stepClock(holder, -9500)
+  t.false(handle.held)
+  machine.resume()
+})
+
+test('a step that is noticed after the lease has run out anyway is not the only cause', (t) => {
+  const lease = new Lease(TIMEOUT_MS)
+  lease.confirm({ mono: 0, wall: 0 })
+  const isCutShortAt = (mono: number): boolean => lease.isCutShort(mono, mono + HOUR_MS)
+  t.deepEqual([lease.until - 1, lease.until].map(isCutShortAt), [true, false])
+})

@@ -12,9 +12,21 @@ export const RECIPES: readonly Bug[] = [
   },
   {
     name: 'lost-lock-given-away',
-    description: 'a lost lock is released while its function still runs',
+    description: 'a step of the clock releases a lock while its function still runs',
     edits: [['recipes/common/ownership.js', 'this.#keepsZnode = true', '']],
     checks: [{ kind: 'recipe', name: 'functions', seed: 3 }],
+  },
+  {
+    name: 'lock-kept-after-outage',
+    description: 'a function that never ends keeps a lock that an outage has ended',
+    edits: [['recipes/common/ownership.js', ' && scope.isLeaseCutShort', '']],
+    checks: [{ kind: 'test', name: 'parts/recipes/clock-steps' }],
+  },
+  {
+    name: 'lease-gap-forgotten',
+    description: 'a renewal hides an outage from a lock that was kept after a step of the clock',
+    edits: [['app/session/lifecycle/session-core.js', 'this.#leaseGaps = this.leaseGaps', '']],
+    checks: [{ kind: 'test', name: 'parts/recipes/clock-steps' }],
   },
   {
     name: 'lost-job-stays-locked',

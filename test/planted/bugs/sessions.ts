@@ -217,6 +217,12 @@ export const SESSIONS: readonly Bug[] = [
     ],
   },
   {
+    name: 'step-back-shortens-sleep',
+    description: 'a step back of the wall clock during a sleep is subtracted from the sleep',
+    edits: [['app/session/lifecycle/steady-wall.js', 'this.#backMs += hiddenMs + errorMs', '']],
+    checks: [{ kind: 'test', name: 'parts/session/steady-wall' }],
+  },
+  {
     name: 'step-back-hides-sleep',
     description: 'a step back of the wall clock cancels a later sleep',
     edits: [['app/session/lifecycle/steady-wall.js', 'this.#backMs -= gainMs', '']],

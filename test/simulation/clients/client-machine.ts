@@ -149,6 +149,10 @@ export class ClientMachine implements Clock, Network {
     return this.#scheduler.now + this.#offsetMs - this.sleptMs
   }
 
+  uptimeMs(): number {
+    return this.mono() + this.sleptMs
+  }
+
   wall(): number {
     return Math.floor(this.#scheduler.now) + WALL_MS + this.wallOffsetMs
   }

@@ -73,6 +73,16 @@ export class Namespace implements WatchOwner, Requester {
     return this.target.core
   }
 
+  /** True if the lease has ended by a step of the wall clock or a sleep, and by nothing else. */
+  get isLeaseCutShort(): boolean {
+    return this.core.isLeaseCutShort
+  }
+
+  /** A number that grows whenever the lease ends on the monotonic clock. */
+  get leaseGaps(): number {
+    return this.core.leaseGaps
+  }
+
   /** The writes that recipes delay in order to batch them (held-writes.ts). */
   get held(): HeldWrites {
     return this.core.held

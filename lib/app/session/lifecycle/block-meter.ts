@@ -29,7 +29,7 @@ interface Block {
 
 export class BlockMeter implements Clock {
   readonly #clock: Clock
-  readonly #wall = new SteadyWall()
+  readonly #wall: SteadyWall
   readonly #timers = new Set<Timer>()
   /** When the thread was last known to run. */
   #runMono: number
@@ -40,6 +40,7 @@ export class BlockMeter implements Clock {
 
   constructor(clock: Clock) {
     this.#clock = clock
+    this.#wall = new SteadyWall(clock)
     this.#runMono = clock.mono()
   }
 
@@ -48,7 +49,7 @@ export class BlockMeter implements Clock {
   }
 
   wall(): number {
-    return this.#wall.at(this.#clock.mono(), this.#clock.wall())
+    return this.#wall.now()
   }
 
   setTimer(delayMs: number, fire: () => void): TimerHandle {

@@ -50,6 +50,12 @@ export interface Clock {
   mono(): number
   /** Wall clock, ms since 1970. */
   wall(): number
+  /**
+   * The time since the system's boot in ms, including its sleeps. A call is slow, and may throw.
+   *
+   * @internal
+   */
+  uptimeMs?(): number
   /** Calls `fire` once, after at least `delayMs`, and never during this call. */
   setTimer(delayMs: number, fire: () => void): TimerHandle
   /**

@@ -108,6 +108,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   #ended: 'expired' | 'closed' | 'failed' | undefined
   #reportedState: SessionState = 'suspended'
   #wasAlive = false
+  #leaseGaps = 0
   #closing: Promise<void> | undefined
   #closed: (() => void) | undefined
   #closeTimer: TimerHandle
@@ -207,6 +208,17 @@ export class SessionCore implements ViewSession, WatchOwner {
     return !this.#hasLease && this.#host.blocks.hasEndedLease(this.timeoutMs, this.lease.until)
   }
 
+  /** True if the lease has ended by a step of the wall clock or a sleep, and by nothing else. */
+  get isLeaseCutShort(): boolean {
+    const { blocks } = this.#host
+    return this.lease.isCutShort(blocks.mono(), blocks.wall())
+  }
+
+  /** A number that grows whenever the lease ends on the monotonic clock. */
+  get leaseGaps(): number {
+    return this.#leaseGaps + (this.clock.mono() < this.lease.until ? 0 : 1)
+  }
+
   get #hasLease(): boolean {
     const { blocks, isGone } = this.#host
     return this.#id !== 0 && !isGone && this.lease.alive(blocks.mono(), blocks.wall())
@@ -258,6 +270,7 @@ export class SessionCore implements ViewSession, WatchOwner {
    */
   confirm(sent: Moment): void {
     this.refresh()
+    this.#leaseGaps = this.leaseGaps
     this.lease.confirm(sent)
     // A sync that needs a txn could not get one while the lease had lapsed.
     if (this.#queue.hasUnsent || this.#queue.hasSyncs) this.#host.flushLater(this)

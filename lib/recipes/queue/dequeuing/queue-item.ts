@@ -222,8 +222,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
 
   /**
    * Aborted when the item's lock is lost, for example with the session. Another process may then
-   * run the item. But a job of `consume` whose session survives keeps others out until it has
-   * ended.
+   * run the item. But if a step of the clock alone has caused the loss, a job of `consume` keeps
+   * others out until it has ended.
    */
   get lost(): AbortSignal {
     this.#hasSignal = true
@@ -281,7 +281,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     this.#ownership.keepContext()
   }
 
-  /** Makes a loss leave the lock until `stopKeepingLock`. Used only by `Queue`. @internal */
+  /** Keeps the lock through a step until `stopKeepingLock`. Used only by `Queue`. @internal */
   keepLock(): void {
     this.#ownership.keepUntilRelease()
   }

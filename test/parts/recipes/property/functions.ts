@@ -1,11 +1,12 @@
 /**
- * All recipes that run a function for an owner: while the function runs and its session lives, no
- * function starts that it excludes. The functions ignore their signals, and clocks step.
+ * The recipes that keep a lock through a step of the clock: while a function runs and its lease
+ * lasts on the monotonic clock, no function starts that it excludes. The functions ignore their
+ * signals, and clocks step.
  */
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import { leaseMarginMs } from '../../../../lib/core/base/time-budget.js'
 import {
   Lock,
-  Locks,
   Queue,
   ReadWriteLock,
   Semaphore,
@@ -43,16 +44,6 @@ export const USES: readonly Use[] = [
       (permit) => work('semaphore', permit, PERMITS),
       { signal },
     ),
-  async (session, work, signal) => {
-    let lost: AbortSignal | undefined
-    const requesting = new Locks(session, '/web').request('name', { signal }, (lock) => {
-      lost = lock.lost
-      return work('web lock', lock)
-    })
-    await requesting.catch((error: unknown) => {
-      if (error !== lost?.reason) throw error
-    })
-  },
   (session, work, signal) =>
     singleton(session, 'job', (_, run) => work('singleton', run), { signal }),
   (session, work, signal) =>
@@ -67,6 +58,7 @@ class Functions {
   readonly counts = { 'ran on after a loss': 0 }
   readonly #trial: Trial
   readonly #running = new Map<Owner, string>()
+  readonly #leases = new WeakMap<Owner, LeaseWatch>()
   /** The owners whose functions were running when one too many started. */
   readonly #overtaken: { readonly name: string; readonly owners: readonly Owner[] }[] = []
 
@@ -78,11 +70,15 @@ class Functions {
     const others = [...this.#running].flatMap(([other, its]) => (its === name ? [other] : []))
     if (owner.held && others.filter(({ held }) => held).length >= permits)
       this.#trial.fail(`${name} is held too often at one instant`)
-    for (const owners of choices(others, permits)) this.#overtaken.push({ name, owners })
+    const keepers = others.filter((other) => !this.#leases.get(other)!.hasRunOut)
+    for (const owners of choices(keepers, permits)) this.#overtaken.push({ name, owners })
+    const lease = new LeaseWatch(owner)
+    this.#leases.set(owner, lease)
     this.#running.set(owner, name)
     user.achieved += 1
     await user.sleep(user.dice.integer(RUN_MS_MAX)).catch(() => undefined)
     this.#running.delete(owner)
+    lease.stop()
     if (!owner.held && owner.session!.alive) this.counts['ran on after a loss'] += 1
   }
 
@@ -92,6 +88,34 @@ class Functions {
       owners.every(({ session }) => session!.alive),
     )
     return found && `${found.name} was entered while a function of a living session ran`
+  }
+}
+
+/** Tells whether an owner may have lost its lock by more than the wall clock. */
+class LeaseWatch {
+  readonly #session: Coordinator
+  readonly #gaps: number
+  #wasEnding: boolean
+
+  constructor({ session, held }: Owner) {
+    this.#session = session!
+    this.#gaps = this.#session.scope.leaseGaps
+    this.#wasEnding = !held
+    this.#session.on('lapse', this.#look)
+  }
+
+  get hasRunOut(): boolean {
+    if (!this.#session.alive) this.#look()
+    return this.#wasEnding || this.#session.scope.leaseGaps !== this.#gaps
+  }
+
+  stop(): void {
+    this.#session.off('lapse', this.#look)
+  }
+
+  readonly #look = (): void => {
+    const { lease, clock, timeoutMs } = this.#session.scope.core
+    this.#wasEnding ||= lease.until - clock.mono() <= leaseMarginMs(timeoutMs)
   }
 }
 
@@ -135,7 +159,7 @@ export const functionsProperty: Property<Coordinator> = {
       violation: () => functions.violation(),
       finish: (_, advance) => advance(IDLE_MS),
       leftover: (session) => {
-        const folders = ['/lock', '/simple', '/both', '/semaphore', '/web/name', '/singletons/job']
+        const folders = ['/lock', '/simple', '/both', '/semaphore', '/singletons/job']
         return [...folders, '/schedules/job/turns', '/shards/job/owners'].find(
           (path) => (session.existsSync(path)?.numChildren ?? 0) > 0,
         )
