@@ -193,6 +193,8 @@ export class RetryScheduler {
     if (retry === undefined) return true
     const failedAt = isInFuture(mtime, lockedAt) ? retry.failedAt : mtime
     if (Math.max(lockedAt - failedAt, 0) >= this.#backoffMsOf(retry)) return true
+    // If the clock has come close to `mtime` again, `holdsBack` must count from there too.
+    retry.failedAt = failedAt
     const isSetBack = isInFuture(this.#timer.now, lockedAt)
     this.#timer.correct(lockedAt)
     if (isSetBack && this.#waiting.size > 0) this.#listener.onShorter()

@@ -53,6 +53,26 @@ inBoth('retries wait for at most two backoffs when the clock is set back', async
   t.deepEqual(runs, ['soon', 'later', 'soon', 'later'])
 })
 
+inBoth('a retry waits without writes when the clock returns to its failure', async (t, scene) => {
+  const { world, zk, queue, worker } = scene
+  let runs = 0
+  const failOnce = (): void => {
+    if (++runs === 1) throw new Error('no luck')
+  }
+  const nextZxid = async (): Promise<number> => (await zk.setData('/jobs', '')).mzxid
+  await queue.put('', { retryDelay: 10_000 })
+  void worker.consume(failOnce, { attempts: 2, onError: () => undefined })
+  await world.advance(500)
+  stepServers(world, -75_000)
+  await world.advance(19_000)
+  const before = await nextZxid()
+  await world.advance(3000)
+  const writes = (await nextZxid()) - before
+  if (!t.true(writes < 10, `${writes} writes`)) return
+  await world.advance(64_000)
+  t.is(runs, 2)
+})
+
 test('a delay keeps its time when the clock is set back, and the producer warns', async (t) => {
   const { world, client } = await simulated(t, { size: 1 })
   const warnings = warningsLike(t, /\/late-delay/)
