@@ -4,7 +4,7 @@
  */
 import { readdirSync, realpathSync } from 'node:fs'
 import { join } from 'node:path'
-import { reasonOf } from '../../core/base/kind.js'
+import { codeOf, isError, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { epochOf } from '../../core/protocol/zxid.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
@@ -17,7 +17,7 @@ import type { Contents } from '../../shell/storage/recovery.js'
 import { StorageError } from '../../shell/storage/storage-error.js'
 import { claimDirectory } from '../../shell/directory/claim.js'
 import { checkComplete, externalSocketDirOf } from '../../shell/directory/ensemble-file.js'
-import { isAnswered } from '../../shell/directory/probe.js'
+import { isAnswered, isStoppedForReader } from '../../shell/directory/probe.js'
 import { SharedDirectory } from '../../shell/directory/shared-directory.js'
 import { isInstance } from '../../shell/directory/instance-file.js'
 
@@ -213,7 +213,10 @@ async function inspected<T>(
   copyDir?: string,
 ): Promise<T | string> {
   const { dir, path, lockPath } = file
-  const socket = await answeringSocket(file)
+  const socket = await answeringSocket(file).catch((error: unknown) => {
+    if (isError(error) && isStoppedForReader(codeOf(error.cause), lockPath)) return undefined
+    throw error
+  })
   if (socket !== undefined) {
     return `${path} is held by a living process, which answers on ${socket}`
   }

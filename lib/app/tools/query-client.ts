@@ -13,8 +13,9 @@ import type { Timer } from '../../shell/time/real-time.js'
 import { querySocketNameOf } from '../../shell/directory/query-message.js'
 import type { Answer, Query } from '../../shell/directory/query-message.js'
 import { SharedDirectory } from '../../shell/directory/shared-directory.js'
+import { lockPathOf } from '../../shell/directory/slots.js'
 import { holderOf } from '../../shell/directory/slot-holder.js'
-import { probeError } from '../../shell/directory/probe.js'
+import { isStoppedForReader, probeError, showsNoPermission } from '../../shell/directory/probe.js'
 import {
   connectTo,
   connectErrorOf,
@@ -57,24 +58,31 @@ export class LiveDirectory {
 
   /**
    * @param dir An absolute path without symbolic links.
-   * @throws ZooKeeperError STORAGE if it is unknown whether a replica runs.
+   * @throws ZooKeeperError STORAGE if it is unknown whether any replica runs.
    */
   static async open(dir: string, waitOptions: Patience = {}): Promise<LiveDirectory> {
     const directory = new SharedDirectory(dir)
     const clients: QueryClient[] = []
     const live = new LiveDirectory(directory, clients)
+    let unknown: ZooKeeperError | undefined
     try {
       const ids = readdirSync(dir).map((name) => Number(/^(\d+)\.look$/.exec(name)?.[1]))
       for (const id of ids.filter(Number.isInteger).sort((a, b) => a - b)) {
         const path = join(directory.shortName, querySocketNameOf(id))
         const socket = connectTo(path)
         const refusal = await connectErrorOf(socket)
-        if (showsNoListener(refusal)) continue
-        if (!showsListener(refusal)) throw probeError(join(dir, querySocketNameOf(id)), refusal)
+        if (showsNoListener(refusal) || isStoppedForReader(refusal, lockPathOf(dir, id))) continue
+        if (!showsListener(refusal)) {
+          unknown = probeError(join(dir, querySocketNameOf(id)), refusal)
+          // The socket of another user must not hide the replicas that answer.
+          if (showsNoPermission(refusal)) continue
+          throw unknown
+        }
         const client = new QueryClient(dir, id, path, socket, waitOptions)
         if (refusal !== undefined) client.onRefused(refusal)
         clients.push(client)
       }
+      if (unknown !== undefined && clients.length === 0) throw unknown
       return live
     } catch (error) {
       live.close()

@@ -11,11 +11,12 @@ import { connect } from 'node:net'
 import { basename, dirname } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import { HOST_FAULTS, isOneOf } from '../logging/ignored-errors.js'
+import { HOST_FAULTS, ignore, isOneOf } from '../logging/ignored-errors.js'
 import { socketNamesOf } from '../platform/processes.js'
 import { probeSocket, showsListener, showsNoListener } from '../platform/sockets.js'
 import { HIDES_FULL_BACKLOGS } from '../platform/system.js'
 import { accessErrorOf } from '../storage/file-access.js'
+import { isLocked } from '../storage/slot-lock.js'
 import { parseAddress } from '../transport/address.js'
 import { realPathsIn } from '../transport/transport-error.js'
 import { holderOf } from './slot-holder.js'
@@ -58,6 +59,26 @@ async function hasListener(path: string): Promise<boolean> {
   if (showsListener(refusal)) return true
   if (!showsNoListener(refusal)) throw probeError(realPathsIn(path), refusal)
   return refusal === 'ECONNREFUSED' && HIDES_FULL_BACKLOGS && isHolderBusy(path)
+}
+
+/** True if that result of `probeSocket` shows that this user may not connect. */
+export function showsNoPermission(refusal: string | undefined): boolean {
+  return refusal === 'EACCES' || refusal === 'EPERM' || refusal === 'EROFS'
+}
+
+/**
+ * True if this user may not connect to a socket of the slot, but its lock file is free. That is
+ * enough for a caller that only reads: a user without write permission may examine the files that a
+ * crash has left.
+ */
+export function isStoppedForReader(refusal: string | undefined, lockPath: string): boolean {
+  if (!showsNoPermission(refusal)) return false
+  try {
+    return exists(lockPath) && !isLocked(lockPath)
+  } catch (error) {
+    ignore(error, 'check the lock of a slot', 'STORAGE')
+    return false
+  }
 }
 
 /** Returns the error for a connection that has failed with `code`, which proves nothing. */

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import { replaceExport } from './virtual-time.js'
 import { Directory } from './replicas.js'
+import { inspectDirectory } from '../../../lib/app/tools/inspect.js'
 import { LiveDirectory } from '../../../lib/app/tools/query-client.js'
 import { storedSizeOf } from '../../../lib/app/tools/stored-size.js'
 import { checkComplete, markIncomplete } from '../../../lib/shell/directory/ensemble-file.js'
@@ -132,6 +133,43 @@ test('only a refused connection or a missing socket shows that no replica runs',
     await t.throwsAsync(ids(), expected)
   }
   await t.throwsAsync(isAnswered('tcp://127.0.0.1:1'), { code: 'STORAGE', message: /EMFILE/ })
+})
+
+test('a user who may not connect to the sockets reads the files only if their lock is free', async (t) => {
+  const place = new Directory(t)
+  const { dir } = place.options('shared')
+  const replica = await open(place)
+  fs.writeFileSync(join(dir, '1.look'), '')
+  refuseConnections(t, 'EACCES')
+  const expected = { code: 'STORAGE', message: /EACCES/ }
+  try {
+    await t.throwsAsync(LiveDirectory.open(dir), expected)
+    await t.throwsAsync(inspectDirectory(dir, {}), expected)
+  } finally {
+    await close(replica)
+  }
+  fs.writeFileSync(join(dir, '1.sock'), '')
+  const live = await LiveDirectory.open(dir)
+  live.close()
+  t.deepEqual(live.replicas, [])
+  t.like(await inspectDirectory(dir, {}), [{ id: 1, held: undefined }])
+})
+
+test('the socket of another user does not hide a replica that answers', async (t) => {
+  const dir = temporaryDirectory(t)
+  fs.writeFileSync(join(dir, '1.look'), '')
+  const server = net.createServer((socket) => socket.destroy()).listen(join(dir, '2.look'))
+  t.teardown(() => void server.close())
+  const { connect } = net
+  replaceExport(t, net, 'connect', (path: string) =>
+    path.endsWith('1.look') ? new net.Socket().destroy(errorWith('EACCES')) : connect(path),
+  )
+  const live = await LiveDirectory.open(dir)
+  live.close()
+  t.deepEqual(
+    live.replicas.map(({ id }) => id),
+    [2],
+  )
 })
 
 test('an unreadable marker does not make an interrupted restore look complete', (t) => {
