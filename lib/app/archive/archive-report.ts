@@ -5,6 +5,7 @@
  */
 import { join } from 'node:path'
 import { clearTimeout, setTimeout, wallMs } from '../../shell/time/real-time.js'
+import { HOST_FAULTS, ignore } from '../api/ignored-errors.js'
 import type { ReplicaHandle } from '../session/session.js'
 import { viewOf } from '../view/gateway-sessions.js'
 import { overwriteJson, readJson, writeJson } from './own-directory.js'
@@ -101,7 +102,12 @@ export function bindArchiveReport(
   let last: ArchiveReport | undefined = reporter && { kept: [] }
   let reading: Promise<void> | undefined
   const read = async (): Promise<void> => {
-    last = (await readArchiveReport(dir, replica.status())) ?? (await reporter?.fetchReport())
+    try {
+      last = (await readArchiveReport(dir, replica.status())) ?? (await reporter?.fetchReport())
+    } catch (error) {
+      // The last report stays, and the next request reads again.
+      ignore(error, 'read the report on backups', HOST_FAULTS)
+    }
     reading = undefined
   }
   viewOf(replica)!.context.of(ReportSource).read = async () => {

@@ -9,6 +9,7 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs'
+import promises from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import threads from 'node:worker_threads'
@@ -393,6 +394,17 @@ test.serial(
     t.deepEqual(await archiveReportOf(replica), { kept: ['listed'] })
     await writeArchiveReport(dir, statusWith(), { kept: ['file'] }, true)
     t.deepEqual(await archiveReportOf(replica), { kept: ['file'] })
+    // After a fault of the host, the last report is given, and the next request reads again.
+    const { readFile } = promises
+    let faults = 1
+    t.teardown(syncBuiltinESMExports)
+    replace(t, promises, 'readFile', (path: string) =>
+      faults-- > 0 ? Promise.reject(errorWith('EMFILE')) : readFile(path, 'utf8'),
+    )
+    syncBuiltinESMExports()
+    await writeArchiveReport(dir, statusWith(), { kept: ['newer'] }, true)
+    t.deepEqual(await archiveReportOf(replica), { kept: ['file'] })
+    t.deepEqual(await archiveReportOf(replica), { kept: ['newer'] })
     own = { kept: ['own'] }
     t.deepEqual([await archiveReportOf(replica), fake.timers.size], [own, 0])
   },
