@@ -8,7 +8,6 @@ import { constants, open, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { shellQuote } from '../../core/base/shell-quote.js'
 import { retryWhileBusyAsync } from '../../shell/platform/files.js'
-import { checkLink } from '../../shell/storage/foreign-links.js'
 import { giveFile } from '../../shell/platform/file-owner.js'
 import { recordedSource } from '../tools/restore-record.js'
 import { HOST_FAULTS, ignore, ignoring, isOneOf } from '../api/ignored-errors.js'
@@ -74,7 +73,6 @@ export async function writeJson(path: string, value: object): Promise<boolean> {
  */
 export async function overwriteJson(path: string, value: object): Promise<boolean> {
   try {
-    checkLink(path)
     const file = await open(path, constants.O_WRONLY | constants.O_NOFOLLOW)
     try {
       const text = Buffer.from(`${JSON.stringify(value)}\n`)

@@ -5,7 +5,6 @@
  *
  * The other user controls the names in the directory, and may replace one by a link at any time. So
  * root changes the owner only of what it has just created, through a descriptor.
- * ../storage/foreign-links.ts checks the files that exist already.
  */
 import fs from 'node:fs'
 import type { Stats } from 'node:fs'
@@ -16,6 +15,7 @@ import { UNREADABLE, UNWRITABLE, ignore } from '../logging/ignored-errors.js'
 import { HAS_PROC } from './system.js'
 
 const GROUP_WRITES = 0o020
+const OTHERS_WRITE = 0o002
 const GROUP_OR_OTHERS_WRITE = 0o022
 const STICKY = 0o1000
 const DATABASE = /^\d+\.db$/
@@ -25,15 +25,15 @@ export interface Owner {
   readonly gid: number
 }
 
-export function isRoot(): boolean {
+function isRoot(): boolean {
   return process.geteuid?.() === 0
 }
 
 /**
  * Returns the user to whom root gives its new files in `dir`: the owner of the databases there or,
  * before the first database, of the directory. `undefined` if this process is not root, or keeps
- * its files. It does so if all databases are root's, and in a sticky directory, whose users do not
- * trust each other.
+ * its files. It does so if all databases are root's, before the first database of a directory that
+ * is anybody's, and in a sticky directory, whose users do not trust each other.
  */
 export function ownerFor(dir: string): Owner | undefined {
   if (!isRoot()) return undefined
@@ -44,6 +44,7 @@ export function ownerFor(dir: string): Owner | undefined {
     .filter((name) => DATABASE.test(name))
     // `join` would resolve a `..` in `dir` without following the link before it.
     .flatMap((name) => fs.lstatSync(`${dir}/${name}`, { throwIfNoEntry: false }) ?? [])
+  if (databases.length === 0 && (directory.mode & OTHERS_WRITE) !== 0) return undefined
   const others = (databases.length === 0 ? [directory] : databases).filter(({ uid }) => uid !== 0)
   return others.find(({ uid }) => uid === directory.uid) ?? others[0]
 }

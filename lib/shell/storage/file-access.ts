@@ -14,11 +14,10 @@ import {
   statSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
-import { giveFile, isRoot, leftByRootAdvice } from '../platform/file-owner.js'
+import { giveFile, leftByRootAdvice } from '../platform/file-owner.js'
 import { linkSync, openSync, rmSync } from '../platform/files.js'
 import { HAS_FILE_MODES } from '../platform/system.js'
 import { UNWRITABLE, ignore } from '../logging/ignored-errors.js'
-import { checkLink, openAsRoot } from './foreign-links.js'
 import { StorageError, codeOf } from './storage-error.js'
 
 const GROUP_WRITES = 0o020
@@ -67,10 +66,8 @@ export function openOwnFile(path: string): number {
  *
  * @throws The error of the system if no file can be created, or a resource or the disk fails.
  *   SQLite would fail too, but does not tell the cause.
- * @throws StorageError if root must not follow a link at `path`.
  */
 export function createFile(path: string): void {
-  checkLink(path)
   if (existsSync(path)) return
   const own = `${path}.${randomBytes(4).toString('hex')}`
   try {
@@ -98,11 +95,6 @@ function removeIfPossible(path: string): void {
   }
 }
 
-/** Opens an existing file for reading and writing. Throws like `createFile`. */
-export function openExistingFile(path: string): number {
-  return isRoot() ? openAsRoot(path) : openSync(path, 'r+')
-}
-
 /**
  * Returns the id of the file's group if that group may write to the file; otherwise `undefined`.
  */
@@ -116,7 +108,6 @@ export function groupOf(path: string): number | undefined {
  *   report an I/O error.
  */
 export function checkWritable(path: string): void {
-  checkLink(path)
   try {
     closeSync(openSync(path, 'r+'))
   } catch (error) {

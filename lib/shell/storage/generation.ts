@@ -10,11 +10,12 @@
  * file beside it, `N.db.witness`, stores the newest generation with an acknowledged write. A
  * database with that generation is complete.
  */
-import { closeSync, existsSync, fdatasyncSync, fstatSync, ftruncateSync, writeSync } from 'node:fs'
+import { closeSync, fdatasyncSync, fstatSync, ftruncateSync, writeSync } from 'node:fs'
 import type Database from 'better-sqlite3'
-import { readText } from '../platform/files.js'
+import { openSync, readText } from '../platform/files.js'
+import { exists } from '../platform/presence.js'
 import { checksumOfRow } from './checksum.js'
-import { accessErrorOf, createFile, openExistingFile, openNewFile } from './file-access.js'
+import { accessErrorOf, createFile, openNewFile } from './file-access.js'
 import type { MetaRow } from './meta-row.js'
 import type { Position } from './position-row.js'
 import { syncInBackground } from './sync-thread.js'
@@ -78,7 +79,7 @@ export class AckedGeneration {
     const witness = ackedGenerationPathOf(path)
     createFile(witness)
     // Without hard links or modes, `createFile` leaves the work to SQLite, which ignores this file.
-    this.#file = existsSync(witness) ? openExistingFile(witness) : openNewFile(witness)
+    this.#file = exists(witness) ? openSync(witness, 'r+') : openNewFile(witness)
   }
 
   /** Returns once the value is on the disk. */

@@ -5,9 +5,9 @@
  * refused meanwhile. Once granted, the shared lock keeps a replica from starting. A shared lock
  * needs no write permission, and several readers can hold one at the same time.
  */
-import { existsSync } from 'node:fs'
 import type Database from 'better-sqlite3'
 import { whileOpen } from '../platform/files.js'
+import { exists } from '../platform/presence.js'
 import { accessErrorOf } from './file-access.js'
 import { connect } from './sqlite.js'
 import { StorageError, codeOf, storageErrorOf } from './storage-error.js'
@@ -20,9 +20,9 @@ import { StorageError, codeOf, storageErrorOf } from './storage-error.js'
  *   during `look`.
  */
 export function whileUnowned<T>(lockPath: string, look: () => T): T {
-  if (!existsSync(lockPath)) {
+  if (!exists(lockPath)) {
     const found = look()
-    if (existsSync(lockPath)) throw taken(lockPath, undefined)
+    if (exists(lockPath)) throw taken(lockPath, undefined)
     return found
   }
   const lock = acquire(lockPath)

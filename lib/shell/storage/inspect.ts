@@ -5,12 +5,13 @@
  * the files are copied while no replica uses them, and only the copy is read. Recovery
  * (recovery.ts) stops at the first fault; here all checks run, and each reports its result.
  */
-import { closeSync, existsSync, mkdtempSync, readSync, statSync } from 'node:fs'
+import { closeSync, mkdtempSync, readSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type Database from 'better-sqlite3'
 import { reasonOf } from '../../core/base/kind.js'
 import { copyFileSync, openSync, rmSync } from '../platform/files.js'
+import { exists } from '../platform/presence.js'
 import {
   copyDatabase,
   damagedPathOf,
@@ -79,7 +80,7 @@ export function inspectDatabase<T>(
   try {
     const copy = join(directory, 'copy.db')
     const sizes = whileUnowned(lockPath, () => copyFiles(path, copy))
-    const damagedPath = existsSync(damagedPathOf(path)) ? damagedPathOf(path) : undefined
+    const damagedPath = exists(damagedPathOf(path)) ? damagedPathOf(path) : undefined
     return inspectCopy(path, copy, (found) => use({ ...found, ...sizes, damagedPath }))
   } finally {
     rmSync(directory, { recursive: true, force: true })
@@ -91,7 +92,7 @@ type Sizes = Pick<DatabaseFinding, 'bytes' | 'walBytes'>
 function copyFiles(path: string, copy: string): Sizes {
   try {
     copyDatabase(path, copy)
-    if (existsSync(ackedGenerationPathOf(path)))
+    if (exists(ackedGenerationPathOf(path)))
       copyFileSync(ackedGenerationPathOf(path), ackedGenerationPathOf(copy))
   } catch (error) {
     const reason = reasonOf(error)

@@ -20,7 +20,6 @@
 import { closeSync, fsyncSync, ftruncateSync } from 'node:fs'
 import { assert } from '../../core/base/assert.js'
 import { openSync } from '../platform/files.js'
-import { openExistingFile } from './file-access.js'
 import { syncInBackground } from './sync-thread.js'
 
 export class WalSync {
@@ -35,7 +34,7 @@ export class WalSync {
 
   /** SQLite must have the WAL open. It has no locks on that file, so `close` drops none. */
   constructor(walPath: string) {
-    this.#file = openExistingFile(walPath)
+    this.#file = openSync(walPath, 'r+')
     try {
       this.#backgroundFile = openSync(walPath, 'r')
     } catch (error) {

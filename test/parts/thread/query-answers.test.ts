@@ -47,13 +47,19 @@ test('a replica without a state, and a line that is no query, get their reasons'
 test('a status says how to join the ensemble, and a missing znode is null', async (t) => {
   const state = new Tree()
   const refusals = ['it has a leader', undefined]
-  const host = { state, status: { id: 1 }, instance: { revive: async () => refusals.shift() } }
+  const host = {
+    state,
+    status: { id: 1, lastCommitted: 3 },
+    directZxid: 0,
+    instance: { revive: async () => refusals.shift() },
+  }
   const ensemble = { kind: 'listed', listen: 'tcp://a:1', peers: [[1, 'tcp://b:1']] }
   const options = { ensemble, hosted: { adopter: 4 }, secret: 's', insecure: true }
   const { ask } = await scene(t, host, options)
   t.deepEqual(await ask({ ask: 'status' }), {
     status: {
       id: 1,
+      lastCommitted: 3,
       pid: process.pid,
       host: hostname(),
       ensemble,

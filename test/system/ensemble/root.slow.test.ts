@@ -135,36 +135,19 @@ const IN_NAMESPACE: RemoteOptions = { wrapper: ['unshare', '--map-root-user'] }
 test('root that cannot give files away, or could not use them then, works alone', async (t) => {
   const limited = [rootWithout('chown'), rootWithout('dac_override', 'dac_read_search', 'fowner')]
   for (const root of [...limited, IN_NAMESPACE].filter(works)) {
-    const dir = directory(t, USER, 0o707)
+    const dir = directory(t, USER, 0o770)
+    fs.chownSync(dir, USER, 0)
     const first = await Remote.join(t, { dir }, root)
     await (await Remote.join(t, { dir }, root)).call('create', '/a', 'kept')
-    t.deepEqual(notOf(0, dir), [])
     await first.kill()
     t.is(await (await Remote.join(t, { dir }, root)).call('data', '/a'), 'kept')
   }
 })
 
-test('root refuses the user’s links to other files, and leaves those unchanged', async (t) => {
-  const dir = directory(t)
-  await Remote.join(t, { dir }, SERVICE)
-  const [victim, missing] = [join(dir, '..', 'victim'), join(dir, '..', 'missing')]
-  // SQLite takes an empty file for a database.
-  fs.writeFileSync(victim, '', { mode: 0o600 })
-  const symbolic = (target: string) => (path: string) => {
-    fs.symlinkSync(target, path)
-    fs.lchownSync(path, USER, USER)
-  }
-  const script = Remote.start(t)
-  for (const name of ['2.lock', '2.db', '2.db-wal', '2.db.witness'])
-    for (const link of [symbolic(victim), symbolic(missing), fs.linkSync.bind(fs, victim)]) {
-      for (const old of fs.readdirSync(dir)) if (old.startsWith('2.')) fs.rmSync(join(dir, old))
-      link(join(dir, name))
-      const refusal = { code: 'STORAGE', message: new RegExp(`${name} is a \\w+ link`) }
-      await t.throwsAsync(script.join({ dir }), refusal, name)
-    }
-  const { uid, mode } = fs.statSync(victim)
-  t.deepEqual([uid, mode & 0o777, fs.readFileSync(victim, 'utf8')], [0, 0o600, ''])
-  t.false(fs.existsSync(missing))
+test('root keeps its files in a directory that is anybody’s', async (t) => {
+  const dir = directory(t, USER, 0o777)
+  await (await Remote.join(t, { dir })).call('create', '/a', '')
+  t.deepEqual(notOf(0, dir), [])
 })
 
 test('the error about a file of root names a command that repairs the directory', async (t) => {
