@@ -58,7 +58,7 @@ export function clientPages(session: Coordinator, token: string | undefined): Pa
         const withPaths = refusedClient(request, token) === undefined
         const metrics = {
           established: Number(session.state === 'connected'),
-          ...expiryMetricsOf(session.origin.tlsExpiryMs?.()),
+          ...expiryMetricsOf(session.origin?.tlsExpiryMs?.()),
         }
         return metricsAnswer([
           ...metricsLines([{ metrics, jobs: jobs.figures() }], withPaths),
