@@ -158,18 +158,25 @@ export class Invariants implements Observer {
     }
   }
 
-  /** `vivarium workers` exits with 0 if the start has ended, and no worker has a problem. */
+  /**
+   * `vivarium workers` exits with 0 if the start has ended, and no worker has a problem. By
+   * default, a process that answers at one port may have closed the other on purpose.
+   */
   #checkReachable(): void {
-    const { processes, supervisor } = this.#world
+    const { processes, supervisor, settings } = this.#world
+    const answers = (child: SimulatedProcess): boolean =>
+      !child.hasHeartbeat || this.#blockedMs(child) < HUNG_MS + NOTICE_MS
+    const isExcused =
+      !settings.hasStrictPorts && processes.some((each) => each.portCount > 0 && answers(each))
     const listeners = (port: string) => processes.filter(({ ports }) => ports.includes(port))
     for (const port of PORTS) {
-      const answers = (child: SimulatedProcess): boolean =>
-        !child.hasHeartbeat || this.#blockedMs(child) < HUNG_MS + NOTICE_MS
       if (listeners(port).length > 0) this.#openedPorts.add(port)
-      if (!this.#openedPorts.has(port) || listeners(port).some(answers)) continue
+      if (isExcused || !this.#openedPorts.has(port) || listeners(port).some(answers)) continue
       this.count('steps without an answer')
+      // No command can run between the exit of a replaced process and the start of the next.
       const isShown =
-        supervisor.isStarting || supervisor.health().some(({ problem }) => problem !== null)
+        supervisor.isStarting ||
+        supervisor.health().some(({ state, problem }) => problem !== null || state === 'stopped')
       this.check('reachable', isShown, `nobody answers at ${port}, and no worker is sick`)
     }
   }

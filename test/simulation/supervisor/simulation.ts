@@ -18,13 +18,22 @@ export interface Outcome {
   readonly counts: ReadonlyMap<string, number>
 }
 
-export async function simulate(seed: number, print?: (line: string) => void): Promise<Outcome> {
-  const day = new Day(new Random(seed), print)
+/** `strict` has the flag `--strict-ports`. */
+export const MODES = ['default', 'strict'] as const
+export type Mode = (typeof MODES)[number]
+
+/** @param print Gets the story: each action, signal, message, exit and result. */
+export async function simulate(
+  seed: number,
+  mode: Mode,
+  print?: (line: string) => void,
+): Promise<Outcome> {
+  const day = new Day(new Random(seed), mode, print)
   await day.run().catch((error: unknown) => day.invariants.check('progress', false, String(error)))
   return day.invariants
 }
 
-function worldOf(random: Random): World {
+function worldOf(random: Random, mode: Mode): World {
   const size = random.pick([1, 3, 3, 5])
   const options = {
     size,
@@ -38,7 +47,7 @@ function worldOf(random: Random): World {
   }
   const world = new World(random.fork('world'), options, {
     waitsForReady: random.chance(0.4),
-    hasStrictPorts: true,
+    hasStrictPorts: mode === 'strict',
     drainMs: random.pick([0, 60_000]),
     hangMs: random.pick([Infinity, Infinity, 4000, 15_000, 40_000]),
   })
@@ -58,8 +67,8 @@ class Day {
   readonly #deployed = new Set<Release>()
   #count: number
 
-  constructor(random: Random, print: ((line: string) => void) | undefined) {
-    const world = worldOf(random)
+  constructor(random: Random, mode: Mode, print: ((line: string) => void) | undefined) {
+    const world = worldOf(random, mode)
     this.#random = random
     this.#world = world
     this.#print = (line) => print?.(`${Math.round(world.now())} ${line}`)
@@ -67,6 +76,7 @@ class Day {
     this.invariants = world.observer = new Invariants(world)
     this.invariants.keptWorkers = () => Math.min(this.#count, ...this.#targets)
     world.supervisor.onNotice(({ text }) => this.#print(text))
+    if (print !== undefined) world.record(this.#print)
     print?.(JSON.stringify(world.settings))
   }
 
@@ -151,7 +161,10 @@ class Day {
     }
     const call = this.#world.supervisor
       .withDrain(drainMs, run)
-      .then(() => invariants.count(name), onFailure)
+      .then(() => {
+        this.#print(`one of the ${name} succeeds`)
+        invariants.count(name)
+      }, onFailure)
       .finally(() => this.#calls.delete(call))
     this.#calls.add(call)
   }

@@ -3,7 +3,7 @@ import test from 'ava'
 import type { WorkersOptions } from '../../../lib/cluster/index.js'
 import { Random } from '../../../lib/core/base/random.js'
 import { IS_THOROUGH } from '../../thorough.js'
-import { simulate } from './simulation.js'
+import { MODES, simulate } from './simulation.js'
 import { World } from './world.js'
 import type { Flags } from './world.js'
 
@@ -27,15 +27,17 @@ async function started(options: Partial<WorkersOptions> = {}, flags: Flags = {})
 test.serial('the invariants hold under reloads, scalings, faults and stops', async (t) => {
   const met = new Set<string>()
   for (let seed = 1; seed <= (IS_THOROUGH ? 1000 : 80); seed += 1) {
-    const { violation, counts } = await simulate(seed)
-    t.is(violation, undefined, `seed ${seed}`)
-    for (const name of counts.keys()) met.add(name)
+    for (const mode of MODES) {
+      const { violation, counts } = await simulate(seed, mode)
+      t.is(violation, undefined, `seed ${seed} in the ${mode} mode`)
+      for (const name of counts.keys()) met.add(name)
+    }
   }
   t.is(met.size, 11, `the seeds have met only ${[...met].join(', ')}`)
 })
 
 test.serial('a process that hangs on its port before it is ready is sick', async (t) => {
-  t.is((await simulate(1060)).violation, undefined)
+  t.is((await simulate(1060, 'strict')).violation, undefined)
 })
 
 test.serial('a pause of the whole machine is blamed on no worker', async (t) => {

@@ -47,14 +47,23 @@ export class World implements Machine {
   offsetMs = 0
   readonly #scheduler = new Scheduler()
   #launches = 0
+  #print: ((line: string) => void) | undefined
+  #lastListing = ''
 
   constructor(random: Random, options: Partial<WorkersOptions>, flags: Flags = {}) {
     this.random = random
     this.settings = { ...checkWorkersOptions({ exec: '/a.js', size: 1, ...options }), ...flags }
     this.votes = new Votes(options.size ?? 1)
-    this.supervisor = new Supervisor(this, this.settings, () => undefined)
+    this.supervisor = new Supervisor(this, this.settings, (status) =>
+      this.#print?.(`status ${JSON.stringify(status)}`),
+    )
     this.supervisor.onNotice((notice) => this.notices.push(notice))
     this.#step()
+  }
+
+  /** Prints everything that can be seen from outside the supervisor. */
+  record(print: (line: string) => void): void {
+    this.#print = print
   }
 
   /** Like a real clock, it never returns the same time twice. */
@@ -93,6 +102,7 @@ export class World implements Machine {
     const child = new SimulatedProcess(++this.#launches, number, this.release, events, this)
     child.hasHeartbeat = this.hasHeartbeats
     this.processes = [...this.processes, child]
+    this.#print?.(`process ${child.pid} starts as worker ${number}`)
     this.observer?.onLaunch(child)
     return child
   }
@@ -107,6 +117,7 @@ export class World implements Machine {
   }
 
   onOrder(child: SimulatedProcess, order: Signal): void {
+    this.#print?.(`process ${child.pid} gets ${JSON.stringify(order)}`)
     this.observer?.onOrder(child, order)
   }
 
@@ -131,11 +142,21 @@ export class World implements Machine {
     for (const child of this.processes) {
       if (child.death === undefined) continue
       this.processes = this.processes.filter((each) => each !== child)
+      this.#print?.(`process ${child.pid} exits with ${JSON.stringify(child.death)}`)
       child.events.onExit(child.death)
       this.observer?.onExit(child)
     }
     this.votes.step(this.processes, this.now())
     for (const child of this.processes) child.step(this.votes.reportOf(child))
     this.observer?.onStep()
+    if (this.#print !== undefined) this.#printListing(this.#print)
+  }
+
+  /** What `vivarium workers` and a waiting command would say, if that has changed. */
+  #printListing(print: (line: string) => void): void {
+    const rows = this.supervisor.health().map(({ pid, state, problem }) => [pid, state, problem])
+    const listing = `lists ${JSON.stringify(rows)}, and waits for ${this.supervisor.awaited(0).join('; ')}`
+    if (listing !== this.#lastListing) print(listing)
+    this.#lastListing = listing
   }
 }
