@@ -29,7 +29,7 @@ export function beginJoin(): () => void {
 export async function checkFounding(
   dir: string,
   guard: DataGuard,
-  reporter: WorkerReporter,
+  reporter: Pick<WorkerReporter, 'data' | 'set'>,
 ): Promise<void> {
   const path = realPathOf(dir)
   if (guard.unused.includes(path) || (existsSync(path) && hasDatabase(path))) return
@@ -41,7 +41,7 @@ export async function checkFounding(
     if (joinsInProgress === 0) waitedMs += CHECK_MS
   }
   const objection = `it would start with empty data in ${path}, whereas the former process had ${guard.places.join(' and ')}. Check the directory and the variables that the program gives to open. To add a directory, open the former data first`
-  reporter.objects(objection)
+  reporter.set({ objection })
   throw new ZooKeeperError('FOREIGN_CLUSTER', `this worker is stopped, because ${objection}`)
 }
 

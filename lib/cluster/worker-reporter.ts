@@ -7,7 +7,7 @@ import { warnOnce } from '../app/api/warning.js'
 import { reasonOf } from '../core/base/kind.js'
 import { SERVICE_VARIABLE } from './messages.js'
 import { messageOf, NO_REPLICA, reportOf } from './report.js'
-import type { OpenedData } from './report.js'
+import type { OpenedData, Report } from './report.js'
 import { setImmediate } from '../shell/time/real-time.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 
@@ -24,18 +24,9 @@ export interface ClientMessage {
 export class WorkerReporter {
   #sessions: Session[] = []
   #clients: Coordinator[] = []
-  #failure: string | undefined
-  #serves: true | undefined
-  #directories: readonly string[] | undefined
-  #listensBeforeReady: number | undefined
-  #takesJobs: true | undefined
-  #data: readonly OpenedData[] = []
-  #objection: string | undefined
-  #excessiveBytes: number | undefined
-  #exception: string | undefined
-  #isPinged = false
-  #haveRequestsEnded: true | undefined
-  #reported = JSON.stringify(messageOf({ ...NO_REPLICA, isPinged: false }))
+  /** The part of the report that does not come from the replica's status. */
+  #own: Partial<Report> = { isPinged: false }
+  #reported = JSON.stringify(messageOf({ ...NO_REPLICA, ...this.#own }))
 
   /** The sessions of this worker's replicas that were open at the last report. */
   get sessions(): readonly Session[] {
@@ -48,24 +39,28 @@ export class WorkerReporter {
   }
 
   get data(): readonly OpenedData[] {
-    return this.#data
+    return this.#own.data ?? []
+  }
+
+  /** Changes the report, and sends it. */
+  set(change: Partial<Report>): void {
+    this.#own = { ...this.#own, ...change }
+    this.report()
   }
 
   joined({ replica, session }: ReplicaMessage): void {
     this.#sessions.push(session)
     const { directory } = replica as Partial<OpenReplica>
-    if (directory) this.#directories = [...new Set(this.#directories).add(directory)]
+    const directories = directory ? [...new Set(this.#own.directories).add(directory)] : undefined
     if (directory) this.#opened({ place: directory, id: replica.status().clusterId || undefined })
-    // The program has called `join` again, so forget the failure of its previous replica.
-    this.#failure = undefined
     session.on('state', (state, error) => {
-      if (state !== 'failed') return
-      this.#failure = replica.status().error?.message ?? String(error)
-      this.report()
+      if (state === 'failed')
+        this.set({ failure: replica.status().error?.message ?? String(error) })
     })
     // Several sessions can share one replica.
     replica.off('quorum', this.#onQuorum).on('quorum', this.#onQuorum)
-    this.report()
+    // The program has called `join` again, so forget the failure of its previous replica.
+    this.set({ failure: undefined, ...(directories && { directories }) })
   }
 
   connected({ session, data }: ClientMessage): void {
@@ -75,40 +70,24 @@ export class WorkerReporter {
   }
 
   #opened(data: OpenedData): void {
-    if (!this.#data.some(({ place }) => place === data.place)) this.#data = [...this.#data, data]
+    if (!this.data.some(({ place }) => place === data.place))
+      this.#own = { ...this.#own, data: [...this.data, data] }
     // The program's first job may block it before the next periodic report.
     setImmediate(() => this.report())
-  }
-
-  objects(objection: string): void {
-    this.#objection = objection
-    this.report()
   }
 
   readonly #onQuorum = (): void => this.report()
 
   /** Called when the program has called `ready`. */
   serves(listens: number): void {
-    this.#serves = true
-    this.#listensBeforeReady ??= listens
-    this.report()
-  }
-
-  requestsEnded(): void {
-    this.#haveRequestsEnded = true
-    this.report()
-  }
-
-  pinged(): void {
-    this.#isPinged = true
-    this.report()
+    this.set({ serves: true, listensBeforeReady: this.#own.listensBeforeReady ?? listens })
   }
 
   /** Reports once that the process has more resident memory than `bytesMax`. */
   checkMemory(bytesMax: number): void {
     try {
       const bytes = process.memoryUsage.rss()
-      if (bytes > bytesMax) this.#excessiveBytes ??= bytes
+      if (bytes > bytesMax) this.set({ excessiveBytes: this.#own.excessiveBytes ?? bytes })
     } catch (error) {
       // Node reads /proc for it, which fails if the process has no descriptor left.
       warnOnce(`this worker cannot check its memory limit: ${reasonOf(error)}`)
@@ -119,34 +98,20 @@ export class WorkerReporter {
   readonly onException = (error: unknown): void => {
     if (process.listenerCount('uncaughtException') > 0) return
     if (process.hasUncaughtExceptionCaptureCallback()) return
-    this.#exception = inspect(error, { customInspect: false }).slice(0, EXCEPTION_UNITS_MAX)
-    this.report()
+    this.set({ exception: inspect(error, { customInspect: false }).slice(0, EXCEPTION_UNITS_MAX) })
   }
 
   report(): void {
     this.#sessions = this.#sessions.filter(({ state }) => state !== 'closed' && state !== 'failed')
     const newest = this.#sessions.at(-1)
     this.#clients = this.#clients.filter(({ endReason }) => endReason === undefined)
-    if (this.#takesJobs === undefined && [...this.#sessions, ...this.#clients].some(awaitsWork))
-      this.#takesJobs = true
+    if (this.#own.takesJobs !== true && [...this.#sessions, ...this.#clients].some(awaitsWork))
+      this.#own = { ...this.#own, takesJobs: true }
     const report =
       newest === undefined
         ? { ...NO_REPLICA, inSync: this.#clients.at(-1)?.state === 'connected' }
         : reportOf(newest.replica.status())
-    const message = messageOf({
-      ...report,
-      failure: this.#failure,
-      serves: this.#serves,
-      listensBeforeReady: this.#listensBeforeReady,
-      takesJobs: this.#takesJobs,
-      data: this.#data.length > 0 ? this.#data : undefined,
-      objection: this.#objection,
-      directories: this.#directories,
-      excessiveBytes: this.#excessiveBytes,
-      exception: this.#exception,
-      isPinged: this.#isPinged,
-      haveRequestsEnded: this.#haveRequestsEnded,
-    })
+    const message = messageOf({ ...report, ...this.#own })
     const text = JSON.stringify(message)
     if (text === this.#reported || !process.connected) return
     this.#reported = text

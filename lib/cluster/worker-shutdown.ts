@@ -90,7 +90,7 @@ export class WorkerShutdown {
       Promise.all(this.#sessions.map(async ({ jobs }) => jobs?.all.idle())),
     )
     this.#heartbeat.send()
-    this.#reporter.requestsEnded()
+    this.#reporter.set({ haveRequestsEnded: true })
   }
 
   /**
@@ -186,36 +186,50 @@ export class WorkerShutdown {
     if (this.#decideOwner() === 'program') return
     // The program may have taken a lock meanwhile.
     const isIdle = await settlesWithin(restMs(), Promise.all(drained.map((jobs) => jobs.idle())))
-    // A hook of signal-exit may take the shutdown over, and then needs its jobs and its session.
-    const hasHooks = signalExitCount() > 0
-    // No message can follow the disconnect: neither a heartbeat, nor one of a hook.
-    if (hasHooks) this.#heartbeat.announceExitHooks()
-    else {
-      this.#heartbeat.onExit()
-      await settlesWithin(restMs(), this.#disconnect())
-    }
-    if (!isIdle && !hasHooks) {
+    if (signalExitCount() > 0) await this.#prepareForHooks()
+    else await this.#closeAll(sessions, isIdle, restMs)
+    process.off('SIGTERM', this.onTerminate)
+    process.kill(process.pid, 'SIGTERM')
+  }
+
+  async #closeAll(sessions: Coordinator[], isIdle: boolean, restMs: () => number): Promise<void> {
+    // No heartbeat can follow the disconnect.
+    this.#heartbeat.onExit()
+    await settlesWithin(restMs(), this.#disconnect())
+    if (!isIdle) {
       warn(
         `this worker ends with unfinished jobs, ${this.#drainMs} ms after SIGTERM. A longer stopTimeout of startWorkers gives them more time`,
       )
     }
     // This is a graceful shutdown, so a queue must not add it to the crash count of the running
     // jobs.
-    if (!hasHooks) for (const { jobs } of sessions) jobs.all.close()
-    // A sync settles after all earlier requests of its session.
-    const connected = this.#reporter.sessions.filter(({ state }) => state === 'connected')
-    const syncs = connected.map((session) => session.sync())
-    const closings = this.#reporter.clients.map((each) => (hasHooks ? each.sync() : each.close()))
-    await settlesWithin(SETTLE_MS_MAX, Promise.allSettled([...syncs, ...closings]))
-    // The last save closes the replica, which the hooks may still need.
-    if (!hasHooks) await this.#saveToArchives()
+    for (const { jobs } of sessions) jobs.all.close()
+    await this.#settleWrites((client) => client.close())
+    await this.#saveToArchives()
     await warningsDelivered()
-    process.off('SIGTERM', this.onTerminate)
+  }
+
+  /**
+   * A hook of signal-exit may take the shutdown over, and then needs its jobs, its sessions, its
+   * replicas and the channel. So nothing is closed.
+   */
+  async #prepareForHooks(): Promise<void> {
+    this.#heartbeat.announceExitHooks()
+    await this.#settleWrites((client) => client.sync())
+    await warningsDelivered()
     // Node would exit before it calls a listener.
-    if (hasHooks) setTimeout(() => undefined, SETTLE_MS_MAX)
+    setTimeout(() => undefined, SETTLE_MS_MAX)
     // A hook that takes the shutdown over may just close everything.
-    if (hasHooks) process.channel?.unref()
-    process.kill(process.pid, 'SIGTERM')
+    process.channel?.unref()
+  }
+
+  /** A sync settles after all earlier requests of its session. */
+  async #settleWrites(settle: (client: Coordinator) => Promise<unknown>): Promise<void> {
+    const { sessions, clients } = this.#reporter
+    const syncs = sessions.flatMap((session) =>
+      session.state === 'connected' ? session.sync() : [],
+    )
+    await settlesWithin(SETTLE_MS_MAX, Promise.allSettled([...syncs, ...clients.map(settle)]))
   }
 
   /**

@@ -76,7 +76,7 @@ if (cluster.worker !== undefined) {
   process.on('internalMessage', (message: Message) => {
     if (message.cmd !== COMMAND) return
     if (message.act === 'closing') shutdown.onClosing(message.keepsPorts)
-    if (message.act === 'ping') reporter.pinged()
+    if (message.act === 'ping') reporter.set({ isPinged: true })
     if (message.act === 'drain') shutdown.onDrain(message.drainMs)
     if (message.act === 'endDrain') shutdown.endDrain()
   })

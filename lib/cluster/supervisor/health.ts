@@ -3,8 +3,8 @@ import type { WorkerState } from '../worker-status.js'
 import type { Context } from './machine.js'
 import type { Pool } from './pool.js'
 import { FREQUENT_MS, FREQUENT_RESTARTS } from './restart-history.js'
+import { HUNG_MS } from './supervised-process.js'
 import type { SupervisedWorker } from './supervised-worker.js'
-import { HUNG_MS } from './watchdog.js'
 
 /** One line of `vivarium workers --json`. What is unknown is `null`. */
 export interface WorkerHealth {
@@ -28,38 +28,36 @@ export function healthOf(
   pool: Pool,
   { machine, settings }: Context,
 ): WorkerHealth {
-  const { child, history, firstResidentBytes } = worker
-  const { heartbeat, blockedMs } = worker.watchdog
-  const { last } = history
+  const { child, heartbeat, blockedMs, isHung, firstResidentBytes } = worker.process
+  const { last, count } = worker.history
   const now = machine.now()
   const memoryBytes = heartbeat?.residentBytes ?? null
-  const outage = worker.isRetired ? undefined : pool.outageOf(worker)
+  const fault = worker.isRetired ? undefined : pool.conditionOf(worker).fault
   return {
     worker: worker.number,
     pid: child?.pid ?? null,
-    state: worker.isHung ? 'hung' : pool.statusOf(worker).state,
+    state: isHung ? 'hung' : pool.statusOf(worker).state,
     release: child?.release ?? null,
     uptimeMs: child === undefined ? null : Math.round(now - worker.startedAt),
-    restarts: history.count,
+    restarts: count,
     lastRestart: last ? { cause: last.cause, agoMs: Math.round(now - last.at) } : null,
     memoryBytes,
     memoryGrowthBytes: memoryBytes && memoryBytes - (firstResidentBytes ?? memoryBytes),
     eventLoopDelayMs: heartbeat ? Math.max(heartbeat.delayMs, blockedMs) : null,
-    problem: problemOf(worker, now, settings.readyMs) ?? outage ?? null,
+    problem: problemOf(worker, now, settings.readyMs) ?? fault ?? null,
   }
 }
 
 function problemOf(worker: SupervisedWorker, now: number, readyMs: number): string | undefined {
-  const { state, wasReady, report } = worker
-  const { blockedMs } = worker.watchdog
+  const { wasReady, report, blockedMs, isHung, offers } = worker.process
   // A process that is still loading may block for longer, but then its port gives no answer.
-  if (worker.isHung || (worker.openPorts.length > 0 && blockedMs >= HUNG_MS))
+  if (isHung || (offers.open.length > 0 && blockedMs >= HUNG_MS))
     return `its event loop has been blocked for ${Math.floor(blockedMs / 1000)} s`
   if (worker.isRetired) return undefined
   if (worker.history.isFrequent(now))
     return `it was restarted at least ${FREQUENT_RESTARTS} times in the last ${FREQUENT_MS / 60_000} minutes`
-  if (wasReady ? worker.isStuck : state === 'starting' && now - worker.since >= readyMs)
-    return `it is not ready: ${worker.missing}`
+  if (wasReady ? worker.isStuck : worker.state === 'starting' && worker.unchangedMs >= readyMs)
+    return `it is not ready: ${worker.condition().missing}`
   if (worker.failures > 0 && !wasReady) return 'it has died, and is not ready again yet'
   if (worker.history.hasMoved)
     return 'it was restarted with other data, which no reload has deployed'

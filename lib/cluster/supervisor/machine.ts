@@ -74,5 +74,5 @@ export interface Notice {
 export interface Context {
   readonly machine: Machine
   readonly settings: CheckedWorkers
-  notify(kind: Notice['kind'], text: string): void
+  readonly notify: (kind: Notice['kind'], text: string) => void
 }

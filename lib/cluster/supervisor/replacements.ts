@@ -6,7 +6,8 @@
 import { reasonOf } from '../../core/base/kind.js'
 import { canSpare } from '../report.js'
 import type { Context } from './machine.js'
-import { crashFaultOf, inOrderOfStopping, timeoutFaultOf } from './pool.js'
+import { union, without } from './offers.js'
+import { crashFaultOf, inOrderOfStopping, openIn, timeoutFaultOf } from './pool.js'
 import type { Pool, Wait } from './pool.js'
 import type { SupervisedWorker } from './supervised-worker.js'
 
@@ -17,8 +18,6 @@ const MISSING_MS = 10_000
  * attempt. A limit that every process exceeds would otherwise keep the machine busy with starts.
  */
 const MEMORY_PAUSE_MS = 10_000
-/** How long a takeover waits for a port that the new release may have replaced by another. */
-const PORT_WAIT_MS = 10_000
 const HANDOVER_MS = 1000
 const MIB = 2 ** 20
 const VOTERS = 'enough voters to be in sync, so that a majority remains without the old process'
@@ -28,10 +27,7 @@ export class Replacements {
   readonly #context: Context
   /** The new process of an overlap, until it is decided which process stays. */
   #successor: SupervisedWorker | undefined
-  readonly #outageSince = new WeakMap<SupervisedWorker, number>()
   #restarts = 0
-  /** The ports that were expected when the latest replacement was requested. */
-  #formerPorts: readonly string[] = []
   #memoryPausedUntil = 0
 
   constructor(pool: Pool, context: Context) {
@@ -50,8 +46,7 @@ export class Replacements {
     if (this.#successor !== undefined) void pool.remove(this.#successor, 0)
     // Crashed workers skip their backoff delay, because their program may have been repaired.
     for (const worker of pool.workers) worker.resetFailures()
-    this.#recordPorts()
-    const [expected, open] = [this.#formerPorts, pool.openPorts]
+    const [expected, open] = [this.#recordOffers(), openIn(pool.workers)]
     const wait = { signal, faultOf: (worker: SupervisedWorker) => this.#faultOf(worker, start) }
     const isDone = (): boolean =>
       pool.workers.every((worker) => this.#isProven(worker) && worker.startedAt >= start)
@@ -69,7 +64,8 @@ export class Replacements {
         if (typeof next !== 'string') await this.#replace(next, wait)
       }
       await this.#awaitHandover(wait)
-      pool.onReloaded()
+      for (const { history } of pool.workers) history.onReloaded()
+      pool.offers.reset(openIn(pool.workers))
       await this.#noteClosedPorts(expected, open, signal)
     } finally {
       this.#restarts -= 1
@@ -81,21 +77,23 @@ export class Replacements {
     const start = this.#context.machine.now()
     if (this.#restarts > 0 || this.#busy !== undefined || start < this.#memoryPausedUntil) return
     const [worker] = this.#pool.workers
-      .filter(({ report, state }) => report.excessiveBytes !== undefined && state === 'ready')
+      .filter(
+        ({ process, state }) => process.report.excessiveBytes !== undefined && state === 'ready',
+      )
       .filter((each) => start - each.startedAt >= MEMORY_PAUSE_MS && this.#canSpare(each, 0))
       .toSorted((a, b) => a.startedAt - b.startedAt)
     // Without overlap, a broken program must not take one worker after the other.
     const mayGoOn = this.#context.settings.overlaps || this.#unhealthy(0) === undefined
     if (worker === undefined || !mayGoOn) return
     const { number, pid } = worker.status()
-    const used = Math.ceil((worker.report.excessiveBytes ?? 0) / MIB)
+    const used = Math.ceil((worker.process.report.excessiveBytes ?? 0) / MIB)
     this.#context.notify(
       'warning',
       `worker ${number} is replaced: process ${pid} has exceeded its memory limit with ${used} MiB`,
     )
     const faultOf: Wait['faultOf'] = (each) =>
       each === this.#successor ? this.#faultOf(each, start) : undefined
-    this.#recordPorts()
+    this.#recordOffers()
     try {
       await this.#replace(worker, { faultOf }, `exceeding its memory limit with ${used} MiB`)
     } catch (error) {
@@ -111,32 +109,23 @@ export class Replacements {
   /** Returns a warning if the next overlap does not fit into the memory. */
   overlapWarning(): string | undefined {
     if (this.#busy !== undefined) return undefined
-    const sizes = this.#pool.workers.flatMap((each) => each.watchdog.heartbeat?.residentBytes ?? [])
+    const sizes = this.#pool.workers.flatMap((each) => each.process.heartbeat?.residentBytes ?? [])
     return this.#context.machine.overlapWarning(sizes)
   }
 
   /** Returns the reason why a replacement that began at `start` fails because of that worker. */
   #faultOf(worker: SupervisedWorker, start: number): string | undefined {
     if (worker.startedAt < start) return undefined
-    const { overlaps } = this.#context.settings
+    const { machine, settings } = this.#context
+    const { process, lastDeath, number } = worker
     // With overlap the old process still serves, and a further attempt would only fail requests.
-    const limit = overlaps && worker.deadProcessStartedAt >= start ? 0 : undefined
-    return (
-      crashFaultOf(worker, limit) ??
-      timeoutFaultOf(worker, this.#context) ??
-      this.#outageFaultOf(worker)
-    )
-  }
-
-  #outageFaultOf(worker: SupervisedWorker): string | undefined {
-    const outage = this.#outageOf(worker)
-    if (outage === undefined) return void this.#outageSince.delete(worker)
-    const now = this.#context.machine.now()
-    const since = this.#outageSince.get(worker) ?? now
-    this.#outageSince.set(worker, since)
-    return now - since < this.#context.settings.readyMs
-      ? undefined
-      : `worker ${worker.number} has stopped serving: ${outage}`
+    const limit = settings.overlaps && lastDeath && lastDeath.startedAt >= start ? 0 : undefined
+    const failure = crashFaultOf(worker, limit) ?? timeoutFaultOf(worker, this.#context)
+    if (failure !== undefined) return failure
+    const { fault } = this.#pool.conditionOfNew(worker)
+    process.faultSince = fault === undefined ? undefined : (process.faultSince ?? machine.now())
+    const isLate = machine.now() - (process.faultSince ?? Infinity) >= settings.readyMs
+    return isLate ? `worker ${number} has stopped serving: ${fault}` : undefined
   }
 
   /**
@@ -145,7 +134,7 @@ export class Replacements {
    */
   async #awaitHandover(wait: Wait): Promise<void> {
     const { machine, settings } = this.#context
-    const busy = this.#pool.workers.filter(({ report }) => report.takesJobs === true)
+    const busy = this.#pool.workers.filter(({ process }) => process.report.takesJobs === true)
     if (busy.length === 0) return
     const killsHung = settings.hangMs !== Infinity
     const end =
@@ -158,18 +147,18 @@ export class Replacements {
       return unproven && this.#awaitedOf(unproven)
     }, wait)
     if (!killsHung) return
-    const beats = new Map(busy.map((worker) => [worker, worker.watchdog.heartbeat]))
+    const beats = new Map(busy.map((worker) => [worker, worker.process.heartbeat]))
     const isSilent = (worker: SupervisedWorker): boolean =>
-      worker.child?.isConnected === true && worker.watchdog.heartbeat === beats.get(worker)
+      worker.process.child?.isConnected === true && worker.process.heartbeat === beats.get(worker)
     await this.#pool.until(() => {
       const silent = busy.find(isSilent)
       return silent && `the event loop of worker ${silent.number} to answer`
     }, wait)
   }
 
-  #recordPorts(): void {
-    const ports = this.#pool.workers.flatMap(({ expectedPorts }) => expectedPorts.all)
-    this.#formerPorts = [...new Set(ports)]
+  #recordOffers(): readonly string[] {
+    const { offers, workers } = this.#pool
+    return (offers.former = union(...workers.map(({ process }) => process.offers.expected)))
   }
 
   /** Names the ports that are no longer open. One that goes with a lock gets a moment. */
@@ -180,9 +169,8 @@ export class Replacements {
   ): Promise<void> {
     const { machine } = this.#context
     const end = machine.now() + HANDOVER_MS
-    const closed = (): string[] =>
-      [...new Set([...expected, ...open])].filter((port) => !this.#pool.openPorts.includes(port))
-    const awaited = (): string | undefined => closed().find((port) => !expected.includes(port))
+    const closed = (): string[] => without(union(expected, open), openIn(this.#pool.workers))
+    const awaited = (): string | undefined => without(closed(), expected)[0]
     await this.#pool.until(() => (machine.now() < end ? awaited() : undefined), {
       signal,
       faultOf: () => undefined,
@@ -191,54 +179,18 @@ export class Replacements {
       this.#context.notify('note', `no worker listens on ${port} any more`)
   }
 
-  /** Returns why a new process no longer serves as the former ones did. */
-  #outageOf(worker: SupervisedWorker): string | undefined {
-    if (worker.child?.isConnected === false) return this.#pool.outageOf(worker)
-    const { expectedPorts, openPorts } = worker
-    // The process beside a successor still listens, but is about to stop.
-    const isLost = (port: string): boolean =>
-      worker === this.#successor
-        ? !openPorts.includes(port)
-        : this.#pool.lostPortsOf(worker).includes(port)
-    const lost = this.#formerPorts.filter((port) => expectedPorts.own.has(port) && isLost(port))
-    if (lost.length > 0 && worker.needsItsPorts)
-      return `it has closed ${lost.join(' and ')}. If that is on purpose, close it before the first call of ready()`
-    const former = this.#pool.workers.find(({ number }) => number === worker.number)!.expectedPorts
-    const needsPort = worker.needsAPort || openPorts.length < former.all.length
-    return needsPort ? expectedPorts.failed : undefined
-  }
-
-  /**
-   * Returns a port of the old process that its successor may be about to open. A release may also
-   * change its ports, so each is awaited only once. A port that none of the other workers has may
-   * belong to that one process.
-   */
-  #awaitedPortOf(successor: SupervisedWorker, old: SupervisedWorker): string | undefined {
-    if (successor.report.serves === true || this.#context.settings.waitsForReady) return undefined
-    const others = this.#pool.workers.filter(({ number }) => number !== old.number)
-    const missing = this.#formerPorts.filter(
-      (port) =>
-        old.openPorts.includes(port) &&
-        !successor.openPorts.includes(port) &&
-        (others.length === 0 || others.some(({ openPorts }) => openPorts.includes(port))),
-    )
-    if (this.#context.machine.now() - successor.since < PORT_WAIT_MS) return missing[0]
-    this.#formerPorts = this.#formerPorts.filter((port) => !missing.includes(port))
-    return undefined
-  }
-
   #awaitedOf(worker: SupervisedWorker): string {
-    const outage = worker.hasPassedProbation ? this.#outageOf(worker) : undefined
-    return outage === undefined
-      ? worker.awaited
-      : `worker ${worker.number} to serve again: ${outage}`
+    const fault = worker.hasPassedProbation ? this.#pool.conditionOfNew(worker).fault : undefined
+    return fault === undefined ? worker.awaited : `worker ${worker.number} to serve again: ${fault}`
   }
 
   /** Returns the worker that must be replaced next, or else what a restart must wait for. */
   #next(start: number): SupervisedWorker | string {
     const busy = this.#busy
     if (busy !== undefined)
-      return busy.termination?.awaited ?? `the change of worker ${busy.number} that is under way`
+      return (
+        busy.process.termination?.awaited ?? `the change of worker ${busy.number} that is under way`
+      )
     const old = inOrderOfStopping(this.#pool.workers)
       .flat()
       .filter((worker) => worker.startedAt < start && this.#canSpare(worker, start))
@@ -263,12 +215,9 @@ export class Replacements {
    * a hang, so only then does a restart wait until the process runs again or is killed.
    */
   #isProven(worker: SupervisedWorker): boolean {
-    const isHung = this.#context.settings.hangMs !== Infinity && worker.isHung
-    return (
-      worker.hasPassedProbation &&
-      !isHung &&
-      (this.#outageOf(worker) ?? this.#pool.awaitedPortOf(worker)) === undefined
-    )
+    const isHung = this.#context.settings.hangMs !== Infinity && worker.process.isHung
+    const { fault, awaited } = this.#pool.conditionOfNew(worker)
+    return worker.hasPassedProbation && !isHung && (fault ?? awaited) === undefined
   }
 
   /** A worker that is taking over or leaving. */
@@ -282,17 +231,21 @@ export class Replacements {
     const { workers } = this.#pool
     const changedAt = Math.max(start, ...workers.map(({ since }) => since))
     // A process that hangs or has no channel goes on leading, but reports no voter that catches up.
-    const reports = workers.map(({ report, isHung, child }) =>
+    const reports = workers.map(({ process: { report, isHung, child } }) =>
       isHung || child?.isConnected === false ? { ...report, votersInSync: undefined } : report,
     )
-    return canSpare(worker.report, reports, this.#context.machine.now() - changedAt >= MISSING_MS)
+    return canSpare(
+      worker.process.report,
+      reports,
+      this.#context.machine.now() - changedAt >= MISSING_MS,
+    )
   }
 
   /** @param cause Why the process is replaced, unless that is part of a rolling restart. */
   async #replace(worker: SupervisedWorker, wait: Wait, cause?: string): Promise<void> {
     // A process that is neither ready nor serving is of no use, and its successor may need its
     // slot.
-    const isUseful = worker.state === 'ready' || worker.serves
+    const isUseful = worker.state === 'ready' || worker.process.serves
     if (this.#context.settings.overlaps && isUseful) return this.#overlap(worker, wait, cause)
     this.#record(worker, cause)
     await worker.stop(this.#pool.drainMs)
@@ -307,10 +260,9 @@ export class Replacements {
     this.#successor = successor
     const awaited = (): string | undefined => {
       if (successor.isRetired) return undefined
-      successor.keepUpWith(worker)
-      if (!successor.hasPassedProbation || this.#outageOf(successor) !== undefined)
-        return this.#awaitedOf(successor)
-      const port = this.#awaitedPortOf(successor, worker)
+      successor.keepUp()
+      const { fault, awaited: port } = pool.conditionOfNew(successor)
+      if (!successor.hasPassedProbation || fault !== undefined) return this.#awaitedOf(successor)
       if (port !== undefined) return `worker ${worker.number} to listen on ${port}`
       const other = pool.stoppingVoterBeside(worker)
       return other?.awaited ?? (this.#canSpare(worker, 0) ? undefined : VOTERS)
@@ -323,10 +275,13 @@ export class Replacements {
       // The answer may have taken long, and another call may stop a voter during any `await`.
       while (awaited() !== undefined) await pool.until(awaited, wait)
       if (successor.isRetired) return
+      // A release may change its ports, so each is awaited only once.
+      if (successor.process.report.serves !== true)
+        pool.offers.former = without(pool.offers.former, pool.pendingOf(successor))
       successor.takeOver(worker)
       hasTakenOver = true
       this.#record(worker, cause)
-      if (worker.hasAnnounced && !successor.hasAnnounced) {
+      if (worker.process.offers.hasAnnounced && !successor.process.offers.hasAnnounced) {
         this.#context.notify(
           'note',
           `worker ${worker.number}: the old process had announced that it was ready, but the new one takes over without having done so. To require that, use vivarium start --wait-ready`,
@@ -340,7 +295,7 @@ export class Replacements {
     const removed = pool.remove(worker)
     // If the new release fails during a long drain, the deployer must learn that at once.
     if (pool.drainMs > 0 && cause === undefined)
-      await pool.until(() => worker.termination?.awaited, wait)
+      await pool.until(() => worker.process.termination?.awaited, wait)
     await removed
   }
 
@@ -354,8 +309,9 @@ export class Replacements {
     const deadline = this.#context.machine.now() + readyMs
     const loop = `the event loop of worker ${successor.number}`
     const blocked = `${loop} was blocked for ${readyMs} ms`
-    const hasAnswered = (): boolean => successor.isRetired || successor.report.isPinged !== false
-    successor.child?.send({ act: 'ping' })
+    const hasAnswered = (): boolean =>
+      successor.isRetired || successor.process.report.isPinged !== false
+    successor.process.child?.send({ act: 'ping' })
     return this.#pool.until(() => (hasAnswered() ? undefined : `${loop} to answer`), {
       faultOf: (worker) =>
         faultOf(worker) ?? (this.#context.machine.now() < deadline ? undefined : blocked),

@@ -42,7 +42,7 @@ export class Supervisor {
     this.#replacements = new Replacements(this.#pool, this.#context)
     const stalls = new Stalls(settings.stallMs, (pids) => machine.stoppedAmong(pids))
     this.#cancelChecks = machine.every(STALL_CHECK_MS, () => {
-      for (const worker of this.#pool.workers) worker.checkForHang()
+      for (const { process } of this.#pool.workers) process.checkForHang()
       this.#pool.observe()
       if (settings.stallMs !== Infinity) this.#killStalled(stalls)
       if (settings.program.memoryBytesMax !== undefined) void this.#replacements.replaceOversized()
@@ -73,7 +73,7 @@ export class Supervisor {
 
   /** The latest report of each worker. */
   get reports(): Report[] {
-    return this.#pool.workers.map(({ report }) => report)
+    return this.#pool.workers.map(({ process }) => process.report)
   }
 
   overlapWarning(): string | undefined {
@@ -154,18 +154,18 @@ export class Supervisor {
    * later group can still run, and a job may send a request that only a later group can answer.
    */
   async #finishRequests(groups: readonly SupervisedWorker[][]): Promise<void> {
-    const runsJobs = ({ watchdog }: SupervisedWorker): boolean =>
-      (watchdog.heartbeat?.running?.jobs.length ?? 0) > 0
+    const runsJobs = ({ process }: SupervisedWorker): boolean =>
+      (process.heartbeat?.running?.jobs.length ?? 0) > 0
     for (const [index, group] of groups.entries()) {
       const keepsPorts =
         this.#context.settings.keepsPorts && groups.slice(0, index).flat().some(runsJobs)
-      await Promise.all(group.map((worker) => worker.finishRequests(keepsPorts)))
+      await Promise.all(group.map(({ process }) => process.finishRequests(keepsPorts)))
     }
   }
 
-  #hasStarted({ state, serves, hasPassedProbation }: SupervisedWorker): boolean {
+  #hasStarted({ state, process, hasPassedProbation }: SupervisedWorker): boolean {
     const { uptimeMsMin } = this.#context.settings.program
-    return state === 'ready' && (uptimeMsMin === undefined || serves || hasPassedProbation)
+    return state === 'ready' && (uptimeMsMin === undefined || process.serves || hasPassedProbation)
   }
 
   get #count(): number {
@@ -198,15 +198,15 @@ export class Supervisor {
 
   #killStalled(stalls: Stalls): void {
     const running = this.#pool.workers.flatMap((worker) => {
-      const pid = worker.child?.pid
-      return pid === undefined ? [] : [{ worker, pid, report: worker.report }]
+      const pid = worker.process.child?.pid
+      return pid === undefined ? [] : [{ worker, pid, report: worker.process.report }]
     })
     const due = stalls.due(running)
     for (const { worker, pid } of running) {
       if (!due.includes(pid) || worker.state === 'stopping') continue
       const reason = `process ${pid} was stopped, and the other workers had no leader`
       this.#context.notify('warning', `worker ${worker.number} is replaced: ${reason}`)
-      worker.kill(reason)
+      worker.process.kill(reason)
     }
   }
 
@@ -214,10 +214,11 @@ export class Supervisor {
     const waiting = this.#pool.workers.filter(({ state }) => state !== 'ready')
     if (waiting.length === 0) return
     const numbers = waiting.map(({ number }) => number).join(', ')
+    const reports = waiting.map(({ process }) => process.report)
     let reason = ''
-    if (this.#context.settings.waitsForReady && waiting.every(({ report }) => report.inSync))
+    if (this.#context.settings.waitsForReady && reports.every(({ inSync }) => inSync))
       reason = ": --wait-ready requires a call of ready() or process.send('ready')"
-    else if (waiting.every(({ report }) => report.replica === 0))
+    else if (reports.every(({ replica }) => replica === 0))
       reason = ': their program has not called open or join, or that call waits'
     this.#context.notify('warning', `workers ${numbers} are not ready yet${reason}`)
   }

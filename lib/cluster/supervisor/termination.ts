@@ -1,19 +1,24 @@
 /** Stops one process: first the time for its jobs, then `stopTimeout`, and then SIGKILL. */
 import type { RunningWork } from '../../app/session/lifecycle/supervision.js'
+import type { Heartbeat } from '../messages.js'
 import { causeOfDeath } from '../worker-status.js'
 import type { Death } from '../worker-status.js'
 import { log } from './machine.js'
 import type { Cancel, Context, WorkerProcess } from './machine.js'
-import type { Watchdog } from './watchdog.js'
 
 /** Programs such as Next.js end a graceful shutdown with this code, as a shell would. */
 const SIGTERM_CODE = 143
+
+interface Pulse {
+  readonly heartbeat: Heartbeat | undefined
+  readonly blockedMs: number
+}
 
 export class Termination {
   readonly since: number
   readonly #number: number
   readonly #child: WorkerProcess
-  readonly #watchdog: Watchdog
+  readonly #pulse: Pulse
   readonly #context: Context
   /** Without a channel, the process cannot say what it cuts off. */
   readonly #wasConnected: boolean
@@ -21,18 +26,18 @@ export class Termination {
   #hasExitHooks = false
   #cancel: Cancel | undefined
 
-  constructor(number: number, child: WorkerProcess, watchdog: Watchdog, context: Context) {
+  constructor(number: number, child: WorkerProcess, pulse: Pulse, context: Context) {
     this.since = context.machine.now()
     this.#number = number
     this.#child = child
     this.#wasConnected = child.isConnected
-    this.#watchdog = watchdog
+    this.#pulse = pulse
     this.#context = context
   }
 
   /** Completes the words "waits for". */
   get awaited(): string {
-    const { heartbeat, blockedMs } = this.#watchdog
+    const { heartbeat, blockedMs } = this.#pulse
     const work = describeWork(heartbeat?.running)
     const blocked = blockedMs > 0 ? ', but its event loop is blocked' : ''
     return `${this.#name} to ${work === '' ? 'exit' : `finish ${work}`}${blocked}`
@@ -45,7 +50,7 @@ export class Termination {
   begin(drainMs: number): void {
     const child = this.#child
     log.debug('stops %s, with %d ms more for its jobs', this.#name, drainMs)
-    if (drainMs > 0 && this.#watchdog.heartbeat !== undefined && child.isConnected) {
+    if (drainMs > 0 && this.#pulse.heartbeat !== undefined && child.isConnected) {
       // The process signals itself, because a signal from here could overtake this order.
       child.send({ act: 'drain', drainMs })
       return this.#endDrainAfter(drainMs)
@@ -71,7 +76,7 @@ export class Termination {
   /** Tells the operator what the exit has cut off. */
   onExit(death: Death): void {
     this.#cancel?.()
-    const { heartbeat } = this.#watchdog
+    const { heartbeat } = this.#pulse
     const [lost, unknown] = [describeWork(heartbeat?.cutOff), describeWork(heartbeat?.running)]
     const isClean = death.code === 0 || death.code === SIGTERM_CODE || death.signal === 'SIGTERM'
     const tell = (text: string): void => this.#context.notify('cutOff', `${this.#name} ${text}`)

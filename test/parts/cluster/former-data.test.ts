@@ -71,12 +71,13 @@ test.serial(
   async (t) => {
     const clock = new FakeProcess(t)
     const dir = realPathOf(temporaryDirectory(t))
-    const objections: string[] = []
+    const objections: object[] = []
     const check = (path: string, unused: string[], data: OpenedData[] = []) =>
-      checkFounding(path, { places: ['a:1'], unused }, {
-        data,
-        objects: objections.push.bind(objections),
-      } as never)
+      checkFounding(
+        path,
+        { places: ['a:1'], unused },
+        { data, set: (report) => objections.push(report) },
+      )
     for (const path of [dir, `${dir}/new`])
       await clock.msOf(
         t.throwsAsync(check(path, []), { code: 'FOREIGN_CLUSTER', message: /had a:1\. Check/ }),
@@ -97,7 +98,7 @@ test.serial('a new directory waits for as long as another join is in progress', 
   const dir = temporaryDirectory(t)
   for (const expected of ['added', 'FOREIGN_CLUSTER']) {
     const data: OpenedData[] = []
-    const reporter = { data, objects() {} } as never
+    const reporter = { data, set() {} }
     const added = checkFounding(dir, { places: ['a'], unused: [] }, reporter).then(
       () => 'added',
       ({ code }) => code,
@@ -114,7 +115,7 @@ test.serial('a new directory waits for as long as another join is in progress', 
 test.serial('an abort ends the join of a new directory, but not its check', async (t) => {
   const clock = new FakeProcess(t)
   let objections = 0
-  const reporter = { data: [], objects: () => (objections += 1) } as never
+  const reporter = { data: [], set: () => (objections += 1) }
   replace(t, globalThis, SUPERVISION, {
     checkFounding: (dir: string) => checkFounding(dir, { places: ['a'], unused: [] }, reporter),
   })

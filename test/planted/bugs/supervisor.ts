@@ -6,14 +6,18 @@ export const SUPERVISOR: readonly Bug[] = [
     name: 'hung-process-accepted',
     description: 'a reload accepts hung processes',
     edits: [
-      ['cluster/supervisor/replacements.js', 'Infinity && worker.isHung', 'Infinity && false'],
+      [
+        'cluster/supervisor/replacements.js',
+        'Infinity && worker.process.isHung',
+        'Infinity && false',
+      ],
     ],
     checks: [{ kind: 'supervisor', invariant: 'replaced', seed: 2 }],
   },
   {
     name: 'successor-not-restarted',
     description: 'a successor is never restarted',
-    edits: [['cluster/supervisor/supervised-worker.js', 'this.#predecessor = undefined;', '']],
+    edits: [['cluster/supervisor/supervised-worker.js', 'this.overlap = undefined;', '']],
     checks: [{ kind: 'supervisor', invariant: 'count', seed: 1 }],
   },
   {
@@ -51,9 +55,9 @@ export const SUPERVISOR: readonly Bug[] = [
     description: 'a port counts as an announcement',
     edits: [
       [
-        'cluster/supervisor/supervised-worker.js',
-        'return this.#hasSentReady ||',
-        'return this.#isListening ||',
+        'cluster/supervisor/offers.js',
+        'this.listens += 1;',
+        'this.listens += 1; this.hasAnnounced = true;',
       ],
     ],
     checks: [{ kind: 'supervisor', invariant: 'readiness', seed: 3 }],
@@ -75,13 +79,13 @@ export const SUPERVISOR: readonly Bug[] = [
   {
     name: 'silence-means-hang',
     description: 'silence between heartbeats counts',
-    edits: [['cluster/supervisor/watchdog.js', '- HEARTBEAT_MS,', '+ HEARTBEAT_MS,']],
+    edits: [['cluster/supervisor/supervised-process.js', '- HEARTBEAT_MS,', '+ HEARTBEAT_MS,']],
     checks: [{ kind: 'supervisor', invariant: 'hang', seed: 2 }],
   },
   {
     name: 'release-stays-sick',
     description: 'a repaired release stays sick',
-    edits: [['cluster/supervisor/pool.js', 'history.onReloaded();', ';']],
+    edits: [['cluster/supervisor/replacements.js', 'history.onReloaded();', ';']],
     checks: [{ kind: 'supervisor', invariant: 'health', seed: 8 }],
   },
   {
@@ -93,13 +97,13 @@ export const SUPERVISOR: readonly Bug[] = [
   {
     name: 'closed-port-unnoticed',
     description: 'a closed port is not noticed',
-    edits: [['cluster/supervisor/health.js', 'pool.outageOf(worker)', 'undefined']],
+    edits: [['cluster/supervisor/health.js', 'pool.conditionOf(worker).fault', 'undefined']],
     checks: [{ kind: 'supervisor', invariant: 'reachable', seed: 5 }],
   },
   {
     name: 'no-time-to-load',
     description: 'a first start has no time to load',
-    edits: [['cluster/supervisor/supervised-worker.js', '< readyMs ? Infinity', '< 0 ? Infinity']],
+    edits: [['cluster/supervisor/supervised-process.js', '< readyMs ? Infinity', '< 0 ? Infinity']],
     checks: [{ kind: 'supervisor', invariant: 'restartable', seed: 132 }],
   },
   {
